@@ -4,7 +4,7 @@ pub use crate::machine::capsule::{MachineCapsule, Origin, is_machine_capsule};
 pub use crate::machine::cause::{MACHINE_CAUSE_PREFIX, causes_of, group_name, property_of, symptom_name};
 pub use crate::machine::explain::{MachineExplanation, explain, step_count, trace_lines};
 pub use crate::machine::results::{MachineFailure, MachineResults, RunCounts, ScenarioResults};
-pub use crate::machine::shrink::{reproduce, shrink_script};
+pub use crate::machine::shrink::{depends_on_generator, reproduce, shrink_script};
 pub use crate::why::single_run::explain_single_run;
 
 use crate::runner::summary::Summary;

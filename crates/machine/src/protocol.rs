@@ -240,6 +240,8 @@ pub struct Response {
     pub(crate) error: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) invariant: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) omitted: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Not::not")]
     pub(crate) crashed: bool,
     #[serde(skip_serializing_if = "Not::not")]

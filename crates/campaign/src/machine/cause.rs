@@ -5,7 +5,9 @@
 use std::collections::BTreeSet;
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::property::Property;
-use whitewater_machine::internal::{CallKind, Difference, Failure, Symptom, differences, is_bookkeeping};
+use whitewater_machine::internal::{
+    CallKind, Difference, Failure, REFERENCE_NODE, Symptom, differences, is_bookkeeping,
+};
 
 /// The start of every cause of a state machine, which tells it from a cluster's.
 pub const MACHINE_CAUSE_PREFIX: &str = "machine: ";
@@ -94,6 +96,13 @@ pub fn causes_of(failure: &Failure) -> Vec<Cause> {
 /// Where the two states or results of a failure differ.
 pub(super) fn differences_of(failure: &Failure) -> Vec<Difference> {
     match &failure.symptom {
+        // The reference differs only from the old build, whose state may have another form.
+        Symptom::State { expected, found } if failure.node == REFERENCE_NODE => {
+            differences(expected, found, &failure.initial_state)
+                .into_iter()
+                .filter(Difference::is_changed_value)
+                .collect()
+        }
         Symptom::State { expected, found } => differences(expected, found, &failure.initial_state),
         Symptom::Result { expected, found } => differences(expected, found, ""),
         Symptom::Retry { before, after } => {

@@ -57,7 +57,10 @@ fn from_symptom(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
         (Symptom::Error(message), _) if message.contains("blocks forever") => ("a deadlock", ""),
         (Symptom::Hang(_), _) => ("an endless loop or a deadlock", ""),
         (Symptom::Retry { .. }, _) if has_waited => ("a retry takes effect again after some time", ""),
-        (Symptom::Retry { .. }, _) => ("a retry takes effect again", ""),
+        (Symptom::Retry { .. }, _) => (
+            "a retry takes effect again",
+            "If only your applied index changes, leave it out of the compared state.",
+        ),
         (Symptom::AppliedIndex { .. }, _) => ("the stored index is not that of the last applied entry", ""),
         (Symptom::Invariant(_), CallKind::Start) if is_reference => {
             ("a new replica violates the invariant", "")

@@ -65,6 +65,9 @@ fn heading(failure: &Failure) -> String {
 fn fact_lines(failure: &Failure) -> Vec<String> {
     let Failure { node, index, .. } = *failure;
     let (caption, label) = match &failure.symptom {
+        Symptom::State { .. } if node == REFERENCE_NODE => {
+            (format!("State at index {index} (- old build, + new build):"), "state")
+        }
         Symptom::State { .. } => (format!("State at index {index} (- n1, + n{node}):"), "state"),
         Symptom::Result { .. } if node == REFERENCE_NODE => {
             (format!("Result of entry {index} (- old build, + new build):"), "result")

@@ -19,6 +19,9 @@ use whitewater_machine::internal::{
 /// entries in a Go map shows in one run of eight.
 const MAX_REPRODUCTION_ATTEMPTS: u32 = 64;
 
+/// A script with more steps than this is worth another attempt at shrinking.
+const MAX_READABLE_STEPS: usize = 12;
+
 /// The work that shrinking may do. A run costs one unit for each step, and the slow events below cost
 /// more. Unlike a time limit, this gives the same result on every machine.
 const BUDGET: usize = 100_000;
@@ -40,6 +43,21 @@ pub fn reproduce(hosts: &mut Hosts<'_>, script: &Script, conditions: Conditions)
     }
 }
 
+/// Returns true if a failure that did not occur again does so when its commands are generated again. The
+/// generator then changes the reference, which the saved commands cannot repeat.
+pub fn depends_on_generator(hosts: &mut Hosts<'_>, script: &Script) -> bool {
+    (0..3).all(|_| run(hosts, without_commands(script.clone()), Conditions::default()).failure().is_some())
+}
+
+fn without_commands(mut script: Script) -> Script {
+    for step in &mut script.steps {
+        if let Action::Commit(commit) = &mut step.action {
+            (commit.command, commit.text) = (None, None);
+        }
+    }
+    script
+}
+
 pub(super) fn vary(script: &Script, attempt: u32) -> Script {
     Script { variation: script.variation.wrapping_add(attempt), ..script.clone() }
 }
@@ -59,17 +77,18 @@ pub fn shrink_script(
     let original = outcome.failure()?;
     let (best, remaining_budget) = (outcome.clone(), BUDGET);
     let mut shrinker = Shrinker { hosts, original, exemptions, stop_flag, best, remaining_budget };
-    if !shrinker.confirm() {
-        return None;
+    let is_confirmed = shrinker.confirm();
+    if is_confirmed {
+        shrinker.minimise();
     }
-    shrinker.try_last_commits();
-    // Few attempts for each candidate are enough to remove most steps. More then catch the rest of a
-    // failure that shows only with some map orders.
-    for attempts in [1, 3, 24] {
-        while shrinker.remove_steps(attempts) | shrinker.simplify_steps(attempts) {}
-        if attempts > 1 && shrinker.always_fails() {
-            break;
-        }
+    // A run may fail only because the real clock happens to tick between two replicas. The shorter it gets,
+    // the rarer that is, so such a run shrinks only with a real wait in it.
+    let is_stuck =
+        !is_confirmed || (shrinker.best.script.steps.len() > MAX_READABLE_STEPS && !shrinker.always_fails());
+    if is_stuck && shrinker.try_with_sleep() {
+        shrinker.minimise();
+    } else if !is_confirmed {
+        return None;
     }
     shrinker.try_script(&renumbered(&shrinker.best.script), MAX_REPRODUCTION_ATTEMPTS / 2);
     Some(shrinker.best)
@@ -85,26 +104,40 @@ struct Shrinker<'a, 'h> {
 }
 
 impl Shrinker<'_, '_> {
-    /// Returns true if the failure occurs again, if possible without waiting for the real clock.
+    /// Returns true if the failure occurs again.
     fn confirm(&mut self) -> bool {
-        let mut script = self.best.script.clone();
-        let had_sleep = has_sleep(&script);
-        script.steps.retain(|step| step.action != Action::Sleep);
-        // Confirming a hang would take as long as finding it did.
-        if matches!(self.original.symptom, Symptom::Hang(_))
+        let script = self.best.script.clone();
+        // Confirming a slow failure would take as long as finding it did.
+        matches!(self.original.symptom, Symptom::Hang(_))
+            || has_sleep(&script)
             || self.try_script(&script, MAX_REPRODUCTION_ATTEMPTS)
-            || had_sleep
-        {
-            return true;
+    }
+
+    fn minimise(&mut self) {
+        self.try_last_commits();
+        // Few attempts for each candidate are enough to remove most steps. More then catch the rest of a
+        // failure that shows only with some map orders.
+        for attempts in [1, 3, 24] {
+            while self.remove_steps(attempts) | self.simplify_steps(attempts) {}
+            if attempts > 1 && (has_sleep(&self.best.script) || self.always_fails()) {
+                break;
+            }
         }
-        // The run may have failed only because the real clock happened to tick between two replicas.
-        let Some(position) = script.steps.iter().position(|step| step.node != REFERENCE_NODE) else {
+    }
+
+    /// Lets a real second pass after the reference has run. Returns true if the failure shows then.
+    fn try_with_sleep(&mut self) -> bool {
+        let mut script = self.best.script.clone();
+        let position = script.steps.iter().take_while(|step| step.node == REFERENCE_NODE).count();
+        if has_sleep(&script)
+            || position == script.steps.len()
+            || self.hosts.new.declarations().simulated_clock
+        {
             return false;
-        };
-        let node = script.steps[position].node;
-        let position = position + usize::from(script.steps[position].action == Action::RunOldBuild);
-        script.steps.insert(position, Step { node, action: Action::Sleep });
-        !self.hosts.new.declarations().simulated_clock && self.try_script(&script, 1)
+        }
+        script.steps.insert(position, Step { node: REFERENCE_NODE, action: Action::Sleep });
+        self.remaining_budget = BUDGET;
+        self.try_script(&script, 1)
     }
 
     /// Tries only the last entries before the failure. That often works at once, which matters if few runs
@@ -167,11 +200,7 @@ impl Shrinker<'_, '_> {
         // Without the commands before it, a command may be one that the service would never log, and
         // fail just like the bug. Commands that are generated again are valid in their new state.
         if self.original.node == REFERENCE_NODE && fails_alone(self.original) {
-            for step in &mut candidate.steps {
-                if let Action::Commit(commit) = &mut step.action {
-                    (commit.command, commit.text) = (None, None);
-                }
-            }
+            candidate = without_commands(candidate);
         }
         let outcome = run(self.hosts, candidate, Conditions::default());
         if let Verdict::Failed(failure) | Verdict::OldBuildFailed(failure) = &outcome.verdict {

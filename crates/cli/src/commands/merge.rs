@@ -131,7 +131,8 @@ fn find_summaries(path: &Path) -> Vec<PathBuf> {
 
 /// Reads a shard's report, and returns it with the name of its folder.
 fn read_report(file: &Path, program: &str) -> Result<(String, TestReport), String> {
-    let name = file.parent().unwrap_or(file).display().to_string();
+    let name =
+        file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(file).display().to_string();
     let text = read_generated_file(file);
     let text = text.map_err(|error| format!("cannot read {}: {error}", file.display()))?;
     let capsule_path = |capsule: &str| file.with_file_name("failures").join(capsule).display().to_string();

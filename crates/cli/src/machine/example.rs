@@ -3,7 +3,8 @@
 use crate::machine::Worker;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::internal::{
-    MachineCapsule, MachineFailure, Origin, explain, property_of, shrink_script, step_count, symptom_name,
+    MachineCapsule, MachineFailure, Origin, depends_on_generator, explain, property_of, shrink_script,
+    step_count, symptom_name,
 };
 use whitewater_check::exemptions::Exemptions;
 use whitewater_machine::internal::{Failure, Outcome, ScriptKind};
@@ -16,6 +17,8 @@ pub(crate) struct Example {
     pub(super) seed: u64,
     shrunk_from: Option<usize>,
     reproduces: bool,
+    /// Whether it reproduces only if its commands are generated again.
+    depends_on_generator: bool,
 }
 
 impl Example {
@@ -27,7 +30,15 @@ impl Example {
         shrunk_from: Option<usize>,
     ) -> Option<Self> {
         let failure = outcome.failure()?.clone();
-        Some(Self { outcome, failure, scenario, seed, shrunk_from, reproduces: true })
+        Some(Self {
+            outcome,
+            failure,
+            scenario,
+            seed,
+            shrunk_from,
+            reproduces: true,
+            depends_on_generator: false,
+        })
     }
 
     pub(crate) fn failure(&self) -> &Failure {
@@ -48,7 +59,10 @@ impl Example {
         let original_len = self.shrunk_from.unwrap_or(step_count(&self.outcome));
         match shrunk.and_then(|outcome| Self::new(outcome, self.scenario, self.seed, Some(original_len))) {
             Some(shrunk) => *self = shrunk,
-            None => self.reproduces = false,
+            None => {
+                self.reproduces = false;
+                self.depends_on_generator = depends_on_generator(&mut worker.hosts(), &self.outcome.script);
+            }
         }
     }
 
@@ -68,6 +82,15 @@ impl Example {
     /// Explains the run, as the example of a group with one run. `capsule` is the path of its file.
     pub(crate) fn explain(&self, worker: &mut Worker<'_>, capsule: Option<String>) -> MachineFailure {
         let mut hosts = self.shrunk_from.map(|_| worker.hosts());
+        let mut explanation = explain(&self.outcome, &self.failure, hosts.as_mut());
+        if self.depends_on_generator {
+            explanation.cause = Some("the command generator changes the machine".to_owned());
+            explanation.remedy =
+                Some("Let it only read the state, without counting or caching anything.".to_owned());
+        } else if !self.reproduces {
+            explanation.remedy =
+                Some("It passed when it ran again: look for threads and the real clock.".to_owned());
+        }
         MachineFailure {
             symptom: symptom_name(&self.failure),
             property: property_of(&self.failure).name().to_owned(),
@@ -77,8 +100,9 @@ impl Example {
             steps: step_count(&self.outcome),
             shrunk_from: self.shrunk_from,
             reproduces: self.reproduces,
-            capsule,
-            explanation: explain(&self.outcome, &self.failure, hosts.as_mut()),
+            // The seed reproduces what the saved commands cannot.
+            capsule: capsule.filter(|_| !self.depends_on_generator),
+            explanation,
         }
     }
 }

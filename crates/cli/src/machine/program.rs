@@ -139,7 +139,12 @@ impl Connection {
                         "the program printed for {time_limit:?} without responding; check for an endless loop, or raise --step-timeout"
                     )));
                 }
-                Ok(_) | Err(_) => self.keep_output_line(),
+                Ok(_) | Err(_) => {
+                    self.keep_output_line();
+                    if call == "hello" {
+                        self.process.continue_startup();
+                    }
+                }
             }
         }
     }

@@ -139,6 +139,11 @@ impl ExternalProcess {
         self.no_response_reason
     }
 
+    /// Keeps the start timeout in force, although the program has printed a line.
+    pub(crate) fn continue_startup(&mut self) {
+        self.has_responded = false;
+    }
+
     /// Forgets what the program has written to standard error so far.
     pub(crate) fn discard_stderr(&self) {
         self.stderr.iter().for_each(|stderr| _ = stderr.begin_step(self.output.get_ref()));

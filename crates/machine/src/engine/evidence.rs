@@ -19,6 +19,10 @@ pub struct Evidence {
     pub snapshots: u64,
     /// The snapshots that were restored.
     pub restores: u64,
+    /// The restored snapshots that were taken after a command had changed the state.
+    pub nonempty_restores: u64,
+    /// The snapshots that the machine declined.
+    pub declined_snapshots: u64,
     /// The restarts, including those after crashes.
     pub restarts: u64,
     /// The crashes inside a call.
@@ -27,11 +31,16 @@ pub struct Evidence {
     pub upgrades: u64,
     /// The restarts at which the replica's folder was not empty.
     pub restarts_with_files: u64,
+    /// The restarts after which the replica had a state, before any restore.
+    pub restarts_with_state: u64,
     /// The runs in which a replica's state was ahead of its index until it applied the entries again.
     pub runs_ahead: u64,
     /// A reason that the machine gave for declining a snapshot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub declined_reason: Option<String>,
+    /// The fields that the client leaves out of the state, although they could hold data.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub omitted_fields: BTreeSet<String>,
     /// The fields that started empty and never changed. `None` if no run looked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unchanged_fields: Option<BTreeSet<String>>,
@@ -47,7 +56,10 @@ impl Evidence {
             (&mut self.retries, other.retries),
             (&mut self.snapshots, other.snapshots),
             (&mut self.restores, other.restores),
+            (&mut self.nonempty_restores, other.nonempty_restores),
+            (&mut self.declined_snapshots, other.declined_snapshots),
             (&mut self.restarts, other.restarts),
+            (&mut self.restarts_with_state, other.restarts_with_state),
             (&mut self.crashes, other.crashes),
             (&mut self.upgrades, other.upgrades),
             (&mut self.restarts_with_files, other.restarts_with_files),
@@ -55,6 +67,7 @@ impl Evidence {
         ] {
             *count = count.saturating_add(other_count);
         }
+        self.omitted_fields.extend(other.omitted_fields);
         self.declined_reason = self.declined_reason.take().into_iter().chain(other.declined_reason).min();
         self.unchanged_fields =
             self.unchanged_fields.take().into_iter().chain(other.unchanged_fields).reduce(|a, b| &a & &b);

@@ -1,12 +1,12 @@
 //! Runs the reference replica, which generates the log and records the state after each entry.
 //!
-//! In an upgrade, each build has a reference. Their results must be equal, but their states are never
-//! compared with each other, because the new build may have other fields.
+//! In an upgrade, each build has a reference. Their results must be equal, but their states are not
+//! compared as a whole, because the new build may have other fields.
 
 use crate::engine::outcome::{EventKind, Symptom, Verdict};
 use crate::engine::script::{Action, Commit, REFERENCE_NODE, Step};
 use crate::engine::session::{RunResult, Session, request_seed};
-use crate::engine::state::diff::{differences, is_bookkeeping, unchanged_fields};
+use crate::engine::state::diff::{Difference, differences, is_bookkeeping, unchanged_fields};
 use crate::engine::state::{ExpectedText, is_rejection};
 use crate::protocol::{Call, Entry};
 use std::borrow::Cow;
@@ -34,6 +34,8 @@ pub(super) struct Reference {
     /// The state after each number of entries, from 0.
     pub(super) states: Vec<ExpectedText>,
     pub(super) results: Vec<ExpectedText>,
+    /// The number of entries after which the state had first changed. `None` if it never did.
+    pub(super) first_change: Option<usize>,
     /// The request number and the position of each command that was not a retry.
     requests: Vec<(u32, usize)>,
 }
@@ -84,6 +86,7 @@ impl Log {
         let mut response = session.start_replica(REFERENCE_NODE, is_old)?;
         session.initial_state = session.required(response.state.take(), "`state`")?;
         session.check_invariant(&mut response)?;
+        session.evidence.omitted_fields.extend(response.omitted.into_iter().flatten().filter(|_| !is_old));
         let mut reference =
             Reference { states: vec![session.initial_state.clone().into()], ..Reference::default() };
         let takes_configurations = session.all_declarations().all(|build| build.configurations);
@@ -137,12 +140,18 @@ impl Log {
                 session.fail(Symptom::Result { expected: expected.as_str().to_owned(), found: result })
             );
         }
+        if let Some(old_state) = self.old.states.get(position + 1).filter(|_| !carries_state_over(session)) {
+            compare_with_old_build(session, old_state, &state)?;
+        }
         let previous_state = &reference.states[position];
         if retry_of.is_some() {
             check_retry(session, previous_state, &state)?;
         } else if is_command {
             reference.requests.push((commit.request, position));
-            count_command(session, previous_state, &state, &result);
+            if reference.first_change.is_none() && has_changed(session, previous_state, &state) {
+                reference.first_change = Some(position + 1);
+            }
+            count_command(session, reference, &result);
         }
         reference.states.push(state.into());
         reference.results.push(result.into());
@@ -195,15 +204,30 @@ fn check_retry(session: &mut Session<'_, '_>, before: &ExpectedText, after: &str
     }
 }
 
-fn count_command(session: &mut Session<'_, '_>, before: &ExpectedText, after: &str, result: &str) {
+fn count_command(session: &mut Session<'_, '_>, reference: &Reference, result: &str) {
     // Only what the build under test does is evidence for it.
-    if session.replica.is_old {
-        return;
+    if !session.replica.is_old {
+        session.evidence.commands += 1;
+        session.evidence.rejected_commands += u64::from(is_rejection(result));
+        session.evidence.runs_with_changes = u64::from(reference.first_change.is_some());
     }
-    session.evidence.commands += 1;
-    session.evidence.rejected_commands += u64::from(is_rejection(result));
-    if session.evidence.runs_with_changes == 0 && has_changed(session, before, after) {
-        session.evidence.runs_with_changes = 1;
+}
+
+/// Returns true if an upgraded replica keeps state from the old build, in a snapshot or in files.
+fn carries_state_over(session: &Session<'_, '_>) -> bool {
+    session.all_declarations().all(|build| !build.no_snapshots)
+        || session.all_declarations().all(|build| build.durable)
+}
+
+/// Compares the plain values that both builds have. If no replica carries state over, nothing else would show
+/// that the new build gives an old entry another meaning.
+fn compare_with_old_build(session: &Session<'_, '_>, old_state: &ExpectedText, state: &str) -> RunResult {
+    match differences(old_state.as_str(), state, "").iter().any(Difference::is_changed_value) {
+        true => {
+            Err(session
+                .fail(Symptom::State { expected: old_state.as_str().to_owned(), found: state.to_owned() }))
+        }
+        false => Ok(()),
     }
 }
 

@@ -169,7 +169,10 @@ impl<'r, 's, 'h> Replica<'r, 's, 'h> {
     }
 
     fn is_declined(&mut self, response: &mut Response) -> bool {
-        response.declined.take().map(|reason| self.session.evidence.declined_reason = Some(reason)).is_some()
+        let Some(reason) = response.declined.take() else { return false };
+        self.session.evidence.declined_snapshots += 1;
+        self.session.evidence.declined_reason = Some(reason);
+        true
     }
 
     fn persist(&mut self, number: u32) -> RunResult {
@@ -227,6 +230,8 @@ impl<'r, 's, 'h> Replica<'r, 's, 'h> {
         self.session.replica.follows_upgrade |= is_upgrade || snapshot.follows_upgrade;
         self.session.evidence.upgrades += u64::from(is_upgrade && source != self.node);
         self.session.evidence.restores += 1;
+        self.session.evidence.nonempty_restores +=
+            u64::from(self.reference().first_change.is_some_and(|first| first <= position));
         self.horizon = self.horizon.max(snapshot.horizon);
         self.set_applied(position);
         // Raft stores a snapshot before it restores it, so a crash in the restore leads to it again.
@@ -264,6 +269,9 @@ impl<'r, 's, 'h> Replica<'r, 's, 'h> {
         if response.crashed {
             return self.crash(CallKind::Start, crash_at);
         }
+        let has_state = |state: &String| keeps_files && !self.reference().states[0].matches(state);
+        self.session.evidence.restarts_with_state +=
+            u64::from(response.state.as_ref().is_some_and(has_state));
         if let Some(reported) = response.applied {
             let last_given = self.log.index_at(last_given);
             if reported > last_given {

@@ -112,17 +112,16 @@ fn summary_lines(failure: &MachineFailure) -> Vec<String> {
 fn detail_lines(failure: &MachineFailure, is_complete: bool) -> Vec<String> {
     let explanation = &failure.explanation;
     let mut lines = Vec::from_iter(cause_line(failure).into_iter().chain(explanation.remedy.clone()));
-    lines.extend(
-        (!failure.reproduces)
-            .then(|| "It passed when it ran again: look for threads and the real clock.".to_owned()),
-    );
     let scenario =
         (failure.scenario != ScriptKind::Replicas).then(|| format!(" of {}", failure.scenario.name()));
     let size = match failure.shrunk_from {
-        Some(original) => format!("shrunk from {} to {}", pluralize(original as u64, "step"), failure.steps),
-        None => format!("not shrunk, {}", pluralize(failure.steps as u64, "step")),
+        Some(original) if original > failure.steps => {
+            format!(", shrunk from {original} steps to {}", failure.steps)
+        }
+        Some(_) => String::new(),
+        None => format!(", not shrunk, {}", pluralize(failure.steps as u64, "step")),
     };
-    lines.push(format!("Seed {}{}, {size}:", failure.seed, scenario.unwrap_or_default()));
+    lines.push(format!("Seed {}{}{size}:", failure.seed, scenario.unwrap_or_default()));
     let steps = explanation.why.iter().map(|step| format!("  {}", printable(step)));
     if is_complete {
         lines.extend(steps.chain(explanation.facts.iter().map(|fact| printable(fact))));

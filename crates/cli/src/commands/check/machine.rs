@@ -27,5 +27,13 @@ pub(super) fn check_machine(target: &MachineTarget) -> Result<String, CliError> 
             );
         }
     }
-    Ok(format!("  ok   state machine {} follows the protocol\n", printable(&target.declarations().name)))
+    // Unknown fields in `hello` are ignored, so a misspelt declaration shows only by its absence here.
+    let declarations = serde_json::json!(target.declarations());
+    let declared = declarations.as_object().into_iter().flatten().filter(|(_, value)| **value == true);
+    let names = Vec::from_iter(declared.map(|(name, _)| name.as_str()));
+    let names = if names.is_empty() { "nothing".to_owned() } else { names.join(", ") };
+    Ok(format!(
+        "  ok   state machine {} follows the protocol, and declares {names}\n",
+        printable(&target.declarations().name)
+    ))
 }

@@ -96,6 +96,34 @@ fn incompatible_upgrades_are_found() {
 }
 
 #[test]
+fn changed_rule_is_found_without_snapshots_but_a_new_field_passes() {
+    let project = Project::new("no-snapshots", "");
+    project.set_upgrade("no-snapshots", "no-snapshots+new-field");
+    project.run(&["test", "--only", "upgrade"], 0);
+    project.set_upgrade("no-snapshots", "no-snapshots+longer-lease");
+    assert_found(&project, &["--only", "upgrade"], "applies an old entry differently");
+}
+
+#[test]
+fn generator_that_changes_the_machine_is_named() {
+    let text = Project::new("generator", "generator-writes").run(&["test", "--fail-fast"], 1);
+    assert_contains(&text, "Likely cause: the command generator changes the machine.");
+    assert_contains(&text, "whitewater replay machine/replicas --seed 1");
+}
+
+#[test]
+fn pass_says_what_it_could_not_compare() {
+    assert_contains(
+        &Project::new("declines-often", "declines-often").run(&["test"], 0),
+        "note: the state machine declined",
+    );
+    assert_contains(
+        &Project::new("unread-files", "disk+ignores-files").run(&["test"], 0),
+        "not tested: durable state",
+    );
+}
+
+#[test]
 fn correct_machines_pass() {
     for variants in ["plain", "chatty", "runs-ahead", "disk", "disk+reports-index", "disk+runs-ahead"] {
         let text = Project::new(variants, variants).run(&["test"], 0);
@@ -121,7 +149,7 @@ fn pass_without_evidence_is_incomplete() {
     for (variants, reason) in [
         ("idle", "no command changed the state"),
         ("rejects", "every command was rejected"),
-        ("declines", "every snapshot was declined (not implemented)"),
+        ("declines", "every snapshot with data was declined (not implemented)"),
         ("disk+no-files", "wrote no file"),
         ("huge", "exceeds the limit of 4 MiB"),
     ] {

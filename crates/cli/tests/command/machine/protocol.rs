@@ -49,6 +49,15 @@ fn protocol_violations_name_the_call_and_the_problem() {
     assert_contains(&text, "without responding");
 }
 
+#[cfg(unix)]
+#[test]
+fn log_line_does_not_shorten_the_start_timeout() {
+    let project = Project::new("banner", "");
+    project.write("slow.sh", "echo loading; sleep 600");
+    let args = ["check", "--machine", "sh slow.sh", "--start-timeout", "900ms", "--step-timeout", "1ms"];
+    assert_contains(&project.run(&args, 2), "did not respond within 0.9 s");
+}
+
 #[test]
 fn bad_setup_is_a_usage_error() {
     let project = Project::new("setup", "");

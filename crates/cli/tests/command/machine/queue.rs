@@ -54,7 +54,11 @@ fn decode(data: &[u8], format: &str) -> serde_json::Result<State> {
 #[ignore = "the other tests start it as their program"]
 fn host() {
     if env::var_os("WHITEWATER_MACHINE").is_some() {
-        if is("disk") { serve::<Queue<true>>() } else { serve::<Queue<false>>() }
+        match (is("disk"), is("no-snapshots")) {
+            (true, _) => serve::<Queue<true>>(),
+            (false, true) => serve::<Queue<false, false>>(),
+            (false, false) => serve::<Queue<false>>(),
+        }
     }
 }
 
@@ -84,12 +88,12 @@ struct State {
     locks: Vec<u64>,
 }
 
-pub(super) struct Queue<const DURABLE: bool> {
+pub(super) struct Queue<const DURABLE: bool, const SNAPSHOTS: bool = true> {
     state: Arc<Mutex<State>>,
     env: Env,
 }
 
-impl<const DURABLE: bool> Queue<DURABLE> {
+impl<const DURABLE: bool, const SNAPSHOTS: bool> Queue<DURABLE, SNAPSHOTS> {
     fn get(&self) -> State {
         self.state.lock().unwrap().clone()
     }
@@ -119,8 +123,10 @@ impl<const DURABLE: bool> Queue<DURABLE> {
                 let first =
                     free_jobs.min_by_key(|(name, _)| if is("map-order") { hasher.hash_one(name) } else { 0 });
                 let Some((name, job)) = first else { return Err("no free job") };
-                (job.owner, job.until) =
-                    (if is("node-id") { self.env.node() } else { command.client }, now + 30);
+                (job.owner, job.until) = (
+                    if is("node-id") { self.env.node() } else { command.client },
+                    now + if is("longer-lease") { 31 } else { 30 },
+                );
                 return Ok(Some(if is("new-result") { name.to_uppercase() } else { name.clone() }));
             }
             _ => {}
@@ -164,7 +170,8 @@ impl<const DURABLE: bool> Queue<DURABLE> {
     }
 }
 
-impl<const DURABLE: bool> Machine for Queue<DURABLE> {
+impl<const DURABLE: bool, const SNAPSHOTS: bool> Machine for Queue<DURABLE, SNAPSHOTS> {
+    const SNAPSHOTS: bool = SNAPSHOTS;
     const DURABLE: bool = DURABLE;
     const DEDUPLICATES: bool = !DURABLE;
 
@@ -173,7 +180,7 @@ impl<const DURABLE: bool> Machine for Queue<DURABLE> {
     }
 
     fn start(env: &Env) -> Self {
-        let stored = DURABLE.then(|| fs::read(env.dir().join("db")).ok()).flatten();
+        let stored = (DURABLE && !is("ignores-files")).then(|| fs::read(env.dir().join("db")).ok()).flatten();
         let mut state: State = stored.map(|data| decode(&data, "new-files").unwrap()).unwrap_or_default();
         if is("forgets-jobs") {
             state.jobs.clear();
@@ -186,6 +193,7 @@ impl<const DURABLE: bool> Machine for Queue<DURABLE> {
             random.pick(&["add", "add", "take", "done"]).to_owned(),
             random.pick(&["a", "b", "c"]).to_owned(),
         );
+        self.state.lock().unwrap().next_id += u64::from(is("generator-writes"));
         let (client, serial) = (random.client(), random.serial());
         serde_json::to_vec(&Command { op, job, at: random.now_ms() / 1_000, client, serial }).unwrap()
     }
@@ -221,7 +229,7 @@ impl<const DURABLE: bool> Machine for Queue<DURABLE> {
     }
 
     fn snapshot(&mut self) -> Snapshot {
-        if is("declines") {
+        if is("declines") || (is("declines-often") && self.get().next_id > 1) {
             return Snapshot::declined("not implemented");
         }
         let (live_state, mut state) = (Arc::clone(&self.state), self.get());
@@ -249,7 +257,11 @@ impl<const DURABLE: bool> Machine for Queue<DURABLE> {
 
     fn state(&self) -> impl Debug {
         // The two builds of an upgrade may show their state in different forms.
-        (self.get(), is("new-field").then_some("added"), is("shows-node").then(|| self.env.node()))
+        (
+            self.get(),
+            BTreeMap::from_iter(is("new-field").then_some(("added", 1))),
+            is("shows-node").then(|| self.env.node()),
+        )
     }
 
     fn invariant(&self) -> Result<(), String> {

@@ -19,12 +19,22 @@ pub struct Difference {
     pub path: String,
     /// The start of the path that does not depend on data, such as `jobs`.
     pub field: String,
-    /// Whether the field is a number or a null in the initial state, and not a collection.
+    /// Whether the field is a number, a null or a tuple in the initial state, and not a collection of data.
     is_scalar_field: bool,
     /// The value in the first state. `None` if it has nothing at this path.
     pub left: Option<String>,
     /// The value in the second state.
     pub right: Option<String>,
+}
+
+impl Difference {
+    /// Returns true if both states have a plain value here, as opposed to a difference in their form.
+    #[must_use]
+    pub fn is_changed_value(&self) -> bool {
+        let is_plain =
+            |value: &Option<String>| value.as_ref().is_some_and(|text| !text.ends_with([']', '}']));
+        is_plain(&self.left) && is_plain(&self.right)
+    }
 }
 
 /// Lists the differences between two states, sorted by key.
@@ -119,7 +129,8 @@ impl<'n, 'a> Place<'n, 'a> {
                 field_len: path.len(),
                 path,
                 initial: Some(node),
-                is_scalar_field: matches!(node.content, Content::Atom),
+                is_scalar_field: matches!(node.content, Content::Atom)
+                    || (matches!(node.content, Content::List(_)) && !node.is_empty()),
             },
             None => Self { path, initial: None, ..*self },
         }

@@ -43,7 +43,10 @@ impl TestReport {
         };
         let causes: Vec<(&Cause, &CauseOccurrences)> =
             self.causes.new.iter().filter(needs_new_entry).collect();
-        if causes.is_empty() || !(verbose || self.suggests_known_failures) {
+        if causes.is_empty()
+            || self.exemptions.accepts_all_causes()
+            || !(verbose || self.suggests_known_failures)
+        {
             return output;
         }
         // One bug in a state machine has a cause for each field that it affects, so its list is always long.

@@ -105,6 +105,13 @@ impl TestReport {
             let ellipsis = if fields.count() > names.len() { ", ..." } else { "" };
             lines.push(("not reached", format!("no command changed {}{ellipsis}", names.join(", "))));
         }
+        let omitted_fields = Vec::from_iter(
+            machine.evidence.omitted_fields.iter().take(MAX_LISTED_FIELDS).map(|field| printable(field)),
+        );
+        if !omitted_fields.is_empty() {
+            lines
+                .push(("not tested", format!("fields that are not compared: {}", omitted_fields.join(", "))));
+        }
         lines.extend(coverage_gaps(machine).into_iter().map(|gap| ("not tested", gap.to_owned())));
         lines
     }
@@ -122,7 +129,17 @@ impl TestReport {
             let runs = pluralize(machine.evidence.runs_ahead, "run");
             format!("in {runs} a snapshot contained later entries than its index; the replicas still agreed")
         });
-        skipped_note.into_iter().chain(ahead_note).collect()
+        let declined_note =
+            machine.evidence.declined_reason.as_ref().filter(|_| machine.failures.is_empty()).map(|reason| {
+                let (declined, persisted) = (machine.evidence.declined_snapshots, machine.evidence.snapshots);
+                let total = pluralize(declined.saturating_add(persisted), "snapshot");
+                format!(
+                    "the state machine declined {} of {total}: {}",
+                    format_number(declined),
+                    printable(reason)
+                )
+            });
+        skipped_note.into_iter().chain(declined_note).chain(ahead_note).collect()
     }
 }
 
@@ -140,13 +157,13 @@ fn missing_evidence(machine: &MachineResults) -> Option<String> {
         "no command changed the state; check the generated commands, and what is compared as the state"
     } else if !has_replica_runs {
         return None;
-    } else if let (Some(reason), 0) = (&evidence.declined_reason, evidence.snapshots) {
+    } else if let (Some(reason), 0) = (&evidence.declined_reason, evidence.nonempty_restores) {
         return Some(format!(
-            "every snapshot was declined ({}); if there are none, declare that",
+            "every snapshot with data was declined ({}); if there are none, declare that",
             printable(reason)
         ));
     } else if evidence.restarts == 0
-        || (!declared.no_snapshots && evidence.restores == 0)
+        || (!declared.no_snapshots && evidence.nonempty_restores == 0)
         || (declared.deduplicates && evidence.retries == 0)
     {
         "too few runs to test restarts, snapshots and retries; raise the budget"
@@ -186,6 +203,10 @@ fn coverage_gaps(machine: &MachineResults) -> Vec<&'static str> {
     let declared = &machine.declared;
     let gaps = [
         (machine.filtered, "other scenarios; run without --only and `skip`"),
+        (
+            declared.durable && machine.evidence.restarts_with_state == 0,
+            "durable state; the compared state was empty after every restart, so add what is in the files",
+        ),
         (declared.no_snapshots, "snapshots; the state machine declares that it has none"),
         (
             declared.durable && machine.evidence.crashes == 0,
