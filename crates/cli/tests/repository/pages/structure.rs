@@ -1,4 +1,4 @@
-//! Checks the manual's layout and length. The README links to seven guides and to an index page,
+//! Checks the manual's layout and length. The README links to the guides and to an index page,
 //! and the index page links to every other page.
 
 use std::collections::BTreeSet;
@@ -8,11 +8,22 @@ use super::links::link_targets;
 use super::{MANUAL_DIR, manual_pages, read_page};
 use crate::REPO_ROOT;
 
-const GUIDE_NAMES: [&str; 7] =
-    ["ci", "debugging", "getting-started", "limits", "other-languages", "scenarios", "testing-your-raft"];
+const GUIDE_NAMES: [&str; 8] = [
+    "ci",
+    "debugging",
+    "getting-started",
+    "limits",
+    "other-languages",
+    "scenarios",
+    "state-machines",
+    "testing-your-raft",
+];
 
 const MAX_GUIDE_WORDS: usize = 10_000;
 const MAX_MANUAL_WORDS: usize = 38_000;
+
+/// The pages about state machines have a limit of their own, because most readers need either them or the rest.
+const MAX_STATE_MACHINE_WORDS: usize = 2_500;
 
 fn guide_pages() -> impl Iterator<Item = String> {
     GUIDE_NAMES.into_iter().map(|name| format!("{MANUAL_DIR}/{name}.md"))
@@ -71,7 +82,15 @@ fn the_guides_are_within_their_word_limit() {
 
 #[test]
 fn the_manual_is_within_its_word_limit() {
-    let total_words = word_count(manual_pages().filter(|name| name.starts_with(MANUAL_DIR)));
+    let pages = manual_pages().filter(|name| name.starts_with(MANUAL_DIR));
+    let (machine_pages, other_pages): (Vec<_>, Vec<_>) =
+        pages.partition(|name| name.ends_with("/state-machines.md"));
+    let (machine_words, total_words) =
+        (word_count(machine_pages.into_iter()), word_count(other_pages.into_iter()));
+    assert!(
+        machine_words <= MAX_STATE_MACHINE_WORDS,
+        "the pages about state machines have {machine_words} words; the limit is {MAX_STATE_MACHINE_WORDS}"
+    );
     assert!(
         total_words <= MAX_MANUAL_WORDS,
         "the manual has {total_words} words; the limit is {MAX_MANUAL_WORDS}"
