@@ -46,7 +46,7 @@ class Shelf:
         return self.items.pop(self.pick())
 
     def label(self, command: Command) -> object:
-        return command["id"]
+        return list(command["id"])
 
     def pick(self) -> str:
         return min(self.items)

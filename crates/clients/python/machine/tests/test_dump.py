@@ -11,6 +11,7 @@ import io
 import itertools
 import json
 import logging
+import queue
 import random
 import sqlite3
 import sys
@@ -67,6 +68,24 @@ class Versioned(dict[str, int]):
         self.version = version
 
 
+class Reaper(threading.Thread):
+    def __init__(self, deadline: int) -> None:
+        super().__init__()
+        self.deadline = deadline
+
+
+class Lazy:
+    @functools.cached_property
+    def expiry(self) -> dict[str, int]:
+        return {}
+
+
+def filled(target: queue.Queue[int], *items: int) -> object:
+    for item in items:
+        target.put(item)
+    return target
+
+
 def dump(value: object) -> str:
     return json.dumps(Dumper().dump(value), sort_keys=True, allow_nan=False)
 
@@ -107,6 +126,9 @@ class DumpTest(unittest.TestCase):
         resources = Box(a=threading.Lock(), b=logging.getLogger(), c=sys.stdin, d=threading.Thread(), e=dump)
         pairs: list[tuple[object, object]] = [
             ((1, 2), [1, 2]),
+            (after_read(Lazy(), lambda lazy: lazy.expiry), Lazy()),
+            (Reaper(1), Reaper(1)),
+            (filled(queue.PriorityQueue(), 1, 2, 3), filled(queue.PriorityQueue(), 3, 2, 1)),
             (deque([1]), [1]),
             (1, 1.0),
             (Level.LOW, 1),
@@ -145,6 +167,8 @@ class DumpTest(unittest.TestCase):
             *({Node(1)}, {Node(1), Node(1)}, array.array("i", [1]), array.array("i", [2]), io.BytesIO(b"b")),
             *(itertools.count(1), itertools.count(2), hashlib.sha256(b"a"), hashlib.sha256(b"b"), range(1), range(2)),
             *(random.Random(1), random.Random(2), linked_list([1, 2, 3]), linked_list([1, 3, 2])),
+            *([(1, 2)], [[1, 2]], Reaper(1), Reaper(2), Lazy(), after_read(Lazy(), lambda z: z.expiry.update(a=1))),
+            *(filled(queue.Queue(), 7, 8), filled(queue.Queue(), 8, 7), b"\0", b"%00", {"'1'": 0}, {("1", 2): 0}),
             *(clique([1, 2]), clique([1, 3]), nested(5000, 1), nested(5000, 2)),
             *(database(f"INSERT INTO {rows}") for rows in ("bag VALUES (1)", "bag VALUES (1), (1)")),
             *(database(f"INSERT INTO keyed VALUES ('a', {n})") for n in (1, 2)),
@@ -157,10 +181,23 @@ class DumpTest(unittest.TestCase):
         state = {"db": database("INSERT INTO keyed VALUES ('a', 1)"), 7: {"x"}, "account": Account([2])}
         expected = {
             "db": {"keyed": {"a": {"id": "a", "n": 1}}, "bag": {}},
-            "<7>": {"x": True},
+            "7": {"x": True},
             "account": {"<class>": "Account", "history": [2]},
         }
         self.assertEqual(Dumper().dump(state), expected)
+
+    def test_keys_need_no_escapes(self) -> None:
+        keys = Dumper().dump({0: 1, "0": 1, b"\x04key": 1, ("a", b"b", 1): 1})
+        self.assertEqual(list(keys), ["0", "'0'", "<b'%04key'>", "<('a', <b'b'>, 1)>"])
+
+    def test_omit_matches_a_mangled_name(self) -> None:
+        self.assertEqual(Dumper(omit=["__value"]).dump(Slots(1)), {"<class>": "Slots"})
+
+    def test_omissions_list_only_what_could_hold_data(self) -> None:
+        quiet = Box(a=threading.Lock(), b=logging.getLogger(), c=threading.Timer(1, print), d=Env(1, None, print))
+        state = Box(quiet=quiet, hooks=[dump, nested], groups=defaultdict(set), account=Account(), chosen=filled)
+        expected = ["groups (default entries of a defaultdict)", "account.total (cached_property)"]
+        self.assertEqual(Dumper(omit=["chosen"]).omissions(state), [*expected, "hooks[*] (function)"])
 
     def test_factory_that_hands_out_ids_is_not_called(self) -> None:
         ids = itertools.count()

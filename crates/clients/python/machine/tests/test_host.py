@@ -44,6 +44,35 @@ def result(source: str) -> Any:
     return response["results"][0]
 
 
+def start(options: str) -> Any:
+    return talk(f"serve(Box, print, apply=print, snapshots=False, {options})", START)[0]
+
+
+class StateTest(unittest.TestCase):
+    def test_class_level_container_is_state_once_it_changes(self) -> None:
+        source = "class Box: owners, prices = {}, {'a': 1}\ndef apply(box, command): box.owners['a'] = command\n"
+        states = [response["state"] for response in talk(source + SERVE, START, APPLY)]
+        self.assertEqual(states, [{}, {"owners": {"a": 1}}])
+
+    def test_selection_without_content_is_an_error(self) -> None:
+        for selection in ("{}.items", "(1, {}.items)", "{'a': {}.items}", "__import__('threading').Lock()"):
+            self.assertIn("never compared", start(f"state=lambda box: {selection}")["error"])
+
+    def test_unmatched_omit_is_mentioned(self) -> None:
+        self.assertEqual([note.split()[0] for note in start("omit=['typo']")["omitted"]], ["typo"])
+        self.assertNotIn("omitted", start(""))
+
+    def test_invariant_may_return_its_violations(self) -> None:
+        for verdict in ("[]", "''", "{}", "set()", "True"):
+            self.assertEqual(start(f"invariant=lambda box: {verdict}"), {"reply": "start", "state": {}})
+        self.assertEqual(start("invariant=lambda box: ['a']")["invariant"], "the invariant returned ['a']")
+
+    def test_machine_is_named_after_the_class_in_a_lambda(self) -> None:
+        for new, name in (("Box(str(env))", "Box"), ("queue.Queue(env.node)", "Queue")):
+            hello = talk(f"import queue\nserve(lambda env: {new}, print)", {"call": "hello", "protocol": 1})
+            self.assertEqual(hello[0]["name"], name)
+
+
 class ClockTest(unittest.TestCase):
     def test_every_clock_shows_the_request_time(self) -> None:
         readings = result("""

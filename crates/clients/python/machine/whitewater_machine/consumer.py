@@ -43,7 +43,8 @@ def serve_consumer(
     definition = Definition(
         name=name or default_name(new),
         declarations={"deduplicates": deduplicates, "isolated": isolated},
-        omit=names(omit) | syncobj.library_attributes(),
+        omit=names(omit),
+        library_attributes=syncobj.library_attributes(),
         new=lambda env: syncobj.Replica(build(env)),
         generate=lambda random, replica: replica.propose(command(random, replica.machine)),
         apply=syncobj.Replica.apply,

@@ -8,18 +8,20 @@ from __future__ import annotations
 
 import json
 import os
+import re
 from collections import defaultdict, deque
 from collections.abc import Iterable
 from typing import Any
 
 from .errors import UsageError
-from .shapes import CLASS, MAX_EXACT_INT, Attributes, Fields, Label, Unreadable, reader
+from .shapes import CLASS, MAX_EXACT_INT, TUPLE, Attributes, Fields, Label, Unreadable, layout_of, left_out_data, reader
 
 _MAX_DEPTH = 32
 # Each container takes at least three bytes of the 4 MiB that a state can have.
 _MAX_CONTAINERS = 4 * 2**20 // 3
-_QUOTED = frozenset("<'\"")
-"""A string key that starts with one of these is quoted, so that it cannot be mistaken for another key."""
+_needs_quotes = re.compile(r"""[<'"]|-?[0-9]+$""").match
+"""Whether a string key could be mistaken for another key."""
+_MANGLING = re.compile(r"^_[^_].*?(?=__)")
 
 _canonical = json.JSONEncoder(ensure_ascii=False, sort_keys=True).encode
 
@@ -36,6 +38,9 @@ class Dumper:
     def __init__(self, omit: Iterable[str] = (), folder: str | None = None) -> None:
         """`omit` names attributes to leave out. Paths in `folder` are written relative to it."""
         self._omit = frozenset(omit)
+        self._omits_private = any(name.startswith("__") for name in self._omit)
+        self.unmatched = set(self._omit)
+        """The names in `omit` that no attribute has had so far."""
         # The resolved path goes first, because it may contain the other, as /private/tmp does.
         self._folders = (os.path.realpath(folder), os.path.normpath(folder), folder) if folder else ()
         self._open: set[int] = set()
@@ -43,6 +48,8 @@ class Dumper:
 
     def dump(self, value: object) -> Any:
         self._containers = 0
+        # A tuple at the top only groups the parts of a state or a result.
+        value = list(value) if type(value) is tuple else value
         try:
             try:
                 return self._tree(value, 0)
@@ -56,14 +63,39 @@ class Dumper:
                 "list the attribute in omit=[...], or select what to compare with state= or result="
             ) from None
 
+    def omissions(self, root: object) -> list[str]:
+        """Returns `path (type)` for what the dump leaves out although it could hold data, from the top down."""
+        found: list[str] = []
+        # Readers create objects. Holding on to them keeps every `id` unique.
+        seen: dict[int, object] = {}
+        queue: deque[tuple[str, Any]] = deque([("", root)])
+        while queue:
+            path, value = queue.popleft()
+            if id(value) in seen:
+                continue
+            seen[id(value)] = value
+            if what := left_out_data(value):
+                found.append(f"{path.lstrip('.') or 'the state'} ({what})")
+            parts = self._read(value)
+            if isinstance(parts, Fields):
+                derived = [name for name in layout_of(type(value)).derived if not self._is_omitted(name)]  # type: ignore[arg-type]
+                found += [f"{path}.{name} (cached_property)".lstrip(".") for name in derived]
+                queue += [(f"{path}.{name}", part) for name, part in parts.items()]
+            elif isinstance(parts, dict):
+                # The keys at the top are usually names that `state=` chose.
+                queue += [(f"{path}[*]" if path else str(key), part) for key, part in parts.items()]
+            elif isinstance(parts, list):
+                queue += [(f"{path}[*]" if path else f"[{n}]", part) for n, part in enumerate(parts)]
+        return list(dict.fromkeys(found))
+
     def _tree(self, value: Any, depth: int) -> Any:
         kind = type(value)
         if kind is str:
             return self._relative(value) if self._folders else value
         if (kind is int and -MAX_EXACT_INT <= value <= MAX_EXACT_INT) or value is None or kind is bool:
             return value
-        parts = value if kind is dict or kind is list or kind is tuple else self._read(value)
-        if not isinstance(parts, (dict, list, tuple)):
+        parts = value if kind is dict or kind is list else self._read(value)
+        if not isinstance(parts, (dict, list)):
             return parts
         self._containers += 1
         if self._containers > _MAX_CONTAINERS:
@@ -85,7 +117,7 @@ class Dumper:
         named, sparse = isinstance(parts, Fields), isinstance(parts, Attributes)
         for key, item in parts.items():
             # Most keys are plain strings, and a call for each would double the time.
-            is_plain = named or (type(key) is str and key[:1] not in _QUOTED and not self._folders)
+            is_plain = named or (type(key) is str and not self._folders and not _needs_quotes(key))
             name = key if is_plain else self._key(key, depth)
             try:
                 dumped = self._tree(item, depth)
@@ -102,24 +134,40 @@ class Dumper:
         return found
 
     def _key(self, key: object, depth: int) -> str:
-        """Writes keys that are not strings in angle brackets, so that 1 and "1" differ."""
+        """Writes keys of different types differently, so that 1 and "1" differ."""
         if type(key) is Label:
             return str(key)
         dumped = self._tree(key, depth)
         if type(dumped) is str:
-            return repr(dumped) if isinstance(key, str) and dumped[:1] in _QUOTED else dumped
-        return f"<{dumped}>" if type(dumped) is int else f"<{_canonical(dumped)}>"
+            return repr(dumped) if isinstance(key, str) and _needs_quotes(dumped) else dumped
+        return str(dumped) if type(dumped) is int else f"<{_key_text(dumped)}>"
 
     def _read(self, value: object) -> Any:
         parts = value if isinstance(value, Fields) else reader(type(value))(value)  # type: ignore[arg-type]
-        if type(parts) is Attributes and not self._omit.isdisjoint(parts):
-            return Attributes({name: part for name, part in parts.items() if name not in self._omit})
+        if type(parts) is Attributes and (self._omits_private or not self._omit.isdisjoint(parts)):
+            return Attributes({name: part for name, part in parts.items() if not self._is_omitted(name)})
         return self._relative(parts) if type(parts) is str else parts
+
+    def _is_omitted(self, attribute: str) -> bool:
+        # Python stores `self.__started` as `_Machine__started`.
+        matches = self._omit & {attribute, _MANGLING.sub("", attribute)}
+        self.unmatched -= matches
+        return bool(matches)
 
     def _relative(self, text: str) -> str:
         for folder in self._folders:
             text = text.replace(folder, "<dir>")
         return text
+
+
+def _key_text(dumped: Any) -> str:
+    """Avoids double quotes, which a report would escape."""
+    if isinstance(dumped, dict):
+        return "{" + ", ".join(f"{name!r}: {_key_text(dumped[name])}" for name in sorted(dumped)) + "}"
+    if isinstance(dumped, list):
+        items = dumped[:-1] if dumped[-1:] == [TUPLE] else dumped
+        return f"({', '.join(map(_key_text, items))})"
+    return dumped if isinstance(dumped, str) and dumped.startswith("<b'") else repr(dumped)
 
 
 class _Graph:

@@ -6,7 +6,7 @@ import functools
 import gc
 import inspect
 from base64 import b64decode, b64encode
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
@@ -18,10 +18,11 @@ from .crashes import CrashPoints
 from .dump import Dumper, TooLarge
 from .env import Env, NodeId
 from .errors import UsageError, describe
-from .shapes import CLASS, attributes
+from .shapes import CLASS, attributes, is_left_out, remember_class_containers
 
 Message = dict[str, Any]
 PROTOCOL = 1
+_MAX_OMITTED = 10
 
 
 @dataclass
@@ -43,6 +44,7 @@ class Definition:
     applied: Callable[[Any], Any] | None = None
     validate: Callable[[Any], None] | None = None
     text: Callable[[Any], str] | None = None
+    library_attributes: frozenset[str] = frozenset()
 
 
 class Host:
@@ -56,6 +58,7 @@ class Host:
         self._own_ids: dict[str, NodeId] = {}
         self._persist_later: Callable[[], Any] | None = None
         self._crash_points: CrashPoints | None = None
+        remember_class_containers()
 
     def handle(self, request: Message) -> Message:
         call = request["call"]
@@ -91,13 +94,27 @@ class Host:
         self._clock.reset()
         randomness.seed_globals(request["seed"])
         self._folder = request.get("dir")
-        self._dumper = Dumper(self._definition.omit, self._folder)
+        self._dumper = Dumper(self._definition.omit | self._definition.library_attributes, self._folder)
         with self._crashing(request):
             self._machine = self._finish(self._definition.new(Env(request["node"], self._folder, self._crash_point)))
         if self._definition.validate:
             self._definition.validate(self._machine)
         self._own_ids = {name: value for name, value in attributes(self._machine).items() if type(value) is NodeId}
-        return {**self._applied(), **self._observe()}
+        return {**self._applied(), **self._observe(), **self._omitted()}
+
+    def _omitted(self) -> Message:
+        selected = self._select()
+        if self._definition.state:
+            _check_selection(selected, self._machine)
+        omitted = self._dumper.omissions(selected)
+        # This is no error, because the attribute may appear later.
+        unmatched = sorted(self._definition.omit & self._dumper.unmatched)
+        omitted += [f"{name} (in omit=, but a new machine has no such attribute)" for name in unmatched]
+        return {"omitted": omitted[:_MAX_OMITTED]} if omitted else {}
+
+    def _select(self) -> Any:
+        select = self._definition.state
+        return self._finish(select(self._machine)) if select else self._machine
 
     def _applied(self) -> Message:
         if self._definition.applied is None:
@@ -187,7 +204,7 @@ class Host:
     def _observe(self) -> Message:
         select = self._definition.state
         try:
-            state = self._dumper.dump(self._finish(select(self._machine)) if select else self._machine)
+            state = self._dumper.dump(self._select())
         except TooLarge:
             return {"state_too_large": True}
         if state is None and not select:
@@ -211,7 +228,22 @@ class Host:
             return describe(error)
         if isinstance(verdict, (str, BaseException)):
             return str(verdict) if verdict else None
+        if isinstance(verdict, Collection):
+            return f"the invariant returned {verdict!r}" if len(verdict) else None
         return None if verdict is None or verdict else f"the invariant returned {verdict!r}"
+
+
+def _check_selection(selected: Any, machine: object) -> None:
+    """Rejects a `state=` that names something without content, such as `items` for `items()`."""
+    parts = selected.values() if type(selected) is dict else selected if type(selected) in (list, tuple) else ()
+    # A selection such as `vars(machine)` includes the machine's callbacks. They are only listed as omitted.
+    held = {id(value) for value in attributes(machine).values()}
+    methods = [part for part in parts if inspect.isroutine(part) and id(part) not in held and id(selected) not in held]
+    for part in [selected, *methods]:
+        if inspect.isroutine(part):
+            raise UsageError(f"state: got the function `{part.__name__}`, which is never compared; call it")
+        if is_left_out(part):
+            raise UsageError(f"state: got a {type(part).__name__}, which is never compared; return the machine's data")
 
 
 def _snapshot_response(snapshot: object) -> Message:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import dis
+import functools
 import inspect
 import os
 import sys
@@ -44,7 +46,7 @@ def serve(
     state: selects what replicas must agree on. The default is every attribute.
     omit: names of attributes, at any depth, that may differ between replicas, such as metrics and caches.
     result: selects what is compared of each result of `apply`.
-    invariant: reports a violation by returning False or a message, or with `assert`.
+    invariant: reports a violation by returning False, a message or a non-empty collection, or with `assert`.
 
     The next four default to the machine's methods of the same names. Like those, they take the machine first.
 
@@ -104,7 +106,22 @@ def check_functions(**functions: object) -> None:
 
 
 def default_name(new: object) -> str:
-    return new.__name__ if isinstance(new, type) else os.path.splitext(os.path.basename(sys.argv[0]))[0]
+    if isinstance(new, functools.partial):
+        return default_name(new.func)
+    kind = _first_callee(new) if inspect.isfunction(new) and new.__name__ == "<lambda>" else new
+    return kind.__name__ if isinstance(kind, type) else os.path.splitext(os.path.basename(sys.argv[0]))[0]
+
+
+def _first_callee(function: Any) -> object:
+    """Finds `Bank` in `lambda env: bank.Bank(env.dir)`. The name is needed before a machine can be built."""
+    scope = {**function.__globals__, **inspect.getclosurevars(function).nonlocals}
+    found = None
+    for step in dis.get_instructions(function):
+        if found is None and step.opname in ("LOAD_GLOBAL", "LOAD_DEREF"):
+            found = scope.get(step.argval)
+        elif inspect.ismodule(found) and step.opname in ("LOAD_ATTR", "LOAD_METHOD"):
+            found = getattr(found, step.argval, None)
+    return found
 
 
 def names(omit: Iterable[str]) -> frozenset[str]:

@@ -1,29 +1,36 @@
 """Decides which part of each type of object is state.
 
 A reader looks at one object, and returns a JSON scalar, a list or `Fields` of its parts, or a dict of its entries.
-Values that behave alike read alike (a tuple and a list, 1 and 1.0). A tag such as `<Decimal 1.5>` keeps other
+Values that behave alike read alike (a deque and a list, 1 and 1.0). A tag such as `<Decimal 1.5>` keeps other
 values apart from the strings that a careless snapshot turns them into.
 """
 
 from __future__ import annotations
 
+import contextlib
+import copy
 import dataclasses
+import dis
 import enum
 import functools
 import math
 import re
+import sys
 import types
 import zlib
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable
 from datetime import datetime, timezone
 from typing import Any
+from urllib.parse import quote_from_bytes
 
 from .errors import summary
 from .tables import read_tables
 
 MAX_EXACT_INT = 2**53
 CLASS = "<class>"
+TUPLE = "<tuple>"
+"""Follows a tuple's items, because a tuple does not equal the list that JSON turns it into."""
 _HEAP_TYPE = 1 << 9
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")
 
@@ -38,6 +45,15 @@ _RESOURCE_CLASSES = frozenset(
     "functools.partial operator.attrgetter operator.itemgetter random.SystemRandom sqlite3.Cursor "
     f"_csv.writer _json.Scanner {__package__}.Env {__package__}.Substitute".split()
 )
+_LOGGING_PACKAGES = frozenset(["logging", "loguru", "structlog"])
+_DATALESS_CLASSES = frozenset(
+    "AbstractEventLoop Barrier Condition Env Event Handle Lock lock module RLock Semaphore Substitute SystemRandom "
+    "Thread".split()
+)
+_MUTABLE_CONTAINERS = (bytearray, deque, dict, list, set)
+
+_initial_contents: dict[tuple[type, str], object] = {}
+"""A copy of each class-level container, from before the first replica."""
 
 
 class Fields(dict[str, Any]):
@@ -59,33 +75,131 @@ def reader(kind: type) -> Callable[[Any], Any]:
     if issubclass(kind, tuple) and hasattr(kind, "_fields"):
         return lambda value: Fields(zip(value._fields, value))
     for base in kind.__mro__:
-        package = str(base.__module__).partition(".")[0]
+        package = _package(base)
         name = f"{package}.{base.__name__}"
         if read := _READERS.get(name):
             return _with_attributes(read) if base is not kind and name in _EXTENSIBLE else read
         # A base class without fields, such as `asyncio.Protocol`, is only an interface.
         if name in _RESOURCE_CLASSES or (package in _RESOURCE_PACKAGES and vars(base).get("__slots__") != ()):
-            return lambda _: None
+            return _nothing if _is_known(kind) or package in _LOGGING_PACKAGES else _extended_resource
     return _native if any(map(_has_native_state, kind.__mro__)) else _instance
 
 
-def attributes(value: object) -> Attributes:
-    slots, derived = _layout(type(value))  # type: ignore[arg-type]
-    found = Attributes(getattr(value, "__dict__", ()))
-    for name in slots:
-        found[name] = getattr(value, name, None)
-    for name in derived:
-        found.pop(name, None)
-    return found
+def is_left_out(value: object) -> bool:
+    return reader(type(value)) is _nothing  # type: ignore[arg-type]
+
+
+def left_out_data(value: object) -> str | None:
+    """Describes what the reader leaves out of `value`, if that could hold data."""
+    kind = type(value)
+    if isinstance(value, defaultdict) and _is_pure(value.default_factory):
+        return "default entries of a defaultdict"
+    if isinstance(value, Counter):
+        return "zero counts of a Counter"
+    if not is_left_out(value):
+        return None
+    dataless = any(base.__name__ in _DATALESS_CLASSES or _package(base) in _LOGGING_PACKAGES for base in kind.__mro__)
+    return None if dataless else "function" if isinstance(value, types.BuiltinFunctionType) else kind.__name__
+
+
+def _nothing(_: object) -> None:
+    return None
+
+
+def _extended_resource(value: object) -> Attributes | None:
+    return _added_attributes(value) or None
+
+
+def _package(kind: type) -> str:
+    return str(kind.__module__).partition(".")[0]
+
+
+def _is_known(kind: type) -> bool:
+    """Whether a class belongs to the standard library, or to another package that this module knows."""
+    package = _package(kind)
+    return package in sys.stdlib_module_names or package in _RESOURCE_PACKAGES or package == __package__
+
+
+def _added_attributes(value: object) -> Attributes:
+    inherited = _inherited_names(type(value))  # type: ignore[arg-type]
+    return Attributes({name: part for name, part in attributes(value).items() if name not in inherited})
 
 
 @functools.cache
-def _layout(kind: type) -> tuple[list[str], list[str]]:
-    """Returns the slots, and the attributes that only record how an object was built or read."""
+def _inherited_names(kind: type) -> frozenset[str]:
+    """Returns the attributes that the known base classes assign."""
+    members = [member for base in kind.__mro__ if _is_known(base) for member in vars(base).values()]
+    steps = [step for m in members if isinstance(m, types.FunctionType) for step in dis.get_instructions(m)]
+    return frozenset(step.argval for step in steps if step.opname == "STORE_ATTR")
+
+
+def attributes(value: object) -> Attributes:
+    layout = layout_of(type(value))  # type: ignore[arg-type]
+    found = Attributes(getattr(value, "__dict__", ()))
+    for name in layout.slots:
+        found[name] = getattr(value, name, None)
+    # These only record how an object was built or read.
+    for name in (*layout.derived, "__orig_class__", "__pydantic_fields_set__"):
+        found.pop(name, None)
+    for name, create in layout.lazy.items():
+        if name not in found:
+            found[name] = create(value)
+    for owner, name in layout.shared:
+        if name not in found and not _is_unchanged(owner, name):
+            found[name] = vars(owner).get(name)
+    return found
+
+
+@dataclasses.dataclass
+class Layout:
+    slots: list[str]
+    lazy: dict[str, Callable[[Any], Any]]
+    """Cached properties that only create a container, which the machine then fills."""
+    derived: list[str]
+    """Other cached properties. Evaluating one could change the machine, and only some replicas have read it."""
+    shared: list[tuple[type, str]]
+    """Containers at class level."""
+
+
+@functools.cache
+def layout_of(kind: type) -> Layout:
     members = [(base, name, member) for base in kind.__mro__ for name, member in vars(base).items()]
     slots = [n for base, n, m in members if isinstance(m, types.MemberDescriptorType) and "__slots__" in vars(base)]
-    cached = [name for _, name, member in members if isinstance(member, functools.cached_property)]
-    return slots, [*cached, "__orig_class__", "__pydantic_fields_set__"]
+    visible = {name: member for _, name, member in reversed(members)}
+    cached = {name: member.func for name, member in visible.items() if isinstance(member, functools.cached_property)}
+    lazy = {name: create for name, create in cached.items() if _is_pure(create)}
+    shared = [(base, name) for base in kind.__mro__ for name in _class_containers(base)]
+    return Layout(slots, lazy, [name for name in cached if name not in lazy], shared)
+
+
+def _class_containers(kind: type) -> list[str]:
+    """Ignores installed libraries, which keep caches and registries in their classes."""
+    if _is_known(kind) or "-packages" in str(getattr(sys.modules.get(kind.__module__), "__file__", "")):
+        return []
+    return [n for n, member in vars(kind).items() if issubclass(type(member), _MUTABLE_CONTAINERS) and n[:2] != "__"]
+
+
+def remember_class_containers() -> None:
+    """Lets `attributes` leave out constant tables, which may differ between versions of a correct machine."""
+    pending, seen = [object], set()
+    while pending:
+        kind = pending.pop()
+        if id(kind) in seen:
+            continue
+        seen.add(id(kind))
+        pending += type.__subclasses__(kind)
+        for name in _class_containers(kind):
+            # A container that cannot be copied is always compared.
+            with contextlib.suppress(Exception):
+                _initial_contents[kind, name] = copy.deepcopy(vars(kind)[name])
+
+
+def _is_unchanged(owner: type, name: str) -> bool:
+    try:
+        return bool(_initial_contents[owner, name] == vars(owner)[name])
+    except (KeyError, RecursionError, ValueError):
+        # There is no copy, or the items have a cycle or an `==` without a truth value.
+        return False
 
 
 def _instance(value: object) -> Attributes:
@@ -96,7 +210,7 @@ def _instance(value: object) -> Attributes:
 
 def _with_attributes(read: Callable[[Any], Any]) -> Callable[[Any], Any]:
     def read_both(value: Any) -> Any:
-        found = attributes(value)
+        found = _added_attributes(value)
         return Attributes(found, **{"<items>": read(value)}) if found else read(value)
 
     return read_both
@@ -146,7 +260,17 @@ def _float(value: float) -> float | str:
 
 
 def _bytes(value: Any) -> str:
-    return f"<{bytes(value)!r}>"
+    # A report would escape backslashes a second time.
+    return f"<b'{quote_from_bytes(bytes(value), ' !#$&()*+,/:;<=>?@[]^`{|}')}'>"
+
+
+def _queue(value: Any) -> list[Any]:
+    items = list(value.queue if hasattr(value, "queue") else value._queue)
+    if any(base.__name__ == "PriorityQueue" for base in type(value).__mro__):
+        # A heap's layout depends on its history. It may hold items that it never had to compare.
+        with contextlib.suppress(TypeError):
+            return sorted(items)
+    return items
 
 
 def _enum(value: enum.Enum) -> Any:
@@ -227,7 +351,7 @@ _PURE_NAMES = frozenset(
 )
 _EXTENSIBLE = frozenset(
     f"{kind.__module__}.{kind.__name__}" for kind in (Counter, defaultdict, deque, dict, list, OrderedDict, set, tuple)
-)
+) | {"asyncio.Queue", "queue.Queue"}
 _READERS: dict[str, Callable[[Any], Any]] = {
     "builtins.NoneType": lambda _: None,
     "builtins.bool": bool,
@@ -248,12 +372,13 @@ _READERS: dict[str, Callable[[Any], Any]] = {
     "types.SimpleNamespace": _instance,
     "weakref.ReferenceType": lambda value: [value()],
     "builtins.weakref": lambda value: [value()],
-    "asyncio.Queue": lambda value: list(value._queue),
+    "builtins.tuple": lambda value: [*value, TUPLE],
+    **dict.fromkeys(["asyncio.Queue", "queue.Queue"], _queue),
     "_io.BytesIO": lambda value: None if value.closed else _bytes(value.getvalue()),
     "_io.StringIO": lambda value: None if value.closed else value.getvalue(),
     "pathlib.PurePath": str,
     **dict.fromkeys(["builtins.bytes", "builtins.bytearray", "builtins.memoryview", "mmap.mmap"], _bytes),
-    **dict.fromkeys(["builtins.list", "builtins.tuple", "builtins.dict_values", "collections.deque"], list),
+    **dict.fromkeys(["builtins.list", "builtins.dict_values", "collections.deque"], list),
     **dict.fromkeys(["builtins.dict_keys", "builtins.dict_items", "sortedcontainers.SortedList", "sqlite3.Row"], list),
     **dict.fromkeys(["builtins.set", "builtins.frozenset"], _members),
     **dict.fromkeys(["sortedcontainers.SortedSet", "_weakrefset.WeakSet"], _members),
