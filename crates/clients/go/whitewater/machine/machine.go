@@ -27,6 +27,7 @@ type Spec[M any] struct {
 
 	// State selects the replicated state. The default is the whole machine. It is compared by reflection, including
 	// unexported fields, but not locks, channels, functions, loggers, metrics, files, connections or timers.
+	// A passing test lists those that could hold data.
 	State func(M) any
 	// Result selects the part of a command's result that must be equal on all replicas. The default is all of it.
 	Result func(result any) any
@@ -72,7 +73,7 @@ type Calls[M any] struct {
 	Apply func(m M, entries []Entry, respond func(result any))
 	// Snapshot captures the state. An error declines the snapshot, and does not fail the run.
 	Snapshot func(M) (Snapshot, error)
-	// Restore replaces the state with the snapshot of the given index and term.
+	// Restore replaces the state with the snapshot of the given index and term. In some calls, reads are short.
 	Restore func(m M, index, term uint64, data io.Reader) error
 	// Configurations is true if Apply also receives membership changes.
 	Configurations bool

@@ -70,6 +70,18 @@ func (r *response) message(name, value string) {
 	r.text = dump.AppendMessage(r.text, value)
 }
 
+// messages omits an empty list.
+func (r *response) messages(name string, values []string) {
+	if len(values) == 0 {
+		return
+	}
+	r.raw(name, []byte{'['})
+	for _, value := range values {
+		r.text = append(dump.AppendMessage(r.text, value), ',')
+	}
+	r.text[len(r.text)-1] = ']'
+}
+
 func (r *response) number(name string, value uint64) {
 	r.raw(name, nil)
 	r.text = strconv.AppendUint(r.text, value, 10)

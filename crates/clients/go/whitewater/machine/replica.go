@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 
 	"whitewater/machine/internal/dump"
 )
@@ -37,8 +38,12 @@ func (p *replica[M]) start(r *request, out *response) error {
 		p.machine = p.spec.New(p.env)
 		return nil
 	})
-	if err != nil || p.spec.Applied == nil {
+	if err != nil {
 		return err
+	}
+	out.messages("omitted", p.dumper.Omitted())
+	if p.spec.Applied == nil {
+		return nil
 	}
 	var applied uint64
 	if err := p.run("Applied", func() { applied = p.spec.Applied(p.machine) }); err != nil {
@@ -139,12 +144,41 @@ func (p *replica[M]) persist(out *response) error {
 }
 
 func (p *replica[M]) restore(r *request, out *response) error {
-	return p.change("Restore", r, out, func() error {
-		if err := p.calls.Restore(p.machine, r.Index, r.Term, bytes.NewReader(r.Data)); err != nil {
+	data := &snapshotReader{rest: r.Data, short: mix(r.Seed)&1 == 0}
+	restored := false
+	err := p.change("Restore", r, out, func() error {
+		if err := p.calls.Restore(p.machine, r.Index, r.Term, data); err != nil {
 			return fmt.Errorf("Restore failed: %w", err)
 		}
+		restored = true
 		return nil
 	})
+	if err != nil && !restored && data.short {
+		return fmt.Errorf("%w\n  the reads were short, as a file's or a connection's may be; "+
+			"if Restore calls Read, use io.ReadFull or io.ReadAll", err)
+	}
+	return err
+}
+
+// snapshotReader returns only half of what it could from each Read if short is true, as io.Reader allows.
+type snapshotReader struct {
+	rest  []byte
+	short bool
+}
+
+func (r *snapshotReader) Read(buffer []byte) (int, error) {
+	if len(r.rest) == 0 {
+		return 0, io.EOF
+	}
+	if len(buffer) > len(r.rest) {
+		buffer = buffer[:len(r.rest)]
+	}
+	if r.short {
+		buffer = buffer[:(len(buffer)+1)/2]
+	}
+	count := copy(buffer, r.rest)
+	r.rest = r.rest[count:]
+	return count, nil
 }
 
 func (p *replica[M]) close() error {

@@ -138,6 +138,43 @@ func TestFailuresBecomeErrors(t *testing.T) {
 	converse(t, Spec[*journal]{}, `{"call":"hello","protocol":1}`, `{"reply":"hello","error":"Spec.New is nil`)
 }
 
+func TestStartListsOmittedFieldsThatCouldHoldData(t *testing.T) {
+	type worker struct {
+		mutex          sync.Mutex
+		env            *Env
+		pending, ready chan string
+		done           chan struct{}
+		hooks          map[string]func()
+	}
+	spec := journalSpec()
+	spec.State = func(*journal) any {
+		w := &worker{pending: make(chan string, 1), ready: make(chan string)}
+		return []*worker{w, w}
+	}
+	converse(t, spec, start,
+		`{"reply":"start","state":[{},{}],"omitted":["worker.pending (chan string)","worker.hooks (map[string]func())"]}`)
+}
+
+func TestSomeRestoresHaveShortReads(t *testing.T) {
+	calls := journalCalls
+	calls.Restore = func(_ *journal, _, _ uint64, data io.Reader) error {
+		if count, _ := data.Read(make([]byte, 64)); count != 4 {
+			return errors.New("truncated")
+		}
+		return nil
+	}
+	s, failures := newServer(journalSpec(), calls), 0
+	defer s.discard()
+	for seed := uint64(0); seed < 20; seed++ {
+		s.answer(&request{Call: "start"})
+		got := s.answer(&request{Call: "restore", Seed: seed, Data: []byte("data")})
+		failures += strings.Count(string(got), "the reads were short")
+	}
+	if failures == 0 || failures == 20 {
+		t.Errorf("%d of 20 restores had short reads", failures)
+	}
+}
+
 func TestOversizedState(t *testing.T) {
 	spec := journalSpec()
 	spec.State = func(*journal) any { return make([]byte, 5<<20) }

@@ -41,7 +41,11 @@ func codecOf(t reflect.Type) *codec {
 
 func (c *codec) build(t reflect.Type) encoder {
 	if isOmitted(t) {
-		return func(d *Dumper, _ unsafe.Pointer) { d.write("null") }
+		note := omissionNoter(t)
+		return func(d *Dumper, p unsafe.Pointer) {
+			note(d, p)
+			d.write("null")
+		}
 	}
 	if isOpaque(t) {
 		return refuse(t)
@@ -96,15 +100,30 @@ func structEncoder(t reflect.Type) encoder {
 		offset     uintptr
 		codec      *codec
 	}
+	type omission struct {
+		place  string
+		offset uintptr
+		note   encoder
+	}
 	var fields []field
+	var omissions []omission
 	for i := 0; i < t.NumField(); i++ {
-		if f := t.Field(i); !isOmittedField(t, f) {
-			place := strings.TrimPrefix(t.Name()+"."+f.Name, ".")
+		f := t.Field(i)
+		place := strings.TrimPrefix(t.Name()+"."+f.Name, ".")
+		switch {
+		case isInternalField(t, f):
+		case isOmitted(f.Type):
+			omissions = append(omissions, omission{place, f.Offset, omissionNoter(f.Type)})
+		default:
 			fields = append(fields, field{`"` + f.Name + `":`, place, f.Offset, codecOf(f.Type)})
 		}
 	}
 	return func(d *Dumper, p unsafe.Pointer) {
 		outer := d.field
+		for _, o := range omissions {
+			d.field = o.place
+			o.note(d, unsafe.Add(p, o.offset))
+		}
 		d.open('{')
 		for i := range fields {
 			f := &fields[i]

@@ -33,6 +33,8 @@ type Dumper struct {
 	path  path
 	// field is the struct field being written, for errors.
 	field string
+	// omitted describes what the dump has left out although it could hold data.
+	omitted []string
 }
 
 // abort is the panic that ends a dump early.
@@ -54,6 +56,9 @@ func (d *Dumper) Result(result any) ([]byte, error) {
 		d.dynamic(v, v.IsValid() && codecOf(v.Type()).fieldless)
 	})
 }
+
+// Omitted returns "field (type)" for the first values that the last dump left out although they could hold data.
+func (d *Dumper) Omitted() []string { return d.omitted }
 
 func (d *Dumper) dump(write func()) (text []byte, err error) {
 	*d = Dumper{out: d.out[:0], dir: d.dir, path: path{near: d.path.near[:0]}}

@@ -62,10 +62,65 @@ func isOmittedItself(t reflect.Type) bool {
 // loggerNames does not match any suffix, because an AuditLogger may hold state.
 var loggerNames = set("Logger", "logger", "ILogger")
 
-func isOmittedField(owner reflect.Type, field reflect.StructField) bool {
+// maxOmitted is the protocol's limit for the list of omitted values.
+const maxOmitted = 10
+
+// dataTypes are the omitted types that could hold data.
+var dataTypes = set("os.File", "os.Root", "bufio.Reader", "bufio.Writer", "bufio.ReadWriter", "encoding/json.Encoder",
+	"encoding/gob.Encoder", "math/rand.Rand", "math/rand/v2.Rand")
+
+// couldHoldData is for a type for which isOmitted is true.
+func couldHoldData(t reflect.Type) bool {
+	for !isOmittedItself(t) {
+		if t.Kind() == reflect.Map && t.Key().Kind() == reflect.Chan {
+			return true
+		}
+		t = t.Elem()
+	}
+	switch t.Kind() {
+	case reflect.Chan:
+		// Channels of empty values are signals or semaphores, and those of times belong to timers.
+		return t.Elem().Size() > 0 && t.Elem() != timeType
+	case reflect.Func:
+		return !inPackage(t, omittedPackages...)
+	}
+	return dataTypes[qualifiedName(t)]
+}
+
+// omissionNoter writes nothing. It adds an omitted value to Dumper.Omitted if the value could hold data.
+func omissionNoter(t reflect.Type) encoder {
+	if !couldHoldData(t) {
+		return func(*Dumper, unsafe.Pointer) {}
+	}
+	return func(d *Dumper, p unsafe.Pointer) {
+		// An unbuffered channel holds nothing. A nil one may get a buffer later.
+		if v := reflect.NewAt(t, p).Elem(); t.Kind() != reflect.Chan || v.IsNil() || v.Cap() > 0 {
+			d.noteOmitted(t)
+		}
+	}
+}
+
+func (d *Dumper) noteOmitted(t reflect.Type) {
+	place := d.field
+	if place == "" {
+		place = "the state"
+	}
+	note := place + " (" + t.String() + ")"
+	for _, known := range d.omitted {
+		if known == note {
+			return
+		}
+	}
+	if len(d.omitted) < maxOmitted {
+		d.omitted = append(d.omitted, note)
+	}
+}
+
+// isInternalField is true for padding, and for the bookkeeping of generated code.
+func isInternalField(owner reflect.Type, field reflect.StructField) bool {
 	// A field named state is protobuf's only in a generated message.
 	isMessage := inPackage(owner.Field(0).Type, "google.golang.org/protobuf/internal")
-	return field.Name == "_" || strings.HasPrefix(field.Name, "XXX_") || isOmitted(field.Type) ||
+	return field.Name == "_" || strings.HasPrefix(field.Name, "XXX_") ||
 		isMessage && (field.Name == "state" || field.Name == "sizeCache")
 }
 
