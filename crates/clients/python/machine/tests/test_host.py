@@ -51,8 +51,9 @@ def start(options: str) -> Any:
 class StateTest(unittest.TestCase):
     def test_class_level_container_is_state_once_it_changes(self) -> None:
         source = "class Box: owners, prices = {}, {'a': 1}\ndef apply(box, command): box.owners['a'] = command\n"
-        states = [response["state"] for response in talk(source + SERVE, START, APPLY)]
-        self.assertEqual(states, [{}, {"owners": {"a": 1}}])
+        started, applied, restarted = talk(source + SERVE, START, APPLY, START)
+        self.assertEqual([started["state"], applied["state"]], [{}, {"owners": {"a": 1}}])
+        self.assertRegex(restarted["error"], "Box.owners.*isolated=True")
 
     def test_selection_without_content_is_an_error(self) -> None:
         for selection in ("{}.items", "(1, {}.items)", "{'a': {}.items}", "__import__('threading').Lock()"):

@@ -18,7 +18,7 @@ from .crashes import CrashPoints
 from .dump import Dumper, TooLarge
 from .env import Env, NodeId
 from .errors import UsageError, describe
-from .shapes import CLASS, attributes, is_left_out, remember_class_containers
+from .shapes import CLASS, attributes, is_left_out, layout_of, remember_class_containers
 
 Message = dict[str, Any]
 PROTOCOL = 1
@@ -58,6 +58,7 @@ class Host:
         self._own_ids: dict[str, NodeId] = {}
         self._persist_later: Callable[[], Any] | None = None
         self._crash_points: CrashPoints | None = None
+        self._first_class_state: dict[str, Any] = {}
         remember_class_containers()
 
     def handle(self, request: Message) -> Message:
@@ -100,7 +101,21 @@ class Host:
         if self._definition.validate:
             self._definition.validate(self._machine)
         self._own_ids = {name: value for name, value in attributes(self._machine).items() if type(value) is NodeId}
-        return {**self._applied(), **self._observe(), **self._omitted()}
+        response = {**self._applied(), **self._observe(), **self._omitted()}
+        # A durable machine may have loaded its class attributes from its files.
+        if "state" in response and not self._definition.state and not self._folder:
+            self._check_class_state(response["state"])
+        return response
+
+    def _check_class_state(self, state: Any) -> None:
+        """Replicas in one process share class attributes, so a new one would differ for no visible reason."""
+        for owner, name in layout_of(type(self._machine)).shared:  # type: ignore[arg-type]
+            content = state.get(name) if isinstance(state, dict) else None
+            if self._first_class_state.setdefault(name, content) != content:
+                raise UsageError(
+                    f"new: the class attribute {owner.__name__}.{name} still holds the previous replica's data; "
+                    "create it in __init__, or pass isolated=True"
+                )
 
     def _omitted(self) -> Message:
         selected = self._select()
