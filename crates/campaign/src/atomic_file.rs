@@ -144,9 +144,10 @@ mod tests {
             rename_patterns.iter().any(|pattern| fs::read_to_string(file).unwrap().contains(pattern))
         });
         files.sort();
+        // The sandbox renames only scratch folders, which are not results.
         assert_eq!(
             files,
-            ["campaign/src/atomic_file.rs", "cli/src/output/report_folder.rs"]
+            ["campaign/src/atomic_file.rs", "cli/src/machine/sandbox.rs", "cli/src/output/report_folder.rs"]
                 .map(|file| crates_dir.join(file))
         );
     }

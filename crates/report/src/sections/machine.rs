@@ -1,11 +1,9 @@
 //! Formats the failures of a state machine.
 
 use crate::encoding::tagged::{TaggedDocument, TaggedLine, json_document, json_line};
-use crate::outcome::failure_items::FailureItem;
-use crate::outcome::status::Status;
 use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
 use crate::subject::shell_quote;
-use crate::text::format::{format_number, pluralize, printable};
+use crate::text::format::{pluralize, printable};
 use crate::text::styled::StyledText;
 use serde::Serialize;
 use std::cmp::Reverse;
@@ -30,7 +28,7 @@ const MAX_ROWS_PER_FACT: usize = 4;
 const JSON_FORMAT_NAME: &str = "whitewater/machine-run";
 
 /// The failures of a campaign, worst last. Symptoms with the same likely cause count as one failure.
-fn distinct_failures(results: &MachineResults) -> Vec<MachineFailure> {
+pub(crate) fn distinct_failures(results: &MachineResults) -> Vec<MachineFailure> {
     let mut failures = results.failures.clone();
     let identity = |failure: &MachineFailure| {
         let cause = failure.explanation.cause.as_ref().unwrap_or(&failure.symptom);
@@ -55,7 +53,7 @@ fn title(failure: &MachineFailure) -> String {
 }
 
 /// The command that runs a failure's example with `subcommand`.
-fn rerun_command(prefix: &str, subcommand: &str, failure: &MachineFailure) -> String {
+pub(crate) fn rerun_command(prefix: &str, subcommand: &str, failure: &MachineFailure) -> String {
     match &failure.capsule {
         Some(path) => format!("{prefix} {subcommand} {}", shell_quote(path)),
         None => format!("{prefix} {subcommand} {} --seed {}", failure.scenario.name(), failure.seed),
@@ -78,25 +76,6 @@ pub(crate) fn failure_sections(results: &MachineResults, verbose: bool) -> Vec<(
     failures.iter().enumerate().map(section).collect()
 }
 
-/// The failures for JUnit, GitHub and Markdown.
-pub(crate) fn failure_items(results: &MachineResults) -> Vec<FailureItem> {
-    let item = |failure: MachineFailure| FailureItem {
-        status: Status::Violated,
-        title: format!("state machine: {} ({})", failure.symptom, failure.property),
-        causal_events: String::new(),
-        failure_rate: format!(
-            "{} of {}",
-            format_number(failure.runs),
-            pluralize(results.total_runs().wanted, "run")
-        ),
-        example_run: format!("seed {} of {}", failure.seed, failure.scenario.name()),
-        details: detail_lines(&failure, false),
-        replay_command: Some(rerun_command(&results.command, "replay", &failure)),
-        capsule_path: failure.capsule,
-    };
-    distinct_failures(results).into_iter().map(item).collect()
-}
-
 fn cause_line(failure: &MachineFailure) -> Option<String> {
     failure.explanation.cause.as_ref().map(|cause| format!("Likely cause: {cause}."))
 }
@@ -109,7 +88,7 @@ fn summary_lines(failure: &MachineFailure) -> Vec<String> {
 }
 
 /// The cause, the steps and the difference. Unless `is_complete` is set, they are cut to fit 80x24.
-fn detail_lines(failure: &MachineFailure, is_complete: bool) -> Vec<String> {
+pub(crate) fn detail_lines(failure: &MachineFailure, is_complete: bool) -> Vec<String> {
     let explanation = &failure.explanation;
     let mut lines = Vec::from_iter(cause_line(failure).into_iter().chain(explanation.remedy.clone()));
     let scenario =

@@ -1,10 +1,12 @@
 //! The part of a test's result that concerns the user's state machine: what was tested, and whether that
 //! is enough to pass.
 
-use crate::outcome::test_report::TestReport;
+use crate::outcome::failure_items::FailureItem;
+use crate::outcome::test_report::{Status, TestReport};
+use crate::sections::machine::{detail_lines, distinct_failures, rerun_command};
 use crate::subject::{CommandOptions, with_project_flags};
 use crate::text::format::{format_number, pluralize, printable};
-use whitewater_campaign::internal::{MachineResults, RunCounts};
+use whitewater_campaign::internal::{MachineFailure, MachineResults, RunCounts};
 use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::Cause;
 use whitewater_machine::internal::{Evidence, ScriptKind};
@@ -62,6 +64,25 @@ pub(super) fn is_machine_cause(cause: &Cause) -> bool {
 /// The name of the machine in the result line.
 pub(crate) fn machine_label(machine: &MachineResults) -> String {
     format!("state machine {}", printable(&machine.declared.name)).trim_end().to_owned()
+}
+
+/// The failures for JUnit, GitHub and Markdown.
+pub(super) fn machine_failure_items(results: &MachineResults) -> Vec<FailureItem> {
+    let item = |failure: MachineFailure| FailureItem {
+        status: Status::Violated,
+        title: format!("state machine: {} ({})", failure.symptom, failure.property),
+        causal_events: String::new(),
+        failure_rate: format!(
+            "{} of {}",
+            format_number(failure.runs),
+            pluralize(results.total_runs().wanted, "run")
+        ),
+        example_run: format!("seed {} of {}", failure.seed, failure.scenario.name()),
+        details: detail_lines(&failure, false),
+        replay_command: Some(rerun_command(&results.command, "replay", &failure)),
+        capsule_path: failure.capsule,
+    };
+    distinct_failures(results).into_iter().map(item).collect()
 }
 
 fn runs_of(machine: &MachineResults, scenario: ScriptKind) -> Option<RunCounts> {

@@ -2,10 +2,10 @@
 //! reproduce, the state machine's failures, hung runs and missing runs.
 
 use crate::outcome::failure_items::FailureItem;
+use crate::outcome::test_report::machine::machine_failure_items;
 use crate::outcome::test_report::{Regressions, Status, TestReport};
 use crate::sections::failure_groups::{HungRun, RetriedFailure, RetryResult};
 use crate::sections::headline::property_heading;
-use crate::sections::machine;
 use crate::subject::shell_quote;
 use crate::text::format::{format_number, pluralize};
 use whitewater_campaign::shard::Shard;
@@ -20,7 +20,7 @@ impl TestReport {
         reproduced_failures
             .map(|failure| self.saved_failure_item(failure))
             .chain(regression_items)
-            .chain(self.machine.iter().flat_map(machine::failure_items))
+            .chain(self.machine.iter().flat_map(machine_failure_items))
             .chain(hung_run_items)
             .chain(self.too_frequent_known_failures().map(|(_, item)| item))
             .chain(self.incomplete_testing_failure())
