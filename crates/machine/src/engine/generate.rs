@@ -67,7 +67,7 @@ pub fn generate(kind: ScriptKind, seed: u64, new: &Declarations, old: Option<&De
     let old = old.filter(|_| kind == ScriptKind::Upgrade);
     let declared = |has: fn(&Declarations) -> bool| has(new) && old.is_none_or(has);
     let mut enabled = |is_possible: bool| !random.one_in(3) && is_possible;
-    let features = Features {
+    let mut features = Features {
         waits: enabled(kind != ScriptKind::Clock),
         retries: enabled(declared(|build| build.deduplicates)),
         configurations: enabled(declared(|build| build.configurations)),
@@ -76,6 +76,8 @@ pub fn generate(kind: ScriptKind, seed: u64, new: &Declarations, old: Option<&De
         restarts: enabled(true),
         crashes: enabled(new.durable),
     };
+    // After a crash, restoring a snapshot would overwrite the damage before it shows.
+    features.snapshots &= !features.crashes || random.one_in(2);
     let mut generator = Generator { random, features, ..Generator::default() };
     generator.draw_script(kind, old.is_some());
     Script { seed: mix(seed, kind as u64), variation: 0, steps: generator.steps }
@@ -276,7 +278,7 @@ impl Generator {
 
     /// Returns 0 for no crash. The number of crash points in a call is unknown, but usually small.
     fn draw_crash_point(&mut self) -> u32 {
-        let max_point = self.random.pick(&[2, 4, 8, 32]);
+        let max_point = self.random.pick(&[2, 4, 4, 8, 32]);
         if self.features.crashes && self.random.one_in(2) { self.between(1, max_point) as u32 } else { 0 }
     }
 
