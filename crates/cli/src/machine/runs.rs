@@ -96,7 +96,7 @@ impl MachineRuns<'_> {
         tally.finish(worker)
     }
 
-    /// Runs jobs until there are none, or nobody counts their outcomes any more.
+    /// Runs jobs until there are none, or the receiver of their outcomes is gone.
     fn work(
         &self,
         job_at: &(dyn Fn(u64) -> Option<Job> + Sync),

@@ -101,7 +101,7 @@ fn new_machine_tests(machine: &MachineResults, regressions: &[Regression]) -> Ve
         capsules_by_cause.into_values().filter(|capsules| !capsules.iter().any(is_covered));
     let smallest_capsules = uncovered_causes
         .filter_map(|capsules| capsules.into_iter().min_by_key(|capsule| capsule.script.steps.len()));
-    // A run that fails before it has a command shows a mistake in the test's setup, which every run would show.
+    // A run that fails before it has a command shows an error in the test's setup, which every run would show.
     let has_commands = |capsule: &MachineCapsule| {
         let mut commits = capsule.script.steps.iter().filter_map(Step::commit).peekable();
         commits.peek().is_some() && commits.all(|commit| commit.command.is_some() || commit.voters.is_some())
