@@ -283,7 +283,7 @@ fn replay_with_an_edited_timeline_reports_the_step_where_it_diverges() {
         "{printed}"
     );
     let (exit_code, printed, _) =
-        run_replay("mended", &capsule_json.replace(", \"bug\": \"commits-older-term\"", ""), &[]);
+        run_replay("no-bug", &capsule_json.replace(", \"bug\": \"commits-older-term\"", ""), &[]);
     assert_eq!(exit_code, Some(5), "{printed}");
     assert!(printed.contains("\n  now       no violation in "), "{printed}");
 }
@@ -415,7 +415,7 @@ fn saved_failure_run_as_a_scenario_passes_only_if_its_violation_recurs() {
     assert_eq!(output.status.code(), Some(0), "at whatever step: {}", stdout(&output));
     assert!(stdout(&output).contains("violates leader_completeness, as expected"), "{}", stdout(&output));
     let bug_free_json = fixture.to_json(|_| ()).replace(", \"bug\": \"commits-older-term\"", "");
-    let output = run_as_scenario("run-mended", &bug_free_json, &[]);
+    let output = run_as_scenario("run-no-bug", &bug_free_json, &[]);
     assert_eq!(output.status.code(), Some(3), "{}", stdout(&output));
     let printed = stdout(&output);
     assert!(
