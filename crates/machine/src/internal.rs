@@ -1,6 +1,8 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
 pub use crate::client::local_host::LocalHost;
+pub use crate::client::machine::short_type_name;
+pub use crate::client::panics::catch_panic;
 pub use crate::engine::evidence::Evidence;
 pub use crate::engine::generate::{ScriptKind, engine_fingerprint, generate};
 pub use crate::engine::host::{Host, HostError, Hosts, NoSandbox, Sandbox};
@@ -15,4 +17,4 @@ pub use crate::protocol::{
     Bytes, Call, CallKind, Declarations, MAX_STATE_BYTES, PROGRAM_ENV_VAR, PROTOCOL_VERSION, Request,
     Response, decimal,
 };
-pub use crate::random::mix;
+pub use crate::random::{mix, seeded_random};

@@ -15,6 +15,12 @@ pub fn mix(a: u64, b: u64) -> u64 {
     bits ^ (bits >> 31)
 }
 
+/// Creates a source of randomness whose choices are all equally likely.
+#[must_use]
+pub fn seeded_random(seed: u64) -> Random {
+    Random::new(seed)
+}
+
 /// The source of randomness for one command. Equal seeds give equal draws on every platform.
 #[derive(Clone, Debug, Default)]
 pub struct Random {

@@ -58,11 +58,12 @@ impl<M: Machine> Host for LocalHost<M> {
 impl<M: Machine> LocalHost<M> {
     pub(super) fn respond(&mut self, request: &Request<'_>) -> Response {
         let mut response = Response { reply: request.call.kind().name().into(), ..Response::default() };
-        if let Err(message) = panics::catch(|| self.handle(request, &mut response)).and_then(|result| result)
+        if let Err(message) =
+            panics::catch_panic(|| self.handle(request, &mut response)).and_then(|result| result)
         {
             response.error = Some(message);
             // A broken machine may panic again when it is dropped, which must not be blamed on the next run.
-            _ = panics::catch(|| self.replica = None);
+            _ = panics::catch_panic(|| self.replica = None);
         }
         response
     }

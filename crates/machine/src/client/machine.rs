@@ -85,7 +85,8 @@ pub trait Machine: Sized {
 }
 
 /// The name of a type without its module paths, which change when code moves.
-pub(crate) fn short_type_name<T>() -> String {
+#[must_use]
+pub fn short_type_name<T>() -> String {
     let parts = type_name::<T>().split_inclusive(['<', '>', ',', ' ']);
     parts.filter_map(|part| part.rsplit("::").next()).collect()
 }

@@ -3,5 +3,5 @@
 pub(crate) mod env;
 pub(crate) mod local_host;
 pub(crate) mod machine;
-mod panics;
+pub(crate) mod panics;
 pub(crate) mod serve;

@@ -1,17 +1,21 @@
-//! Turns a panic of the machine into a message with its source location.
+//! Turns a panic of the user's code into a message with its source location.
 
 use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
 thread_local! {
-    /// Whether this thread is running the machine's code.
+    /// Whether this thread is running the user's code.
     static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
     static PANIC_LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Calls `work`. A panic is returned as its message, and is not printed.
-pub(super) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+/// Calls `work`.
+///
+/// # Errors
+///
+/// A panic is returned as its message, and is not printed.
+pub fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     static INSTALL_HOOK: Once = Once::new();
     INSTALL_HOOK.call_once(install_hook);
     IS_CATCHING.set(true);

@@ -29,6 +29,8 @@ mod builder;
 mod driver;
 mod envelope;
 mod error;
+#[doc(hidden)]
+pub mod internal;
 mod snapshots;
 mod storage;
 

@@ -1,0 +1,4 @@
+//! What runs in the user's program.
+
+pub(crate) mod serve;
+pub(crate) mod store;

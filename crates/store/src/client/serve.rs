@@ -1,0 +1,75 @@
+//! Speaks the log store protocol on the standard streams.
+
+use crate::client::store::{BoxError, Store};
+use crate::protocol::{Declarations, Loaded, PROGRAM_ENV_VAR, Request, Response};
+use std::io::{self, Write};
+use whitewater_machine::internal::catch_panic;
+
+/// Lets `whitewater test` drive the store, and returns when it has finished. Call it from `main` or from a
+/// test, and put the command that starts it in `whitewater.toml`, as `store = "..."`.
+///
+/// If Whitewater did not start the process, this prints a hint and exits with 2.
+#[expect(clippy::print_stderr, reason = "this is the main function of the user's program")]
+pub fn serve<S: Store>() {
+    if std::env::var_os(PROGRAM_ENV_VAR).is_none() {
+        eprintln!("error: name this program as `store` in whitewater.toml, and run `whitewater test`");
+        std::process::exit(2);
+    }
+    let mut store: Option<S> = None;
+    let respond = |line: io::Result<String>| {
+        let mut response = respond(&mut store, serde_json::from_str(&line?)?)?;
+        response.push(b'\n');
+        // The test harness captures `println!`, but not this.
+        let mut stdout = io::stdout().lock();
+        stdout.write_all(&response).and_then(|()| stdout.flush())
+    };
+    if let Err(error) = io::stdin().lines().try_for_each(respond) {
+        eprintln!("error: cannot answer Whitewater: {error}; use the same version of whitewater-store");
+        std::process::exit(2);
+    }
+}
+
+fn respond<S: Store>(store: &mut Option<S>, request: Request) -> serde_json::Result<Vec<u8>> {
+    if let Request::Hello { .. } = request {
+        let fields = serde_json::to_string(&Declarations {
+            name: S::name(),
+            parts: S::PARTS.into(),
+            atomic: S::ATOMIC,
+            detects_corruption: S::DETECTS_CORRUPTION,
+        })?;
+        // Whitewater finds a response behind a test harness's output by its first field.
+        return Ok(format!("{{\"reply\":\"hello\",{}", &fields[1..]).into_bytes());
+    }
+    let result = catch_panic(|| execute(store, &request).map_err(|error| describe(error.as_ref())));
+    serde_json::to_vec(&Response::new(request.name(), result.and_then(|result| result)))
+}
+
+fn execute<S: Store>(slot: &mut Option<S>, request: &Request) -> Result<Option<Loaded>, BoxError> {
+    let result = match (request, slot.as_mut()) {
+        (Request::Open { dir }, _) => {
+            // The old store may hold a lock that the new one needs.
+            *slot = None;
+            let (store, loaded) = S::open(dir.as_ref())?;
+            *slot = Some(store);
+            return Ok(Some(loaded));
+        }
+        (Request::Close, _) => slot.take().map_or(Ok(()), S::close),
+        (Request::Hello { .. }, _) | (_, None) => Err("the store is not open".into()),
+        (Request::Vote { term, vote }, Some(store)) => store.vote(*term, *vote),
+        (Request::Append { entries }, Some(store)) => store.append(entries),
+        (Request::Truncate { index }, Some(store)) => store.truncate(*index),
+        (Request::Snapshot { snapshot }, Some(store)) => store.snapshot(snapshot),
+        (Request::Compact { index, term }, Some(store)) => store.compact(*index, *term),
+        (Request::Sync, Some(store)) => store.sync(),
+    };
+    result.map(|()| None)
+}
+
+/// The message of an error, followed by those of its sources that it does not already contain.
+fn describe(error: &(dyn std::error::Error + 'static)) -> String {
+    let sources = std::iter::successors(error.source(), |error| error.source()).map(ToString::to_string);
+    sources.fold(error.to_string(), |text, source| match text.contains(&source) {
+        true => text,
+        false => format!("{text}: {source}"),
+    })
+}

@@ -1,0 +1,70 @@
+//! The trait for a log store.
+
+use crate::protocol::{Entry, Loaded, Part};
+use std::path::Path;
+
+/// Any error.
+pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
+
+/// A store under test. Implement the methods for the [`PARTS`](Self::PARTS) that it keeps.
+///
+/// Nothing has to be durable until [`sync`](Self::sync) returns. An error or a panic ends the workload.
+#[allow(clippy::missing_errors_doc, reason = "each method returns the store's own errors")]
+pub trait Store: Sized {
+    /// What the store keeps.
+    const PARTS: &[Part] = &Part::ALL;
+
+    /// Whether a crash must lose only whole writes, and only the newest. A truncation and its append are one
+    /// write.
+    const ATOMIC: bool = false;
+
+    /// Whether the store must refuse to open, or load correctly, after a bit of its files is flipped.
+    const DETECTS_CORRUPTION: bool = false;
+
+    /// The store's name in reports. The default is the name of the type.
+    #[must_use]
+    fn name() -> String {
+        whitewater_machine::internal::short_type_name::<Self>()
+    }
+
+    /// Creates the store in the existing folder `dir`, or recovers it.
+    fn open(dir: &Path) -> Result<(Self, Loaded), BoxError>;
+
+    /// Stores the term and the vote, which is a node from 1 to 3, or 0 for none.
+    fn vote(&mut self, _term: u64, _vote: u64) -> Result<(), BoxError> {
+        Err(missing_method("vote"))
+    }
+
+    /// Appends entries. The first follows the last entry or the compacted index, whichever is higher.
+    fn append(&mut self, _entries: &[Entry]) -> Result<(), BoxError> {
+        Err(missing_method("append"))
+    }
+
+    /// Deletes the entries from `index` on. An append at that index always follows.
+    fn truncate(&mut self, _index: u64) -> Result<(), BoxError> {
+        Err(missing_method("truncate"))
+    }
+
+    /// Stores a snapshot in place of the previous one.
+    fn snapshot(&mut self, _snapshot: &Entry) -> Result<(), BoxError> {
+        Err(missing_method("snapshot"))
+    }
+
+    /// May delete the entries up to `index`, which a durable snapshot covers. The index can be past the end
+    /// of the log, or be repeated after a restart.
+    fn compact(&mut self, _index: u64, _term: u64) -> Result<(), BoxError> {
+        Ok(())
+    }
+
+    /// Returns once everything that was loaded or written is durable.
+    fn sync(&mut self) -> Result<(), BoxError>;
+
+    /// Releases the store's files and stops its threads. The default drops it.
+    fn close(self) -> Result<(), BoxError> {
+        Ok(())
+    }
+}
+
+fn missing_method(name: &str) -> BoxError {
+    format!("implement `Store::{name}`, or remove its part from `Store::PARTS`").into()
+}

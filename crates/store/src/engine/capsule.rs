@@ -1,0 +1,161 @@
+//! The file of a store's failing run. A regression test is the same file without the crashed folder, because a
+//! fix often changes what the store writes rather than what it can recover from.
+
+use crate::disk::image::Image;
+use crate::engine::expectation::Expectation;
+use crate::engine::explain::{Explanation, fact_lines};
+use crate::engine::failure::{Failure, Symptom};
+use crate::engine::host::{Aborted, Host};
+use crate::engine::recovery::{FollowUp, Recovery};
+use crate::engine::saved_folder::{self, SavedFile};
+use crate::engine::script::{Scenario, Script, Step};
+use serde::{Deserialize, Serialize};
+use whitewater_machine::internal::decimal;
+
+/// The value of `format`.
+pub const CAPSULE_FORMAT: &str = "whitewater/store";
+const FORMAT_VERSION: u32 = 1;
+
+/// A saved failing run of a store.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct StoreCapsule {
+    /// Where the run came from, and how it failed.
+    pub found: Origin,
+    /// The workload.
+    pub script: Script,
+    /// The folder after the crash.
+    pub crashed: Option<CrashedFolder>,
+}
+
+/// How a saved run was found.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Origin {
+    /// The name that the store declared.
+    pub store: String,
+    /// The scenario of the original run.
+    pub scenario: Scenario,
+    /// Its seed.
+    #[serde(with = "decimal")]
+    pub seed: u64,
+    /// The violated property.
+    pub property: String,
+    /// What went wrong after which fault.
+    pub symptom: String,
+    /// The number of steps of the original run, if this one is shrunk.
+    pub shrunk_from: Option<usize>,
+}
+
+/// A folder on which a store failed, with what is needed to judge it again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CrashedFolder {
+    explanation: Explanation,
+    allowed: Expectation<'static>,
+    follow_up: FollowUp,
+    files: Vec<SavedFile>,
+}
+
+impl CrashedFolder {
+    /// Returns `None` if the failure is a request that fails before any recovery.
+    #[must_use]
+    pub fn new(failure: &Failure, explanation: Explanation) -> Option<Self> {
+        (failure.violation.symptom != Symptom::RequestFails).then(|| Self {
+            explanation,
+            allowed: failure.expectation.clone(),
+            follow_up: failure.follow_up,
+            files: saved_folder::save(&failure.image),
+        })
+    }
+
+    /// The content of the folder.
+    #[must_use]
+    pub fn image(&self) -> Image {
+        // Parsing has checked the files.
+        saved_folder::load(&self.files).unwrap_or_default()
+    }
+
+    /// Has the store recover from the folder. If that fails, returns the saved explanation with the new facts.
+    ///
+    /// # Errors
+    ///
+    /// If the store cannot run.
+    pub fn check(&self, host: &mut dyn Host) -> Result<Option<Explanation>, Aborted> {
+        let recovery = Recovery::run(host, &self.image(), &self.allowed, self.follow_up)?;
+        let violation = recovery.judge(&self.allowed, host.declarations()).err();
+        Ok(violation.map(|violation| Explanation {
+            facts: fact_lines(&violation.facts, true),
+            ..self.explanation.clone()
+        }))
+    }
+
+    fn validate(&self) -> Result<(), String> {
+        saved_folder::load(&self.files)?;
+        let Expectation { states, oldest } = &self.allowed;
+        // Leave room for the terms and the entries that are written after the recovery.
+        let is_small = |number: u64| number <= u64::from(u32::MAX);
+        let has_small_numbers = states.iter().all(|state| {
+            let entries = state.log.iter().chain([&state.snapshot]);
+            is_small(state.vote.0)
+                && is_small(state.compacted)
+                && entries.into_iter().all(|entry| is_small(entry.index()))
+        });
+        match has_small_numbers && oldest.iter().all(|position| *position < states.len()) {
+            true => Ok(()),
+            false => Err("a number in `crashed.allowed` is out of range; delete `crashed`".to_owned()),
+        }
+    }
+}
+
+#[derive(Deserialize)]
+struct Header {
+    version: u32,
+}
+
+impl StoreCapsule {
+    /// Parses a file whose `format` is [`CAPSULE_FORMAT`].
+    ///
+    /// # Errors
+    ///
+    /// Gives the position and the cause if the text is not a valid capsule of this version.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let text = text.trim_start_matches('\u{feff}');
+        let Header { version } = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        if version != FORMAT_VERSION {
+            return Err(format!(
+                "it has version {version}, but this release reads {FORMAT_VERSION}; update Whitewater"
+            ));
+        }
+        let capsule: Self = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        capsule.script.validate()?;
+        capsule.crashed.iter().try_for_each(CrashedFolder::validate)?;
+        Ok(capsule)
+    }
+
+    /// Formats the capsule with one step on each line.
+    #[must_use]
+    pub fn to_text(&self) -> String {
+        let Script { scenario, seed, steps, later_steps } = &self.script;
+        let step_lines = |steps: &[Step]| {
+            Vec::from_iter(steps.iter().map(|step| format!("\n    {}", to_json(step)))).join(",")
+        };
+        let crashed = self.crashed.as_ref().map(|crashed| format!(",\n  \"crashed\": {}", to_json(crashed)));
+        format!(
+            "{{\n  \"format\": \"{CAPSULE_FORMAT}\",\n  \"version\": {FORMAT_VERSION},\n  \"found\": {},\n  \
+             \"script\": {{ \"scenario\": {}, \"seed\": \"{seed}\", \"steps\": [{}\n  ], \"later_steps\": [{}\n  ] }}{}\n}}\n",
+            to_json(&self.found),
+            to_json(scenario),
+            step_lines(steps),
+            step_lines(later_steps),
+            crashed.unwrap_or_default(),
+        )
+    }
+
+    /// The capsule as a regression test.
+    #[must_use]
+    pub fn without_folder(&self) -> Self {
+        Self { found: self.found.clone(), script: self.script.clone(), crashed: None }
+    }
+}
+
+fn to_json(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("keys are strings or numbers")
+}

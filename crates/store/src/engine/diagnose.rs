@@ -1,0 +1,143 @@
+//! Names the likely cause of a shrunk failure, from what its crash lost.
+
+use crate::disk::Model;
+use crate::disk::image::Change;
+use crate::disk::timeline::{Flush, TimedChange};
+use crate::engine::failure::{Failure, Symptom};
+use crate::engine::host::{Event, Fault};
+use crate::engine::session::{Crash, Session};
+use crate::protocol::Request;
+
+/// A cause, and how to fix it.
+type Diagnosis = (&'static str, &'static str);
+
+const UNDETECTED_CORRUPTION: Diagnosis = (
+    "corruption is not detected, or is taken for a torn write",
+    "Checksum everything, and refuse to open if synced data is damaged.",
+);
+const IGNORED_SYNC_ERROR: Diagnosis =
+    ("a failed fsync is ignored or retried", "Return the error: after it, no fsync writes those pages.");
+const IGNORED_WRITE_ERROR: Diagnosis =
+    ("a failed or short write is ignored", "Check the result of every write, flush and close.");
+const PARTIAL_WRITE: Diagnosis = (
+    "recovery does not handle what a failed write leaves",
+    "Treat it like a crash in the middle of that write.",
+);
+const UNSYNCED_LOAD: Diagnosis =
+    ("what is loaded after a kill is not synced", "Fsync the files and the folder when the store opens.");
+const BUFFERED_WRITE: Diagnosis = (
+    "the data is not in the files, or recovery does not read it back",
+    "Flush every buffer before `sync` returns.",
+);
+const INCOMPLETE_UPDATE: Diagnosis = (
+    "recovery does not handle an update that is half done",
+    "Write a new file and rename it, or finish the update at startup.",
+);
+const INCOMPLETE_CREATION: Diagnosis = (
+    "a crash during creation leaves an invalid file",
+    "Create it under another name, fsync it, and rename it.",
+);
+const LEFTOVER_DATA: Diagnosis = (
+    "recovery leaves the remains of an interrupted write",
+    "Remove them, and fsync, before the store writes again.",
+);
+const UNSYNCED_NAME: Diagnosis =
+    ("a creation, rename or removal is not durable", "Fsync the folder before anything depends on it.");
+const UNSYNCED_TRUNCATION: Diagnosis =
+    ("a truncation is not durable before later writes", "Fsync the file after truncating it.");
+const UNSYNCED_SIZE: Diagnosis =
+    ("later writes depend on a new size that is not durable", "Fsync the file after extending it.");
+const EARLY_RENAME: Diagnosis =
+    ("a file is renamed before its data is durable", "Fsync the file before the rename.");
+const EARLY_RESPONSE: Diagnosis = ("`sync` returns before its fsync", "Wait for the thread that syncs.");
+const MISSING_SYNC: Diagnosis = ("a write is not fsynced", "Fsync the file before `sync` returns.");
+const REJECTED_TORN_WRITE: Diagnosis = (
+    "recovery rejects a write that was torn before its fsync",
+    "Any of its pages can be missing; discard it.",
+);
+const ACCEPTED_TORN_WRITE: Diagnosis = (
+    "recovery accepts a write that was torn before its fsync",
+    "Give each record a checksum and a sequence number.",
+);
+const DAMAGED_SYNCED_DATA: Diagnosis = (
+    "a write that is not yet durable replaces synced data",
+    "Fsync the new data before overwriting or removing the old.",
+);
+
+/// Returns `None` if the failure needs no fault, so that only the store's message explains it.
+pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
+    let Failure { session, crash, violation, .. } = failure;
+    let has_continued = |event| session.answered(crash.point) > session.answered(event);
+    Some(match (session.fault.zip(session.fault_event()), &session.restart) {
+        _ if failure.flip.is_some() => UNDETECTED_CORRUPTION,
+        _ if failure.loses_only_loaded_data => UNSYNCED_LOAD,
+        (Some(_), _) | (None, None) if violation.symptom == Symptom::RequestFails => return None,
+        (Some((Fault::FailedSync(_), event)), _) if has_continued(event) => IGNORED_SYNC_ERROR,
+        (Some((Fault::FullDisk(_), event)), _) if has_continued(event) => IGNORED_WRITE_ERROR,
+        (Some(_), _) => PARTIAL_WRITE,
+        (None, _) if failure.is_during_creation() => INCOMPLETE_CREATION,
+        (None, Some(restart)) if restart.crash.model != Model::Kill => LEFTOVER_DATA,
+        (None, Some(restart))
+            if first_loss(session, crash).is_some_and(|lost| lost.event < restart.crash.point) =>
+        {
+            UNSYNCED_LOAD
+        }
+        (None, Some(_)) if crash.loss.is_empty() => LEFTOVER_DATA,
+        (None, _) => match first_loss(session, crash) {
+            Some(lost) => diagnose_loss(failure, lost),
+            None if violation.symptom == Symptom::LaterWritesLost => LEFTOVER_DATA,
+            None if is_idle(session, crash.point) && violation.error.is_none() => BUFFERED_WRITE,
+            None => INCOMPLETE_UPDATE,
+        },
+    })
+}
+
+fn first_loss<'a>(session: &'a Session, crash: &Crash) -> Option<&'a TimedChange> {
+    crash.loss.keys().next().map(|position| &session.timeline.changes[*position])
+}
+
+/// Returns true if the last event before a point is a response.
+fn is_idle(session: &Session, point: usize) -> bool {
+    session.events(point).next_back().is_none_or(|(_, event)| matches!(event, Event::Response))
+}
+
+fn diagnose_loss(failure: &Failure, lost: &TimedChange) -> Diagnosis {
+    let Failure { session, crash, violation, .. } = failure;
+    let later_operations = |end| {
+        session.operations(end).filter(|(event, _)| *event > lost.event).map(|(_, operation)| operation)
+    };
+    let requests_since =
+        &session.history.requests[session.answered(lost.event)..session.answered(crash.point)];
+    let was_promised = requests_since.contains(&Request::Sync);
+    let is_renamed =
+        later_operations(crash.point).any(|later| later.call == "rename" && later.inode == lost.file());
+    // An fsync before the next response belongs to the request that was already answered.
+    let next_response = session
+        .events(session.end())
+        .find(|(number, event)| *number >= crash.point && matches!(event, Event::Response));
+    let is_synced_late = later_operations(next_response.map_or(session.end(), |(number, _)| number))
+        .any(|later| matches!(later.flush, Some(Flush::One { inode, .. }) if Some(inode) == lost.file()))
+        && session.request_at(crash.point).is_some_and(|request| *request != Request::Close);
+    match (&lost.change, violation.symptom) {
+        (Change::Names(_), _) => UNSYNCED_NAME,
+        (Change::Resize(inode, size), _) => {
+            let old_size = session.timeline.until(lost.event).size_of(*inode);
+            if *size < old_size { UNSYNCED_TRUNCATION } else { UNSYNCED_SIZE }
+        }
+        _ if is_renamed => EARLY_RENAME,
+        _ if was_promised && is_synced_late => EARLY_RESPONSE,
+        _ if was_promised => MISSING_SYNC,
+        (_, Symptom::LaterWritesLost | Symptom::RejectsWrites) => LEFTOVER_DATA,
+        (_, Symptom::DoesNotOpen | Symptom::RequestFails) => REJECTED_TORN_WRITE,
+        (_, Symptom::EntriesLost | Symptom::VoteLost | Symptom::SnapshotLost) => DAMAGED_SYNCED_DATA,
+        (
+            _,
+            Symptom::NotAtomic
+            | Symptom::LogGap
+            | Symptom::DeletedEntriesReturn
+            | Symptom::EntryCorrupt
+            | Symptom::SnapshotCorrupt
+            | Symptom::VoteCorrupt,
+        ) => ACCEPTED_TORN_WRITE,
+    }
+}

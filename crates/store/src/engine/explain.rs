@@ -1,0 +1,274 @@
+//! Describes a failure: the requests with their file operations, what the crash lost, and what was loaded.
+
+use crate::disk::Model;
+use crate::disk::crash_point::WHOLE;
+use crate::disk::image::Change;
+use crate::engine::diagnose::diagnose;
+use crate::engine::expectation::{EntryId, log_text};
+use crate::engine::failure::{Failure, Flip, Symptom};
+use crate::engine::host::{Event, Operation};
+use crate::engine::session::{Crash, Session};
+use crate::protocol::Request;
+use serde::{Deserialize, Serialize};
+
+/// The rows that a small terminal has for the requests.
+const MAX_ROWS: usize = 10;
+
+/// The columns that it has for one of them.
+const MAX_COLUMNS: usize = 74;
+
+/// The marks of file operations start at this column, unless the operation is longer.
+const MARK_COLUMN: usize = 46;
+
+/// A longer path loses its middle.
+const MAX_PATH_CHARS: usize = 24;
+
+const MAX_MESSAGE_LINES: usize = 12;
+
+/// The explanation of a failure.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Explanation {
+    /// What went wrong after which fault.
+    pub heading: String,
+    /// The likely cause.
+    pub cause: Option<String>,
+    /// How to fix it.
+    pub remedy: Option<String>,
+    /// The requests, with only as many file operations as fit a small terminal.
+    pub why: Vec<String>,
+    /// The requests with all of their file operations.
+    pub trace: Vec<String>,
+    /// What was expected and what was loaded, or the store's message.
+    pub facts: Vec<String>,
+    /// The weakest model that fails, if the failure needs a crash.
+    pub model: Option<String>,
+}
+
+/// Explains a failure. The cause is reliable only if it is shrunk.
+#[must_use]
+pub fn explain(failure: &Failure, is_shrunk: bool) -> Explanation {
+    let Failure { session, crash, violation, .. } = failure;
+    let needs_crash = violation.symptom != Symptom::RequestFails && failure.flip.is_none();
+    let mut blocks = Vec::new();
+    if let Some(restart) = &session.restart {
+        // After a kill, the second crash decides which changes of the first session are lost.
+        let marks = if restart.crash.model == Model::Kill {
+            (&**session, crash)
+        } else {
+            (&*restart.session, &restart.crash)
+        };
+        blocks = request_blocks(&restart.session, restart.crash.point, marks);
+        blocks.push(Block::marker(crash_text(&restart.session, &restart.crash)));
+    }
+    blocks.extend(request_blocks(session, crash.point, (session, crash)));
+    blocks.extend(needs_crash.then(|| Block::marker(crash_text(session, crash))));
+    blocks.extend(failure.flip.iter().map(|Flip { path, offset, bit }| {
+        Block::marker(&format!("bit {bit} of byte {offset} of {path} is flipped"))
+    }));
+    let diagnosis = diagnose(failure).filter(|_| is_shrunk);
+    Explanation {
+        heading: failure.heading(),
+        cause: diagnosis.map(|(cause, _)| cause.to_owned()),
+        remedy: diagnosis.map(|(_, remedy)| remedy.to_owned()),
+        trace: blocks.iter().flat_map(Block::full_lines).collect(),
+        why: abridge(&blocks),
+        facts: fact_lines(&violation.facts, violation.symptom != Symptom::RequestFails),
+        model: (needs_crash || session.restart.is_some()).then(|| failure.model().description().to_owned()),
+    }
+}
+
+pub(super) fn fact_lines(facts: &[String], follows_restart: bool) -> Vec<String> {
+    let caption = if follows_restart { "After the restart:" } else { "The last request:" };
+    let lines = facts.iter().take(MAX_MESSAGE_LINES).map(|fact| format!("  {fact}"));
+    [caption.to_owned()].into_iter().chain(lines).collect()
+}
+
+fn crash_text(session: &Session, crash: &Crash) -> &'static str {
+    match (crash.model, session.request_at(crash.point)) {
+        (Model::Kill, None) => "the store has closed",
+        (Model::Kill, Some(_)) => "the process is killed",
+        (Model::Order | Model::Pages | Model::Sectors | Model::Posix, _) => "the power fails",
+    }
+}
+
+/// A request and its file operations, or a crash.
+struct Block {
+    title: String,
+    operations: Vec<OperationLine>,
+    is_marker: bool,
+}
+
+#[derive(Clone)]
+struct OperationLine {
+    call: &'static str,
+    path: String,
+    details: String,
+    /// What became of its changes, unless they were durable.
+    mark: String,
+    /// Whether it lost something or had an injected error.
+    is_essential: bool,
+}
+
+impl OperationLine {
+    fn text(&self, path: &str) -> String {
+        let operation = format!("  {} {path}{}", self.call, self.details);
+        format!("{operation:<MARK_COLUMN$}  {}", self.mark).trim_end().to_owned()
+    }
+}
+
+impl Block {
+    fn marker(text: &str) -> Self {
+        Self { title: format!("-- {text} --"), operations: Vec::new(), is_marker: true }
+    }
+
+    fn full_lines(&self) -> Vec<String> {
+        let operations = self.operations.iter().map(|operation| operation.text(&operation.path));
+        [self.title.clone()].into_iter().chain(operations).collect()
+    }
+
+    /// One line for each run of similar operations.
+    fn operation_lines(&self) -> Vec<String> {
+        let is_similar =
+            |a: &OperationLine, b: &OperationLine| (a.call, &a.path, &a.mark) == (b.call, &b.path, &b.mark);
+        let run_text = |run: &[OperationLine]| {
+            let details =
+                if run.len() > 1 { format!(", {} times", run.len()) } else { run[0].details.clone() };
+            OperationLine { details, ..run[0].clone() }.text(&short_path(&run[0].path))
+        };
+        self.operations.chunk_by(is_similar).map(run_text).collect()
+    }
+}
+
+fn short_path(path: &str) -> String {
+    let characters = Vec::from_iter(path.chars());
+    let kept_count = MAX_PATH_CHARS / 2;
+    match characters.len() > MAX_PATH_CHARS {
+        true => characters[..kept_count / 2]
+            .iter()
+            .chain(&['…'])
+            .chain(&characters[characters.len() - kept_count..])
+            .collect(),
+        false => path.to_owned(),
+    }
+}
+
+/// Hides the file operations of the earliest requests that lost nothing, until the rest fits.
+fn abridge(blocks: &[Block]) -> Vec<String> {
+    let last_with_operations = blocks.iter().rposition(|block| !block.operations.is_empty());
+    let lines = |hidden_count: usize| {
+        let (mut lines, mut can_join) = (Vec::<String>::new(), false);
+        for (position, block) in blocks.iter().enumerate() {
+            let is_essential = Some(position) == last_with_operations
+                || block.operations.iter().any(|line| line.is_essential);
+            let operations =
+                if position < hidden_count && !is_essential { Vec::new() } else { block.operation_lines() };
+            // An operation belongs to the last request of the line above it, so only bare requests share a line.
+            let is_bare = position < hidden_count && operations.is_empty() && !block.is_marker;
+            match lines
+                .last_mut()
+                .filter(|line| can_join && is_bare && line.len() + block.title.len() + 2 <= MAX_COLUMNS)
+            {
+                Some(line) => line.extend(["; ", &block.title]),
+                None => lines.push(block.title.clone()),
+            }
+            lines.extend(operations);
+            can_join = is_bare;
+        }
+        lines
+    };
+    (0..blocks.len()).map(lines).find(|lines| lines.len() <= MAX_ROWS).unwrap_or_else(|| lines(blocks.len()))
+}
+
+/// The requests of a session up to `point`. `marks` is the crash that decides what is lost.
+fn request_blocks(session: &Session, point: usize, marks: (&Session, &Crash)) -> Vec<Block> {
+    let new_block =
+        |request| Block { title: request_text(request), operations: Vec::new(), is_marker: false };
+    let mut blocks =
+        Vec::from_iter(session.history.requests.iter().take(session.answered(point) + 1).map(new_block));
+    let mut answered = 0;
+    for (number, event) in session.events(point) {
+        match event {
+            Event::Response => answered += 1,
+            Event::Operation(operation) => {
+                // A background thread may work on after the last response.
+                let position = answered.min(blocks.len() - 1);
+                blocks[position].operations.push(operation_line(operation, number, marks));
+            }
+        }
+    }
+    if let Some(block) = blocks.get_mut(answered) {
+        let has_failed = session.recording.error.is_some() && point == session.end();
+        match (has_failed, block.operations.is_empty() && answered > 0) {
+            (true, _) => block.title += " (fails)",
+            // Nothing shows that this request has begun.
+            (false, true) => _ = blocks.pop(),
+            (false, false) => block.title += " (no response yet)",
+        }
+    }
+    blocks
+}
+
+fn request_text(request: &Request) -> String {
+    match request {
+        Request::Vote { term, vote: 0 } => format!("term {term}"),
+        Request::Vote { term, vote } => format!("vote for n{vote} in term {term}"),
+        Request::Append { entries } => {
+            format!("append {}", log_text(&Vec::from_iter(entries.iter().map(EntryId::of))))
+        }
+        Request::Truncate { index } => format!("truncate from {index}"),
+        Request::Snapshot { snapshot } => format!("snapshot {}:{}", snapshot.index, snapshot.term),
+        Request::Compact { index, .. } => format!("compact up to {index}"),
+        Request::Hello { .. } | Request::Open { .. } | Request::Sync | Request::Close => {
+            request.name().to_owned()
+        }
+    }
+}
+
+fn operation_line(
+    operation: &Operation,
+    event: usize,
+    (session, crash): (&Session, &Crash),
+) -> OperationLine {
+    let changes = session.timeline.changes.iter().enumerate().filter(|(_, timed)| timed.event == event);
+    let lost = Vec::from_iter(
+        changes.clone().filter_map(|(position, timed)| Some((&timed.change, *crash.loss.get(&position)?))),
+    );
+    let is_unsynced = changes.clone().any(|(_, timed)| !timed.is_durable(crash.point, crash.model));
+    let loses_all_data = changes
+        .filter(|(position, _)| !crash.loss.contains_key(position))
+        .all(|(_, timed)| matches!(timed.change, Change::Grow(..)));
+    let mark = match (operation.injected, &lost[..]) {
+        (Some(error), _) => error.to_owned(),
+        (None, []) if is_unsynced && crash.model != Model::Kill => "not synced, kept".to_owned(),
+        (None, []) => String::new(),
+        (None, _) if loses_all_data && lost.iter().all(|(_, mask)| *mask == WHOLE) => {
+            let keeps_size = lost.len() < operation.changes.len();
+            if keeps_size { "LOST, but not its size" } else { "LOST" }.to_owned()
+        }
+        (None, _) => format!("LOST: {}", lost_parts(&lost)),
+    };
+    let Operation { call, path, details, .. } = operation.clone();
+    OperationLine {
+        call,
+        path,
+        details,
+        mark,
+        is_essential: operation.injected.is_some() || !lost.is_empty(),
+    }
+}
+
+fn lost_parts(lost: &[(&Change, u8)]) -> String {
+    let page = |(change, mask): &(&Change, u8)| {
+        if let Change::Page(_, number, _) = change { Some((*number, *mask)) } else { None }
+    };
+    match Vec::from_iter(lost.iter().filter_map(page))[..] {
+        [] => "the new size".to_owned(),
+        [(number, WHOLE)] => format!("page {number}"),
+        [(number, mask)] if mask.count_ones() == 1 => {
+            format!("sector {} of page {number}", mask.trailing_zeros())
+        }
+        [(number, mask)] => format!("{} sectors of page {number}", mask.count_ones()),
+        [(first, _), (second, _)] => format!("pages {first} and {second}"),
+        ref pages => format!("{} pages from page {}", pages.len(), pages[0].0),
+    }
+}

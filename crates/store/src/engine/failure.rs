@@ -1,0 +1,203 @@
+//! A failure of a store, and its signature.
+//!
+//! Users commit causes to their project files, so changing the text of a cause is a breaking change.
+
+use crate::disk::Model;
+use crate::disk::image::Image;
+use crate::engine::expectation::Expectation;
+use crate::engine::host::{ErrorKind, Fault, StoreError};
+use crate::engine::recovery::FollowUp;
+use crate::engine::script::Script;
+use crate::engine::session::{Crash, Session};
+use std::sync::Arc;
+
+/// The start of every cause of a store.
+pub const CAUSE_PREFIX: &str = "store: ";
+
+/// Later words of an error are often data.
+const MAX_ERROR_WORDS: usize = 6;
+
+/// What is wrong with a store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Symptom {
+    RejectsWrites,
+    DoesNotOpen,
+    RequestFails,
+    NotAtomic,
+    LogGap,
+    DeletedEntriesReturn,
+    EntryCorrupt,
+    SnapshotCorrupt,
+    VoteCorrupt,
+    LaterWritesLost,
+    SnapshotLost,
+    VoteLost,
+    EntriesLost,
+}
+
+impl Symptom {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::RejectsWrites => "store is unusable",
+            Self::DoesNotOpen => "store does not open",
+            Self::RequestFails => "request fails",
+            Self::NotAtomic => "write is not atomic",
+            Self::LogGap => "log has a gap",
+            Self::DeletedEntriesReturn => "deleted entries return",
+            Self::EntryCorrupt => "entry is corrupt",
+            Self::SnapshotCorrupt => "snapshot is corrupt",
+            Self::VoteCorrupt => "vote is corrupt",
+            Self::LaterWritesLost => "later writes are lost",
+            Self::SnapshotLost => "synced snapshot is lost",
+            Self::VoteLost => "synced vote is lost",
+            Self::EntriesLost => "synced entries are lost",
+        }
+    }
+
+    /// The name of the property that a cluster on this store can violate. Reports rank failures by it, so lost
+    /// data comes before a refusal to start.
+    pub(crate) fn property(self) -> &'static str {
+        match self {
+            Self::RejectsWrites | Self::DoesNotOpen => "progress",
+            Self::RequestFails => "panicked",
+            Self::NotAtomic | Self::LogGap | Self::DeletedEntriesReturn | Self::EntryCorrupt => {
+                "log_matching"
+            }
+            Self::SnapshotCorrupt => "state_machine_safety",
+            Self::VoteCorrupt | Self::VoteLost => "election_safety",
+            Self::LaterWritesLost | Self::SnapshotLost | Self::EntriesLost => "acknowledged_means_kept",
+        }
+    }
+}
+
+/// What is wrong with one recovery or request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Violation {
+    pub(crate) symptom: Symptom,
+    /// What was expected and what was loaded, or the store's message.
+    pub(crate) facts: Vec<String>,
+    pub(crate) error: Option<StoreError>,
+}
+
+impl Violation {
+    pub(crate) fn from_error(symptom: Symptom, call: &str, error: &StoreError) -> Self {
+        let verb = match error.kind {
+            ErrorKind::Reported | ErrorKind::Exit => "fails",
+            ErrorKind::Hang => "hangs",
+            ErrorKind::Protocol => "has an invalid response",
+        };
+        let facts =
+            format!("{call} {verb}: {}", error.message).lines().map(|line| line.trim().to_owned()).collect();
+        Self { symptom, facts, error: Some(error.clone()) }
+    }
+
+    /// The first words of the error, without numbers and paths.
+    fn error_summary(&self) -> Option<String> {
+        let error = self.error.as_ref()?;
+        // The first line of an exit has only the status.
+        let mut lines = error.message.lines();
+        let line = match error.kind {
+            ErrorKind::Hang => return Some("hang".to_owned()),
+            ErrorKind::Exit => lines.clone().nth(1).or(lines.next()),
+            ErrorKind::Reported | ErrorKind::Protocol => lines.next(),
+        };
+        let words = line?.split_whitespace().map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()));
+        let is_plain = |word: &&str| {
+            !word.is_empty() && word.chars().all(|c| c.is_ascii_alphabetic() || "_-':".contains(c))
+        };
+        Some(Vec::from_iter(words.filter(is_plain).take(MAX_ERROR_WORDS)).join(" "))
+            .filter(|text| !text.is_empty())
+    }
+
+    /// Equal for the violations that one bug is likely to cause under different faults.
+    pub(crate) fn signature(&self) -> (Symptom, Option<String>) {
+        (self.symptom, self.error_summary())
+    }
+}
+
+/// A bit that was flipped in a file.
+#[derive(Clone, Debug)]
+pub(crate) struct Flip {
+    pub(crate) path: String,
+    pub(crate) offset: u64,
+    pub(crate) bit: u8,
+}
+
+/// A violation, and how it came about.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    pub(crate) violation: Violation,
+    /// The workload.
+    pub script: Script,
+    pub(crate) session: Arc<Session>,
+    pub(crate) crash: Crash,
+    pub(crate) flip: Option<Flip>,
+    /// The folder after the crash.
+    pub image: Image,
+    pub(crate) expectation: Expectation<'static>,
+    pub(crate) follow_up: FollowUp,
+    /// Whether only data is lost that was loaded after a kill, and not written again.
+    pub(crate) loses_only_loaded_data: bool,
+}
+
+impl Failure {
+    /// The weakest model that allows all of its crashes.
+    #[must_use]
+    pub fn model(&self) -> Model {
+        self.session.restart.iter().map(|restart| restart.crash.model).fold(self.crash.model, Model::max)
+    }
+
+    /// Returns true if the failure does not fail the test.
+    #[must_use]
+    pub fn is_warning(&self) -> bool {
+        self.model() == Model::Posix || self.loses_only_loaded_data
+    }
+
+    /// The name of the violated property.
+    #[must_use]
+    pub fn property(&self) -> &'static str {
+        self.violation.symptom.property()
+    }
+
+    /// How the store's process was lost, if it was.
+    #[must_use]
+    pub fn error_kind(&self) -> Option<ErrorKind> {
+        self.violation.error.as_ref().map(|error| error.kind)
+    }
+
+    /// Returns true if the crash came before the store's first `open` was answered.
+    pub(crate) fn is_during_creation(&self) -> bool {
+        let first = self.session.restart.as_ref().map(|restart| (&restart.session, restart.crash.point));
+        let (session, point) = first.unwrap_or((&self.session, self.crash.point));
+        session.answered(point) == 0 && self.session.answered(self.crash.point) == 0
+    }
+
+    fn trigger(&self) -> &'static str {
+        let is_crash_free = self.violation.symptom == Symptom::RequestFails && self.session.restart.is_none();
+        match (self.session.fault, self.model()) {
+            _ if self.flip.is_some() => "after a flipped bit",
+            _ if self.loses_only_loaded_data => "after a kill and a power failure",
+            (Some(Fault::FailedSync(_)), _) => "after a failed fsync",
+            (Some(Fault::FullDisk(_)), _) => "after a full disk",
+            (None, _) if is_crash_free => "without any fault",
+            (None, Model::Kill) => "after a kill",
+            (None, Model::Order | Model::Pages | Model::Sectors) => "after a power failure",
+            (None, Model::Posix) => "on a strict POSIX file system",
+        }
+    }
+
+    /// What went wrong after which fault. Failures are grouped by it.
+    #[must_use]
+    pub fn heading(&self) -> String {
+        let is_new = self.violation.symptom != Symptom::RequestFails && self.is_during_creation();
+        let new = if is_new && self.violation.symptom.name().starts_with("store") { "new " } else { "" };
+        format!("{new}{} {}", self.violation.symptom.name(), self.trigger())
+    }
+
+    /// The text by which a known failure matches.
+    #[must_use]
+    pub fn cause(&self) -> String {
+        let error = self.violation.error_summary().map(|summary| format!(": {summary}"));
+        format!("{CAUSE_PREFIX}{}{}", self.heading(), error.unwrap_or_default())
+    }
+}

@@ -1,0 +1,117 @@
+//! What the engine needs from its surroundings: processes that run the store on real files.
+
+use crate::disk::image::{Change, Image, Inode};
+use crate::disk::timeline::Flush;
+use crate::protocol::{Declarations, Loaded, Request};
+
+/// Runs the store under test.
+#[allow(clippy::missing_errors_doc, reason = "see `Aborted`")]
+pub trait Host {
+    /// What the store has declared.
+    fn declarations(&self) -> &Declarations;
+
+    /// Sends requests to the store on a copy of `start` until one fails, and records its file operations.
+    fn record(
+        &mut self,
+        start: &Image,
+        requests: &[Request],
+        fault: Option<Fault>,
+    ) -> Result<Recording, Aborted>;
+
+    /// Copies `image` to a new folder, and has the store open it.
+    fn open(&mut self, image: &Image) -> Result<Result<Loaded, StoreError>, Aborted>;
+
+    /// Sends further requests to that store. Returns what the last `open` among them has loaded, or the
+    /// position of the first request that failed.
+    fn send(&mut self, requests: &[Request]) -> Result<Result<Loaded, (usize, StoreError)>, Aborted>;
+
+    /// Makes the next `open` use a new process.
+    fn restart(&mut self);
+}
+
+/// Why a run can have no result, such as a store that the recorder cannot observe.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Aborted(pub String);
+
+/// How a request failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoreError {
+    /// How the failure showed.
+    pub kind: ErrorKind,
+    /// The store's message, or a description of its exit or hang.
+    pub message: String,
+}
+
+/// How a failed request showed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ErrorKind {
+    /// The response had an error.
+    Reported,
+    /// The program exited.
+    Exit,
+    /// The program did not respond in time.
+    Hang,
+    /// The response was invalid.
+    Protocol,
+}
+
+/// A failure of one system call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fault {
+    /// The sync of a file with this number, from 0, returns `EIO`.
+    FailedSync(usize),
+    /// From the call with this number among those that need space, they return `ENOSPC`. If the first is a
+    /// write that crosses a page boundary, it is cut short there.
+    FullDisk(usize),
+}
+
+/// What happened in one life of the store.
+#[derive(Clone, Debug, Default)]
+pub struct Recording {
+    /// The file operations and the responses without an error, in order.
+    pub events: Vec<Event>,
+    /// What `open` has loaded.
+    pub loaded: Option<Loaded>,
+    /// How the request after the last response failed.
+    pub error: Option<StoreError>,
+    /// The number of calls that [`Fault::FailedSync`] can hit.
+    pub sync_count: usize,
+    /// The number of calls that [`Fault::FullDisk`] can hit.
+    pub allocation_count: usize,
+}
+
+/// One entry of a recording.
+#[derive(Clone, Debug)]
+pub enum Event {
+    /// The store changed or synced its files.
+    Operation(Operation),
+    /// The store answered a request.
+    Response,
+}
+
+/// One system call, or the changes that a store made through a mapping since the previous call.
+#[derive(Clone, Debug)]
+pub struct Operation {
+    /// The name of the call, such as `write` or `rename`.
+    pub call: &'static str,
+    /// The file or folder that it concerns.
+    pub inode: Option<Inode>,
+    /// Its path, relative to the store's folder.
+    pub path: String,
+    /// What follows the path in a description, such as `, 16 bytes at 0`.
+    pub details: String,
+    /// What it changed.
+    pub changes: Vec<Change>,
+    /// What it made durable.
+    pub flush: Option<Flush>,
+    /// The injected error, such as `EIO`.
+    pub injected: Option<&'static str>,
+}
+
+impl Operation {
+    /// An operation that has no effect yet.
+    #[must_use]
+    pub fn new(call: &'static str, inode: Option<Inode>, path: String) -> Self {
+        Self { call, inode, path, details: String::new(), changes: Vec::new(), flush: None, injected: None }
+    }
+}

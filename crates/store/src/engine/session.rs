@@ -1,0 +1,143 @@
+//! One recorded life of the store, and the crashes that can end it.
+
+use crate::disk::Model;
+use crate::disk::crash_point::{CrashPoint, Loss};
+use crate::disk::image::{Change, Image};
+use crate::disk::timeline::Timeline;
+use crate::engine::expectation::{Expectation, State};
+use crate::engine::history::History;
+use crate::engine::host::{Aborted, Event, Fault, Host, Operation, Recording};
+use crate::engine::script::Step;
+use crate::protocol::Request;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+/// One way in which a session ends.
+#[derive(Clone, Debug)]
+pub(crate) struct Crash {
+    /// The number of events before it, including those of an earlier session.
+    pub(crate) point: usize,
+    pub(crate) model: Model,
+    pub(crate) loss: Loss,
+}
+
+/// A crash from which the store has recovered, so that a second session can follow.
+#[derive(Clone, Debug)]
+pub(crate) struct Restart {
+    pub(crate) session: Arc<Session>,
+    pub(crate) crash: Crash,
+    pub(crate) image: Image,
+    pub(crate) loaded: State,
+}
+
+#[derive(Debug)]
+pub(crate) struct Session {
+    pub(crate) history: History,
+    pub(crate) recording: Recording,
+    pub(crate) timeline: Timeline,
+    pub(crate) fault: Option<Fault>,
+    pub(crate) restart: Option<Restart>,
+    /// The number of events before this session.
+    pub(crate) first_event: usize,
+}
+
+impl Session {
+    /// Records a session on an empty folder, or after `restart`.
+    pub(crate) fn record(
+        host: &mut dyn Host,
+        (seed, steps): (u64, &[Step]),
+        restart: Option<Restart>,
+        fault: Option<Fault>,
+    ) -> Result<Self, Aborted> {
+        let declared = host.declarations();
+        let (history, mut timeline, image) = match &restart {
+            None => (History::new(declared, seed), Timeline::new(Image::initial()), &Image::initial()),
+            Some(Restart { session, crash, image, loaded }) => {
+                let (before, is_kill) = (session.expectation(crash.point), crash.model == Model::Kill);
+                let state = before.recovered(loaded, declared);
+                // After a kill, the unsynced changes are still only in the page cache.
+                let timeline =
+                    if is_kill { session.timeline.until(crash.point) } else { Timeline::new(image.clone()) };
+                (History::resume(before, state, (declared, seed), !is_kill), timeline, image)
+            }
+        };
+        let history = history.run(steps);
+        let recording = host.record(image, &history.requests, fault)?;
+        let first_event = restart.as_ref().map_or(0, |restart| restart.crash.point);
+        for (number, event) in (first_event..).zip(&recording.events) {
+            if let Event::Operation(Operation { changes, flush, .. }) = event {
+                changes.iter().for_each(|change| timeline.push(change.clone(), number));
+                flush.iter().for_each(|flush| timeline.flush(flush, number));
+            }
+        }
+        Ok(Self { history, recording, timeline, fault, restart, first_event })
+    }
+
+    /// The points at which the session can crash.
+    pub(crate) fn points(&self) -> RangeInclusive<usize> {
+        self.first_event + 1..=self.end()
+    }
+
+    /// The point after the last event.
+    pub(crate) fn end(&self) -> usize {
+        self.first_event + self.recording.events.len()
+    }
+
+    /// The events before a point, with their numbers.
+    pub(crate) fn events(&self, point: usize) -> impl DoubleEndedIterator<Item = (usize, &Event)> {
+        (self.first_event..point).zip(&self.recording.events[..point - self.first_event])
+    }
+
+    /// The file operations before a point, with their event numbers.
+    pub(crate) fn operations(&self, point: usize) -> impl DoubleEndedIterator<Item = (usize, &Operation)> {
+        self.events(point).filter_map(|(number, event)| match event {
+            Event::Operation(operation) => Some((number, operation)),
+            Event::Response => None,
+        })
+    }
+
+    /// The number of responses before a point.
+    pub(crate) fn answered(&self, point: usize) -> usize {
+        self.events(point).filter(|(_, event)| matches!(event, Event::Response)).count()
+    }
+
+    /// The request in progress at a point. `None` after the store has closed.
+    pub(crate) fn request_at(&self, point: usize) -> Option<&Request> {
+        self.history.requests.get(self.answered(point))
+    }
+
+    /// The number of steps that have begun at a point.
+    pub(crate) fn steps_at(&self, point: usize) -> usize {
+        self.history.request_steps[self.answered(point).min(self.history.requests.len() - 1)]
+    }
+
+    pub(crate) fn expectation(&self, point: usize) -> Expectation<'_> {
+        self.history.expectation(self.answered(point), false)
+    }
+
+    pub(crate) fn image(&self, crash: &Crash) -> Image {
+        CrashPoint::new(&self.timeline, crash.point, crash.model).image(&crash.loss).0
+    }
+
+    /// The number of the first event with an injected error.
+    pub(crate) fn fault_event(&self) -> Option<usize> {
+        self.operations(self.end())
+            .find(|(_, operation)| operation.injected.is_some())
+            .map(|(number, _)| number)
+    }
+
+    /// Returns true if the store was asked to write, but put no data in any file.
+    pub(crate) fn lacks_writes(&self) -> bool {
+        let is_write = |request: &Request| {
+            matches!(request, Request::Vote { .. } | Request::Append { .. } | Request::Snapshot { .. })
+        };
+        // A store may keep its state in the name of a file.
+        let has_changes = |(_, operation): (usize, &Operation)| {
+            operation.changes.iter().any(|change| matches!(change, Change::Page(..)))
+                || operation.call == "rename"
+        };
+        self.recording.error.is_none()
+            && self.history.requests.iter().any(is_write)
+            && !self.operations(self.end()).any(has_changes)
+    }
+}

@@ -1,0 +1,248 @@
+//! Makes a failure small: fewer steps, smaller entries, the weakest model and the smallest loss.
+//!
+//! Removing a step renumbers the file operations, so each attempt searches the last steps for a crash with the
+//! same symptom and error.
+
+use crate::disk::Model;
+use crate::disk::crash_point::CrashPoint;
+use crate::engine::explore::{CrashState, Effort, Explorer, Stop};
+use crate::engine::failure::{Failure, Symptom};
+use crate::engine::host::{Aborted, ErrorKind, Host};
+use crate::engine::recovery::Recovery;
+use crate::engine::script::{Scenario, Script, Step};
+use crate::engine::session::Crash;
+
+/// The budget for one failure, in recoveries. It is not a time, so that the result is the same everywhere.
+const MAX_WORK: u64 = 2_500;
+
+/// Recording this many file operations costs about as much as one recovery.
+const OPERATIONS_PER_RECOVERY: u64 = 8;
+
+/// The max number of lost changes that are tried one by one.
+const MAX_RESTORED_CHANGES: usize = 64;
+
+/// The size that entries get if their size does not matter.
+const SMALL_SIZE: u32 = 16;
+
+/// The number of new processes in which a failure must pass to count as not reproducible.
+const CONFIRMATION_ATTEMPTS: usize = 3;
+
+const SEARCH: Effort =
+    Effort { losses: 6, restarts: 16, faults: 10, flips: 120, last_steps: Some(2), ..Effort::THOROUGH };
+
+/// Returns true if a new process of the store also fails on the failure's folder.
+///
+/// # Errors
+///
+/// If the store cannot run.
+pub fn is_reproducible(host: &mut dyn Host, failure: &Failure) -> Result<bool, Aborted> {
+    // The first has no crashed folder, and a hang would cost another timeout.
+    if failure.violation.symptom == Symptom::RequestFails || failure.error_kind() == Some(ErrorKind::Hang) {
+        return Ok(true);
+    }
+    for _ in 0..CONFIRMATION_ATTEMPTS {
+        host.restart();
+        let recovery = Recovery::run(host, &failure.image, &failure.expectation, failure.follow_up)?;
+        if recovery.judge(&failure.expectation, host.declarations()).is_err() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Shrinks a failure to one that `is_acceptable` accepts.
+///
+/// # Errors
+///
+/// If the store cannot run, or the search is interrupted.
+pub fn shrink(
+    host: &mut dyn Host,
+    failure: &Failure,
+    is_acceptable: &dyn Fn(&Failure) -> bool,
+) -> Result<Failure, Aborted> {
+    let signature = failure.violation.signature();
+    let goal = |other: &Failure| {
+        other.violation.signature() == signature
+            && other.is_warning() == failure.is_warning()
+            && is_acceptable(other)
+    };
+    let mut explorer = Explorer::new(host, failure.script.clone(), SEARCH);
+    explorer.goal = Some(&goal);
+    let mut shrinker = Shrinker { explorer, best: without_later_steps(failure.clone()) };
+    // Every attempt that still hangs would cost a timeout.
+    if failure.error_kind() != Some(ErrorKind::Hang) {
+        shrinker.run()?;
+    }
+    Ok(shrinker.best)
+}
+
+/// Removes the steps that had not begun at each crash.
+fn without_later_steps(mut failure: Failure) -> Failure {
+    let step_count = failure.session.steps_at(failure.crash.point);
+    match &failure.session.restart {
+        Some(restart) => {
+            failure.script.steps.truncate(restart.session.steps_at(restart.crash.point));
+            failure.script.later_steps.truncate(step_count);
+        }
+        None => failure.script.steps.truncate(step_count),
+    }
+    failure
+}
+
+/// The steps before or after the first of two crashes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    First,
+    Later,
+}
+
+fn steps_of(script: &mut Script, phase: Phase) -> &mut Vec<Step> {
+    if phase == Phase::First { &mut script.steps } else { &mut script.later_steps }
+}
+
+struct Shrinker<'a> {
+    explorer: Explorer<'a>,
+    best: Failure,
+}
+
+impl Shrinker<'_> {
+    fn run(&mut self) -> Result<(), Aborted> {
+        self.remove_second_crash()?;
+        // The later steps come first, because they are cheap to try from the same crashed folder.
+        for phase in [Phase::Later, Phase::First] {
+            self.remove_steps(phase)?;
+            self.simplify_steps(phase)?;
+            self.remove_steps(phase)?;
+        }
+        self.remove_second_crash()?;
+        // The short script may have crash states of a weaker model than the sample of the long one had.
+        self.explorer.effort = Effort { last_steps: None, losses: Effort::THOROUGH.losses, ..SEARCH };
+        if self.best.session.restart.is_none()
+            && self.best.session.fault.is_none()
+            && self.best.flip.is_none()
+        {
+            self.attempt(self.best.script.clone(), Phase::First)?;
+        }
+        self.reduce_loss()
+    }
+
+    fn has_budget(&self) -> bool {
+        let evidence = &self.explorer.evidence;
+        evidence.crash_states + evidence.file_operations / OPERATIONS_PER_RECOVERY < MAX_WORK
+    }
+
+    /// Keeps a script if it still fails. It differs from the best one only in `phase`.
+    fn attempt(&mut self, script: Script, phase: Phase) -> Result<bool, Aborted> {
+        self.explorer.begin(script, self.best.model());
+        let result = match self.best.session.restart.clone().filter(|_| phase == Phase::Later) {
+            Some(restart) => self.explorer.run_after(restart),
+            None => self.explorer.run(),
+        };
+        self.keep_result(result)
+    }
+
+    fn keep_result(&mut self, result: Result<(), Stop>) -> Result<bool, Aborted> {
+        if let Err(Stop::Aborted(reason)) = result {
+            return Err(Aborted(reason));
+        }
+        let failure = self.explorer.failures.pop_first();
+        Ok(failure.map(|(_, failure)| self.best = without_later_steps(failure)).is_some())
+    }
+
+    fn remove_second_crash(&mut self) -> Result<(), Aborted> {
+        let Script { scenario, seed, steps, later_steps } = self.best.script.clone();
+        let joined = Script {
+            scenario: Scenario::Crash,
+            seed,
+            steps: [steps, later_steps].concat(),
+            later_steps: Vec::new(),
+        };
+        if scenario == Scenario::SecondCrash {
+            self.attempt(joined, Phase::First)?;
+        }
+        Ok(())
+    }
+
+    fn remove_steps(&mut self, phase: Phase) -> Result<(), Aborted> {
+        let mut chunk_len = steps_of(&mut self.best.script, phase).len().div_ceil(2);
+        while chunk_len > 0 {
+            let mut start = 0;
+            while start < steps_of(&mut self.best.script, phase).len() && self.has_budget() {
+                let mut script = self.best.script.clone();
+                let steps = steps_of(&mut script, phase);
+                steps.drain(start..steps.len().min(start + chunk_len));
+                if !self.attempt(script, phase)? {
+                    start += chunk_len;
+                }
+            }
+            chunk_len /= 2;
+        }
+        Ok(())
+    }
+
+    fn simplify_steps(&mut self, phase: Phase) -> Result<(), Aborted> {
+        let mut position = 0;
+        'steps: while let Some(step) = steps_of(&mut self.best.script, phase).get(position).cloned() {
+            for simpler_step in simplifications(&step).into_iter().filter(|simpler| *simpler != step) {
+                let mut script = self.best.script.clone();
+                steps_of(&mut script, phase)[position] = simpler_step;
+                if self.has_budget() && self.attempt(script, phase)? {
+                    continue 'steps;
+                }
+            }
+            position += 1;
+        }
+        Ok(())
+    }
+
+    /// Lets lost changes survive, one at a time, so that only those that matter are marked.
+    fn reduce_loss(&mut self) -> Result<(), Aborted> {
+        // A smaller loss that is not a suffix would need a stronger model than `order`.
+        if self.best.crash.model <= Model::Order || self.best.loses_only_loaded_data {
+            return Ok(());
+        }
+        self.explorer.begin(self.best.script.clone(), self.best.model());
+        let lost_positions =
+            Vec::from_iter(self.best.crash.loss.keys().copied().rev().take(MAX_RESTORED_CHANGES));
+        for position in lost_positions {
+            let (session, Crash { point, model, mut loss }) =
+                (self.best.session.clone(), self.best.crash.clone());
+            loss.remove(&position);
+            let (image, loss) = CrashPoint::new(&session.timeline, point, model).image(&loss);
+            let expectation = session.expectation(point);
+            let state = CrashState { crash: Crash { point, model, loss }, image, flip: None, expectation };
+            let result = self.explorer.check(&session, state);
+            self.keep_result(result.map(|_| ()))?;
+        }
+        Ok(())
+    }
+}
+
+/// Simpler forms of a step, the simplest first.
+fn simplifications(step: &Step) -> Vec<Step> {
+    let smaller_batches = |sizes: &[u32]| {
+        let small_sizes = Vec::from_iter(sizes.iter().map(|size| SMALL_SIZE.min(*size)));
+        let shorter = [&sizes[..1], &sizes[1..], &sizes[..sizes.len() - 1]].map(<[u32]>::to_vec);
+        let batches = [small_sizes[..1].to_vec()].into_iter().chain(shorter).chain([small_sizes]);
+        Vec::from_iter(batches.filter(|batch| !batch.is_empty()))
+    };
+    match *step {
+        Step::Append { ref sizes } => {
+            smaller_batches(sizes).into_iter().map(|sizes| Step::Append { sizes }).collect()
+        }
+        Step::Replace { count, ref sizes } => {
+            let smaller = smaller_batches(sizes).into_iter().map(|sizes| Step::Replace { count, sizes });
+            let others = [
+                Step::Append { sizes: sizes.clone() },
+                Step::Replace { count: count.min(1), sizes: sizes.clone() },
+            ];
+            others.into_iter().chain(smaller).collect()
+        }
+        Step::Snapshot { size, back, keep } => vec![
+            Step::Snapshot { size, back: 0, keep: 0 },
+            Step::Snapshot { size: SMALL_SIZE.min(size), back, keep },
+        ],
+        Step::Install { size, .. } => vec![Step::Install { size: SMALL_SIZE.min(size), ahead: 0 }],
+        Step::Term | Step::Vote | Step::Sync => Vec::new(),
+    }
+}
