@@ -146,11 +146,13 @@ mod tests {
 
     #[test]
     fn interned_message_names_compare_by_text() {
-        let [zebra, ape] = ["Zebra", "Ape"].map(|text| MessageName::new(text).unwrap());
-        assert_eq!(MessageName::new(&String::from("Zebra")), Some(zebra));
-        assert_eq!((zebra.text(), ape.text()), ("Zebra", "Ape"));
-        assert!(ape < zebra && Kind::Named(ape) < Kind::Named(zebra));
-        assert_eq!(format!("{:?}", Kind::Named(zebra)), "Named(Zebra)");
+        let [interned_first, interned_second] = ["Zebra", "Ape"].map(|text| MessageName::new(text).unwrap());
+        assert_eq!(MessageName::new(&String::from("Zebra")), Some(interned_first));
+        assert_eq!((interned_first.text(), interned_second.text()), ("Zebra", "Ape"));
+        assert!(
+            interned_second < interned_first && Kind::Named(interned_second) < Kind::Named(interned_first)
+        );
+        assert_eq!(format!("{:?}", Kind::Named(interned_first)), "Named(Zebra)");
     }
 
     #[test]

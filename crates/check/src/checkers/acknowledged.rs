@@ -48,11 +48,11 @@ impl ClientAckChecker {
         logs: &[TrackedLog],
         commits: &CommittedLog,
         quorums: &QuorumTracker,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         // A read of the initial state (index 0) depends on no entry.
         let Some(ack) = self.highest_ack.filter(|ack| ack.index > 0) else { return };
-        findings.mark_checked(Property::AcknowledgedMeansKept);
+        violations.mark_checked(Property::AcknowledgedMeansKept);
         let node_bit_if_durable =
             |(node, log): (usize, &TrackedLog)| u64::from(log.last_durable_index() >= ack.index) << node;
         let (is_durable, durable_nodes) = match commits.hash_at(ack.index) {
@@ -70,7 +70,7 @@ impl ClientAckChecker {
         if is_durable {
             return;
         }
-        findings.report(Property::AcknowledgedMeansKept, at, || {
+        violations.report(Property::AcknowledgedMeansKept, at, || {
             let ClientAck { index, command, at: acked_at } = ack;
             let response_statement = Statement::AnsweredAsOf { command, index };
             let (durable_count, voter_count) = quorums.count_voters(durable_nodes);

@@ -34,14 +34,14 @@ impl CommitDurabilityChecker {
         step: &ObservedStep,
         logs: &[TrackedLog],
         quorums: &mut QuorumTracker,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         // Count an entry's replicas when it is first committed, not when other nodes learn of the commit.
         let Some(commit) = step.commit.filter(|commit| commit.status != CommitStatus::AlreadyCommitted)
         else {
             return;
         };
-        findings.mark_checked(Property::CommitDurability);
+        violations.mark_checked(Property::CommitDurability);
         let durable_nodes = nodes_with_durable_prefix(logs, commit.index, commit.prefix_hash);
         // Also check the role before the step: a leader that commits its own removal steps down at once.
         let was_leader =
@@ -49,14 +49,14 @@ impl CommitDurabilityChecker {
         if quorums.accept_commit_quorum(step.at.node, was_leader, durable_nodes)
             || quorums.accept_sole_voter_commit(step.at.node, commit.index, durable_nodes)
         {
-            // A commit that conflicts with the cluster's committed log is not stored in that log, so its
-            // durability cannot be rechecked later.
+            // Do not track a commit that conflicts with entries that other nodes have committed. The checker
+            // does not store such a commit, so it could not recheck its durability later.
             if commit.status != CommitStatus::Conflicting {
                 (self.quorum_durable_index, self.verified_at) = (commit.index, step.at);
             }
             return;
         }
-        findings.report(Property::CommitDurability, step.at, || {
+        violations.report(Property::CommitDurability, step.at, || {
             let (index, (durable_count, voter_count)) =
                 (commit.index, quorums.count_voters_for_node(step.at.node, was_leader, durable_nodes));
             let durability_statement =
@@ -76,7 +76,7 @@ impl CommitDurabilityChecker {
         logs: &[TrackedLog],
         commits: &CommittedLog,
         quorums: &QuorumTracker,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         // Overwriting uncommitted entries is normal conflict resolution (§5.3).
         if from_index > self.quorum_durable_index {
@@ -88,7 +88,7 @@ impl CommitDurabilityChecker {
         if quorums.is_still_durable(durable_nodes) {
             return;
         }
-        findings.report(Property::CommitDurability, at, || {
+        violations.report(Property::CommitDurability, at, || {
             let (index, (durable_count, voter_count)) =
                 (self.quorum_durable_index, quorums.count_voters(durable_nodes));
             let overwrite_statement =

@@ -24,11 +24,11 @@ pub(crate) fn on_step(
     quorums: &QuorumTracker,
     durable_nodes_at_commit: impl FnOnce(Index) -> u64,
     replica: &(impl Observe + ?Sized),
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
     // The rule only restricts leaders. A follower adopts whatever commit index it is sent.
     let Some(commit) = step.commit.filter(|_| step.is_leader()) else { return };
-    findings.mark_checked(Property::CommittedByTheRule);
+    violations.mark_checked(Property::CommittedByTheRule);
     let (term, index) = (step.after.term, commit.index);
     // An entry of the leader's own term may always be committed by counting replicas.
     let Some(entry_term) = replica.term(index).filter(|&entry_term| entry_term != term) else { return };
@@ -47,7 +47,7 @@ pub(crate) fn on_step(
     {
         return;
     }
-    findings.report(Property::CommittedByTheRule, step.at, || {
+    violations.report(Property::CommittedByTheRule, step.at, || {
         let previous_commit = Statement::HadCommitted { index: commit.previous_index };
         let new_commit = Statement::LeaderCommitted { term, index, of: entry_term };
         vec![Evidence::new(step.before_state_since, previous_commit), Evidence::new(step.at, new_commit)]

@@ -91,12 +91,17 @@ impl ElectionQuorumChecker {
     }
 
     #[inline]
-    pub(crate) fn on_step(&mut self, step: &ObservedStep, quorums: &QuorumTracker, findings: &mut Findings) {
+    pub(crate) fn on_step(
+        &mut self,
+        step: &ObservedStep,
+        quorums: &QuorumTracker,
+        violations: &mut Findings,
+    ) {
         // If vote replies do not expose their result, only a single-node cluster can be checked.
         if !step.became_leader() || !(self.exposes_vote_grants || self.node_count == 1) {
             return;
         }
-        findings.mark_checked(Property::ElectedByAQuorum);
+        violations.mark_checked(Property::ElectedByAQuorum);
         let (node, term) = (step.at.node, step.after.term);
         let late_voter_mask = self.late_voters(step.at, term);
         let tally = self.vote_tallies[node.slot()].get_or_insert_with(term, VoteTally::default);
@@ -107,7 +112,7 @@ impl ElectionQuorumChecker {
             return;
         }
         let tally = *tally;
-        findings.report(Property::ElectedByAQuorum, step.at, || {
+        violations.report(Property::ElectedByAQuorum, step.at, || {
             // In the violation report, attribute the vote tally to the candidate, not to the last voter.
             let votes_at =
                 if tally.voter_mask == 0 || late_voter_mask != 0 { step.at } else { tally.last_vote_at };

@@ -27,18 +27,18 @@ impl ElectionSafetyChecker {
     }
 
     #[inline]
-    pub(crate) fn on_step(&mut self, step: &ObservedStep, findings: &mut Findings) {
+    pub(crate) fn on_step(&mut self, step: &ObservedStep, violations: &mut Findings) {
         if !step.became_leader() {
             return;
         }
-        findings.mark_checked(Property::ElectionSafety);
+        violations.mark_checked(Property::ElectionSafety);
         let (term, at) = (step.after.term, step.at);
         let first_leader = *self.first_leader_by_term.get_or_insert_with(term, || at);
         // The same node may become leader of a term twice, because some implementations resume
         // leadership after a restart.
         if first_leader.node != at.node {
             let leader_evidence = |at: At| Evidence::new(at, Statement::Leads { term });
-            findings.report(Property::ElectionSafety, at, || {
+            violations.report(Property::ElectionSafety, at, || {
                 vec![leader_evidence(first_leader), leader_evidence(at)]
             });
         }

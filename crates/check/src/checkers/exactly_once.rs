@@ -21,15 +21,15 @@ pub(crate) fn check_duplicate(
     previous_applied: &AppliedEntry,
     (index, duplicate_applied): (Index, &AppliedEntry),
     is_latest_in_session: bool,
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
-    findings.mark_checked(Property::ExactlyOnce);
+    violations.mark_checked(Property::ExactlyOnce);
     let state_changed = duplicate_applied.state_hash != previous_applied.state_hash;
     // A session caches only its latest result, so an older duplicate may return a different one.
     if !state_changed && (duplicate_applied.result == original.result || !is_latest_in_session) {
         return;
     }
-    findings.report(Property::ExactlyOnce, duplicate_applied.at, || {
+    violations.report(Property::ExactlyOnce, duplicate_applied.at, || {
         let apply_evidence = |index: Index, applied_entry: &AppliedEntry, effect| {
             Evidence::new(
                 applied_entry.at,

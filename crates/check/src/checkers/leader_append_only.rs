@@ -10,14 +10,14 @@ use crate::state::observations::ObservedStep;
 
 /// Checks that a node which stayed leader during this step did not remove or overwrite entries.
 #[inline]
-pub(crate) fn on_step(step: &ObservedStep, findings: &mut Findings) {
+pub(crate) fn on_step(step: &ObservedStep, violations: &mut Findings) {
     // A leader that steps down may have its log truncated by the new leader in the same step.
     if !step.stayed_leader() {
         return;
     }
-    findings.mark_checked(Property::LeaderAppendOnly);
+    violations.mark_checked(Property::LeaderAppendOnly);
     let Some(log_change) = step.log_change.filter(|log_change| log_change.removes_entries()) else { return };
-    findings.report(Property::LeaderAppendOnly, step.at, || {
+    violations.report(Property::LeaderAppendOnly, step.at, || {
         let log_before =
             Statement::LeadsWithLog { term: step.after.term, last: log_change.previous_last_index };
         let overwrite_statement = Statement::ChangedOwnLog { from: log_change.from_index };

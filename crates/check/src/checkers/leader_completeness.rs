@@ -30,8 +30,8 @@ pub(crate) struct LeaderCompletenessChecker {
     /// For each term, the highest commit made in that term or a lower one. The commit indexes are
     /// therefore non-decreasing as the term rises.
     highest_commit_by_term: TermMap<CommittedPrefix>,
-    /// Commits that conflict with the cluster's committed log. A higher commit does not cover them,
-    /// so each is checked separately.
+    /// Commits that conflict with entries that were already committed. Checking a leader against the
+    /// highest commit does not check these, so each is checked separately.
     conflicting_commits: Vec<CommittedPrefix>,
 }
 
@@ -59,25 +59,25 @@ impl LeaderCompletenessChecker {
         step: &ObservedStep,
         nodes: &ObservedNodes,
         logs: &[TrackedLog],
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         if step.became_leader() {
-            self.check_new_leader(step, &logs[step.at.node.slot()], findings);
+            self.check_new_leader(step, &logs[step.at.node.slot()], violations);
         }
         if let Some(commit) = step.commit {
-            self.check_new_commit(step, commit, nodes, logs, findings);
+            self.check_new_commit(step, commit, nodes, logs, violations);
         }
     }
 
-    fn check_new_leader(&self, step: &ObservedStep, log: &TrackedLog, findings: &mut Findings) {
-        findings.mark_checked(Property::LeaderCompleteness);
+    fn check_new_leader(&self, step: &ObservedStep, log: &TrackedLog, violations: &mut Findings) {
+        violations.mark_checked(Property::LeaderCompleteness);
         let term = step.after.term;
         // A leader needs only the commits of earlier terms (§5.4). Later terms may have committed entries
         // while this leader's votes were in flight.
         let highest_commit = self.highest_commit_by_term.highest_below(term).map(|(_, prefix)| prefix);
         let conflicting_commits = self.conflicting_commits.iter().filter(|conflict| conflict.term < term);
         for prefix in highest_commit.into_iter().chain(conflicting_commits) {
-            check_leader_has_prefix(step.at, step.at, term, log, prefix, findings);
+            check_leader_has_prefix(step.at, step.at, term, log, prefix, violations);
         }
     }
 
@@ -87,7 +87,7 @@ impl LeaderCompletenessChecker {
         commit: CommitAdvance,
         nodes: &ObservedNodes,
         logs: &[TrackedLog],
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let term = step.after.term;
         let prefix =
@@ -109,7 +109,7 @@ impl LeaderCompletenessChecker {
                 last_observation.state.term,
                 &logs[leader.slot()],
                 &prefix,
-                findings,
+                violations,
             );
         }
     }
@@ -117,14 +117,15 @@ impl LeaderCompletenessChecker {
     /// Records a commit as the highest of its own term and of every higher term, except where a
     /// higher index is already recorded.
     fn record_commit(&mut self, prefix: CommittedPrefix) {
-        // A new term starts with the highest commit of the terms below it.
+        // The first time that a term is seen, its highest commit starts as that of the lower terms.
         let lower_term_commit = self
             .highest_commit_by_term
             .highest_below(prefix.term)
             .map_or(prefix, |&(_, lower_term_commit)| lower_term_commit);
         self.highest_commit_by_term.get_or_insert_with(prefix.term, || lower_term_commit);
         for highest_commit in self.highest_commit_by_term.values_from_term_mut(prefix.term) {
-            // The recorded indexes are non-decreasing, so all higher terms already cover this commit.
+            // The highest commit index never decreases from one term to the next, so all higher terms
+            // already record this index or a higher one.
             if highest_commit.index >= prefix.index {
                 break;
             }
@@ -134,12 +135,12 @@ impl LeaderCompletenessChecker {
 
     /// Stores a conflicting commit. Returns false if it is already stored or if the list is full.
     fn record_conflict(&mut self, prefix: CommittedPrefix) -> bool {
-        let is_new = self.conflicting_commits.len() < MAX_CONFLICTING_COMMITS
+        let should_store = self.conflicting_commits.len() < MAX_CONFLICTING_COMMITS
             && self.conflicting_commits.iter().all(|conflict| conflict.prefix_hash != prefix.prefix_hash);
-        if is_new {
+        if should_store {
             self.conflicting_commits.push(prefix);
         }
-        is_new
+        should_store
     }
 }
 
@@ -151,14 +152,14 @@ fn check_leader_has_prefix(
     term: Term,
     log: &TrackedLog,
     prefix: &CommittedPrefix,
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
     let index = prefix.index;
     let leader_prefix_hash = log.in_memory.hash_at(index);
     if leader_prefix_hash == Some(prefix.prefix_hash) {
         return;
     }
-    findings.report(Property::LeaderCompleteness, at, || {
+    violations.report(Property::LeaderCompleteness, at, || {
         vec![
             Evidence::new(prefix.at, Statement::CommittedIn { index, term: prefix.term }),
             Evidence::new(

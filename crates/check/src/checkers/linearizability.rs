@@ -80,15 +80,15 @@ impl LinearizabilityChecker {
         record: &OperationRecord,
         last_applied: Index,
         history: &History,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let Some(response) = record.answer else { return };
-        findings.mark_checked(Property::Linearizability);
-        findings.mark_checked(Property::LogOrder);
+        violations.mark_checked(Property::Linearizability);
+        violations.mark_checked(Property::LogOrder);
         let mismatch = self.check_against_log(record, response, last_applied).err();
         // While all responses match the log, the log is a linearization and no search is needed.
         if mismatch.is_some() || !self.mismatched_keys.is_empty() {
-            self.check_by_search(record, response, mismatch, history, findings);
+            self.check_by_search(record, response, mismatch, history, violations);
         }
     }
 
@@ -122,7 +122,7 @@ impl LinearizabilityChecker {
         response: Response,
         mismatch: Option<LogMismatch>,
         history: &History,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let key = record.operation.key();
         let key_position = self.mismatched_keys.iter().position(|&(mismatched_key, _)| mismatched_key == key);
@@ -139,7 +139,7 @@ impl LinearizabilityChecker {
             (HistoryVerdict::Legal | HistoryVerdict::Undecided, None) => return,
         };
         let response_evidence = || response_evidence(record, response, verdict == HistoryVerdict::Undecided);
-        findings.report(property, response.at, || {
+        violations.report(property, response.at, || {
             // If this response matches the log, cite the first response on this key that did not.
             let first_mismatch = || key_position.map(|position| self.mismatched_keys[position].1);
             let describe_mismatch = |mismatch| self.explain_log_mismatch(record, response, mismatch, history);
@@ -258,10 +258,10 @@ pub(crate) fn report_unrequested_command(
     at: At,
     command: Command,
     node_statement: Statement,
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
     let unrequested_statement = Statement::NobodyAsked { command };
-    findings.report(Property::Linearizability, at, || {
+    violations.report(Property::Linearizability, at, || {
         vec![Evidence::new(at, unrequested_statement), Evidence::new(at, node_statement)]
     });
 }

@@ -48,7 +48,8 @@ impl LogMatchingChecker {
         let new_entry = ObservedEntry { term: entry.term, command: entry.command, prefix_hash, at };
         let observed_len = self.entries.len();
         let Some(observed) = self.entries.get_mut(index as usize - 1) else {
-            // An entry that follows a snapshot matching no observed log would leave a gap, so skip it.
+            // A node may install a snapshot that matches no observed log, so its next entry can lie
+            // beyond all known indexes. Skip such an entry, because storing it would leave a gap.
             if index as usize - 1 == observed_len {
                 self.entries.push(new_entry);
             }
@@ -101,13 +102,13 @@ impl LogMatchingChecker {
 
     /// Reports the conflict, if any, found while reading the changed part of a log.
     #[inline]
-    pub(crate) fn on_step(&mut self, at: At, findings: &mut Findings) {
+    pub(crate) fn on_step(&mut self, at: At, violations: &mut Findings) {
         // Count Log Matching as checked only once some log has an entry.
         if !self.entries.is_empty() {
-            findings.mark_checked(Property::LogMatching);
+            violations.mark_checked(Property::LogMatching);
         }
         if let Some((index, first_entry, second_entry)) = self.first_conflict.take() {
-            findings
+            violations
                 .report(Property::LogMatching, at, || conflict_evidence(index, first_entry, second_entry));
         }
     }

@@ -55,9 +55,10 @@ impl MonotonicityChecker {
     /// Forgets the leader's matchIndex for the nodes in `node_mask`. These nodes have joined or left
     /// its voters or learners, so the leader may reset their replication progress.
     pub(crate) fn reset_match_indexes(&mut self, leader: NodeId, node_mask: u64) {
-        let leader_row = &mut self.match_indexes[leader.slot() * self.node_count..][..self.node_count];
+        let leader_match_indexes =
+            &mut self.match_indexes[leader.slot() * self.node_count..][..self.node_count];
         let is_reset = |(node, _): &(usize, &mut ObservedMatchIndex)| node_mask >> node & 1 == 1;
-        leader_row
+        leader_match_indexes
             .iter_mut()
             .enumerate()
             .filter(is_reset)
@@ -80,9 +81,9 @@ impl MonotonicityChecker {
         &mut self,
         step: &ObservedStep,
         replica: &(impl Observe + ?Sized),
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
-        findings.mark_checked(Property::Monotonicity);
+        violations.mark_checked(Property::Monotonicity);
         let (before, after) = (&step.before, &step.after);
         let has_decreased =
             after.commit_index < before.commit_index || after.last_applied < before.last_applied;
@@ -91,12 +92,13 @@ impl MonotonicityChecker {
             after.last_applied > after.commit_index && after.last_applied > replica.snapshot().0;
         let index_out_of_bounds = applied_past_commit || after.commit_index > after.last_index;
         if has_decreased || index_out_of_bounds {
-            report_index_violation(step, findings);
+            report_index_violation(step, violations);
         }
         // matchIndex is reinitialized after each election (figure 2).
         if step.became_leader() {
-            let row_start = step.at.node.slot() * self.node_count;
-            self.match_indexes[row_start..row_start + self.node_count].fill(ObservedMatchIndex::default());
+            let match_index_row_start = step.at.node.slot() * self.node_count;
+            self.match_indexes[match_index_row_start..match_index_row_start + self.node_count]
+                .fill(ObservedMatchIndex::default());
         }
     }
 
@@ -108,13 +110,13 @@ impl MonotonicityChecker {
         at: At,
         state: &Observation,
         replica: &(impl Observe + ?Sized),
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let peer_mask = std::mem::take(&mut self.contacted_peers[at.node.slot()]);
         // Check only the peers that the leader exchanged messages with in this step. `Checks::audit`, the
         // slow check of the whole cluster, covers the other peers.
         if peer_mask != 0 && state.role == Role::Leader {
-            self.check_peers(at, state.term, peer_mask, replica, findings);
+            self.check_peers(at, state.term, peer_mask, replica, violations);
         }
     }
 
@@ -126,12 +128,12 @@ impl MonotonicityChecker {
         term: Term,
         mut peer_mask: u64,
         replica: &(impl Observe + ?Sized),
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         while peer_mask != 0 {
             let peer = NodeId(peer_mask.trailing_zeros() as u8);
             peer_mask &= peer_mask - 1;
-            self.check_peer(at, term, peer, replica, findings);
+            self.check_peer(at, term, peer, replica, violations);
         }
     }
 
@@ -142,10 +144,10 @@ impl MonotonicityChecker {
         term: Term,
         peer: NodeId,
         replica: &(impl Observe + ?Sized),
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let Some(progress) = replica.progress(peer) else { return };
-        findings.mark_exercised(OptionalCheck::MatchIndex);
+        violations.mark_exercised(OptionalCheck::MatchIndex);
         let (match_index, next_index) = (progress.match_index, progress.next_index);
         let highest_match = &mut self.match_indexes[at.node.slot() * self.node_count + peer.slot()];
         // A leader may lower the matchIndex of a peer that has lost its disk.
@@ -158,13 +160,13 @@ impl MonotonicityChecker {
             let evidence = move || {
                 vec![match_evidence(previous_match.at, previous_match.index), match_evidence(at, match_index)]
             };
-            findings.report(Property::Monotonicity, at, evidence);
+            violations.report(Property::Monotonicity, at, evidence);
         } else if next_index <= match_index {
             let match_statement = Statement::MatchIndex { term, index: match_index, peer };
             let next_statement = Statement::NextIndex { term, index: next_index, peer };
             let evidence =
                 move || vec![Evidence::new(at, match_statement), Evidence::new(at, next_statement)];
-            findings.report(Property::Monotonicity, at, evidence);
+            violations.report(Property::Monotonicity, at, evidence);
         }
         if match_index > highest_match.index {
             *highest_match = ObservedMatchIndex { index: match_index, at };
@@ -177,11 +179,11 @@ impl MonotonicityChecker {
         at: At,
         previous_last_index: Index,
         last_index: Index,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let previous_log_end = Statement::FollowedUpTo { index: previous_last_index };
         let reported_log_end = Statement::ReportedTooFar { last: last_index };
-        findings.report(Property::Monotonicity, at, || {
+        violations.report(Property::Monotonicity, at, || {
             vec![Evidence::new(at, previous_log_end), Evidence::new(at, reported_log_end)]
         });
     }
@@ -190,7 +192,7 @@ impl MonotonicityChecker {
 /// Reports the first rule that the node broke: commitIndex decreased, lastApplied decreased,
 /// lastApplied exceeds commitIndex, or commitIndex exceeds the last log index.
 #[cold]
-fn report_index_violation(step: &ObservedStep, findings: &mut Findings) {
+fn report_index_violation(step: &ObservedStep, violations: &mut Findings) {
     let (before, after) = (&step.before, &step.after);
     let commit_statement = |index| Statement::CommitIndex { index };
     let applied_statement = |index| Statement::AppliedUpTo { index };
@@ -211,5 +213,5 @@ fn report_index_violation(step: &ObservedStep, findings: &mut Findings) {
         [(step.at, log_end_statement(after.last_index)), (step.at, commit_statement(after.commit_index))]
     };
     let evidence = || statements.into_iter().map(|(at, statement)| Evidence::new(at, statement)).collect();
-    findings.report(Property::Monotonicity, step.at, evidence);
+    violations.report(Property::Monotonicity, step.at, evidence);
 }

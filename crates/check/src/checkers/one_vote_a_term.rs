@@ -54,17 +54,17 @@ impl OneVotePerTermChecker {
         to: NodeId,
         info: &MessageInfo,
         term_leader: impl FnOnce() -> Option<NodeId>,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let Some(candidate) = voted_candidate(at, to, info) else { return };
-        findings.mark_checked(Property::OneVoteATerm);
+        violations.mark_checked(Property::OneVoteATerm);
         let (voter, term, vote) = (at.node, info.term, Vote { candidate, at });
         let first_vote = *self.votes[voter.slot()].get_or_insert_with(term, || vote);
         // A second vote for the term's established leader cannot elect another leader.
         if first_vote.candidate != candidate && term_leader() != Some(candidate) {
             let vote_evidence =
                 |vote: Vote| Evidence::new(vote.at, Statement::Voted { candidate: vote.candidate, term });
-            findings
+            violations
                 .report(Property::OneVoteATerm, at, || vec![vote_evidence(first_vote), vote_evidence(vote)]);
         }
     }
@@ -78,12 +78,12 @@ impl OneVotePerTermChecker {
         term: Term,
         candidate: NodeId,
         leader: Option<NodeId>,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         // A vote that was never sent cannot have been counted.
         let Some(vote) = self.votes[at.node.slot()].get(term) else { return };
         if vote.candidate == candidate && leader.map_or(candidate != at.node, |leader| leader == candidate) {
-            findings.report(Property::OneVoteATerm, at, || {
+            violations.report(Property::OneVoteATerm, at, || {
                 let vote_evidence = Evidence::new(vote.at, Statement::Voted { candidate, term });
                 vec![vote_evidence, Evidence::new(at, Statement::DiskHolds { term, vote: None })]
             });

@@ -82,14 +82,14 @@ impl PersistBeforeSendChecker {
         to: NodeId,
         info: &MessageInfo,
         log: &TrackedLog,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) -> bool {
-        findings.mark_checked(Property::PersistBeforeSend);
+        violations.mark_checked(Property::PersistBeforeSend);
         let sender = &mut self.senders[at.node.slot()];
         // The acknowledged entries are known only at the end of the step, so record what the disk
         // holds now and compare it then.
         if let Some(index) = info.acknowledged.filter(|&index| index > 0) {
-            findings.mark_exercised(OptionalCheck::Acknowledgements);
+            violations.mark_exercised(OptionalCheck::Acknowledgements);
             sender.unchecked_acks.push(UncheckedAck {
                 term: info.term,
                 index,
@@ -103,7 +103,7 @@ impl PersistBeforeSendChecker {
         {
             return false;
         }
-        findings.report(Property::PersistBeforeSend, at, || sender.violation_evidence(at, to, info));
+        violations.report(Property::PersistBeforeSend, at, || sender.violation_evidence(at, to, info));
         true
     }
 
@@ -116,11 +116,11 @@ impl PersistBeforeSendChecker {
     /// Reports a violation if the node's vote for itself in `term` is not durable. Call this when the
     /// node needed that vote to become leader.
     #[cold]
-    pub(crate) fn check_self_vote_durable(&self, at: At, term: Term, findings: &mut Findings) {
+    pub(crate) fn check_self_vote_durable(&self, at: At, term: Term, violations: &mut Findings) {
         let sender = &self.senders[at.node.slot()];
         if self.has_unsynced_self_vote(at.node, term) {
             let request = MessageInfo { kind: Kind::RequestVote, term, ..MessageInfo::default() };
-            findings
+            violations
                 .report(Property::PersistBeforeSend, at, || sender.violation_evidence(at, at.node, &request));
         }
     }
@@ -139,7 +139,7 @@ impl PersistBeforeSendChecker {
         at: At,
         log: &TrackedLog,
         replica: &(impl Observe + ?Sized),
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let acks = &mut self.senders[at.node.slot()].unchecked_acks;
         for ack in &*acks {
@@ -147,7 +147,7 @@ impl PersistBeforeSendChecker {
             let is_durable = ack.durable_prefix_hash.is_some()
                 && ack.durable_prefix_hash == log.in_memory.hash_at(ack.index);
             if !is_durable && !ack.is_entry_replaced(replica) {
-                findings.report(Property::PersistBeforeSend, at, || ack.violation_evidence());
+                violations.report(Property::PersistBeforeSend, at, || ack.violation_evidence());
             }
         }
         acks.clear();

@@ -43,9 +43,10 @@ impl SnapshotAssembly {
     }
 
     pub(crate) fn store_chunk(&mut self, chunk: SnapshotChunk) {
-        // A numbered chunk shows that this snapshot is not sent in a single message.
+        // A chunk with a number shows that this snapshot is sent in several messages, so one message
+        // does not complete it.
         self.unchunked_snapshot.take_if(|snapshot_index| *snapshot_index == chunk.snapshot_index);
-        // Chunk 1 starts a new file (figure 13).
+        // The first chunk makes the receiver start a new snapshot file (figure 13).
         if chunk.chunk_number == 1 {
             self.chunks.clear();
         }
@@ -68,11 +69,11 @@ impl SnapshotAssembly {
         self.unchunked_snapshot = Some(snapshot_index);
     }
 
-    pub(crate) fn on_restore(&mut self, at: At, snapshot_index: Index, findings: &mut Findings) {
+    pub(crate) fn on_restore(&mut self, at: At, snapshot_index: Index, violations: &mut Findings) {
         let is_complete = self.unchunked_snapshot.take() == Some(snapshot_index)
             || self.complete_snapshots.contains(&snapshot_index);
         if let Some(first_bad_chunk) = self.first_bad_chunk(at, snapshot_index).filter(|_| !is_complete) {
-            findings.report(Property::StateMachineSafety, at, || {
+            violations.report(Property::StateMachineSafety, at, || {
                 vec![
                     Evidence::new(at, Statement::RestoresSnapshot { index: snapshot_index }),
                     first_bad_chunk,

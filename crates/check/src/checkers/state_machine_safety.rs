@@ -89,16 +89,16 @@ impl StateMachineSafetyChecker {
         &mut self,
         index: Index,
         applied_entry: AppliedEntry,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) -> bool {
-        self.advance_applied_index(applied_entry.at, index..=index, applied_entry.command, findings);
+        self.advance_applied_index(applied_entry.at, index..=index, applied_entry.command, violations);
         match self.first_applied_entries.get(position_of_index(index)) {
             Some(first_apply) if first_apply.matches(&applied_entry) => {}
             Some(first_apply) => {
                 let first_apply = *first_apply;
                 let previous_hash =
                     self.first_application(index - 1).map_or(0, |previous_apply| previous_apply.state_hash);
-                findings.report(Property::StateMachineSafety, applied_entry.at, move || {
+                violations.report(Property::StateMachineSafety, applied_entry.at, move || {
                     divergence_evidence(index, previous_hash, first_apply, applied_entry)
                 });
             }
@@ -114,9 +114,9 @@ impl StateMachineSafetyChecker {
 
     /// Checks a node that applies a range of entries by reusing the results and states that were
     /// recorded when they were first applied.
-    pub(crate) fn on_reapply(&mut self, at: At, indexes: RangeInclusive<Index>, findings: &mut Findings) {
+    pub(crate) fn on_reapply(&mut self, at: At, indexes: RangeInclusive<Index>, violations: &mut Findings) {
         let command = self.first_application(*indexes.start()).and_then(|first_apply| first_apply.command);
-        self.advance_applied_index(at, indexes, command, findings);
+        self.advance_applied_index(at, indexes, command, violations);
     }
 
     /// Checks a restored snapshot. `snapshot_index` is the last included index in the snapshot's metadata.
@@ -125,7 +125,7 @@ impl StateMachineSafetyChecker {
         at: At,
         snapshot_index: Index,
         state: StateMachineState,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         // Continue from the index of the snapshot's actual state, so that wrong snapshot metadata is not
         // also reported as a gap in the applied entries.
@@ -134,7 +134,7 @@ impl StateMachineSafetyChecker {
             at,
             Statement::RestoresSnapshot { index: snapshot_index },
             (snapshot_index, state),
-            findings,
+            violations,
         );
     }
 
@@ -145,15 +145,15 @@ impl StateMachineSafetyChecker {
         at: At,
         snapshot_statement: Statement,
         (snapshot_index, state): (Index, StateMachineState),
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
-        findings.mark_checked(Property::StateMachineSafety);
+        violations.mark_checked(Property::StateMachineSafety);
         let first_apply = self.first_application(state.applied).copied();
         // A snapshot must hold exactly the state at its last index (§7).
         if state.applied != snapshot_index
             || first_apply.is_some_and(|first_apply| first_apply.state_hash != state.hash)
         {
-            findings.report(Property::StateMachineSafety, at, || {
+            violations.report(Property::StateMachineSafety, at, || {
                 vec![
                     Evidence::new(at, snapshot_statement),
                     snapshot_mismatch_evidence(at, snapshot_index, state, first_apply),
@@ -170,13 +170,13 @@ impl StateMachineSafetyChecker {
         at: At,
         indexes: RangeInclusive<Index>,
         command: Option<Command>,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
-        findings.mark_checked(Property::StateMachineSafety);
+        violations.mark_checked(Property::StateMachineSafety);
         let (first_index, last_index) = indexes.into_inner();
         let position = &mut self.last_applied_by_node[at.node.slot()];
         if position.index.checked_add(1) != Some(first_index) {
-            report_out_of_order_apply(*position, at, first_index, command, findings);
+            report_out_of_order_apply(*position, at, first_index, command, violations);
         }
         *position = LastApplied::new(last_index, at);
     }
@@ -212,9 +212,9 @@ fn report_out_of_order_apply(
     at: At,
     index: Index,
     command: Option<Command>,
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
-    findings.report(Property::StateMachineSafety, at, || {
+    violations.report(Property::StateMachineSafety, at, || {
         let previous_statement = Statement::HadApplied { index: previous_applied.index };
         let apply_statement = Statement::Applied { index, command, then: Effect::Untold };
         vec![

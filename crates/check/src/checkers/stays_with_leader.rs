@@ -171,17 +171,17 @@ impl LeaderStickinessChecker {
     }
 
     /// Checks that a granted vote was not requested while the node had an active leader.
-    pub(crate) fn on_vote(&mut self, at: At, candidate: NodeId, findings: &mut Findings) {
+    pub(crate) fn on_vote(&mut self, at: At, candidate: NodeId, violations: &mut Findings) {
         let VoterState { has_leader_stickiness, last_vote_request, .. } = self.voters[at.node.slot()];
         // In basic Raft a node may vote at any time. Only nodes that declare leader stickiness are checked.
         if !has_leader_stickiness {
             return;
         }
-        findings.mark_checked(Property::StaysWithLeader);
+        violations.mark_checked(Property::StaysWithLeader);
         if let Some((_, (contact_at, leader, term))) =
             last_vote_request.filter(|(from, _)| *from == candidate)
         {
-            findings.report(Property::StaysWithLeader, at, || {
+            violations.report(Property::StaysWithLeader, at, || {
                 let vote_statement = Statement::VotedSoon { candidate, after: at.time - contact_at.time };
                 vec![
                     Evidence::new(contact_at, Statement::Heard { leader, term }),

@@ -47,15 +47,15 @@ impl TermMonotonicityChecker {
 
     #[inline]
     fn raise_min_restart_term(&mut self, min_restart_term: MinRestartTerm) {
-        let current_min = &mut self.min_restart_terms[min_restart_term.at.node.slot()];
-        if min_restart_term.term > current_min.term {
-            *current_min = min_restart_term;
+        let stored_min_restart_term = &mut self.min_restart_terms[min_restart_term.at.node.slot()];
+        if min_restart_term.term > stored_min_restart_term.term {
+            *stored_min_restart_term = min_restart_term;
         }
     }
 
     /// Checks that a node has not restarted below a term that it had sent or persisted.
-    pub(crate) fn on_start(&self, step: &ObservedStep, findings: &mut Findings) {
-        findings.mark_checked(Property::TermsGoUp);
+    pub(crate) fn on_start(&self, step: &ObservedStep, violations: &mut Findings) {
+        violations.mark_checked(Property::TermsGoUp);
         let min_restart_term = self.min_restart_terms[step.at.node.slot()];
         if step.after.term < min_restart_term.term {
             let term = min_restart_term.term;
@@ -64,26 +64,30 @@ impl TermMonotonicityChecker {
             } else {
                 Statement::StoredTerm { term }
             };
-            report_term_decrease(step, Evidence::new(min_restart_term.at, earlier_term_statement), findings);
+            report_term_decrease(
+                step,
+                Evidence::new(min_restart_term.at, earlier_term_statement),
+                violations,
+            );
         }
     }
 
     /// Checks that a running node's term has not decreased.
     #[inline]
-    pub(crate) fn on_step(step: &ObservedStep, findings: &mut Findings) {
-        findings.mark_checked(Property::TermsGoUp);
+    pub(crate) fn on_step(step: &ObservedStep, violations: &mut Findings) {
+        violations.mark_checked(Property::TermsGoUp);
         if step.after.term < step.before.term {
             let earlier_term_statement = Statement::InTerm { term: step.before.term };
             report_term_decrease(
                 step,
                 Evidence::for_node(step.at.node, step.before_state_since, earlier_term_statement),
-                findings,
+                violations,
             );
         }
     }
 }
 
-fn report_term_decrease(step: &ObservedStep, earlier_evidence: Evidence, findings: &mut Findings) {
+fn report_term_decrease(step: &ObservedStep, earlier_evidence: Evidence, violations: &mut Findings) {
     let current_evidence = Evidence::new(step.at, Statement::InTerm { term: step.after.term });
-    findings.report(Property::TermsGoUp, step.at, || vec![earlier_evidence, current_evidence]);
+    violations.report(Property::TermsGoUp, step.at, || vec![earlier_evidence, current_evidence]);
 }

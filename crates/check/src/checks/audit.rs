@@ -20,14 +20,14 @@ pub(crate) fn check_tracked_log_matches(
     at: At,
     replica: &(impl Observe + ?Sized),
     tracked_log: &TrackedLog,
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
-    findings.mark_checked(Property::Audit);
+    violations.mark_checked(Property::Audit);
     let (state, tracked_last_index) = (replica.look(), tracked_log.in_memory.last_index());
     // A replica in the middle of a step may have a log change that is not tracked yet, so its log
     // length may legitimately differ.
     if state.changed_from.is_none() && state.last_index != tracked_last_index {
-        report_unreported_change(at, tracked_last_index, state.last_index, findings);
+        report_unreported_change(at, tracked_last_index, state.last_index, violations);
     }
     let last_unchanged_index = state.changed_from.map_or(Index::MAX, |from| from.saturating_sub(1));
     let first_index = replica.snapshot().0.saturating_add(1);
@@ -37,7 +37,7 @@ pub(crate) fn check_tracked_log_matches(
         if Some(tracked_log.in_memory.hash_with_next_entry(index - 1, entry))
             != tracked_log.in_memory.hash_at(index)
         {
-            findings.report(Property::Audit, at, || {
+            violations.report(Property::Audit, at, || {
                 let actual_statement = Statement::Holds { index, entry, after_others: false };
                 vec![
                     Evidence::new(at, Statement::ReportedOther { index }),
@@ -55,9 +55,9 @@ pub(crate) fn report_unreported_change(
     at: At,
     tracked_last_index: Index,
     last_index: Index,
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
-    findings.report(Property::Audit, at, || {
+    violations.report(Property::Audit, at, || {
         let reported_statement = Statement::ReportedUpTo { index: tracked_last_index };
         vec![
             Evidence::new(at, reported_statement),
@@ -72,15 +72,15 @@ pub(crate) fn check_recovered_log(
     at: At,
     log: &TrackedLog,
     changed_from: Option<Index>,
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
-    findings.mark_checked(Property::Audit);
+    violations.mark_checked(Property::Audit);
     let last_durable = log.last_durable_index();
     // A node may change its log in its first step, so compare only the part before that change.
     let common_index = changed_from.map_or(last_durable, |from| from.saturating_sub(1).min(last_durable));
     let length_differs = changed_from.is_none() && log.in_memory.last_index() != last_durable;
     if log.in_memory.hash_at(common_index) != log.durable_hash_at(common_index) || length_differs {
-        findings.report(Property::Audit, at, || {
+        violations.report(Property::Audit, at, || {
             let recovered_statement = Statement::RecoveredOther { last: log.in_memory.last_index() };
             vec![
                 Evidence::new(at, Statement::DiskUpTo { index: last_durable }),
@@ -112,7 +112,7 @@ pub(crate) fn check_log_pair<R: Observe + ?Sized>(
     (at, a): (At, &R),
     (other_at, b): (At, &R),
     (common_index, last_index): (Index, Index),
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
     let mut prefix_matches = true;
     for index in common_index.saturating_add(1)..=last_index {
@@ -120,7 +120,7 @@ pub(crate) fn check_log_pair<R: Observe + ?Sized>(
         // Two logs may diverge, but from that index on they must not have the same term at the same index
         // (§5.3).
         if entry_a.term == entry_b.term && (entry_a != entry_b || !prefix_matches) {
-            findings.report(Property::LogMatching, at, || {
+            violations.report(Property::LogMatching, at, || {
                 let entry_evidence =
                     |at, entry| Evidence::new(at, Statement::Holds { index, entry, after_others: false });
                 vec![entry_evidence(at, entry_a), entry_evidence(other_at, entry_b)]
@@ -137,13 +137,13 @@ pub(crate) fn check_commits_durable(
     commits: &CommittedLog,
     logs: &[TrackedLog],
     quorums: &QuorumTracker,
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
     for index in 1..=commits.last_index() {
         let prefix_hash = commits.hash_at(index).expect("committed indexes have ids");
         let durable_nodes = nodes_with_durable_prefix(logs, index, prefix_hash);
         if !quorums.is_still_durable(durable_nodes) {
-            findings.report(Property::CommitDurability, at, || {
+            violations.report(Property::CommitDurability, at, || {
                 let (durable_count, voter_count) = quorums.count_voters(durable_nodes);
                 let durability_statement =
                     Statement::DurableOn { index, disks: durable_count, nodes: voter_count };

@@ -141,7 +141,7 @@ impl Checks {
         state: &Observation,
         replica: &(impl Observe + ?Sized),
     ) {
-        let Self { deferred, quorums, findings, .. } = self;
+        let Self { deferred, quorums, violations, .. } = self;
         let config_history = |log| ConfigHistory {
             configurations: &deferred.config_entries,
             log,
@@ -163,12 +163,12 @@ impl Checks {
                             (members, durability),
                             &committed_configs,
                             quorums,
-                            findings,
+                            violations,
                         );
                     }
                 }
                 DeferredCheck::TransferOutcome(to, outcome) => {
-                    deferred.transfers.on_transfer_end(at, to, outcome, state, findings)
+                    deferred.transfers.on_transfer_end(at, to, outcome, state, violations)
                 }
                 DeferredCheck::LeaderRead { command, has_lease } => {
                     // Only leases that follow thesis §6.4.1 exactly can be checked for expiry. Other lease reads
@@ -176,18 +176,18 @@ impl Checks {
                     if let Some(read) =
                         self.history.get(command).filter(|_| !has_lease || replica.has_strict_lease())
                     {
-                        deferred.read_quorum.check_leader_read(at, &read, quorums, has_lease, findings);
+                        deferred.read_quorum.check_leader_read(at, &read, quorums, has_lease, violations);
                     }
                 }
                 DeferredCheck::FollowerRead(command) => {
                     if let Some(read) = self.history.get(command) {
-                        deferred.read_quorum.check_follower_read(at, &read, quorums, findings);
+                        deferred.read_quorum.check_follower_read(at, &read, quorums, violations);
                     }
                 }
                 DeferredCheck::SnapshotConfig(config) => {
                     // Without membership changes, a snapshot need not store a configuration.
                     if quorums.has_dynamic_membership {
-                        config_history(self.commits.prefix_hashes()).check_snapshot(at, config, findings);
+                        config_history(self.commits.prefix_hashes()).check_snapshot(at, config, violations);
                     }
                 }
             }

@@ -24,7 +24,8 @@ use crate::types::{At, Command, Index, NodeId};
 pub(super) struct CommitActionChecker {
     /// The highest index that was found durable on a quorum. Later losses are reported by other checkers.
     durable_index: Index,
-    /// The apply, reply or commit announcement that raised `durable_index` to its current value.
+    /// The last apply, client reply or commit announcement whose entry was found durable on a quorum,
+    /// and which therefore raised `durable_index`.
     last_verified_action: Option<CommitAction>,
     /// The applies, replies and commit announcements that can be checked only once their node's
     /// configuration is known.
@@ -88,7 +89,7 @@ impl Checks {
         // Check only AppendEntries and heartbeats. In other messages the commit index field may mean
         // something else, and does not make the receiver commit.
         if message.kind == Kind::AppendEntries || message.kind.standard_name() == "Heartbeat" {
-            self.findings.mark_exercised(OptionalCheck::SentCommitIndex);
+            self.violations.mark_exercised(OptionalCheck::SentCommitIndex);
             self.check_commit_action(at, index);
         }
     }
@@ -97,7 +98,7 @@ impl Checks {
     /// log is committed up to `index`.
     #[inline]
     pub fn on_reply(&mut self, at: At, command: Command, index: Index) {
-        self.findings.mark_checked(Property::AcknowledgedMeansKept);
+        self.violations.mark_checked(Property::AcknowledgedMeansKept);
         // Entries up to `durable_index` are already known to be durable on a quorum.
         if index > self.commit_actions.durable_index && !self.commit_actions.skips_reply_check {
             self.check_durable_on_quorum(at, index, CommitActionKind::Reply(command));
@@ -132,7 +133,8 @@ impl Checks {
             (self.commit_actions.durable_index, self.commit_actions.last_verified_action) =
                 (index, Some(action));
         } else if self.quorums.has_dynamic_membership {
-            // The step may have adopted a configuration in which these nodes are a quorum, so decide later.
+            // The nodes that hold the entry may be a quorum of a configuration that this step has just
+            // adopted. Defer the check until the node's configuration can be read.
             self.commit_actions.unchecked_actions.push((action, kind));
         } else {
             self.report_not_durable(action, kind);
@@ -246,7 +248,7 @@ impl Checks {
         let is_leader = self.nodes.leader_mask & at.node.bit() != 0;
         let (durable_count, voter_count) =
             self.quorums.count_voters_for_node(at.node, is_leader, durable_nodes);
-        self.findings.report(property, at, || {
+        self.violations.report(property, at, || {
             vec![
                 Evidence::new(at, statement),
                 Evidence::new(at, Statement::DurableOn { index, disks: durable_count, nodes: voter_count }),

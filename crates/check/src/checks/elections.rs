@@ -88,12 +88,12 @@ impl ElectionFeatureCheckers {
         state: &Observation,
         replica: &(impl Observe + ?Sized),
         log: &TrackedLog,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         self.nodes_with_deferred_checks &= !at.node.bit();
-        let requester = self.pre_vote_side_effects.on_step(at, state, log, findings);
-        self.pre_vote_grants.on_step(at, state, requester, replica, &self.stickiness, findings);
-        if self.timeout_now.on_step(at, state, replica, findings) {
+        let requester = self.pre_vote_side_effects.on_step(at, state, log, violations);
+        self.pre_vote_grants.on_step(at, state, requester, replica, &self.stickiness, violations);
+        if self.timeout_now.on_step(at, state, replica, violations) {
             // Voters cannot know that the TimeoutNow was stale, so their votes are not violations.
             self.stickiness.record_timeout_now(at.node, state.term - 1);
         }
@@ -113,7 +113,7 @@ impl Checks {
     /// Updates the election-related checkers after a node's role or term has changed.
     #[inline(never)]
     pub(super) fn on_role_or_term_change(&mut self, step: &ObservedStep) {
-        let Self { deferred, quorums, findings, .. } = self;
+        let Self { deferred, quorums, violations, .. } = self;
         let at = step.at;
         if step.became_leader() {
             deferred.read_quorum.on_elected(at);
@@ -127,10 +127,10 @@ impl Checks {
             self.election_features.stickiness.acknowledged_leader(at, step.before.term, step.before.role);
         deferred.pre_vote_quorum.on_term_change(
             step,
-            findings.cause_tracker.handled_message(at),
+            violations.cause_tracker.handled_message(at),
             leader_contact,
             quorums,
-            findings,
+            violations,
         );
         // With a fixed membership, every node is a voter and may be a candidate.
         if quorums.has_dynamic_membership && step.after.role == Role::Candidate {
@@ -140,7 +140,7 @@ impl Checks {
                 log,
                 initial_config: quorums.initial_config,
             };
-            config_history.check_candidate(step, quorums.active_config(at.node), findings);
+            config_history.check_candidate(step, quorums.active_config(at.node), violations);
         }
     }
 
@@ -156,7 +156,7 @@ impl Checks {
         // candidate of the term, so erasing the vote is harmless.
         if appended_entries.last().copied().or_else(last_entry).is_none_or(|entry| entry.term < term) {
             let leader = self.election_safety.leader_of(term);
-            self.one_vote_per_term.on_vote_erased(at, term, candidate, leader, &mut self.findings);
+            self.one_vote_per_term.on_vote_erased(at, term, candidate, leader, &mut self.violations);
         }
     }
 }

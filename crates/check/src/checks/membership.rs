@@ -73,14 +73,14 @@ impl Checks {
             });
         }
         let election_timeout = self.election_features.stickiness.election_timeout_of(node);
-        let Self { membership_changes: member_changes, quorums, findings, .. } = self;
+        let Self { membership_changes: member_changes, quorums, violations, .. } = self;
         member_changes.on_step(
             step,
             (old_config, current_config),
             election_timeout,
             replica,
             quorums,
-            findings,
+            violations,
         );
     }
 
@@ -108,7 +108,7 @@ impl Checks {
         (old_config, was_truncating): (Membership, bool),
         replica: &(impl Observe + ?Sized),
     ) {
-        let Self { deferred, quorums, findings, .. } = self;
+        let Self { deferred, quorums, violations, .. } = self;
         let (at, node_bit, initial_config) = (step.at, step.at.node.bit(), quorums.initial_config);
         let (log, snapshot_index) = (&self.logs[at.node.slot()].in_memory, replica.snapshot().0);
         let is_running = self.nodes.running_mask & node_bit != 0;
@@ -128,7 +128,7 @@ impl Checks {
                     entry.term,
                     (index, members),
                     &quorums.sizes,
-                    findings,
+                    violations,
                 );
             }
         }
@@ -138,7 +138,7 @@ impl Checks {
             deferred.read_quorum.record_replaced_config(at, old_config);
         }
         if snapshot_index > 0 {
-            findings.mark_checked(Property::MembersFromLog);
+            violations.mark_checked(Property::MembersFromLog);
         }
         // A snapshot beyond what the node had committed or applied must have come from a leader.
         let is_leader_snapshot = snapshot_index > step.before.commit_index.max(step.before.last_applied);
@@ -151,16 +151,19 @@ impl Checks {
         if snapshot_index > 0 && members != old_config && is_running && !has_truncated && !was_truncating {
             // Restoring an older snapshot lowers lastApplied in the same step that reverts the configuration.
             let last_applied = step.before.last_applied.min(step.after.last_applied);
-            history.check_config_not_reverted(at, last_applied, (old_config, members), findings);
+            history.check_config_not_reverted(at, last_applied, (old_config, members), violations);
         }
-        // A node may persist a snapshot first, and adopt its state and configuration only after the fsync.
-        // Until then the node keeps its own configuration, which it may have adopted in an earlier step
-        // that showed no other change.
-        let keeps_config =
+        // A node may persist a received snapshot first, and adopt the snapshot's state and
+        // configuration only after the fsync. Until then the node may keep its previous configuration,
+        // even one that it adopted in an earlier step that showed no other change.
+        let keeps_known_config =
             || members == old_config || is_running && deferred.config_entries.contains(members);
-        let is_restoring =
-            step.after.last_applied.max(step.after.commit_index) < snapshot_index && keeps_config();
-        if is_restoring || history.may_use_config(at, index, members) || replica.membership().is_none() {
+        let is_restoring_snapshot =
+            step.after.last_applied.max(step.after.commit_index) < snapshot_index && keeps_known_config();
+        if is_restoring_snapshot
+            || history.may_use_config(at, index, members)
+            || replica.membership().is_none()
+        {
             deferred.misconfigured_nodes &= !node_bit;
             // Report a wrong configuration once, not at every step for as long as it stays wrong.
         } else if deferred.misconfigured_nodes & node_bit == 0
@@ -169,9 +172,9 @@ impl Checks {
             deferred.misconfigured_nodes |= node_bit;
             // Without a snapshot, `member_changes.rs` may already have reported the same bug more precisely.
             if snapshot_index > 0
-                || !findings.causes().any(|cause| cause.property() == Property::MembersFromLog)
+                || !violations.causes().any(|cause| cause.property() == Property::MembersFromLog)
             {
-                history.report_wrong_config(at, index, Statement::UsesOtherMembers { members }, findings);
+                history.report_wrong_config(at, index, Statement::UsesOtherMembers { members }, violations);
             }
         }
     }

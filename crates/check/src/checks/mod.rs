@@ -83,7 +83,7 @@ pub struct Checks {
     membership_changes: MembershipChangeChecker,
     fresh_reads: ReadFreshnessChecker,
     coverage: CoverageTracker,
-    findings: Findings,
+    violations: Findings,
 }
 
 /// The outcome of applying a log entry, on the first node that applied it.
@@ -140,7 +140,7 @@ impl Checks {
         self.membership_changes.reset(node_count);
         self.fresh_reads.reset();
         self.coverage.reset(node_count);
-        self.findings.clear(node_count);
+        self.violations.clear(node_count);
     }
 
     /// Checks a node at the end of its first step after a start or restart.
@@ -155,9 +155,9 @@ impl Checks {
         let log = &self.logs[at.node.slot()];
         let reported_change = log.validate_reported_change(&state);
         let log_change = self.track_log(at, &state, reported_change, replica);
-        audit::check_recovered_log(at, &self.logs[at.node.slot()], state.changed_from, &mut self.findings);
+        audit::check_recovered_log(at, &self.logs[at.node.slot()], state.changed_from, &mut self.violations);
         let step = self.observe_step(at, state, log_change);
-        self.term_monotonicity.on_start(&step, &mut self.findings);
+        self.term_monotonicity.on_start(&step, &mut self.violations);
         self.election_features.stickiness.set_strict_lease(at.node, replica.has_strict_lease());
         if is_restart {
             self.coverage.on_restart(state.last_index, self.commits.last_index());
@@ -169,8 +169,8 @@ impl Checks {
     /// Checks a message that a node sends. Call this before the network drops, delays or delivers it.
     #[inline]
     pub fn on_send(&mut self, at: At, to: NodeId, info: &MessageInfo) {
-        let (findings, log) = (&mut self.findings, &self.logs[at.node.slot()]);
-        if self.persist_before_send.on_send(at, to, info, log, findings) {
+        let (violations, log) = (&mut self.violations, &self.logs[at.node.slot()]);
+        if self.persist_before_send.on_send(at, to, info, log, violations) {
             // The node has sent a term that is not durable, but it still must not restart with a lower term.
             self.term_monotonicity.on_send(at, info.term);
         }
@@ -198,8 +198,8 @@ impl Checks {
     fn on_send_vote_message(&mut self, at: At, to: NodeId, info: &MessageInfo) {
         self.election_quorum.on_send(at, to, info);
         if info.kind == Kind::RequestVoteReply && info.granted == Some(true) {
-            self.findings.mark_exercised(OptionalCheck::Votes);
-            self.election_features.stickiness.on_vote(at, to, &mut self.findings);
+            self.violations.mark_exercised(OptionalCheck::Votes);
+            self.election_features.stickiness.on_vote(at, to, &mut self.violations);
             self.revoke_lease_grants(at, to, info.term);
         }
         let votes = &self.one_vote_per_term;
@@ -209,14 +209,14 @@ impl Checks {
             return;
         }
         let term_leader = || self.election_safety.leader_of(info.term);
-        self.one_vote_per_term.on_send(at, to, info, term_leader, &mut self.findings);
+        self.one_vote_per_term.on_send(at, to, info, term_leader, &mut self.violations);
     }
 
     /// Checks that the leader of `term` has persisted its own vote, if it needed that vote to win.
     #[cold]
     fn check_self_vote_durable(&mut self, at: At, term: Term) {
         if self.election_quorum.needs_own_vote(at, term, &self.quorums) {
-            self.persist_before_send.check_self_vote_durable(at, term, &mut self.findings);
+            self.persist_before_send.check_self_vote_durable(at, term, &mut self.violations);
         }
     }
 
@@ -235,7 +235,7 @@ impl Checks {
     pub fn on_receive(&mut self, at: At, from: NodeId, info: &MessageInfo) {
         let term = self.nodes.last_observed[at.node.slot()].state.term;
         self.coverage.on_receive(info, term);
-        self.findings.cause_tracker.on_receive(at, info.kind);
+        self.violations.cause_tracker.on_receive(at, info.kind);
         self.election_features.stickiness.on_receive(at, from, info, term);
         self.monotonicity.record_peer_contact(at.node, from);
         // Adopting a received term must not be mistaken for an election without a pre-vote.
@@ -278,8 +278,8 @@ impl Checks {
 
     /// Rechecks commit durability after a disk has overwritten durable entries from index `from_index` on.
     fn on_disk_overwrite(&mut self, at: At, from_index: Index) {
-        let Self { commit_durability, logs, commits, quorums, findings, .. } = self;
-        commit_durability.on_disk_overwrite(at, from_index, logs, commits, quorums, findings);
+        let Self { commit_durability, logs, commits, quorums, violations, .. } = self;
+        commit_durability.on_disk_overwrite(at, from_index, logs, commits, quorums, violations);
     }
 
     /// Records a new client request. `at.node` is ignored. Do not call this for a retry, which repeats
@@ -307,7 +307,7 @@ impl Checks {
         state_hash: u64,
     ) {
         let applied_entry = AppliedEntry { command, result, state_hash, at };
-        let is_first_apply = self.state_machine_safety.on_apply(index, applied_entry, &mut self.findings);
+        let is_first_apply = self.state_machine_safety.on_apply(index, applied_entry, &mut self.violations);
         // Update the reference model only for the first application of an index. Later applications are
         // compared with the first one instead.
         if let Some(command) = command.filter(|_| is_first_apply) {
@@ -318,7 +318,7 @@ impl Checks {
     /// Records that the node applied the entries at `indexes` without running its state machine: the
     /// simulator reused the results and states from when the entries were first applied.
     pub fn on_reapply(&mut self, at: At, indexes: RangeInclusive<Index>) {
-        self.state_machine_safety.on_reapply(at, indexes, &mut self.findings);
+        self.state_machine_safety.on_reapply(at, indexes, &mut self.violations);
     }
 
     /// The client has received a response from the node in `at`. For a read that bypassed the log,
@@ -331,12 +331,12 @@ impl Checks {
             ResponseKind::Duplicate => return,
             ResponseKind::Unrequested => {
                 let reply_statement = Statement::AnsweredUnasked { command };
-                return report_unrequested_command(at, command, reply_statement, &mut self.findings);
+                return report_unrequested_command(at, command, reply_statement, &mut self.violations);
             }
         };
         let last_applied = self.state_machine_safety.last_applied_index();
-        self.linearizability.on_response(&record, last_applied, &self.history, &mut self.findings);
-        self.fresh_reads.on_response(&record, &mut self.findings);
+        self.linearizability.on_response(&record, last_applied, &self.history, &mut self.violations);
+        self.fresh_reads.on_response(&record, &mut self.violations);
         self.check_premature_reply(command);
         // Skip a response for an index that no node has applied. The linearizability checker has already
         // reported it, and it does not prove that anything is committed.
@@ -394,7 +394,7 @@ impl Checks {
         live_replicas
             .iter()
             .for_each(|&(node, replica)| self.check_snapshot_last_entry(At { node, ..at }, replica));
-        let findings = &mut self.findings;
+        let violations = &mut self.violations;
         let known_last_index = |(node, replica): (NodeId, &R)| {
             replica.look().last_index.min(self.logs[node.slot()].in_memory.last_index())
         };
@@ -405,25 +405,25 @@ impl Checks {
         );
         for (i, &(node, replica)) in live_replicas.iter().enumerate() {
             let at = At { node, ..at };
-            audit::check_tracked_log_matches(at, replica, &self.logs[node.slot()], findings);
+            audit::check_tracked_log_matches(at, replica, &self.logs[node.slot()], violations);
             let state = replica.look();
-            // Skip a new leader that is still blocked in an fsync in the step that elected it, because its
-            // matchIndex records are reset only once that step is observed.
+            // Skip a new leader that is still blocked in an fsync in the step that elected it. The
+            // checker resets its copy of that leader's matchIndex values only when the step ends.
             let last_observed = &self.nodes.last_observed[node.slot()].state;
             if state.role == Role::Leader
                 && (last_observed.role, last_observed.term) == (state.role, state.term)
             {
                 let all_nodes = u64::MAX >> (u64::BITS as usize - self.logs.len());
-                self.monotonicity.check_peers(at, state.term, all_nodes, replica, findings);
+                self.monotonicity.check_peers(at, state.term, all_nodes, replica, violations);
             }
             for &(other_node, other_replica) in &live_replicas[..i] {
                 let last_index =
                     known_last_index((node, replica)).min(known_last_index((other_node, other_replica)));
                 let (node_log, other_log) = ((at, replica), (At { node: other_node, ..at }, other_replica));
-                audit::check_log_pair(node_log, other_log, (common_index, last_index), findings);
+                audit::check_log_pair(node_log, other_log, (common_index, last_index), violations);
             }
         }
-        audit::check_commits_durable(at, &self.commits, &self.logs, &self.quorums, findings);
+        audit::check_commits_durable(at, &self.commits, &self.logs, &self.quorums, violations);
         self.check_acks_still_durable(at);
     }
 
@@ -431,13 +431,13 @@ impl Checks {
     /// effect here, or it is a retry of a command that took effect at a lower index.
     #[inline(never)]
     fn on_first_command_apply(&mut self, index: Index, command: Command, applied_entry: &AppliedEntry) {
-        let findings = &mut self.findings;
+        let violations = &mut self.violations;
         let Some(record) = self.history.get(command) else {
             return report_unrequested_command(
                 applied_entry.at,
                 command,
                 Statement::AppliedUnasked { command },
-                findings,
+                violations,
             );
         };
         let Some(Effect { index: first_index, .. }) = record.effect else {
@@ -454,20 +454,20 @@ impl Checks {
             applied_entry_at(index - 1),
             (index, applied_entry),
             is_latest_in_session,
-            findings,
+            violations,
         );
     }
 
     /// Rechecks that acknowledged entries are durable on a quorum, because a node may have lost
     /// entries.
     fn check_acks_still_durable(&mut self, at: At) {
-        self.client_acks.check_durable(at, &self.logs, &self.commits, &self.quorums, &mut self.findings);
+        self.client_acks.check_durable(at, &self.logs, &self.commits, &self.quorums, &mut self.violations);
         self.deferred.membership_acks.check_durable(
             at,
             &self.logs,
             &self.commits,
             &self.quorums,
-            &mut self.findings,
+            &mut self.violations,
         );
     }
 
@@ -484,12 +484,12 @@ impl Checks {
                 at,
                 log.in_memory.last_index(),
                 state.last_index,
-                &mut self.findings,
+                &mut self.violations,
             );
         }
         let log_change = self.track_log(at, state, reported_change, replica);
         let step = self.observe_step(at, *state, snapshot_log_change.or(log_change));
-        TermMonotonicityChecker::on_step(&step, &mut self.findings);
+        TermMonotonicityChecker::on_step(&step, &mut self.violations);
         self.check_observation(&step, replica);
     }
 
@@ -509,7 +509,7 @@ impl Checks {
                 at,
                 log.in_memory.last_index(),
                 state.last_index,
-                &mut self.findings,
+                &mut self.violations,
             );
             return None;
         }
@@ -556,13 +556,13 @@ impl Checks {
             self.track_membership(step, replica);
             self.check_configurations(step, config_state_before, replica);
         }
-        let findings = &mut self.findings;
-        self.election_safety.on_step(step, findings);
-        leader_append_only::on_step(step, findings);
-        self.log_matching.on_step(step.at, findings);
-        self.leader_completeness.on_step(step, &self.nodes, &self.logs, findings);
-        self.election_quorum.on_step(step, &self.quorums, findings);
-        self.commit_durability.on_step(step, &self.logs, &mut self.quorums, findings);
+        let violations = &mut self.violations;
+        self.election_safety.on_step(step, violations);
+        leader_append_only::on_step(step, violations);
+        self.log_matching.on_step(step.at, violations);
+        self.leader_completeness.on_step(step, &self.nodes, &self.logs, violations);
+        self.election_quorum.on_step(step, &self.quorums, violations);
+        self.commit_durability.on_step(step, &self.logs, &mut self.quorums, violations);
         let durable_nodes_at_commit = |index| self.commit_actions.durable_nodes_at_commit(step.at, index);
         committed_by_the_rule::on_step(
             step,
@@ -570,14 +570,14 @@ impl Checks {
             &self.quorums,
             durable_nodes_at_commit,
             replica,
-            findings,
+            violations,
         );
         // A candidate may request votes before its vote for itself is durable, but must not become leader
         // by counting that vote.
         if step.became_leader() {
             self.check_self_vote_durable(step.at, step.after.term);
         }
-        self.monotonicity.on_step(step, replica, &mut self.findings);
+        self.monotonicity.on_step(step, replica, &mut self.violations);
         let other_leaders = self.nodes.leader_mask & !step.at.node.bit();
         self.coverage.on_step(step, other_leaders, replica);
         if (step.after.role, step.after.term) != (step.before.role, step.before.term) {
@@ -592,13 +592,13 @@ impl Checks {
     #[inline(always)]
     fn check_end_of_step(&mut self, at: At, state: &Observation, replica: &(impl Observe + ?Sized)) {
         self.check_pending_effects(at.node);
-        let findings = &mut self.findings;
+        let violations = &mut self.violations;
         if self.persist_before_send.has_unchecked_acks(at.node) {
-            self.persist_before_send.on_step(at, &self.logs[at.node.slot()], replica, findings);
+            self.persist_before_send.on_step(at, &self.logs[at.node.slot()], replica, violations);
         }
-        self.monotonicity.check_contacted_peers(at, state, replica, findings);
+        self.monotonicity.check_contacted_peers(at, state, replica, violations);
         if self.election_features.has_deferred_checks(at.node) {
-            self.election_features.on_step(at, state, replica, &self.logs[at.node.slot()], findings);
+            self.election_features.on_step(at, state, replica, &self.logs[at.node.slot()], violations);
             self.run_deferred_checks(at.node, state, replica);
         }
     }

@@ -53,14 +53,14 @@ impl Checks {
     /// The violations found so far.
     #[must_use]
     pub fn findings(&self) -> &Findings {
-        &self.findings
+        &self.violations
     }
 
     /// Returns true if the run checked this property at least once. An unchecked property does not
     /// count as passed.
     #[must_use]
     pub fn was_checked(&self, property: Property) -> bool {
-        self.findings.was_checked(property)
+        self.violations.was_checked(property)
     }
 
     /// The optional checks that ran at least once in this run.
@@ -68,7 +68,7 @@ impl Checks {
     #[must_use]
     pub fn exercised_checks(&self) -> ExercisedChecks {
         use OptionalCheck::{Configurations, LeaderStickiness, LocalReads, PreVoteRequests, StepDown};
-        let mut exercised_checks = self.findings.exercised_checks;
+        let mut exercised_checks = self.violations.exercised_checks;
         // These checks run whenever their property is checked, so they are not recorded separately.
         let checks_implied_by_property =
             [PreVoteRequests, StepDown, LeaderStickiness, LocalReads, Configurations];

@@ -12,14 +12,14 @@ use crate::types::{At, Nanos, NodeId};
 impl Checks {
     /// Ignores violations of these properties until the next reset.
     pub fn waive(&mut self, properties: &[Property]) {
-        self.findings.waive(properties);
+        self.violations.waive(properties);
     }
 
     /// Ignores the properties and the known failures listed in `exemptions`, until the next reset.
     pub fn apply_exemptions(&mut self, exemptions: &Exemptions) {
         exemptions.waived_properties().for_each(|property| self.waive(&[property]));
-        self.findings.cause_tracker.accepts_all_causes = exemptions.accepts_all_causes();
-        self.findings
+        self.violations.cause_tracker.accepts_all_causes = exemptions.accepts_all_causes();
+        self.violations
             .cause_tracker
             .known_signatures
             .extend(exemptions.known_failures().iter().map(|known_failure| known_failure.cause.clone()));
@@ -55,12 +55,12 @@ impl Checks {
     /// Adds a violation that the simulator detected itself: a panic, or a lack of progress after faults
     /// ended.
     pub fn report(&mut self, finding: Finding) {
-        self.findings.add(finding);
+        self.violations.add(finding);
     }
 
     /// Adds a violation that the simulator detected, with the events that prove it.
     pub fn report_evidence(&mut self, property: Property, at: At, evidence: Vec<Evidence>) {
-        self.findings.report(property, at, || evidence);
+        self.violations.report(property, at, || evidence);
     }
 
     /// Returns true if the linearizability check reached its limits before it could decide on a response.
@@ -71,7 +71,7 @@ impl Checks {
 
     /// Records that the simulator has checked this property itself.
     pub fn mark_checked(&mut self, property: Property) {
-        self.findings.mark_checked(property);
+        self.violations.mark_checked(property);
     }
 
     /// Sets the node's min election timeout in virtual time: how long a leader counts as active after a

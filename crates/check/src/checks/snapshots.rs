@@ -57,26 +57,26 @@ impl Checks {
     /// Checks a snapshot that the node writes. `index` is the last included index in the snapshot's
     /// metadata.
     pub fn on_snapshot_write(&mut self, at: At, index: Index, state: StateMachineState) {
-        self.findings.mark_exercised(OptionalCheck::Snapshots);
+        self.violations.mark_exercised(OptionalCheck::Snapshots);
         self.state_machine_safety.check_snapshot(
             at,
             Statement::WritesSnapshot { index },
             (index, state),
-            &mut self.findings,
+            &mut self.violations,
         );
     }
 
     /// Checks a snapshot that the node restores into its state machine. `index` is the last included
     /// index in the snapshot's metadata.
     pub fn on_snapshot_restore(&mut self, at: At, index: Index, state: StateMachineState) {
-        self.state_machine_safety.on_restore(at, index, state, &mut self.findings);
-        self.deferred.snapshot_assemblies[at.node.slot()].on_restore(at, index, &mut self.findings);
+        self.state_machine_safety.on_restore(at, index, state, &mut self.violations);
+        self.deferred.snapshot_assemblies[at.node.slot()].on_restore(at, index, &mut self.violations);
     }
 
     /// Records that the node stores one chunk of the snapshot up to `index`. Chunks are numbered from
     /// 1, and chunk 1 starts a new file.
     pub fn on_snapshot_chunk(&mut self, at: At, index: Index, chunk_number: u32, chunk_count: u32) {
-        self.findings.mark_exercised(OptionalCheck::SnapshotChunks);
+        self.violations.mark_exercised(OptionalCheck::SnapshotChunks);
         self.deferred.snapshot_assemblies[at.node.slot()].store_chunk(SnapshotChunk {
             at,
             snapshot_index: index,
@@ -201,7 +201,7 @@ impl Checks {
     /// Reports a snapshot whose last entry was never in any log.
     #[cold]
     fn report_unknown_snapshot(&mut self, at: At, index: Index, term: Term) {
-        self.findings.report(Property::Audit, at, || {
+        self.violations.report(Property::Audit, at, || {
             let statement = Statement::HasSnapshot { index, term };
             vec![Evidence::new(at, statement), Evidence::new(at, Statement::NoSuchEntry)]
         });

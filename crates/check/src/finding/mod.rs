@@ -1,7 +1,8 @@
 //! Violations: a violated property, with the two observations that contradict each other.
 //!
-//! The observations are text, which is formatted only when a violation is found.
-//! [`Findings::evidence`] returns the same observations as structured values.
+//! A [`Finding`] is one violation, and a [`Fact`] is one of its observations. The observations are
+//! text, which is formatted only when a violation is found. [`Findings::evidence`] returns the same
+//! observations as structured values.
 
 mod cause_names;
 mod sentence;
@@ -168,7 +169,7 @@ impl Findings {
         }
         let mut evidence = evidence();
         let is_known_failure = self.cause_tracker.record_violation(property, at, &evidence);
-        // A known safety violation is still stored, because it ends the run.
+        // Store a safety violation even if it is listed as a known failure, because it ends the run.
         if is_known_failure && !is_safety || !self.count_violation(property) {
             return;
         }
@@ -216,45 +217,52 @@ mod tests {
 
     #[test]
     fn keeps_only_first_violation_and_counts_invariant_repeats() {
-        let mut findings = Findings::default();
+        let mut violations = Findings::default();
         for (step, property) in [
             (1, Property::Monotonicity),
             (2, Property::LogMatching),
             (3, Property::ElectionSafety),
             (4, Property::Monotonicity),
         ] {
-            findings.add(Finding { property, at: at_step(step), facts: vec![Fact::new(at_step(step), "x")] });
+            violations.add(Finding {
+                property,
+                at: at_step(step),
+                facts: vec![Fact::new(at_step(step), "x")],
+            });
         }
         assert_eq!(
-            findings.safety_violation().map(|finding| (finding.property, finding.at.step)),
+            violations.safety_violation().map(|finding| (finding.property, finding.at.step)),
             Some((Property::LogMatching, 2))
         );
-        assert_eq!(findings.invariant_violations().len(), 1);
+        assert_eq!(violations.invariant_violations().len(), 1);
         assert_eq!(
-            (findings.invariant_violations()[0].count, findings.invariant_violations()[0].finding.at.step),
+            (
+                violations.invariant_violations()[0].count,
+                violations.invariant_violations()[0].finding.at.step
+            ),
             (2, 1)
         );
-        assert!(findings.violation_of(Property::ElectionSafety).is_none());
-        assert!(findings.violation_of(Property::Monotonicity).is_some());
+        assert!(violations.violation_of(Property::ElectionSafety).is_none());
+        assert!(violations.violation_of(Property::Monotonicity).is_some());
     }
 
     #[test]
     fn violation_of_waived_property_is_ignored() {
-        let mut findings = Findings::default();
-        findings.waive(&[Property::CommittedByTheRule, Property::TermsGoUp]);
-        let add_violations = |findings: &mut Findings, property| {
-            findings.add(Finding { property, at: at_step(1), facts: Vec::new() });
-            findings.report(property, at_step(2), Vec::new);
+        let mut violations = Findings::default();
+        violations.waive(&[Property::CommittedByTheRule, Property::TermsGoUp]);
+        let add_violations = |violations: &mut Findings, property| {
+            violations.add(Finding { property, at: at_step(1), facts: Vec::new() });
+            violations.report(property, at_step(2), Vec::new);
         };
-        add_violations(&mut findings, Property::CommittedByTheRule);
-        assert!(findings.is_empty());
-        add_violations(&mut findings, Property::OneVoteATerm);
+        add_violations(&mut violations, Property::CommittedByTheRule);
+        assert!(violations.is_empty());
+        add_violations(&mut violations, Property::OneVoteATerm);
         assert_eq!(
-            findings.invariant_violations().iter().map(|violation| violation.count).collect::<Vec<_>>(),
+            violations.invariant_violations().iter().map(|violation| violation.count).collect::<Vec<_>>(),
             [2]
         );
-        findings.clear(1);
-        add_violations(&mut findings, Property::CommittedByTheRule);
-        assert_eq!(findings.invariant_violations().len(), 1, "the next run may be one of another system");
+        violations.clear(1);
+        add_violations(&mut violations, Property::CommittedByTheRule);
+        assert_eq!(violations.invariant_violations().len(), 1, "the next run may be one of another system");
     }
 }

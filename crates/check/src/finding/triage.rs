@@ -92,17 +92,17 @@ impl SignatureTracker {
         let signature_with_invariant = |record: &SignatureRecord| {
             Cause::new(property, &format!("{text} after {}", record.cause.property().name()))
         };
-        let plain_signature = Cause::new(property, text);
-        let Some(first_violation) = self.seen_signatures.first() else { return plain_signature };
-        // Two known bugs can occur in one run in any order, which does not indicate a third bug. So if all
-        // earlier violations are known, use the known failure that the run would have matched without the
-        // unrelated violations.
+        let signature_without_invariant = Cause::new(property, text);
+        let Some(first_violation) = self.seen_signatures.first() else { return signature_without_invariant };
+        // Two known bugs can occur in one run in either order, which changes the signature but does not
+        // indicate a third bug. So if all earlier violations are known failures, look for the known
+        // failure that this violation would have matched without the unrelated ones.
         let all_violations_known = self.seen_signatures.iter().all(|record| record.is_known_failure);
         let matching_known_signature = self
             .seen_signatures
             .iter()
             .map(signature_with_invariant)
-            .chain([plain_signature])
+            .chain([signature_without_invariant])
             .find(|cause| self.known_signatures.contains(cause));
         matching_known_signature
             .filter(|_| all_violations_known)
@@ -195,22 +195,26 @@ mod tests {
 
     #[test]
     fn known_safety_failure_matches_despite_unrelated_known_violations() {
-        let (first_known, second_known) = ((Monotonicity, "InTerm"), (TermsGoUp, "InTerm"));
+        let (first_known_failure, second_known_failure) = ((Monotonicity, "InTerm"), (TermsGoUp, "InTerm"));
         let default_signature = "InTerm after monotonicity";
         for known_signature in ["InTerm", "InTerm after terms_go_up", default_signature] {
             assert_eq!(
-                last_signature(&[first_known, second_known, (LogMatching, known_signature)]),
+                last_signature(&[first_known_failure, second_known_failure, (LogMatching, known_signature)]),
                 (known_signature.to_owned(), true)
             );
         }
-        let both_listed =
-            [first_known, second_known, (LogMatching, "InTerm"), (LogMatching, default_signature)];
+        let both_listed = [
+            first_known_failure,
+            second_known_failure,
+            (LogMatching, "InTerm"),
+            (LogMatching, default_signature),
+        ];
         assert_eq!(last_signature(&both_listed), (default_signature.to_owned(), true));
         for known_signatures in [
-            &[first_known, second_known][..],
-            &[first_known, second_known, (LogMatching, "InTerm after fresh_reads")],
-            &[first_known, (LogMatching, "InTerm")],
-            &[second_known, (LogMatching, "InTerm")],
+            &[first_known_failure, second_known_failure][..],
+            &[first_known_failure, second_known_failure, (LogMatching, "InTerm after fresh_reads")],
+            &[first_known_failure, (LogMatching, "InTerm")],
+            &[second_known_failure, (LogMatching, "InTerm")],
         ] {
             assert_eq!(
                 last_signature(known_signatures),

@@ -38,7 +38,7 @@ fn response_time(call: &Call) -> u64 {
 /// A sequence of calls that must be consecutive in any linearization: a write and the calls that
 /// depend on it.
 struct CallChain {
-    /// The start of this chain's half-open range in [`ChainBuilder::chained_calls`].
+    /// The position of this chain's first call in [`ChainBuilder::chained_calls`].
     start: usize,
     end: usize,
     earliest_response: u64,
@@ -86,9 +86,9 @@ impl<'a> ChainBuilder<'a> {
             self.extend_chain(put.written_value);
             self.finish_chain();
         }
-        // A reader is left over if no chain writes the value that it read, or if another call had already
-        // overwritten that value. Each leftover reader becomes its own chain. If the inferred values are
-        // certain, such a reader cannot be linearized.
+        // Some calls that read a value may belong to no chain yet: either no chain writes the value
+        // that they read, or another call had already overwritten it. Each such call becomes its own
+        // chain. If the inferred values are certain, such a call cannot be linearized.
         for reader_index in 0..self.readers.len() {
             if !self.is_chained[reader_index] {
                 self.chained_calls.push(self.readers[reader_index].position);
@@ -103,7 +103,8 @@ impl<'a> ChainBuilder<'a> {
         while let Some(value) = written_value.take() {
             let start = self.readers.partition_point(|access| access.read_value < Some(value));
             for (access, is_chained) in self.readers[start..].iter().zip(&mut self.is_chained[start..]) {
-                // Stop at the first reader of a different value, or at a reader that is already in another chain.
+                // The calls are sorted by the value that they read. Stop at the first one that read a
+                // different value, or that is already in another chain.
                 if access.read_value != Some(value) || std::mem::replace(is_chained, true) {
                     break;
                 }
@@ -132,7 +133,8 @@ impl<'a> ChainBuilder<'a> {
     /// well.
     fn order_chained_calls(&self) -> Vec<usize> {
         let chains_sorted_by = |sort_key: fn(&CallChain) -> u64| {
-            // Chain 0 starts with the initial value, so it always goes first and is not sorted.
+            // The first chain holds the calls that depend on the key's initial value, so it always goes
+            // first and is not sorted.
             let mut chain_indexes: Vec<usize> = (1..self.chains.len()).collect();
             chain_indexes.sort_by_key(|&chain_index| sort_key(&self.chains[chain_index]));
             chain_indexes
@@ -179,8 +181,9 @@ fn verify_order(calls: &[Call], order: &[usize]) -> KeyVerdict {
         let result_matches = response.is_none_or(|(_, result)| result == outcome.result);
         if !result_matches || invoked > earliest_responses[i] {
             let blocked = blocked_calls(calls, &order[i..], earliest_responses[i]);
-            // If the failing call was invoked too late to be among the blocked calls, report it as the last of
-            // the preceding calls instead.
+            // The report lists the calls that were linearized and those that could not come next. If
+            // the failing call was invoked too late to be a candidate for the next position, list it as
+            // the last linearized call instead.
             let preceding_calls_end = i + usize::from(!blocked.contains(&position));
             let preceding_calls =
                 order[preceding_calls_end.saturating_sub(MAX_PRECEDING_CALLS)..preceding_calls_end].to_vec();
@@ -195,7 +198,8 @@ fn verify_order(calls: &[Call], order: &[usize]) -> KeyVerdict {
     KeyVerdict::Linearizable
 }
 
-/// The completed calls that were invoked before the first remaining response, in invocation order.
+/// The completed calls that real-time order allows to be linearized next, in invocation order: those
+/// invoked before the first response among the remaining calls.
 fn blocked_calls(calls: &[Call], remaining_calls: &[usize], earliest_response: u64) -> Vec<usize> {
     let could_be_next = |&position: &usize| {
         let call = &calls[position];

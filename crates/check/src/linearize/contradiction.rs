@@ -79,7 +79,8 @@ pub(super) fn shrink_required_calls(
             let group_end = required_calls.len().min(i + group_size);
             let remaining_calls = [&required_calls[..i], &required_calls[group_end..]].concat();
             match still_fails(&remaining_calls) {
-                // The group is not needed. The next group has moved to position `i`, so do not advance.
+                // The violation still shows without this group of calls. Removing the group moves the
+                // next one to the same position, so do not advance.
                 Some(true) => required_calls = remaining_calls,
                 Some(false) => i = group_end,
                 None => return required_calls,

@@ -60,8 +60,8 @@ pub(super) fn infer_accesses(
         |access: &ValueAccess| Some((calls[access.position].answered?.0, access.read_value?));
     let mut unresolved_values: BTreeSet<(u64, Value)> = accesses.iter().filter_map(observed_value).collect();
     let (mut resolved_values, mut is_unambiguous) = (BTreeSet::new(), true);
-    // Try short sequences of appends first, so that fewer appends remain for the search of long
-    // sequences.
+    // Explain values by short sequences of unanswered appends first. That uses up appends, so fewer
+    // remain for the costly search of long sequences.
     for max_appends in 1..=writers.unanswered_appends.len().max(1) {
         if max_appends == MIN_APPENDS_FOR_LOOKUP_TABLE {
             writers.build_lookup_table();
@@ -81,7 +81,8 @@ pub(super) fn infer_accesses(
             }
             resolved_values.insert(value);
             is_unambiguous &= is_exhaustive && candidate_count < 2;
-            // A writer without a response must have taken effect, so the value it read needs a writer too.
+            // If a call without a response wrote the observed value, that call must have taken effect.
+            // So the value that it read needs a writer too.
             if let Some(writer) = writer.filter(|writer| calls[writer.position].answered.is_none()) {
                 unresolved_values
                     .extend(writer.read_value.map(|previous_value| (observed_at, previous_value)));

@@ -23,8 +23,8 @@ pub(super) fn search_all_orders(calls: &[Call], positions: &[usize], remaining_s
     LinearizationSearch::new(calls, positions).run(remaining_steps)
 }
 
-/// The heads of the two circular lists: one of completed calls and their responses, and one of
-/// calls that never got a response.
+/// The positions of the head nodes of the search's two circular linked lists: one of completed calls
+/// and their responses, and one of calls that never got a response.
 const COMPLETED_LIST_HEAD: usize = 0;
 const UNANSWERED_LIST_HEAD: usize = 1;
 
@@ -89,7 +89,8 @@ struct LinearizationSearch<'a> {
     max_consecutive_unanswered: usize,
     /// Whether `max_consecutive_unanswered` excluded a call that could have been linearized.
     hit_unanswered_limit: bool,
-    /// The dead end at which the most completed calls were linearized, with the number of those calls.
+    /// The point at which the search got furthest before it had to backtrack, with the number of
+    /// completed calls that it had linearized there.
     furthest_dead_end: Option<(usize, SearchDeadEnd)>,
 }
 
@@ -265,7 +266,8 @@ impl<'a> LinearizationSearch<'a> {
     }
 
     fn update_furthest_dead_end(&mut self) {
-        // Keep the deepest dead end, which is the one that is reported.
+        // Remember the longest linearized prefix at which the search got stuck, because the violation
+        // report shows that one.
         if self.furthest_dead_end.as_ref().is_some_and(|&(count, _)| count >= self.completed_calls_linearized)
         {
             return;

@@ -108,9 +108,9 @@ impl QuorumTracker {
         self.active_configs[node.slot()][0]
     }
 
-    /// Returns true if the nodes in `durable_nodes` are a commit quorum for the node that reports the commit.
-    /// Remembers the configuration that was used, so that later losses of the entry are checked against
-    /// it.
+    /// Returns true if the nodes in `durable_nodes` are a commit quorum for the node that reports the
+    /// commit. Remembers the configuration in which they are, so that if a disk later loses the entry,
+    /// the remaining copies are counted in that same configuration.
     #[inline]
     pub(crate) fn accept_commit_quorum(&mut self, node: NodeId, is_leader: bool, durable_nodes: u64) -> bool {
         if self.has_dynamic_membership {

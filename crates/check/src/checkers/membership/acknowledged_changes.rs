@@ -58,10 +58,10 @@ impl MembershipAckChecker {
         (members, durability): (Membership, ConfigDurability),
         committed_configs: &ConfigHistory<'_>,
         quorums: &QuorumTracker,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
-        findings.mark_checked(Property::AcknowledgedMeansKept);
-        findings.mark_exercised(OptionalCheck::AcknowledgedChanges);
+        violations.mark_checked(Property::AcknowledgedMeansKept);
+        violations.mark_exercised(OptionalCheck::AcknowledgedChanges);
         // Ignore older entries with the same configuration that were superseded before the request.
         let last_applied = self.take_request(at.node, members).unwrap_or(0);
         let ack_evidence = Evidence::new(at, Statement::AcknowledgedMembers { members });
@@ -83,7 +83,7 @@ impl MembershipAckChecker {
                 } else {
                     0
                 });
-                findings.report(Property::AcknowledgedMeansKept, at, || {
+                violations.report(Property::AcknowledgedMeansKept, at, || {
                     vec![
                         ack_evidence,
                         Evidence::new(
@@ -101,7 +101,7 @@ impl MembershipAckChecker {
         }
         // The acknowledged configuration is not in the committed log.
         let (index, members) = committed_configs.config_at(Index::MAX);
-        findings.report(Property::AcknowledgedMeansKept, at, || {
+        violations.report(Property::AcknowledgedMeansKept, at, || {
             vec![ack_evidence, Evidence::new(at, Statement::CommittedMembers { members, index })]
         });
     }
@@ -113,7 +113,7 @@ impl MembershipAckChecker {
         logs: &[TrackedLog],
         commits: &CommittedLog,
         quorums: &QuorumTracker,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let Some((index, ack_evidence)) = self.highest_ack else { return };
         let durable_nodes = commits
@@ -121,7 +121,7 @@ impl MembershipAckChecker {
             .map_or(0, |prefix_hash| nodes_with_durable_prefix(logs, index, prefix_hash));
         if !quorums.is_still_durable(durable_nodes) {
             let (durable_count, voter_count) = quorums.count_voters(durable_nodes);
-            findings.report(Property::AcknowledgedMeansKept, at, || {
+            violations.report(Property::AcknowledgedMeansKept, at, || {
                 vec![
                     ack_evidence,
                     Evidence::new(

@@ -42,14 +42,14 @@ impl ConfigHistory<'_> {
         term: Term,
         (index, members): IndexedConfig,
         sizes: &QuorumSizes,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let (previous_index, previous_config) = self.config_at(index - 1);
         // A joint configuration needs a quorum of each voter set, so one overlapping pair is enough (§6).
         if !voter_sets(previous_config).any(|old_voters| {
             voter_sets(members).any(|new_voters| quorums_overlap(sizes, old_voters, new_voters))
         }) {
-            findings.report(Property::OneChangeAtATime, at, || {
+            violations.report(Property::OneChangeAtATime, at, || {
                 vec![
                     Evidence::new(at, Statement::ChangedMembers { term, index, members }),
                     Evidence::new(
@@ -86,7 +86,7 @@ impl ConfigHistory<'_> {
         at: At,
         last_applied: Index,
         (previous_config, members): (Membership, Membership),
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         // If several entries hold the previous configuration, assume that the node used the earliest.
         let Some((index, _)) =
@@ -96,9 +96,10 @@ impl ConfigHistory<'_> {
         };
         let is_later_config =
             self.configurations.configs_after(self.log, index).any(|config| config.1 == members);
-        // Using a configuration that is not in the log at all is a separate violation; see `Self::may_use_config`.
+        // This check covers only a return to an earlier configuration in the log.
+        // `Self::may_use_config` checks for a configuration that is not in the log at all.
         if !is_later_config && self.configs_since(last_applied).any(|config| config.1 == members) {
-            findings.report(Property::MembersFromLog, at, || {
+            violations.report(Property::MembersFromLog, at, || {
                 vec![Evidence::new(at, Statement::ReturnsToMembers { members, from: previous_config, index })]
             });
         }
@@ -111,27 +112,32 @@ impl ConfigHistory<'_> {
         at: At,
         index: Index,
         actual_statement: Statement,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let expected_statement = Statement::MembersAt { members: self.config_at(index).1, index };
-        findings.report(Property::MembersFromLog, at, || {
+        violations.report(Property::MembersFromLog, at, || {
             vec![Evidence::new(at, actual_statement), Evidence::new(at, expected_statement)]
         });
     }
 
     /// Checks the configuration in a snapshot's metadata against the log.
-    pub(crate) fn check_snapshot(&self, at: At, (index, members): IndexedConfig, findings: &mut Findings) {
+    pub(crate) fn check_snapshot(&self, at: At, (index, members): IndexedConfig, violations: &mut Findings) {
         // Snapshot metadata is opaque bytes that may decode as a configuration by accident, so check it
         // only if it equals a known configuration.
         let is_configuration = || members == self.initial_config || self.configurations.contains(members);
         if index <= self.log.last_index() && self.config_at(index).1 != members && is_configuration() {
-            self.report_wrong_config(at, index, Statement::SnapshotMembers { index, members }, findings);
+            self.report_wrong_config(at, index, Statement::SnapshotMembers { index, members }, violations);
         }
     }
 
     /// Checks that a candidate is a voter while a membership change is uncommitted. `member_changes.rs`
     /// covers the case in which all changes are committed.
-    pub(crate) fn check_candidate(&self, step: &ObservedStep, members: Membership, findings: &mut Findings) {
+    pub(crate) fn check_candidate(
+        &self,
+        step: &ObservedStep,
+        members: Membership,
+        violations: &mut Findings,
+    ) {
         let (at, commit_index) = (step.at, step.before.commit_index);
         let is_voter = |members: Membership| (members.voters | members.outgoing) & at.node.bit() != 0;
         let has_pending_change = self.configurations.configs_after(self.log, commit_index).next().is_some();
@@ -140,7 +146,7 @@ impl ConfigHistory<'_> {
             && !is_voter(members)
             && !self.configs_since(commit_index).any(|config| is_voter(config.1))
         {
-            findings.report(Property::OnlyVotersLead, at, || {
+            violations.report(Property::OnlyVotersLead, at, || {
                 vec![
                     Evidence::new(
                         step.before_state_since,

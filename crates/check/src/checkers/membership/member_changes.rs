@@ -83,7 +83,7 @@ impl MembershipChangeChecker {
         election_timeout: Nanos,
         replica: &(impl Observe + ?Sized),
         quorums: &mut QuorumTracker,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         // In some implementations a node resumes as leader after a restart. Skip its first step, because
         // its commit index from before the restart is unknown.
@@ -96,32 +96,32 @@ impl MembershipChangeChecker {
             quorums.record_config(config_entry.index, config_entry.members);
             // Check only configuration entries that this leader created, not those from earlier terms.
             if is_leader_after_startup && config_entry.term == step.after.term {
-                check_one_change_at_a_time(step, &config_entry, replica, findings);
+                check_one_change_at_a_time(step, &config_entry, replica, violations);
                 // A single-node membership change is safe only after the leader has committed an entry in its
                 // own term. Joint consensus does not need that.
                 if is_single_node_change && config_entry.members == current_config {
-                    check_committed_in_own_term(step, &config_entry, replica, findings);
+                    check_committed_in_own_term(step, &config_entry, replica, violations);
                 }
             }
         }
         let truncation_ended = self.update_truncation_state(step);
-        // This check reads the log itself. `configuration_use.rs` checks nodes that have compacted their
-        // log.
+        // This check needs the log's entries, so it applies only to an uncompacted log.
+        // `configuration_use.rs` checks nodes that have compacted their log.
         if replica.snapshot().0 == 0 && !self.is_truncating(step.at.node) {
             let initial_config = quorums.initial_config;
             if truncation_ended {
-                check_config_in_log(step, current_config, initial_config, replica, findings);
+                check_config_in_log(step, current_config, initial_config, replica, violations);
                 // Without a truncation, a node has no reason to return to an earlier configuration (§6).
             } else if ![current_config, initial_config].contains(&previous_config)
                 && step.before.last_index > 0
             {
-                check_config_not_reverted(step, (previous_config, current_config), replica, findings);
+                check_config_not_reverted(step, (previous_config, current_config), replica, violations);
             }
         }
         let started_election = step.after.role == Role::Candidate && step.after.term > step.before.term;
         // Skip a step that changed the configuration: the node may have acted under the old configuration.
         if previous_config == current_config && (started_election || step.stayed_leader()) {
-            self.check_only_voters_lead(step, current_config, election_timeout, replica, findings);
+            self.check_only_voters_lead(step, current_config, election_timeout, replica, violations);
         }
     }
 
@@ -131,9 +131,9 @@ impl MembershipChangeChecker {
         current_config: Membership,
         election_timeout: Nanos,
         replica: &(impl Observe + ?Sized),
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
-        findings.mark_checked(Property::OnlyVotersLead);
+        violations.mark_checked(Property::OnlyVotersLead);
         let non_voter_since = &mut self.non_voter_since[step.at.node.slot()];
         // In openraft, a leader that is demoted to learner keeps leading.
         let eligible_nodes = if step.is_leader() {
@@ -165,7 +165,7 @@ impl MembershipChangeChecker {
         if step.is_leader() && step.at.time - grace_period_start.time < election_timeout {
             return;
         }
-        findings.report(Property::OnlyVotersLead, step.at, || {
+        violations.report(Property::OnlyVotersLead, step.at, || {
             let role_statement =
                 if step.is_leader() { Statement::Leads { term } } else { Statement::Stood { term } };
             vec![
@@ -194,16 +194,16 @@ fn check_config_in_log(
     current_config: Membership,
     initial_config: Membership,
     replica: &(impl Observe + ?Sized),
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
-    findings.mark_checked(Property::MembersFromLog);
+    violations.mark_checked(Property::MembersFromLog);
     let last_index = step.after.last_index;
     // An empty configuration and the initial one have no log entry.
     if current_config.voters != 0
         && current_config != initial_config
         && !config_entries(1, last_index, replica).any(|config_entry| config_entry.members == current_config)
     {
-        findings.report(Property::MembersFromLog, step.at, || {
+        violations.report(Property::MembersFromLog, step.at, || {
             vec![Evidence::new(step.at, Statement::UsesMembers { members: current_config, last: last_index })]
         });
     }
@@ -214,15 +214,15 @@ fn check_config_not_reverted(
     step: &ObservedStep,
     (previous_config, current_config): (Membership, Membership),
     replica: &(impl Observe + ?Sized),
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
-    findings.mark_checked(Property::MembersFromLog);
+    violations.mark_checked(Property::MembersFromLog);
     let mut later_configs = config_entries(1, step.after.last_index, replica)
         .skip_while(|config_entry| config_entry.members != previous_config);
     if let Some(ConfigEntry { index, .. }) = later_configs.next()
         && later_configs.all(|config_entry| config_entry.members != current_config)
     {
-        findings.report(Property::MembersFromLog, step.at, || {
+        violations.report(Property::MembersFromLog, step.at, || {
             vec![Evidence::new(
                 step.at,
                 Statement::ReturnsToMembers { members: current_config, from: previous_config, index },
@@ -235,15 +235,15 @@ fn check_one_change_at_a_time(
     step: &ObservedStep,
     new_config: &ConfigEntry,
     replica: &(impl Observe + ?Sized),
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
-    findings.mark_checked(Property::OneChangeAtATime);
+    violations.mark_checked(Property::OneChangeAtATime);
     let commit_index = step.after.commit_index;
     let pending_config =
         config_entries(commit_index.saturating_add(1), new_config.index - 1, replica).next_back();
     // With two uncommitted membership changes, the old and new quorums could be disjoint (thesis §4.1).
     if pending_config.is_some_and(|earlier| !includes_quorums_of(earlier.members, new_config.members)) {
-        findings.report(Property::OneChangeAtATime, step.at, || {
+        violations.report(Property::OneChangeAtATime, step.at, || {
             vec![
                 config_append_evidence(step, new_config),
                 Evidence::new(step.at, Statement::HadCommittedOnly { index: commit_index }),
@@ -263,15 +263,15 @@ fn check_committed_in_own_term(
     step: &ObservedStep,
     new_config: &ConfigEntry,
     replica: &(impl Observe + ?Sized),
-    findings: &mut Findings,
+    violations: &mut Findings,
 ) {
-    findings.mark_checked(Property::ChangeAfterOwnCommit);
+    violations.mark_checked(Property::ChangeAfterOwnCommit);
     // Terms never decrease along a log, so it is enough to check the last committed entry before
     // the new configuration entry.
     let index = step.after.commit_index.min(new_config.index - 1);
     let committed_term = replica.term(index).unwrap_or(0);
     if committed_term != new_config.term {
-        findings.report(Property::ChangeAfterOwnCommit, step.at, || {
+        violations.report(Property::ChangeAfterOwnCommit, step.at, || {
             vec![
                 config_append_evidence(step, new_config),
                 Evidence::new(step.at, Statement::HadNothingOfItsTerm { index, of: committed_term }),

@@ -62,7 +62,7 @@ impl PreVoteGrantChecker {
         requester: Option<NodeId>,
         replica: &(impl Observe + ?Sized),
         leader_contacts: &LeaderStickinessChecker,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let own_log_end = (replica.term(state.last_index).unwrap_or(0), state.last_index);
         if self.requesting_nodes & at.node.bit() != 0 {
@@ -74,16 +74,17 @@ impl PreVoteGrantChecker {
                 .or(Some((at, own_log_end)));
         }
         let violation_for = |to| self.grant_violation(at, state, own_log_end, to, leader_contacts);
-        // Remember that the requester was eligible, in case the grant is sent in a later step. A grant sent
-        // in this step is checked below, as of its send time.
-        let eligible_bit = requester.filter(|from| violation_for(*from).is_none()).map_or(0, NodeId::bit);
-        self.eligible_candidates[at.node.slot()] |= eligible_bit;
+        // The node may send its grant in a later step, so remember whether the requester qualifies for
+        // a pre-vote now. A grant sent in this step is checked below, as of its send time.
+        let eligible_requester_bit =
+            requester.filter(|from| violation_for(*from).is_none()).map_or(0, NodeId::bit);
+        self.eligible_candidates[at.node.slot()] |= eligible_requester_bit;
         while let Some(position) =
             self.unchecked_grants.iter().position(|(granted_at, _)| granted_at.node == at.node)
         {
             let (sent_at, to) = self.unchecked_grants.swap_remove(position);
-            findings.mark_exercised(OptionalCheck::PreVoteGrants);
-            findings.mark_checked(Property::PreVoteByTheRule);
+            violations.mark_exercised(OptionalCheck::PreVoteGrants);
+            violations.mark_checked(Property::PreVoteByTheRule);
             // A grant that is sent in a later step than its request was delayed by an fsync. The node decided
             // on that grant when it handled the request.
             let was_decided_earlier =
@@ -92,7 +93,7 @@ impl PreVoteGrantChecker {
                 .grant_violation(sent_at, state, own_log_end, to, leader_contacts)
                 .filter(|_| !was_decided_earlier);
             if let Some(evidence) = violation {
-                findings.report(Property::PreVoteByTheRule, at, || evidence.into());
+                violations.report(Property::PreVoteByTheRule, at, || evidence.into());
             }
         }
     }

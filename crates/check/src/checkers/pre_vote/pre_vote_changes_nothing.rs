@@ -95,12 +95,12 @@ impl PreVoteSideEffectChecker {
         at: At,
         state_after: &Observation,
         log: &TrackedLog,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) -> Option<NodeId> {
         let step = self.take_unfinished_step(at.node).filter(|step| step.at.step == at.step)?;
-        findings.mark_checked(Property::PreVoteChangesNothing);
+        violations.mark_checked(Property::PreVoteChangesNothing);
         if let Some(state_change) = step.state_change(state_after, log_end(log)) {
-            findings.report(Property::PreVoteChangesNothing, at, || {
+            violations.report(Property::PreVoteChangesNothing, at, || {
                 let request_statement = Statement::HandledPreVote { from: step.from };
                 vec![
                     Evidence::new(step.at, request_statement),

@@ -106,12 +106,13 @@ impl PreVoteQuorumChecker {
         handled_message: Option<Kind>,
         leader_contact: Option<LeaderContact>,
         quorums: &QuorumTracker,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let (at, node_bit, term) = (observed_step.at, observed_step.at.node.bit(), observed_step.after.term);
         let PreVoteRound { request_step, grant_mask, last_reply } =
             mem::take(&mut self.rounds[at.node.slot()]);
-        // Keep a pre-vote request sent in this step, because it may belong to the next term's round.
+        // The new term ends the node's pre-vote round. But keep a pre-vote request sent in this very
+        // step, because it may belong to the new term's round.
         self.rounds[at.node.slot()].request_step = request_step.filter(|step| *step == at.step);
         // A follower has only adopted another node's term, which needs no pre-votes.
         if observed_step.after.role == Role::Follower {
@@ -144,7 +145,7 @@ impl PreVoteQuorumChecker {
         {
             return;
         }
-        findings.mark_checked(Property::PreVoteByTheRule);
+        violations.mark_checked(Property::PreVoteByTheRule);
         let election_evidence =
             |reason| [Evidence::new(at, Statement::Stood { term }), Evidence::new(at, reason)];
         // A node may have queued its pre-vote request behind an fsync. The request has not been observed
@@ -168,7 +169,7 @@ impl PreVoteQuorumChecker {
         } else {
             return;
         };
-        findings.report(Property::PreVoteByTheRule, at, || evidence.into());
+        violations.report(Property::PreVoteByTheRule, at, || evidence.into());
     }
 
     pub(crate) fn on_crash(&mut self, node: NodeId) {

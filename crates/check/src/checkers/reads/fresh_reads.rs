@@ -88,7 +88,7 @@ impl ReadFreshnessChecker {
 
     /// Checks the first response to a read that bypassed the log.
     #[inline]
-    pub(crate) fn on_response(&self, record: &OperationRecord, findings: &mut Findings) {
+    pub(crate) fn on_response(&self, record: &OperationRecord, violations: &mut Findings) {
         let Some(response) = record.answer else { return };
         // A read that went through the log is ordered by its entry, and cannot be stale.
         let Some(read_index) = response.read_at else { return };
@@ -100,13 +100,13 @@ impl ReadFreshnessChecker {
         else {
             return;
         };
-        findings.mark_checked(Property::FreshReads);
+        violations.mark_checked(Property::FreshReads);
         // A leader that applies entries in the background may serve a read below its commit index, once it
         // has applied everything that was committed in earlier terms.
         let is_allowed_leader_read = leader_min_read_index
             .is_some_and(|(node, min_index)| node == response.at.node && read_index >= min_index);
         if read_index < highest_commit.index && !is_allowed_leader_read {
-            findings.report(Property::FreshReads, response.at, || {
+            violations.report(Property::FreshReads, response.at, || {
                 let commit_statement = Statement::CommittedBefore { index: highest_commit.index, command };
                 let read_statement = Statement::ReadAsOf { command, index: read_index };
                 vec![

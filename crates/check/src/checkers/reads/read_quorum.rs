@@ -98,8 +98,9 @@ impl ReadQuorumChecker {
     #[inline]
     pub(crate) fn on_receive(&mut self, at: At, from: NodeId, send_step: u32) {
         let (node_count, node, from) = (self.nodes.len(), at.node.slot(), from.slot());
-        // This node's lease from the sender lasts only as long as the sender currently backs it. The lookup
-        // fails if read checking is disabled, because the link matrix is then empty.
+        // The receiver may count the sender towards its own lease only until the time that the sender
+        // has promised to refuse other candidates. The lookup fails if reads are not checked, because
+        // `links` is then empty.
         let Some(&PeerLink { lease_granted_until: lease_held_until, .. }) =
             self.links.get(from * node_count + node)
         else {
@@ -119,9 +120,9 @@ impl ReadQuorumChecker {
     /// another candidate.
     pub(crate) fn revoke_lease_grant(&mut self, at: At, leader: NodeId) {
         let (node_count, node, leader) = (self.nodes.len(), at.node.slot(), leader.slot());
-        let expire_now = |expiry: &mut Nanos| *expiry = at.time.min(*expiry);
-        expire_now(&mut self.links[node * node_count + leader].lease_granted_until);
-        expire_now(&mut self.links[leader * node_count + node].lease_held_until);
+        let expire_lease_now = |expiry: &mut Nanos| *expiry = at.time.min(*expiry);
+        expire_lease_now(&mut self.links[node * node_count + leader].lease_granted_until);
+        expire_lease_now(&mut self.links[leader * node_count + node].lease_held_until);
     }
 
     /// Checks a read served by a follower or learner, in a cluster without leases.
@@ -130,10 +131,10 @@ impl ReadQuorumChecker {
         at: At,
         read: &OperationRecord,
         quorums: &QuorumTracker,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let OperationRecord { command, operation, invoked: invoked_at, .. } = *read;
-        findings.mark_exercised(OptionalCheck::ReadConfirmation);
+        violations.mark_exercised(OptionalCheck::ReadConfirmation);
         let confirming_mask = self.confirming_nodes(at.node, invoked_at.step);
         let has_confirmed = |node: &NodeId| confirming_mask & node.bit() != 0;
         let current_configs = (0..self.nodes.len() as u8)
@@ -151,14 +152,15 @@ impl ReadQuorumChecker {
             .map(|(_, members)| *members);
         let mut configs = current_configs.chain(earlier_configs).filter(|members| members.voters != 0);
         let members = configs.clone().next().unwrap_or(quorums.initial_config);
-        // Any confirming node may be the one that counted the quorum. That node may have left joint
-        // consensus in a step that has not been observed yet, so the old voters are not required.
+        // Any node that confirmed the read may be the leader that counted the quorum, so accept a
+        // quorum of its configuration. That node may have left joint consensus in a step that has not
+        // been observed yet, so the old voters are not required.
         if configs.any(|members| {
             quorums.sizes.blocks_elections(Membership { outgoing: 0, ..members }, confirming_mask)
         }) {
             return;
         }
-        findings.report(Property::FreshReads, at, || {
+        violations.report(Property::FreshReads, at, || {
             let served_statement = Statement::ServedUnconfirmed { command, nodes: confirming_mask, members };
             vec![
                 Evidence::new(invoked_at, Statement::Asked { command, operation }),
@@ -188,7 +190,7 @@ impl ReadQuorumChecker {
         read: &OperationRecord,
         quorums: &QuorumTracker,
         has_lease: bool,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let OperationRecord { command, operation, invoked: invoked_at, .. } = *read;
         let NodeLeaseState { election_timeout, elected_step, first_timeout_now } = self.nodes[at.node.slot()];
@@ -196,7 +198,7 @@ impl ReadQuorumChecker {
         if elected_step > invoked_at.step {
             return;
         }
-        findings.mark_exercised(if has_lease {
+        violations.mark_exercised(if has_lease {
             OptionalCheck::LeaseExpiry
         } else {
             OptionalCheck::ReadConfirmation
@@ -248,7 +250,7 @@ impl ReadQuorumChecker {
             }
             None => (invocation, Statement::ServedUnconfirmed { command, nodes: confirming_mask, members }),
         };
-        findings
+        violations
             .report(Property::FreshReads, at, || vec![first_evidence, Evidence::new(at, served_statement)]);
     }
 }

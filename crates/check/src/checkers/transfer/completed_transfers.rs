@@ -57,7 +57,7 @@ impl TransferOutcomeChecker {
         target: NodeId,
         outcome: ReportedTransferOutcome,
         state: &Observation,
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let mut positions = (0..self.pending_transfers.len()).filter(|&position| {
             (self.pending_transfers[position].0, self.pending_transfers[position].1) == (at.node, target)
@@ -85,9 +85,9 @@ impl TransferOutcomeChecker {
                 && state.term == request_term)
                 .then_some(Statement::Leads { term: request_term }),
         };
-        findings.mark_checked(Property::TransferByTheRule);
+        violations.mark_checked(Property::TransferByTheRule);
         if let Some(violation) = violation {
-            findings.report(Property::TransferByTheRule, at, || {
+            violations.report(Property::TransferByTheRule, at, || {
                 vec![
                     Evidence::new(at, Statement::ReportedTransfer { to: target }),
                     Evidence::new(at, violation),

@@ -69,19 +69,19 @@ impl TimeoutNowChecker {
         at: At,
         state: &Observation,
         replica: &(impl Observe + ?Sized),
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) -> bool {
-        self.check_sent_timeout_now(at, state, replica, findings);
+        self.check_sent_timeout_now(at, state, replica, violations);
         let Some(position) =
             self.stale_timeout_nows.iter().position(|timeout_now| timeout_now.node == at.node)
         else {
             return false;
         };
         let StaleTimeoutNow { term, leader, leader_term, .. } = self.stale_timeout_nows.swap_remove(position);
-        findings.mark_checked(Property::TransferByTheRule);
+        violations.mark_checked(Property::TransferByTheRule);
         let started_election = state.term > term && state.role != Role::Follower;
         if started_election {
-            findings.report(Property::TransferByTheRule, at, || {
+            violations.report(Property::TransferByTheRule, at, || {
                 let statement = Statement::StandsForOldLeader { term: state.term, leader, of: leader_term };
                 vec![Evidence::new(at, statement)]
             });
@@ -95,7 +95,7 @@ impl TimeoutNowChecker {
         at: At,
         state: &Observation,
         replica: &(impl Observe + ?Sized),
-        findings: &mut Findings,
+        violations: &mut Findings,
     ) {
         let Some(position) = self.sent_timeout_nows.iter().position(|(from, _)| *from == at.node) else {
             return;
@@ -105,11 +105,11 @@ impl TimeoutNowChecker {
         let Some(target_progress) = replica.progress(to).filter(|_| state.role == Role::Leader) else {
             return;
         };
-        findings.mark_checked(Property::TransferByTheRule);
-        findings.mark_exercised(OptionalCheck::TimeoutNow);
+        violations.mark_checked(Property::TransferByTheRule);
+        violations.mark_exercised(OptionalCheck::TimeoutNow);
         // A target that lacks entries may fail the up-to-date check and lose the election (§5.4.1).
         if target_progress.match_index < state.last_index {
-            findings.report(Property::TransferByTheRule, at, || {
+            violations.report(Property::TransferByTheRule, at, || {
                 let log_end_statement = Statement::LeadsWithLog { term: state.term, last: state.last_index };
                 let statement = Statement::HandsOver { to, matches: target_progress.match_index };
                 vec![Evidence::new(at, log_end_statement), Evidence::new(at, statement)]

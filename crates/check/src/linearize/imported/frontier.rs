@@ -20,7 +20,8 @@ const WORDS_PER_WORK_UNIT: usize = 8;
 
 const WORD_BITS: usize = u64::BITS as usize;
 
-/// Limits the memory for the constraint sets of one search frontier to 128 MiB.
+/// The max number of 64-bit words (128 MiB) that one set of partial linearizations may use for its
+/// constraints.
 const MAX_FRONTIER_WORDS: usize = 1 << 24;
 
 /// The number of work units that a linearization search may still spend.
@@ -131,7 +132,8 @@ impl Frontier {
             let positions = 0..stored_sets.len();
             match limits.overflow_policy {
                 OverflowPolicy::Merge => {
-                    // Merge with the most similar constraint set, which discards the fewest constraints.
+                    // There are too many partial linearizations for this state. Merge the new one with
+                    // the most similar stored one, which discards the fewest constraints.
                     let most_similar_position = positions
                         .min_by_key(|&position| stored_sets[position].hamming_distance(&new_constraints))
                         .expect("width > 0");

@@ -125,10 +125,11 @@ pub fn find_violation(
     step_budget: u64,
 ) -> Result<Option<Vec<usize>>, BudgetExhausted> {
     let calls = to_numeric_calls(initial_value, ops);
-    let quick_budget = step_budget.min(QUICK_SEARCH_STEPS_PER_OP * ops.len() as u64);
+    let quick_search_budget = step_budget.min(QUICK_SEARCH_STEPS_PER_OP * ops.len() as u64);
     // Most histories are linearizable, and a short search accepts them without the slower frontier
     // search.
-    if calls.as_ref().is_some_and(|calls| check_history(calls, quick_budget) == HistoryVerdict::Legal) {
+    if calls.as_ref().is_some_and(|calls| check_history(calls, quick_search_budget) == HistoryVerdict::Legal)
+    {
         return Ok(None);
     }
     let failing_op = match sweep::find_failing_op(initial_value, ops, &mut WorkBudget::new(step_budget)) {

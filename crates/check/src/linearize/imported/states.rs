@@ -167,9 +167,9 @@ pub(super) fn relevant_ops(ops: &[TimedOp<'_>]) -> Vec<usize> {
     }
     // An optional write matters only if a relevant operation observes its value. The write may itself
     // observe a value, as a swap does, so repeat until no more writes are added.
-    let mut cursor = 0;
-    while let Some(&position) = relevant_positions.get(cursor) {
-        cursor += 1;
+    let mut processed_op_count = 0;
+    while let Some(&position) = relevant_positions.get(processed_op_count) {
+        processed_op_count += 1;
         let Some(mut value) = ops[position].action.observed_value().map(value_bytes) else { continue };
         relevant_positions.extend(optional_writes.remove(&value).unwrap_or_default());
         // With appends, a write of any prefix of the observed value may have contributed to that value.

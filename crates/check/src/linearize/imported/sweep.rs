@@ -31,13 +31,13 @@ pub(super) fn find_failing_op(
     budget: &mut WorkBudget,
 ) -> Result<Option<usize>, BudgetExhausted> {
     budget.spend(ops.len() * WORK_UNITS_PER_STEP)?;
-    let mut sweep = FrontierSearch::new(initial_value, ops);
+    let mut frontier_search = FrontierSearch::new(initial_value, ops);
     let mut max_per_state = 1;
     loop {
         for overflow_policy in [OverflowPolicy::Merge, OverflowPolicy::Drop] {
             let mut limits =
                 SearchPassLimits { max_per_state, overflow_policy, has_overflowed: false, budget };
-            let failing_op = sweep.run(&mut limits)?;
+            let failing_op = frontier_search.run(&mut limits)?;
             // Merging partial linearizations can only make the check more lenient, and dropping them can only
             // make it stricter. So a violation under `Merge`, or a pass under `Drop`, is conclusive.
             if !limits.has_overflowed || failing_op.is_some() == (overflow_policy == OverflowPolicy::Merge) {
@@ -126,7 +126,8 @@ impl<'a> FrontierSearch<'a> {
                 return (true, op);
             }
             let TimedOp { action, completed_at, is_required, .. } = ops[position];
-            // Reuse the bits of completed operations to keep the constraint sets small.
+            // Each operation in flight occupies bits in the constraint bit sets. Reuse the bits of
+            // completed operations to keep those sets small.
             let applied_bit = completed_at.and_then(|_| free_bits.pop()).unwrap_or(bit_count);
             bit_count = bit_count.max(applied_bit + 1 + usize::from(completed_at.is_some()));
             let op = TrackedOp {
@@ -177,13 +178,15 @@ impl<'a> FrontierSearch<'a> {
 
     fn on_invocation(&mut self, op: TrackedOp<'a>, frontier: &mut [(ValueClass, ConstraintSet)]) {
         for (state, constraints) in frontier {
-            // A read of the current value takes effect immediately, so it needs no must-apply constraint.
+            // A read of the key's current value can be linearized immediately, so do not mark it as
+            // still having to take effect.
             if op.is_required && op.transition != RegisterAction::Read(*state) {
                 constraints.insert(op.must_apply_bit());
             }
         }
         self.completing_ops.extend(op.completed_at.map(|_| op));
-        // Reads are never tried as transitions: they take effect when their value is stored.
+        // The search never branches on a read: a read is linearized as soon as the key holds the value
+        // that the read returned.
         if matches!(op.transition, RegisterAction::Read(_)) {
             return;
         }
@@ -290,8 +293,9 @@ impl<'a> FrontierSearch<'a> {
 #[derive(Default)]
 struct CompletionSearch {
     queue: VecDeque<(ValueClass, ConstraintSet)>,
-    /// The partial linearizations queued so far, split by whether the completing operation must still
-    /// take effect. Merging across the two groups would lose successors.
+    /// The partial linearizations queued so far, in two groups: those in which the operation that is
+    /// completing must still take effect, and the others. Merging across the two groups would lose
+    /// successors.
     visited: [Frontier; 2],
     next_frontier: Frontier,
 }
@@ -308,10 +312,10 @@ impl CompletionSearch {
         limits: &mut SearchPassLimits<'_>,
     ) -> Result<(), BudgetExhausted> {
         let must_apply = constraints.contains(completing_op.must_apply_bit());
-        let may_write = !matches!(completing_op.transition, RegisterAction::Read(_))
+        let has_unapplied_write = !matches!(completing_op.transition, RegisterAction::Read(_))
             && !constraints.contains(completing_op.applied_bit);
         // Keep searching only while the completing operation must, or still may, take effect.
-        if (must_apply || may_write)
+        if (must_apply || has_unapplied_write)
             && let Some(stored_constraints) =
                 self.visited[usize::from(must_apply)].insert(state, &constraints, limits)?
         {
