@@ -1,10 +1,10 @@
-//! Computes the causal trail of a violation: a list of labels, latest first, for the events that
-//! led to the violating step.
+//! Computes the chain of causes of a violation (its "trail"): a list of labels, latest first, for the
+//! events that led to the violating step.
 //!
 //! Every step has one cause: the earlier step that sent the message, set the timer or requested the
-//! fsync. The trail follows these causes. It ends at a routine event that occurs in any run, such
-//! as a timeout, a client request or an AppendEntries, or just before a label would repeat.
-//! Failures of the same kind therefore have the same trail, even if their runs differ.
+//! fsync. The chain follows these causes. It ends at a routine event that occurs in any run, such as a
+//! timeout, a client request or an AppendEntries, or just before a label would repeat. Failures of the
+//! same kind therefore have the same chain, even if their runs differ.
 
 use crate::causes::steps::causal_chain;
 use whitewater_check::finding::Finding;
@@ -39,7 +39,8 @@ const EVENT_LABELS: [(RecordKind, &str); 12] = [
 const ROUTINE_EVENT_LABELS: [&str; 6] =
     ["append_entries", "install_snapshot", "election_timeout", "interval", "request", "start"];
 
-/// The first label of every failure that is an unmet `expect` statement of the scenario.
+/// The first of the labels by which failures are grouped, if the failure is an unmet `expect` statement
+/// of the scenario.
 pub(crate) const UNMET_EXPECTATION_LABEL: &str = "expectation";
 
 /// The kinds of scenario expectation whose failures are grouped separately, each with its own
@@ -75,12 +76,12 @@ pub(crate) fn expectation_labels(kind: ExpectationKind<'_>) -> Vec<&'static str>
     [UNMET_EXPECTATION_LABEL].into_iter().chain(kind_label).collect()
 }
 
-/// Returns the causal trail of a violation: the labels of the events that led to the violating
-/// step, latest first.
+/// Returns the chain of causes of a violation: the labels of the events that led to the violating step,
+/// latest first.
 ///
-/// The trail is empty for violations that are not tied to a single step, such as inconsistent
-/// client responses or a cluster that does not recover. For any other liveness stall, the trail is
-/// one label that names the stuck operation.
+/// The result is empty for violations that are not tied to a single step, such as inconsistent client
+/// responses or a cluster that does not recover. For any other liveness stall, the result is one label
+/// that names the stuck operation.
 #[must_use]
 pub fn trail(trace: &[Record], finding: &Finding) -> Vec<&'static str> {
     use Property::{AcknowledgedMeansKept, FreshReads, Linearizability, LogOrder, Progress, StepsDownInTime};
@@ -186,9 +187,10 @@ mod tests {
     #[test]
     fn each_kind_of_liveness_failure_gets_its_own_label() {
         for (stall, label) in STALL_LABELS {
-            let finding_details = vec![whitewater_check::finding::Fact::new(At::default(), stall.title())];
-            let finding = Finding { property: Property::Progress, at: At::default(), facts: finding_details };
-            assert_eq!((trail(&[], &finding), parse_label(label)), (vec![label], Some(label)));
+            let stall_evidence = vec![whitewater_check::finding::Fact::new(At::default(), stall.title())];
+            let violation =
+                Finding { property: Property::Progress, at: At::default(), facts: stall_evidence };
+            assert_eq!((trail(&[], &violation), parse_label(label)), (vec![label], Some(label)));
         }
     }
 

@@ -38,8 +38,8 @@ impl Debugger {
                 |record: &Record| record.time == action_time && record.event() == TraceEvent::Act { number };
             let trace = &debugger.stop_table.verdict.trace;
             let position = trace.iter().position(is_action_record)?;
-            // A message intercept rule has no visible effect until a matching message is sent, so
-            // the trace record of the action itself counts as its effect.
+            // An action that intercepts a message has no visible effect until a matching message is
+            // sent. So the edit counts as effective as soon as the action itself appears in the trace.
             let is_intercept_rule = matches!(action, Action::Intercept(..));
             let is_effect_record = |record: &Record| {
                 record.time == action_time && (is_intercept_rule || record.what != RecordKind::Act)
@@ -64,7 +64,7 @@ impl Debugger {
         };
         let (message_filter, sent_at) = self.filter_for_message(position);
         let edit_time = self.current_stop().time + 1;
-        let interference = match (edit, in_flight_message.copy) {
+        let intercept_effect = match (edit, in_flight_message.copy) {
             (MessageEdit::Drop, false) => Interference::Drop,
             (MessageEdit::Hold, false) => Interference::Hold,
             (MessageEdit::Deliver, false) => Interference::Delay(edit_time - sent_at),
@@ -77,7 +77,7 @@ impl Debugger {
         };
         let records_before_edit = records_unaffected_by_edit(self.trace_so_far());
         let trace_len = self.current_stop().noted;
-        self.apply_edit(Action::Intercept(message_filter, interference), sent_at, None, |debugger| {
+        self.apply_edit(Action::Intercept(message_filter, intercept_effect), sent_at, None, |debugger| {
             let trace = &debugger.stop_table.verdict.trace;
             // The action that intercepts the message adds one trace record before the message is sent, so in
             // the edited run the send is at `position + 1`.
@@ -136,7 +136,7 @@ impl Debugger {
     /// Returns the edited run as a scenario file, including its first violation, if any.
     pub(crate) fn to_scenario_text(&self) -> String {
         let verdict = &self.stop_table.verdict;
-        let failure = verdict.failures().next().map(|finding| recorded_failure(verdict, finding));
+        let failure = verdict.failures().next().map(|failure| recorded_failure(verdict, failure));
         let description = match self.first_edit_step() {
             None => format!("Saved from the debugger: {}, seed {}.", self.plan.name, self.plan.seed),
             Some(step) => {
@@ -193,12 +193,12 @@ impl Debugger {
     fn rerun_edited_plan(&mut self) -> Result<(), String> {
         let plan = self.edited_plan();
         let breakpoints: Vec<_> = self.breakpoints.iter().map(|breakpoint| &breakpoint.trap).collect();
-        let (mut stop_index, log, hits) =
+        let (mut stop_table, log, hits) =
             record_stops(self.runner.as_mut(), plan.clone(), self.stop_on_invariant, &breakpoints)
                 .map_err(|error| error.to_string())?;
-        apply_expectations_to_run(&mut stop_index.verdict, self.fails_on_unmet_sometimes);
+        apply_expectations_to_run(&mut stop_table.verdict, self.fails_on_unmet_sometimes);
         self.breakpoints.iter_mut().zip(hits).for_each(|(breakpoint, hits)| breakpoint.hits = hits);
-        (self.plan, self.stop_table, self.node_log, self.cached_cluster) = (plan, stop_index, log, None);
+        (self.plan, self.stop_table, self.node_log, self.cached_cluster) = (plan, stop_table, log, None);
         self.refresh_conditional_breakpoints()
     }
 

@@ -295,11 +295,11 @@ impl Debugger {
             Some(StopReason::Trap(breakpoint.number, breakpoint.trap.clone(), *hit))
         };
         let mut reasons: Vec<StopReason> = self.breakpoints.iter().filter_map(hit_reason).collect();
-        let findings: Vec<&Finding> = self.stop_table.verdict.failures().collect();
-        let findings_at_cursor = self.stop_table.violation_stops().filter(|(stop, _)| *stop == cursor);
+        let failures: Vec<&Finding> = self.stop_table.verdict.failures().collect();
+        let failures_at_cursor = self.stop_table.violation_stops().filter(|(stop, _)| *stop == cursor);
         reasons.extend(
-            findings_at_cursor
-                .map(|(_, finding_index)| StopReason::Finding(Box::new(findings[finding_index].clone()))),
+            failures_at_cursor
+                .map(|(_, failure_index)| StopReason::Finding(Box::new(failures[failure_index].clone()))),
         );
         reasons.extend((cursor == 0).then_some(StopReason::Start));
         reasons.extend((cursor == self.stop_table.last()).then_some(StopReason::End));
@@ -320,17 +320,20 @@ impl Debugger {
     }
 
     /// The cursor positions at which the `continue` command halts: breakpoint hits and violations.
-    fn halt_positions(&self) -> impl Iterator<Item = usize> {
+    fn breakpoint_and_violation_positions(&self) -> impl Iterator<Item = usize> {
         let hits = self.breakpoint_hits().map(|(_, stop)| stop);
         hits.chain(self.stop_table.violation_stops().map(|(stop, _)| stop))
     }
 
     fn next_halt_position(&self) -> usize {
-        self.halt_positions().filter(|stop| *stop > self.cursor).min().unwrap_or(self.stop_table.last())
+        self.breakpoint_and_violation_positions()
+            .filter(|stop| *stop > self.cursor)
+            .min()
+            .unwrap_or(self.stop_table.last())
     }
 
     fn previous_halt_position(&self) -> usize {
-        self.halt_positions().filter(|stop| *stop < self.cursor).max().unwrap_or(0)
+        self.breakpoint_and_violation_positions().filter(|stop| *stop < self.cursor).max().unwrap_or(0)
     }
 
     fn jump_to(&mut self, target: GotoTarget) -> Response {
@@ -437,14 +440,14 @@ impl Debugger {
                 &run_settings,
                 None,
                 count_and_cluster,
-                move |(states_seen, cluster), state| {
-                    *states_seen += 1;
-                    if *states_seen == state_number {
+                move |(seen_state_count, cluster), state| {
+                    *seen_state_count += 1;
+                    if *seen_state_count == state_number {
                         *cluster = Some(PausedCluster::capture(state));
                     }
-                    // Ask the runner to stop at the target state and at every later one, because it may report further
-                    // states at the same virtual time before it stops.
-                    if *states_seen < state_number {
+                    // Ask the simulator to stop at the cursor's cluster state and at every later one,
+                    // because it may report further states at the same virtual time before it stops.
+                    if *seen_state_count < state_number {
                         ControlFlow::Continue(())
                     } else {
                         ControlFlow::Break(())

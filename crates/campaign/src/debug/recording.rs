@@ -115,8 +115,9 @@ pub(crate) fn run_with_observer<T: 'static>(
     mut observe: impl FnMut(&mut T, &dyn ClusterState) -> ControlFlow<()> + 'static,
 ) -> Result<(T, Verdict), Unsupported> {
     let observer_state = Rc::new(RefCell::new(observer_state));
-    let shared_accumulator = Rc::clone(&observer_state);
-    let on_state = move |cluster: &dyn ClusterState| observe(&mut shared_accumulator.borrow_mut(), cluster);
+    let shared_observer_state = Rc::clone(&observer_state);
+    let on_state =
+        move |cluster: &dyn ClusterState| observe(&mut shared_observer_state.borrow_mut(), cluster);
     let verdict = runner.watched(
         plan,
         settings,
@@ -152,21 +153,23 @@ fn merge_into_stops(states: &[Stop], verdict: &Verdict) -> Vec<Stop> {
 }
 
 impl StopTable {
-    /// The range of trace records that were added between the previous debugger stop and this one.
+    /// The range of trace records that the run produced between the given debugger position and the one
+    /// before it.
     #[must_use]
     pub fn records_of(&self, stop: usize) -> std::ops::Range<usize> {
         let first_position = stop.checked_sub(1).map_or(0, |previous_stop| self.moments[previous_stop].noted);
         first_position..self.moments[stop].noted
     }
 
-    /// The cursor position of the last debugger stop in the run.
+    /// The index of the last position in the run at which the debugger can stop.
     #[must_use]
     pub fn last(&self) -> usize {
         self.moments.len() - 1
     }
 
-    /// The cursor position of the first debugger stop for which `is_at_or_past_target` is true, or else of the last
-    /// stop. This is a binary search, so once `is_at_or_past_target` is true it must be true for all later stops.
+    /// The index of the first debugger position for which `is_at_or_past_target` is true, or else of
+    /// the last position. This is a binary search, so once `is_at_or_past_target` is true it must be
+    /// true for all later positions.
     pub(crate) fn first_stop_where(&self, is_at_or_past_target: impl Fn(&Stop) -> bool) -> usize {
         self.moments.partition_point(|stop| !is_at_or_past_target(stop)).min(self.last())
     }
@@ -174,16 +177,17 @@ impl StopTable {
     /// For each violation, the cursor position at which it is detected and its index among the verdict's
     /// failures.
     pub(crate) fn violation_stops(&self) -> impl Iterator<Item = (usize, usize)> {
-        self.verdict.failures().enumerate().map(|(finding_index, finding)| {
-            let detected_at = finding.at;
+        self.verdict.failures().enumerate().map(|(failure_index, failure)| {
+            let detected_at = failure.at;
             (
                 self.first_stop_where(|stop| stop.step >= detected_at.step && stop.time >= detected_at.time),
-                finding_index,
+                failure_index,
             )
         })
     }
 
-    /// Converts the position of each breakpoint hit from a cluster state number to a cursor position.
+    /// Converts each breakpoint hit's position from the sequence number of a cluster state to the index
+    /// of the position at which the debugger stops for that state.
     fn map_hits_to_stops(&self, hits: Vec<Hit>) -> Vec<Hit> {
         let to_stop_hit =
             |hit: Hit| Hit { moment: self.first_stop_where(|stop| stop.state_number >= hit.moment), ..hit };

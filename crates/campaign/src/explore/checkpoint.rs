@@ -230,14 +230,15 @@ impl<R: BufRead> CheckpointReader<R> {
         let (expanded_state_count, transition_count) = (self.read_u64()?, self.read_u64()?);
         let levels = self.read_list(|reader| reader.read_list(Self::read_parent_edge))?;
         let next_level = self.read_list(Self::read_parent_edge)?;
-        let (seen_states, checked_states) =
+        let (discovered_fingerprints, safety_checked_fingerprints) =
             (self.read_list(Self::read_u64)?, self.read_list(Self::read_u64)?);
         let expected_checksum = self.checksum.clone().finalize();
         if u32::from_le_bytes(self.read_bytes()?) != expected_checksum || !self.reader.fill_buf()?.is_empty()
         {
             return Err(ErrorKind::InvalidData.into());
         }
-        let tree = Arc::new(StateTree::from_parts(levels, seen_states, checked_states));
+        let tree =
+            Arc::new(StateTree::from_parts(levels, discovered_fingerprints, safety_checked_fingerprints));
         Ok((
             identity,
             SearchCheckpoint { tree, next_level, expanded_state_count, transition_count, milestones },

@@ -183,8 +183,8 @@ impl BreadthFirstSearch<'_> {
             let tree = tree_mut(&mut checkpoint.tree);
             let mut program_failure = None;
             for chunk in chunk_results {
-                // Discard every chunk of states that follows an unfinished chunk, so that states are
-                // merged in order and without gaps.
+                // Workers expand states in chunks. Discard the results of every chunk after an
+                // unfinished one, so that states are merged in order and without gaps.
                 let is_discarded = u64::from(chunk.first_state_index) != checkpoint.expanded_state_count
                     || program_failure.is_some();
                 program_failure = program_failure.or(chunk.program_failure);
@@ -203,8 +203,9 @@ impl BreadthFirstSearch<'_> {
             (explore_result.visited, explore_result.states, explore_result.steps) =
                 (checkpoint.expanded_state_count, tree.state_count(), checkpoint.transition_count);
             if let Some((violation, schedule_len)) = program_failure {
-                // If the external program under test failed while leaving a state at this depth, the failing
-                // schedule is one choice longer. Report that deeper level as having one state.
+                // If the external program under test failed during a transition out of a state at this
+                // depth, the failing schedule is one transition longer than this depth. Report that
+                // deeper level of the search as having one state.
                 explore_result.levels.extend((schedule_len > level && violations.is_empty()).then_some(1));
                 (explore_result.end, explore_result.violations) = (EndReason::Violated, vec![violation]);
                 break;
@@ -239,16 +240,17 @@ fn first_violation_per_property(
     violations: Vec<(u32, Finding)>,
 ) -> Result<Vec<Violation>, Unsupported> {
     let mut first_per_property: Vec<(u32, Finding)> = Vec::new();
-    for (state_index, finding) in violations {
-        let has_violation_of =
-            |property: Property| first_per_property.iter().any(|(_, earlier)| earlier.property == property);
-        if !has_violation_of(finding.property) {
-            first_per_property.push((state_index, finding));
+    for (state_index, violation) in violations {
+        let has_violation_of = |property: Property| {
+            first_per_property.iter().any(|(_, earlier_violation)| earlier_violation.property == property)
+        };
+        if !has_violation_of(violation.property) {
+            first_per_property.push((state_index, violation));
         }
     }
     let mut shortest_violations: Vec<Violation> = search.with_explorer(exemptions, |explorer| {
         let mut path = Vec::new();
-        let mut to_violation = |(state_index, finding)| {
+        let mut to_violation = |(state_index, violation)| {
             tree.write_path_to(level, state_index, &mut path);
             let choices: Vec<_> = tree
                 .levels
@@ -257,7 +259,7 @@ fn first_violation_per_property(
                 .map(|(level_edges, state_index)| level_edges[*state_index as usize].choice)
                 .collect();
             explorer.go(0, &choices);
-            Violation { finding, plan: explorer.scenario() }
+            Violation { finding: violation, plan: explorer.scenario() }
         };
         first_per_property.into_iter().map(&mut to_violation).collect()
     })?;
@@ -272,13 +274,13 @@ fn first_violation_per_property(
 fn remove_unneeded_clock_jumps(
     search: &Search,
     exemptions: &Exemptions,
-    Violation { finding, plan }: &mut Violation,
+    Violation { finding: violation, plan }: &mut Violation,
 ) {
     let timeline =
         plan.timeline.iter().filter(|timeline_entry| !matches!(timeline_entry.act, Action::Jump(..)));
     let plan_without_jumps = Plan { timeline: timeline.cloned().collect(), ..plan.clone() };
     let verdict = search.new_runner(exemptions).run(plan_without_jumps.clone(), &Settings::default());
-    if verdict.is_ok_and(|verdict| verdict.failure_of(finding.property).is_some()) {
+    if verdict.is_ok_and(|verdict| verdict.failure_of(violation.property).is_some()) {
         *plan = plan_without_jumps;
     }
 }

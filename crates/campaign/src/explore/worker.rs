@@ -24,7 +24,8 @@ pub(super) struct ExpansionTask {
     pub tree: Arc<StateTree>,
     pub level: usize,
     pub state_range: Range<u32>,
-    /// The number of chunks of this state range that workers have claimed so far.
+    /// The number of chunks that workers have claimed so far. The range of states is split into chunks
+    /// of `STATES_PER_CHUNK`.
     pub claimed_chunk_count: Arc<AtomicU32>,
 }
 
@@ -112,14 +113,14 @@ pub(super) fn expand_claimed_chunks(
         if let Err(error) =
             expand_chunk(explorer, current_path, task, state_range.clone(), should_pause, &mut chunk)
         {
-            let (finding, plan, schedule_len) = explorer.program_failure().ok_or(error)?;
-            chunk.program_failure = Some((Violation { finding, plan }, schedule_len));
+            let (violation, plan, schedule_len) = explorer.program_failure().ok_or(error)?;
+            chunk.program_failure = Some((Violation { finding: violation, plan }, schedule_len));
         }
         let is_incomplete = chunk.program_failure.is_some() || chunk.visited_count < state_range.len() as u64;
         chunks.push(chunk);
         if is_incomplete {
-            // The coordinator discards all chunks after an incomplete one, so mark the remaining
-            // chunks as claimed to stop the other workers.
+            // This chunk of states is incomplete, so the coordinating thread will discard all later
+            // chunks. Mark those as claimed, so that the other workers do not expand them.
             task.claimed_chunk_count
                 .fetch_max(task.state_range.len() as u32 / STATES_PER_CHUNK + 1, Ordering::Relaxed);
         }
@@ -154,10 +155,10 @@ fn expand_chunk(
             || !tree.is_safety_checked(safety_inputs_hash)
                 && !safe_hashes_in_chunk.contains_key(&safety_inputs_hash)
         {
-            let finding = explorer.judge()?;
+            let violation = explorer.judge()?;
             chunk.milestones.merge(explorer.reached().unwrap_or_default());
-            if let Some(finding) = finding {
-                chunk.violations.push((state_index, finding));
+            if let Some(violation) = violation {
+                chunk.violations.push((state_index, violation));
                 continue;
             }
             if !is_discovered {

@@ -154,7 +154,8 @@ fn shrunk_scenario_text(
     };
     let size_description = match failure_record.step {
         step if property == Property::Progress => format!("a run that stalls at step {step}"),
-        // The shrinker accepts more steps in return for fewer faults or less randomness.
+        // A shrunk run can be longer than the original, because the shrinker accepts more steps in
+        // return for fewer faults or less randomness.
         step if step > shrunk_from.steps => format!("a simpler run of {step} steps"),
         step => format!("{step} of its {} steps", shrunk_from.steps),
     };
@@ -228,15 +229,15 @@ fn add_schema_path(text: String, schema_path: Option<&str>) -> String {
 }
 
 /// Converts a violation to the failure record that is stored in a capsule (saved failing run).
-pub(crate) fn recorded_failure(verdict: &Verdict, finding: &Finding) -> RecordedFailure {
+pub(crate) fn recorded_failure(verdict: &Verdict, failure: &Finding) -> RecordedFailure {
     RecordedFailure {
-        property: finding.property,
-        step: u64::from(finding.at.step.max(1)),
-        time: Some(finding.at.time),
+        property: failure.property,
+        step: u64::from(failure.at.step.max(1)),
+        time: Some(failure.at.time),
         digest: verdict.digest,
         version: Some(env!("CARGO_PKG_VERSION").to_owned()),
         system: Some(verdict.system.clone()),
-        facts: violation_messages(finding),
+        facts: violation_messages(failure),
         ladder: Some(encode(&verdict.ladder)),
         shrunk_from: None,
     }

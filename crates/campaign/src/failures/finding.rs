@@ -1,8 +1,8 @@
-//! Selects the failure to record in a capsule (saved failing run), as a `Finding`.
+//! Selects the failure to record in a capsule (saved failing run).
 //!
-//! The checker already reports violations and stalls as a `Finding`. An unmet expectation is
-//! converted to a violation of the `progress` property at the last step of the run, because both
-//! have the same exit code.
+//! The checker reports violations and liveness stalls as a `Finding`: a violated property with its
+//! evidence. An unmet scenario expectation is converted to the same type, as a violation of the
+//! `progress` property at the last step of the run, because both have the same exit code.
 
 use std::borrow::Cow;
 use whitewater_check::finding::{Fact, Finding};

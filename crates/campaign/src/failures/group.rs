@@ -1,8 +1,8 @@
 //! Groups failures of the same kind, so that thousands of failing seeds become a short list.
 //!
-//! Two failures are of the same kind if the same system violates the same property, and the chains
-//! of events that caused the violations (their causal trails) have the same kinds of events.
-//! Failures can be added in any order. A group keeps its number of failing runs and its shortest run.
+//! Two failures are of the same kind if the same system violates the same property, and the chains of
+//! events that caused the violations have the same kinds of events. Failures can be added in any order.
+//! A group keeps its number of failing runs and its shortest run.
 
 use crate::causes::trail::{UNMET_EXPECTATION_LABEL, expectation_labels, trail};
 use crate::failures::capsule::violation_messages;
@@ -85,21 +85,21 @@ impl FailureGroup {
     /// it. Returns `None` if the run has no failure.
     #[must_use]
     pub fn from_verdict(scenario_path: &str, verdict: &Verdict) -> Option<Self> {
-        let finding = failure_to_report(verdict)?;
+        let failure = failure_to_report(verdict)?;
         let cause_labels = match unmet_expectation(verdict) {
             Some(unmet_result) => expectation_labels(unmet_result.kind()),
-            None => trail(&verdict.trace, &finding),
+            None => trail(&verdict.trace, &failure),
         };
         Some(Self {
             scenario: scenario_path.to_owned(),
             system: verdict.system.clone(),
             bug: verdict.bug.clone(),
-            property: finding.property,
+            property: failure.property,
             trail: cause_labels,
             runs: 1,
             seed: verdict.seed,
-            step: finding.at.step,
-            facts: violation_messages(&finding),
+            step: failure.at.step,
+            facts: violation_messages(&failure),
             capsule: None,
             shrunk: None,
             story: Explanation::default(),

@@ -74,16 +74,16 @@ fn replay_once(
     let (verdict, explanation) = run_and_explain(batch, batch.seeds.first(), &settings)?;
     let is_same_digest = verdict.digest == failure_record.digest;
     // Steps are counted from 1. A violation before the first step is recorded as step 1.
-    let violation_step = |finding: &Finding| u64::from(finding.at.step.max(1));
+    let violation_step = |failure: &Finding| u64::from(failure.at.step.max(1));
     // The checker keeps only the first violation of each invariant. A newer checker may detect an
     // earlier violation in an otherwise identical run, which still counts as the same failure.
     let has_repeat_violations = verdict
         .early
         .iter()
         .any(|violation| violation.finding.property == failure_record.property && violation.count > 1);
-    let is_same_violation = matching_finding(&verdict, failure_record).is_some_and(|finding| {
-        violation_step(&finding) == failure_record.step
-            || is_same_digest && has_repeat_violations && violation_step(&finding) < failure_record.step
+    let is_same_violation = matching_finding(&verdict, failure_record).is_some_and(|failure| {
+        violation_step(&failure) == failure_record.step
+            || is_same_digest && has_repeat_violations && violation_step(&failure) < failure_record.step
     });
     let divergence = original_digests
         .and_then(|original_digests| original_digests.find_divergence(&verdict.ladder, is_same_digest));

@@ -108,8 +108,8 @@ pub fn check_explanations(
 fn check_bug_free_run(runner: &mut dyn Runner, plan: Plan) -> Result<BlameCheck, Unsupported> {
     let settings = Settings { history: true, ..Settings::default() };
     let (mut verdict, recording) = record(runner, plan, &settings)?;
-    let no_messages = Vec::new();
-    let assumed_stall = Finding { property: Property::Progress, at: At::default(), facts: no_messages };
+    let no_evidence = Vec::new();
+    let assumed_stall = Finding { property: Property::Progress, at: At::default(), facts: no_evidence };
     let unmet_expectation =
         ExpectationResult { what: String::new(), measured: String::new(), held: false, over_seeds: false };
     verdict.expected.push(unmet_expectation);
@@ -162,19 +162,20 @@ pub fn check_blame(
         explanation.lines.iter().filter(|line| line.broken).partition(is_affected_by_bug);
     let blamed_steps: Vec<u32> = rightly_blamed_lines.iter().map(|line| line.at.step).collect();
     let wrongly_blamed_lines = wrongly_blamed_lines.into_iter().cloned().collect();
-    let blames_root_cause = verdict.failures().next().is_some_and(|finding| {
+    let blames_root_cause = verdict.failures().next().is_some_and(|failure| {
         let bug_step_numbers: Vec<u32> = bug_affected_steps.iter().map(|(step, _)| *step).collect();
         let stop_on_property =
-            Some(finding.property).filter(|property| property.class() == PropertyClass::Early);
+            Some(failure.property).filter(|property| property.class() == PropertyClass::Early);
         let settings = Settings { until: stop_on_property, ..untraced_settings };
         let mut reproduces_failure = |disabled_steps| {
             let rerun = runner.run(with_bug_disabled(plan, fix_options, disabled_steps), &settings);
             rerun.is_ok_and(|rerun| {
-                rerun.failures().any(|rerun_finding| is_same_failure(rerun_finding, finding))
+                rerun.failures().any(|rerun_failure| is_same_failure(rerun_failure, failure))
             })
         };
-        // A stall has no single cause, so blaming any step that the bug affected counts as correct.
-        finding.property == Property::Progress && !blamed_steps.is_empty()
+        // A liveness stall has no single root cause, so the explanation counts as correct if it blames
+        // any step that the injected bug affected.
+        failure.property == Property::Progress && !blamed_steps.is_empty()
             || blames_root_cause_step(&blamed_steps, &bug_step_numbers, &mut reproduces_failure)
     });
     Ok(Some(BlameCheck {
@@ -201,10 +202,11 @@ pub(crate) fn with_bug_disabled(
 }
 
 /// Returns true if two violations have the same property and description, regardless of their time.
-fn is_same_failure(finding: &Finding, other: &Finding) -> bool {
-    let detail_texts =
-        |finding: &Finding| finding.facts.iter().map(|detail| detail.text.clone()).collect::<Vec<_>>();
-    finding.property == other.property && detail_texts(finding) == detail_texts(other)
+fn is_same_failure(failure: &Finding, other: &Finding) -> bool {
+    let evidence_texts = |failure: &Finding| {
+        failure.facts.iter().map(|evidence_item| evidence_item.text.clone()).collect::<Vec<_>>()
+    };
+    failure.property == other.property && evidence_texts(failure) == evidence_texts(other)
 }
 
 /// Returns true if one of the blamed steps caused the failure. A blamed step counts as the cause if:
@@ -246,10 +248,10 @@ fn bisect_root_cause_step(
         return None;
     }
     while min_failing_count - max_passing_count > 1 {
-        let middle_count = max_passing_count.midpoint(min_failing_count);
-        match reproduces_failure(bug_affected_steps[middle_count - 1]) {
-            true => min_failing_count = middle_count,
-            false => max_passing_count = middle_count,
+        let probed_step_count = max_passing_count.midpoint(min_failing_count);
+        match reproduces_failure(bug_affected_steps[probed_step_count - 1]) {
+            true => min_failing_count = probed_step_count,
+            false => max_passing_count = probed_step_count,
         }
     }
     Some(bug_affected_steps[min_failing_count - 1])

@@ -60,8 +60,9 @@ fn lowest_failing_seed(results: &DetectionResults, seeds_per_campaign: u64) -> O
         let mut campaigns = (0..).zip(&results.campaigns);
         campaigns.find_map(|(campaign_index, result)| {
             let detection = selector(result)?;
-            // A campaign can also detect the bug by missing an expectation over all its runs. No single run
-            // shows that, and its text does not parse as a property name, so the campaign is skipped.
+            // A bug can also be detected by a statistical expectation that fails over all runs
+            // together. No single run shows such a failure, so skip it: its text does not parse as a
+            // property name.
             Some((campaign_index * seeds_per_campaign + detection.seeds, detection.what.parse().ok()?))
         })
     };

@@ -220,7 +220,8 @@ fn run_campaigns_until(
                 }
                 let is_campaign_over = result.outcome.is_some() || result.runs == max_runs;
                 if is_campaign_over {
-                    // Free the verdicts now: a campaign's state lives until all campaigns have ended.
+                    // Free the stored run results now, because this campaign's state stays in memory
+                    // until all campaigns have ended.
                     *verdicts = Vec::new();
                 }
                 is_campaign_over
@@ -313,7 +314,7 @@ fn summarize(batch: &Batch<'_>, last_seed: u64, verdicts: &[Verdict]) -> Summary
 /// safety violation and first protocol invariant violation are kept.
 fn record_detections(result: &mut CampaignResult, properties: &[Property], verdict: &Verdict) {
     let seed_count = result.runs;
-    for property in verdict.failures().map(|finding| finding.property) {
+    for property in verdict.failures().map(|failure| failure.property) {
         let first_detection = match property.class() {
             PropertyClass::Outcome => &mut result.outcome,
             PropertyClass::Early => &mut result.early,

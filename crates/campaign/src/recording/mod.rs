@@ -1,9 +1,10 @@
-//! Records one run, so that an explanation can look up the state of any node at any point of the
-//! run, and find the point at which a value was last written. Such a point is called a [`Moment`].
+//! Records one run, so that an explanation can look up the state of any node at any time point of the
+//! run, and find the time point at which a value was last written. A time point has the type
+//! [`Moment`].
 //!
-//! The recorder inspects the cluster after every node step and every scenario action, and stores
-//! only what changed. The event trace is attached at the end of the run. A recording thus needs
-//! about as much memory as the trace, far less than a copy of every log after every step.
+//! The recorder inspects the cluster after every node step and every scenario action, and stores only
+//! what changed. The event trace is attached at the end of the run. A recording thus needs about as
+//! much memory as the trace, far less than a copy of every log after every step.
 //!
 //! | subject | module |
 //! |---|---|
@@ -45,11 +46,12 @@ use whitewater_sim::verdict::Verdict;
 #[doc(hidden)]
 pub use crate::compat::recording::*;
 
-/// A point in a recorded run. The recorder observes the cluster after every node step and every
-/// scenario action, and numbers these observations from 0.
+/// A time point in a recorded run. It is a sequence number, not a timestamp: the recorder observes the
+/// cluster after every node step and every scenario action, and numbers these observations from 0.
 pub type Moment = usize;
 
-/// The time, step and trace length at one `Moment`, a point at which the cluster was observed.
+/// The virtual time, step and trace length at one time point at which the recorder observed the
+/// cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MomentInfo {
     /// Virtual time in nanoseconds.
@@ -64,18 +66,18 @@ pub struct MomentInfo {
 /// A recorded run: the event trace, and the state and log of every node after every step.
 #[derive(Clone, Debug)]
 pub struct Recording {
-    moments: Vec<MomentInfo>,
-    /// For every completed step: the step number, the node, and the moment at which the step ended.
+    time_points: Vec<MomentInfo>,
+    /// For every completed step: the step number, the node, and the time point at which the step ended.
     /// Sorted by step number.
     step_ends: Vec<(u32, NodeId, Moment)>,
     node_histories: Vec<NodeHistory>,
     trace: IndexedTrace,
     /// The metadata bytes of each durable snapshot, keyed by node and by the snapshot's last index.
     snapshot_metadata_by_index: BTreeMap<(NodeId, Index), Vec<u8>>,
-    /// For each node, every change to its timer deadlines, with the moment of the change.
+    /// For each node, every change to its timer deadlines, with the time point of the change.
     timer_changes: Vec<Vec<(Moment, Timers)>>,
     /// For each node that leads at the end of the run: the last matchIndex for each peer, and the
-    /// moment at which the leader set that value.
+    /// time point at which the leader set that value.
     final_match_indexes: Vec<BTreeMap<NodeId, (Moment, Index)>>,
     /// The minimum election timeout.
     election_timeout_min: Nanos,
@@ -99,13 +101,13 @@ pub struct Recording {
     lease_status: LeaseStatus,
     record_contents: Vec<RecordContent>,
     node_log_output: NodeLog,
-    /// For each node, every change to the number of events queued in its inbox, with the moment of the
+    /// For each node, every change to the number of events queued in its inbox, with the time point of the
     /// change.
     inbox_length_changes: Vec<Vec<(Moment, usize)>>,
     /// For each node, a `(step, local clock reading)` pair for every step that the node began as
     /// leader.
     leader_clock_readings: Vec<Vec<(u32, Nanos)>>,
-    /// For each unmet expectation on a cluster condition, the moments at which the condition became
+    /// For each unmet expectation on a cluster condition, the time points at which the condition became
     /// true or false.
     condition_histories: Vec<ConditionHistory>,
 }
@@ -229,7 +231,7 @@ impl Recording {
     /// expose cluster states.
     #[must_use]
     pub fn moments(&self) -> &[MomentInfo] {
-        &self.moments
+        &self.time_points
     }
 
     /// The number of nodes.
@@ -298,7 +300,7 @@ impl Recording {
         self.snapshot_metadata_by_index.get(&(node, index)).map(Vec::as_slice)
     }
 
-    /// Returns the moment at which `leader` last changed its matchIndex for `peer`, and the new value.
+    /// Returns the time point at which `leader` last changed its matchIndex for `peer`, and the new value.
     /// Returns `None` if the leader exposes no matchIndex above 0 for the peer.
     pub(crate) fn last_match_index(&self, leader: NodeId, peer: NodeId) -> Option<(Moment, Index)> {
         self.final_match_indexes[leader.slot()].get(&peer).copied().filter(|(_, index)| *index > 0)
@@ -311,10 +313,10 @@ impl Recording {
         clock_readings.binary_search_by_key(&step, |(step, _)| *step).ok().map(|i| clock_readings[i].1)
     }
 
-    /// Returns every change, up to `end_moment`, to the number of events queued in `node`'s inbox.
-    pub(crate) fn inbox_length_changes(&self, node: NodeId, end_moment: Moment) -> &[(Moment, usize)] {
+    /// Returns every change, up to `end_time_point`, to the number of events queued in `node`'s inbox.
+    pub(crate) fn inbox_length_changes(&self, node: NodeId, end_time_point: Moment) -> &[(Moment, usize)] {
         let length_changes = &self.inbox_length_changes[node.slot()];
-        &length_changes[..length_changes.partition_point(|(moment, _)| *moment <= end_moment)]
+        &length_changes[..length_changes.partition_point(|(time_point, _)| *time_point <= end_time_point)]
     }
 
     /// Looks up an unmet expectation by its key, and returns when the expectation's condition became
@@ -334,7 +336,8 @@ impl Recording {
     #[must_use]
     pub fn timers(&self, node: NodeId, moment: Moment) -> Timers {
         let timer_changes = &self.timer_changes[node.slot()];
-        let change_count = timer_changes.partition_point(|(change_moment, _)| *change_moment <= moment);
+        let change_count =
+            timer_changes.partition_point(|(change_time_point, _)| *change_time_point <= moment);
         change_count.checked_sub(1).map_or_else(Timers::default, |i| timer_changes[i].1)
     }
 
@@ -385,8 +388,8 @@ impl Recording {
         (index, self.entry(node, index, moment).map_or(0, |entry| entry.term))
     }
 
-    /// Returns the moment at which `node` finished `step`. If the step never finished, for example
-    /// because the node crashed, returns the first moment after the step began.
+    /// Returns the time point at which `node` finished `step`. If the step never finished, for example
+    /// because the node crashed, returns the first time point after the step began.
     #[must_use]
     pub fn step_end(&self, step: u32, node: NodeId) -> Moment {
         let i = self
@@ -396,38 +399,38 @@ impl Recording {
             .step_ends
             .get(i)
             .filter(|(ended_step, step_node, _)| (*ended_step, *step_node) == (step, node));
-        step_end.map(|(.., moment)| *moment).unwrap_or_else(|| {
+        step_end.map(|(.., time_point)| *time_point).unwrap_or_else(|| {
             let pos = self.trace.step_records(step).map(|(pos, _)| pos).next();
             pos.map_or(0, |pos| self.moment_after(pos))
         })
     }
 
-    /// Returns the first moment recorded after the trace record at position `pos` was written. Falls
-    /// back to the last moment of the run.
+    /// Returns the first time point recorded after the trace record at position `pos` was written. Falls
+    /// back to the last time point of the run.
     #[must_use]
     pub fn moment_after(&self, pos: usize) -> Moment {
-        let moment = self.moments.partition_point(|moment_info| moment_info.noted <= pos);
-        moment.min(self.moments.len().saturating_sub(1))
+        let time_point = self.time_points.partition_point(|time_point_info| time_point_info.noted <= pos);
+        time_point.min(self.time_points.len().saturating_sub(1))
     }
 
-    /// Returns the last moment recorded before the trace record at position `pos` was written. Falls
-    /// back to the first moment of the run.
+    /// Returns the last time point recorded before the trace record at position `pos` was written. Falls
+    /// back to the first time point of the run.
     #[must_use]
     pub fn moment_before(&self, pos: usize) -> Moment {
-        self.moments.partition_point(|moment_info| moment_info.noted <= pos).saturating_sub(1)
+        self.time_points.partition_point(|time_point_info| time_point_info.noted <= pos).saturating_sub(1)
     }
 
     /// Returns the number of trace records that had been written by `moment`.
     #[must_use]
     pub fn trace_len(&self, moment: Moment) -> usize {
-        self.moments.get(moment).map_or(0, |moment_info| moment_info.noted)
+        self.time_points.get(moment).map_or(0, |time_point_info| time_point_info.noted)
     }
 
     /// If `node` finished a step at `moment`, returns the trace position and the record of the event
     /// that triggered the step. Otherwise returns `None`.
     #[must_use]
     pub fn step_event(&self, node: NodeId, moment: Moment) -> Option<(usize, &Record)> {
-        let (step, step_node) = self.moments.get(moment)?.ended?;
+        let (step, step_node) = self.time_points.get(moment)?.ended?;
         (step_node == node).then(|| self.trace.step_start(step)).flatten()
     }
 
@@ -435,9 +438,10 @@ impl Recording {
     /// that the node had begun by then.
     #[must_use]
     pub fn location(&self, node: NodeId, moment: Moment) -> At {
-        let Some(moment_info) = self.moments.get(moment) else { return At { node, ..At::default() } };
-        let ended_step = moment_info.ended.filter(|(_, step_node)| *step_node == node).map(|(step, _)| step);
-        let latest_started_step = || self.trace.last_step(node, moment_info.noted);
-        At { time: moment_info.time, step: ended_step.unwrap_or_else(latest_started_step), node }
+        let Some(time_point_info) = self.time_points.get(moment) else { return At { node, ..At::default() } };
+        let ended_step =
+            time_point_info.ended.filter(|(_, step_node)| *step_node == node).map(|(step, _)| step);
+        let latest_started_step = || self.trace.last_step(node, time_point_info.noted);
+        At { time: time_point_info.time, step: ended_step.unwrap_or_else(latest_started_step), node }
     }
 }

@@ -81,7 +81,7 @@ pub struct LogHistory {
 /// One modification of a log: all entries from index `from` on are replaced by `entries`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogChange {
-    /// The first moment of the recording at which the log had the new entries.
+    /// The first time point of the recording at which the log had the new entries.
     pub moment: Moment,
     /// The first log index at which the new log differs from the previous log.
     pub from: Index,
@@ -109,7 +109,7 @@ impl NodeHistory {
         matching_state.map(|(valid_from, _)| (*valid_from).max(start_moment))
     }
 
-    /// Returns the earliest moment since which the node's state has satisfied `predicate` without
+    /// Returns the earliest time point since which the node's state has satisfied `predicate` without
     /// interruption, up to `moment`. Returns `None` if the state at `moment` does not satisfy the
     /// predicate.
     pub fn state_matches_since(
@@ -152,7 +152,7 @@ impl LogHistory {
         self.changes[..change_count].iter().rev().find(|log_change| log_change.from <= index)
     }
 
-    /// Returns the first moment later than `start_moment` at which `entry` was overwritten or truncated
+    /// Returns the first time point later than `start_moment` at which `entry` was overwritten or truncated
     /// at `index`. Returns `None` if the entry stays in the log.
     #[must_use]
     pub fn lost_at(&self, index: Index, entry: Entry, start_moment: Moment) -> Option<Moment> {
@@ -174,8 +174,8 @@ mod tests {
     }
 
     fn log_with_overwritten_suffix() -> LogHistory {
-        let new_log_change = |moment, from_index, terms: &[Term]| LogChange {
-            moment,
+        let new_log_change = |time_point, from_index, terms: &[Term]| LogChange {
+            moment: time_point,
             from: from_index,
             entries: terms.iter().map(|term| noop_entry(*term)).collect(),
         };
@@ -191,8 +191,9 @@ mod tests {
     #[test]
     fn log_history_returns_entries_as_of_any_point_in_the_run() {
         let log = log_with_overwritten_suffix();
-        let terms_at =
-            |moment| [1, 2, 3].map(|index| log.entry(index, moment).map_or(0, |entry: Entry| entry.term));
+        let terms_at = |time_point| {
+            [1, 2, 3].map(|index| log.entry(index, time_point).map_or(0, |entry: Entry| entry.term))
+        };
         assert_eq!(terms_at(0), [0, 0, 0]);
         assert_eq!(terms_at(3), [1, 1, 0]);
         assert_eq!(terms_at(4), [1, 1, 2]);
@@ -217,7 +218,7 @@ mod tests {
             frames: vec![(2, state_in_term(1)), (5, state_in_term(2)), (7, state_in_term(2))],
             ..NodeHistory::default()
         };
-        assert_eq!([0, 2, 4, 5, 9].map(|moment| history.state(moment).term), [0, 1, 1, 2, 2]);
+        assert_eq!([0, 2, 4, 5, 9].map(|time_point| history.state(time_point).term), [0, 1, 1, 2, 2]);
         assert_eq!(history.first_moment_where(0, |state| state.term == 2), Some(5));
         assert_eq!(history.first_moment_where(6, |state| state.term == 2), Some(6));
         assert_eq!(history.first_moment_where(0, |state| state.term == 3), None);

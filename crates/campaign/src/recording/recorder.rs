@@ -94,7 +94,7 @@ fn node_faults(cluster: &dyn ClusterState, node: NodeId) -> NodeFaults {
 /// Collects the changes to every node's state during a run, from which a `Recording` is built.
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
-    moments: Vec<MomentInfo>,
+    time_points: Vec<MomentInfo>,
     node_recorders: Vec<NodeRecorder>,
     snapshot_metadata_by_index: BTreeMap<(NodeId, Index), Vec<u8>>,
     final_faults: Vec<NodeFaults>,
@@ -140,11 +140,11 @@ impl Recorder {
 
     /// Observes the cluster once, and appends whatever changed since the previous observation.
     pub(super) fn record_cluster_changes(&mut self, cluster: &dyn ClusterState) {
-        let moment = self.moments.len();
+        let time_point = self.time_points.len();
         let mut ended_step = None;
         for (node, node_recorder) in (0..).map(NodeId).zip(&mut self.node_recorders) {
             let old_snapshot_index = node_recorder.disk_snapshot_index;
-            if let Some(step) = node_recorder.record_node_changes(cluster, node, moment) {
+            if let Some(step) = node_recorder.record_node_changes(cluster, node, time_point) {
                 ended_step = Some((step, node));
             }
             if node_recorder.disk_snapshot_index != old_snapshot_index {
@@ -157,15 +157,15 @@ impl Recorder {
         for history in &mut self.condition_histories {
             let is_true = cluster.satisfies(&history.condition);
             if is_true != history.truth_changes.last().is_some_and(|(_, was_true)| *was_true) {
-                history.truth_changes.push((moment, is_true));
+                history.truth_changes.push((time_point, is_true));
             }
         }
-        self.moments.push(MomentInfo { time: cluster.time(), ended: ended_step, noted: cluster.noted() });
+        self.time_points.push(MomentInfo { time: cluster.time(), ended: ended_step, noted: cluster.noted() });
     }
 
     /// Combines the recorded node states with the run's trace `records` into a finished recording.
     pub(super) fn into_recording(self, records: Vec<Record>) -> Recording {
-        let (moments, mut node_recorders) = (self.moments, self.node_recorders);
+        let (time_points, mut node_recorders) = (self.time_points, self.node_recorders);
         let inbox_length_changes =
             node_recorders.iter_mut().map(|node| std::mem::take(&mut node.inbox_length_changes)).collect();
         let leader_clock_readings =
@@ -174,14 +174,14 @@ impl Recorder {
         let (node_histories, timer_changes) =
             node_recorders.into_iter().map(|node| (node.history, node.timer_changes)).unzip();
         let trace = IndexedTrace::new(records);
-        let completed_steps = (0..).zip(&moments).filter_map(|(moment, moment_info)| {
-            let (step, node) = moment_info.ended?;
-            Some((step, node, moment))
+        let completed_steps = (0..).zip(&time_points).filter_map(|(time_point, time_point_info)| {
+            let (step, node) = time_point_info.ended?;
+            Some((step, node, time_point))
         });
         let mut step_ends: Vec<_> = completed_steps.collect();
         step_ends.sort_unstable();
         Recording {
-            moments,
+            time_points,
             step_ends,
             node_histories,
             trace,
@@ -214,7 +214,7 @@ impl NodeRecorder {
         &mut self,
         cluster: &dyn ClusterState,
         node: NodeId,
-        moment: Moment,
+        time_point: Moment,
     ) -> Option<u32> {
         let (process, disk_contents) = (cluster.server(node), cluster.stored(node));
         let has_restarted = process.life != self.last_state.life;
@@ -228,10 +228,10 @@ impl NodeRecorder {
         (self.last_seen_step, self.was_step_finished) = (process.step, is_step_finished);
         let timers = Timers { election: process.election, interval: process.interval };
         if self.timer_changes.last().is_none_or(|(_, previous_timers)| *previous_timers != timers) {
-            self.timer_changes.push((moment, timers));
+            self.timer_changes.push((time_point, timers));
         }
         if self.inbox_length_changes.last().map_or(0, |(_, length)| *length) != process.inbox {
-            self.inbox_length_changes.push((moment, process.inbox));
+            self.inbox_length_changes.push((time_point, process.inbox));
         }
         let observation = cluster.look(node);
         let snapshot_index = match (process.up, step_just_ended) {
@@ -253,26 +253,26 @@ impl NodeRecorder {
             members: cluster.membership(node),
         };
         if state != self.last_state {
-            self.history.frames.push((moment, state));
+            self.history.frames.push((time_point, state));
         }
         let previous_state = std::mem::replace(&mut self.last_state, state);
         if step_just_ended {
-            self.record_memory_log(cluster, node, &observation, &previous_state, moment);
-            self.record_match_indexes(cluster, node, moment);
+            self.record_memory_log(cluster, node, &observation, &previous_state, time_point);
+            self.record_match_indexes(cluster, node, time_point);
         } else if !process.up && !self.memory_log.is_empty() {
             self.memory_log.clear();
-            self.history.memory.changes.push(LogChange { moment, from: 1, entries: Vec::new() });
+            self.history.memory.changes.push(LogChange { moment: time_point, from: 1, entries: Vec::new() });
         }
         self.record_disk_log(
             cluster,
             node,
             went_down || step_just_ended && observation.changed_from.is_some(),
-            moment,
+            time_point,
         );
         step_just_ended.then_some(process.step)
     }
 
-    fn record_match_indexes(&mut self, cluster: &dyn ClusterState, node: NodeId, moment: Moment) {
+    fn record_match_indexes(&mut self, cluster: &dyn ClusterState, node: NodeId, time_point: Moment) {
         if self.last_state.role != Role::Leader {
             return self.match_indexes.clear();
         }
@@ -280,7 +280,7 @@ impl NodeRecorder {
             let index = cluster.progress(node, peer).map_or(0, |progress| progress.match_index);
             let last_match_update = self.match_indexes.entry(peer).or_default();
             if last_match_update.1 != index {
-                *last_match_update = (moment, index);
+                *last_match_update = (time_point, index);
             }
         }
     }
@@ -291,7 +291,7 @@ impl NodeRecorder {
         node: NodeId,
         observation: &Observation,
         previous_state: &NodeState,
-        moment: Moment,
+        time_point: Moment,
     ) {
         let (old_len, new_len) = (self.memory_log.len() as u64, observation.last_index);
         let changed_from = observation.changed_from.unwrap_or(u64::MAX).max(1);
@@ -312,7 +312,7 @@ impl NodeRecorder {
             &mut self.memory_log,
             from_index as usize - 1,
             &new_entries,
-            moment,
+            time_point,
             &mut self.history.memory,
         );
     }
@@ -322,7 +322,7 @@ impl NodeRecorder {
         cluster: &dyn ClusterState,
         node: NodeId,
         always_reread_disk: bool,
-        moment: Moment,
+        time_point: Moment,
     ) {
         let DiskContents { covered: snapshot_index, log, unsynced: unsynced_write_count, .. } =
             cluster.stored(node);
@@ -351,7 +351,7 @@ impl NodeRecorder {
             &mut self.disk_log,
             from_index as usize - 1,
             &new_entries,
-            moment,
+            time_point,
             &mut self.history.disk,
         );
     }
@@ -375,7 +375,7 @@ fn replace_suffix(
     log: &mut Vec<Entry>,
     prefix_len: usize,
     new_entries: &[Entry],
-    moment: Moment,
+    time_point: Moment,
     history: &mut LogHistory,
 ) {
     let unchanged_count = log[prefix_len..]
@@ -389,7 +389,7 @@ fn replace_suffix(
     log.truncate(prefix_len + unchanged_count);
     log.extend_from_slice(&new_entries[unchanged_count..]);
     history.changes.push(LogChange {
-        moment,
+        moment: time_point,
         from: (prefix_len + unchanged_count) as u64 + 1,
         entries: new_entries[unchanged_count..].to_vec(),
     });

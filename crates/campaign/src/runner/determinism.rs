@@ -54,13 +54,13 @@ fn find_difference(first_run: &Verdict, second_run: &Verdict) -> Option<Differen
 
 /// If the failure is a panic, keeps only the first line of each message. The traceback and log
 /// lines that follow depend on when a hung step is interrupted, so they differ between runs.
-fn without_panic_details(mut finding: Finding) -> Finding {
-    if finding.property == Property::Panicked {
-        for detail in &mut finding.facts {
-            detail.text.truncate(detail.text.find('\n').unwrap_or(detail.text.len()));
+fn without_panic_details(mut failure: Finding) -> Finding {
+    if failure.property == Property::Panicked {
+        for evidence_item in &mut failure.facts {
+            evidence_item.text.truncate(evidence_item.text.find('\n').unwrap_or(evidence_item.text.len()));
         }
     }
-    finding
+    failure
 }
 
 /// The first step at which two sequences of step digests differ.

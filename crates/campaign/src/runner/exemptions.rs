@@ -82,8 +82,8 @@ pub struct CauseCounts {
     pub new: BTreeMap<Cause, CauseOccurrences>,
     /// The number of runs that had known failures and no others.
     pub known_runs: u64,
-    /// The checks, among those that not every system supports, that at least one run performed. `None`
-    /// if unknown.
+    /// The optional checks (those that not every system supports) that at least one run performed.
+    /// `None` if unknown.
     #[doc(hidden)]
     pub exercised: Option<ExercisedChecks>,
     /// The runs that could not run a recovery stage or a liveness probe (a retry of an unfinished
@@ -128,7 +128,8 @@ impl CauseCounts {
     /// format. A legacy cause ends with the scenario name, and occurs only if the known-failures list has
     /// such an entry from an earlier release.
     fn map_legacy_stall_causes(&mut self, scenario: &Scenario, causes: &[Cause]) {
-        // Causes of unmet expectations also use the `progress` property, but are not liveness failures.
+        // An unmet scenario expectation is also reported under the `progress` property, but is not a
+        // liveness failure.
         let is_stall =
             |cause: &&Cause| cause.property() == Property::Progress && !cause.text().starts_with("unmet `");
         let scenario_suffix = format!(" in {}", scenario.name());
@@ -141,7 +142,8 @@ impl CauseCounts {
 
     fn evict_excess_causes(&mut self) {
         while self.new.len() > MAX_NEW_FAILURE_CAUSES {
-            // Evict by sort order, not by age, so that the same causes remain in any order of runs.
+            // When there are too many distinct failure causes, drop the one that sorts last, not the
+            // oldest, so that the result does not depend on the order of the runs.
             self.new.pop_last();
         }
     }

@@ -158,11 +158,12 @@ impl<'a> Trial<'a> {
         // Do not save a nondeterministic run, because it cannot be replayed reliably.
         let failed_verdict =
             summary.violation.as_ref().or(summary.missed.as_ref()).filter(|_| summary.difference.is_none());
-        if let Some(capsule_path) = failed_verdict.and_then(|verdict| self.save_capsule(batch, verdict.seed))
+        if let Some(failure_file_path) =
+            failed_verdict.and_then(|verdict| self.save_failing_run(batch, verdict.seed))
         {
             push_line(
                 &mut message,
-                format_args!("reproduce: {} replay {}", self.command, capsule_path.display()),
+                format_args!("reproduce: {} replay {}", self.command, failure_file_path.display()),
             );
             return message;
         }
@@ -200,14 +201,14 @@ fn read_scenario(path_or_name: &str) -> io::Result<String> {
 impl Trial<'_> {
     /// Reruns a failing seed and writes it to a capsule (saved failing run). Returns the path of the file,
     /// or `None` on any error.
-    fn save_capsule(&self, batch: &Batch<'_>, seed: u64) -> Option<PathBuf> {
+    fn save_failing_run(&self, batch: &Batch<'_>, seed: u64) -> Option<PathBuf> {
         let settings = Settings { keep: TraceRetention::All, ladder: true, ..Settings::default() };
         let plan = batch.plan(seed);
         let verdict = batch.new_runner().run(plan.clone(), &settings).ok()?;
         let file_name = FailureGroup::from_verdict(self.scenario, &verdict)?.file_name(batch.scenario.name());
-        let capsule_text = capsule(batch, &plan, &verdict, failure_to_report(&verdict)?.as_ref(), None);
+        let failure_file_text = capsule(batch, &plan, &verdict, failure_to_report(&verdict)?.as_ref(), None);
         let file = Path::new(self.capsules).join(file_name);
-        fs::create_dir_all(self.capsules).and_then(|()| atomic_file::write(&file, capsule_text)).ok()?;
+        fs::create_dir_all(self.capsules).and_then(|()| atomic_file::write(&file, failure_file_text)).ok()?;
         Some(file)
     }
 }
@@ -226,18 +227,18 @@ fn extend_seed_range(seeds: SeedRange, env_value: Option<&OsStr>) -> Result<Seed
 
 /// Appends a run's violations and unmet expectations to the message.
 fn describe_failures(message: &mut String, verdict: &Verdict) {
-    for finding in verdict.violations() {
+    for failure in verdict.violations() {
         push_line(
             message,
             format_args!(
                 "  {} ({}), seed {}",
-                finding.property.violation_heading(),
-                finding.property.name(),
+                failure.property.violation_heading(),
+                failure.property.name(),
                 verdict.seed
             ),
         );
-        for detail in &finding.facts {
-            push_line(message, format_args!("    step {}: {}", detail.at.step, detail.text));
+        for evidence_item in &failure.facts {
+            push_line(message, format_args!("    step {}: {}", evidence_item.at.step, evidence_item.text));
         }
     }
     for unmet_expectation in verdict.unmet() {

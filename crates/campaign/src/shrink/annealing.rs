@@ -26,8 +26,8 @@ const MAX_MUTATIONS_PER_ROUND: u64 = 6_000;
 /// the full temperature with probability 1/8, and so on.
 const INITIAL_TEMPERATURE: u64 = 24;
 
-/// How many mutations are tried before the list of the run's messages, from which a mutation picks
-/// one to interfere with, is rebuilt.
+/// How many mutations are tried before the list of the run's messages is rebuilt. A mutation that adds
+/// a message fault picks its message from that list.
 const MESSAGE_FILTER_REFRESH_INTERVAL: usize = 400;
 
 /// The minimum number of faults on individual messages at which the shrinker tries to remove them
@@ -35,25 +35,29 @@ const MESSAGE_FILTER_REFRESH_INTERVAL: usize = 400;
 const MIN_MESSAGE_FAULTS_TO_REPLACE: usize = 4;
 
 impl Shrinker<'_> {
-    /// Runs one round of simulated annealing on the best plan. In even rounds, anneals the less random
-    /// alternative plan instead, if there is one.
+    /// Runs one round of simulated annealing on the smallest failing plan so far. Even rounds use
+    /// `less_random_candidate` instead, if there is one: a larger plan with fewer sources of
+    /// randomness.
     pub(super) fn anneal_best_plan(&mut self, round: u64, max_work: u64) {
         let best_cost = self.best.cost;
         let less_random_candidate = self
             .less_random_candidate
             .take()
-            // Discard the less random plan once the best plan has no more randomness than it does.
+            // The alternative starting plan is kept only because it has fewer sources of randomness
+            // than the best plan. Discard it once that is no longer true.
             .filter(|less_random_candidate| {
                 randomness_cost(&less_random_candidate.plan) < randomness_cost(&self.best.plan)
             });
         let use_less_random = less_random_candidate.is_some() && round.is_multiple_of(2);
         self.current =
             less_random_candidate.clone().filter(|_| use_less_random).unwrap_or_else(|| self.best.clone());
-        // A longer run costs more per mutation, so fewer mutations fit into the work limit.
+        // Each mutation is tested by simulating it, so the longer the run, the fewer mutations fit into
+        // the budget of simulation steps.
         let mutation_count = (max_work
             / (u64::from(self.current.failure_point.step) + STARTUP_COST_IN_STEPS))
             .min(MAX_MUTATIONS_PER_ROUND);
-        // Each round uses its own range of mutation numbers, so that rounds draw different mutations.
+        // Mutations are derived from their sequence numbers. Give each round its own range of numbers,
+        // so that rounds try different mutations.
         self.anneal(round * MAX_MUTATIONS_PER_ROUND..round * MAX_MUTATIONS_PER_ROUND + mutation_count);
         if use_less_random {
             self.simplify_structure();
@@ -82,15 +86,16 @@ impl Shrinker<'_> {
         let mut base_plan =
             with_constant_delays(&self.best.plan, MS, MS / 10, self.best.plan.disk.crash_leaves);
         base_plan.timeline.retain(|timeline_entry| !is_message_fault(timeline_entry));
-        // Without the original timing, the failure may occur later.
+        // Removing the message faults changes the run's timing, so allow for the failure to occur
+        // later.
         base_plan.run_for += 50 * MS;
-        let (action_kinds, max_cost) = (self.action_templates.clone(), self.best.cost);
+        let (action_templates, max_cost) = (self.action_templates.clone(), self.best.cost);
         let rng_key = Key::new(base_plan.seed, KeyPurpose::Scenario, (1 << 32) + 1 + round);
         let mut mutated_plans = (0..).map(|mutation_number| {
             let mut rng = KeyedRng::new(rng_key.subkey(mutation_number));
-            let mut plan = mutate(&base_plan, &[], &action_kinds, &mut rng);
-            // Once a plan lists every action explicitly, its election timers are usually off, so add up to two
-            // forced elections.
+            let mut plan = mutate(&base_plan, &[], &action_templates, &mut rng);
+            // A plan that lists every action explicitly usually has its election timers disabled, so
+            // add up to two forced election timeouts.
             for _ in 0..rng.next_below(3) {
                 let (trigger, action) = (
                     Trigger::At(random_time_near_action(&plan, &mut rng)),
@@ -104,7 +109,7 @@ impl Shrinker<'_> {
                     note: None,
                 });
             }
-            mutate(&plan, &[], &action_kinds, &mut rng)
+            mutate(&plan, &[], &action_templates, &mut rng)
         });
         if self.accept_first_cheaper(&mut mutated_plans, max_cost).is_some() {
             self.simplify_all();
@@ -140,7 +145,7 @@ impl Shrinker<'_> {
         message_filters: &[MessageFilter],
     ) -> Option<u64> {
         let Candidate { plan, cost, .. } = self.current.clone();
-        let action_kinds = self.action_templates.clone();
+        let action_templates = self.action_templates.clone();
         // Give the mutated plan more time to fail, unless the failure is only detected at the end of the
         // run.
         let run_duration = if self.fails_at_end_of_run() { plan.run_for } else { plan.run_for * 2 + 20 * MS };
@@ -152,7 +157,7 @@ impl Shrinker<'_> {
             // The number of trailing zeros of a random number is geometrically distributed, so a large
             // cost increase is rarely allowed.
             let allowed_cost_increase = temperature * u64::from(rng.next_u64().trailing_zeros()) / 2;
-            let plan = mutate(&plan, message_filters, &action_kinds, &mut rng);
+            let plan = mutate(&plan, message_filters, &action_templates, &mut rng);
             (Plan { run_for: run_duration, ..plan }, cost.saturating_add(allowed_cost_increase))
         });
         self.accept_first_within_limit(&mut mutated_plans).map(|accepted_index| accepted_index as u64 + 1)
@@ -204,12 +209,12 @@ impl KeyedRng {
 fn mutate(
     plan: &Plan,
     message_filters: &[MessageFilter],
-    action_kinds: &[Action],
+    action_templates: &[Action],
     rng: &mut KeyedRng,
 ) -> Plan {
     let mut plan = plan.clone();
     for _ in 0..=rng.next_below(4) {
-        mutate_once(&mut plan, message_filters, action_kinds, rng);
+        mutate_once(&mut plan, message_filters, action_templates, rng);
     }
     // If the plan still has random parts, sometimes make its delays constant, which lowers its cost,
     // or try another seed, which may fail sooner.
@@ -242,13 +247,13 @@ fn mutate(
 fn mutate_once(
     plan: &mut Plan,
     message_filters: &[MessageFilter],
-    action_kinds: &[Action],
+    action_templates: &[Action],
     rng: &mut KeyedRng,
 ) {
     let timeline_len = plan.timeline.len();
     // Add an action with probability 1/8, or always if the timeline is empty.
     if timeline_len == 0 || rng.next_below(8) == 0 {
-        return plan.timeline.push(random_timeline_entry(plan, message_filters, action_kinds, rng));
+        return plan.timeline.push(random_timeline_entry(plan, message_filters, action_templates, rng));
     }
     let timeline_index = rng.next_below(timeline_len);
     // Pick a mutation: remove actions (0-2), move an action (3), change its target (4), change its
@@ -295,7 +300,7 @@ fn mutate_once(
             let trigger = plan.timeline[timeline_index].due.clone();
             plan.timeline[timeline_index] = TimelineEntry {
                 due: trigger,
-                ..random_timeline_entry(plan, message_filters, action_kinds, rng)
+                ..random_timeline_entry(plan, message_filters, action_templates, rng)
             };
         }
     }
@@ -316,7 +321,7 @@ pub(super) fn random_node(plan: &Plan, rng: &mut KeyedRng) -> Target {
 /// Returns a random variation of an action: the same action on another node, or on another message
 /// between the same nodes.
 fn vary_action(action: &Action, plan: &Plan, rng: &mut KeyedRng) -> Action {
-    if let Action::Intercept(message_filter, interference) = action {
+    if let Action::Intercept(message_filter, intercept_effect) = action {
         let term = message_filter
             .term
             .filter(|_| rng.next_below(2) == 0)
@@ -324,7 +329,10 @@ fn vary_action(action: &Action, plan: &Plan, rng: &mut KeyedRng) -> Action {
         let occurrence = message_filter
             .nth
             .map(|occurrence| uniform_between(rng.next_u64(), 1, u64::from(occurrence) + 1) as u32);
-        return Action::Intercept(MessageFilter { term, nth: occurrence, ..*message_filter }, *interference);
+        return Action::Intercept(
+            MessageFilter { term, nth: occurrence, ..*message_filter },
+            *intercept_effect,
+        );
     }
     let new_target = random_node(plan, rng);
     match action.target().filter(|_| matches!(action, Action::Administer(..)) && rng.next_below(2) == 0) {
@@ -357,7 +365,7 @@ fn with_new_target(action: &Action, target: Target, plan: &Plan, rng: &mut Keyed
 pub(super) fn random_timeline_entry(
     plan: &Plan,
     message_filters: &[MessageFilter],
-    action_kinds: &[Action],
+    action_templates: &[Action],
     rng: &mut KeyedRng,
 ) -> TimelineEntry {
     let target = random_node(plan, rng);
@@ -380,8 +388,10 @@ pub(super) fn random_timeline_entry(
         7 | 8 => Action::Isolate(target, rng.choose(&[Direction::Both, Direction::In, Direction::Out])),
         9 if rng.next_below(2) == 0 => Action::Pause(target),
         9 => Action::StallDisk(target),
-        10..14 if action_kinds.is_empty() => Action::Crash(target),
-        10..14 => with_new_target(&action_kinds[rng.next_below(action_kinds.len())], target, plan, rng),
+        10..14 if action_templates.is_empty() => Action::Crash(target),
+        10..14 => {
+            with_new_target(&action_templates[rng.next_below(action_templates.len())], target, plan, rng)
+        }
         14 | 15 => Action::Intercept(rng.choose(message_filters), Interference::Drop),
         16 => {
             Action::Intercept(MessageFilter { nth: None, ..rng.choose(message_filters) }, Interference::Drop)

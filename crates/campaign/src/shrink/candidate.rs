@@ -1,10 +1,10 @@
-//! Runs a candidate plan for the shrinker, decides whether it reproduces the failure, and computes
-//! the plan's cost.
+//! Runs a candidate plan for the shrinker, decides whether it reproduces the failure, and computes the
+//! plan's cost.
 //!
 //! A failure is reproduced if the same property is violated and the chain of events that caused the
-//! violation (the causal trail) has the same kinds of events. A panic must also have the same cause.
-//! The cost measures how hard the run is to read: it is a weighted sum of faults, other actions and
-//! steps, in which faults weigh most.
+//! violation has the same kinds of events. A panic must also have the same cause. The cost measures how
+//! hard the run is to read: it is a weighted sum of faults, other actions and steps, in which faults
+//! weigh most.
 
 use crate::causes::trail::trail;
 use crate::shrink::initial_state::has_reachable_initial_state;
@@ -61,9 +61,9 @@ pub(super) struct FailurePoint {
 }
 
 impl FailurePoint {
-    /// The point at which `finding` was detected. The event count is that of the whole run.
-    pub(super) fn new(finding: &Finding, verdict: &Verdict) -> Self {
-        Self { step: finding.at.step.max(1), time: finding.at.time, event_count: verdict.events }
+    /// The point at which `violation` was detected. The event count is that of the whole run.
+    pub(super) fn new(violation: &Finding, verdict: &Verdict) -> Self {
+        Self { step: violation.at.step.max(1), time: violation.at.time, event_count: verdict.events }
     }
 }
 
@@ -94,13 +94,15 @@ pub(super) fn plan_cost(plan: &Plan, failure_point: FailurePoint) -> u64 {
     cost_of_actions_until(plan, failure_point.time) + u64::from(failure_point.step)
 }
 
-/// The cost of a plan before it is run: counts all of its actions, but no simulation steps.
+/// A plan's cost (the size that the shrinker minimizes) before the plan is run: counts all of its
+/// actions, but no simulation steps.
 pub(super) fn cost_without_steps(plan: &Plan) -> u64 {
     cost_of_actions_until(plan, plan.run_for)
 }
 
 fn cost_of_actions_until(plan: &Plan, time: Nanos) -> u64 {
-    // Actions after the failure are dropped from an accepted plan, so they cost nothing.
+    // Actions scheduled after the failure do not count toward the plan's size, because the shrinker
+    // drops them when it accepts the plan.
     let actions_before_failure =
         plan.timeline.iter().filter(|timeline_entry| scheduled_time(timeline_entry) <= time);
     let action_cost =
@@ -111,7 +113,8 @@ fn cost_of_actions_until(plan: &Plan, time: Nanos) -> u64 {
         + u64::from(plan.nodes)
 }
 
-/// The cost of the initial disk contents, in steps. Longer logs and higher terms cost more.
+/// The amount that the nodes' initial disk contents add to the size that the shrinker minimizes, in
+/// simulation steps. Longer logs and higher terms add more.
 fn initial_state_cost(plan: &Plan) -> u64 {
     let bit_length = |number: u64| u64::from(u64::BITS - number.leading_zeros());
     let disk_cost = |initial_state: &InitialState| {
@@ -127,7 +130,8 @@ fn initial_state_cost(plan: &Plan) -> u64 {
 /// that did not start.
 pub(super) fn budget_used_by_run(plan: &Plan, verdict: Option<&Verdict>) -> u64 {
     let steps = verdict.map_or(0, |verdict| u64::from(verdict.steps));
-    // Charge for message filters, because the simulator compares every message with every filter.
+    // Actions that intercept messages slow the run down, because the simulator compares every message
+    // with each of their filters. Count that against the shrink budget.
     let message_filter_count =
         plan.timeline.iter().filter(|timeline_entry| timeline_entry.act.message_selector().is_some()).count()
             as u64;
@@ -223,12 +227,12 @@ impl TargetFailure {
     /// detected no later than `faults_end_at`, when fault injection stops. That limit does not apply to
     /// a liveness failure, or if any violation of the property is accepted.
     pub(super) fn find_reproduction(&self, verdict: &Verdict, faults_end_at: Nanos) -> Option<FailurePoint> {
-        let finding = verdict.failure_of(self.property)?;
+        let violation = verdict.failure_of(self.property)?;
         let has_same_causes =
-            |expected_causes: &Vec<&str>| *expected_causes == trail(&verdict.trace, finding);
+            |expected_causes: &Vec<&str>| *expected_causes == trail(&verdict.trace, violation);
         let is_within_time_limit =
-            self.is_stall() || self.cause_labels.is_none() || finding.at.time <= faults_end_at;
+            self.is_stall() || self.cause_labels.is_none() || violation.at.time <= faults_end_at;
         let is_same_failure = is_within_time_limit && self.cause_labels.as_ref().is_none_or(has_same_causes);
-        is_same_failure.then(|| FailurePoint::new(finding, verdict))
+        is_same_failure.then(|| FailurePoint::new(violation, verdict))
     }
 }

@@ -4,30 +4,32 @@
 //! points. The sequence of plans tried does not depend on the budget. A larger budget therefore
 //! passes every stopping point of a smaller one, and cannot end with a worse result.
 
-/// The smallest amount of work, in simulation steps, at which shrinking may stop. Each later stopping
-/// point (checkpoint) is 1.5 times the previous one.
+/// The smallest number of simulated steps after which shrinking may stop. Each later stopping point is
+/// 1.5 times the previous one.
 const FIRST_STOPPING_POINT: u64 = 10_000;
 
-/// The maximum number of extra runs of the best plan that a significant improvement adds to the
-/// work limit.
+/// When the shrinker finds a significantly smaller plan, it keeps searching for at most this many
+/// further runs of that plan's length.
 const MAX_EXTRA_RUNS: u64 = 3_000;
-/// A significant improvement allows one extra run per this many steps of the user's budget.
+/// When the shrinker finds a significantly smaller plan, it is allowed one extra run for every this
+/// many simulation steps in the user's budget.
 const BUDGET_PER_EXTRA_RUN: u64 = 200;
 
-/// An improvement to a plan with this cost extends shrinking by the user's whole budget. An improvement
-/// to a cheaper plan extends shrinking by a proportional share of the budget.
+/// Finding a smaller plan whose cost (size) is this value extends shrinking by the user's whole budget.
+/// A plan with a lower cost extends shrinking by a proportional share of the budget.
 const PLAN_COST_FOR_FULL_BUDGET: u64 = 600;
 
-/// An improvement extends shrinking only if it lowers the plan's cost by at least 1/25.
+/// A smaller plan extends shrinking only if it lowers the cost (the plan's size) by at least 1/25.
 const MIN_IMPROVEMENT_DIVISOR: u64 = 25;
 
 /// The limit on shrinking work, in simulation steps. Each significant improvement of the plan extends
 /// the limit, up to the user's budget.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WorkBudget {
-    /// The user's budget, rounded down to an amount of work at which shrinking may stop.
+    /// The maximum number of simulation steps: the user's budget, rounded down to a total at which
+    /// shrinking may stop.
     max_work: u64,
-    /// The cost of the best plan after the last significant improvement.
+    /// The size of the smallest plan when the shrinker last made it significantly smaller.
     cost_after_last_improvement: u64,
     /// The total work, in simulation steps, after which shrinking stops. A significant improvement of
     /// the plan raises it.
@@ -47,7 +49,8 @@ impl WorkBudget {
         self.work_limit
     }
 
-    /// Records that a plan of this cost was found after `work_spent` steps of work.
+    /// Records that the shrinker found a smaller failing plan, of size `plan_cost`, after `work_spent`
+    /// simulation steps. May raise the work limit.
     pub(super) fn record_improvement(&mut self, plan_cost: u64, work_spent: u64) {
         // Ignore tiny improvements. If they extended the search, shrinking would always use the whole
         // budget.

@@ -15,8 +15,9 @@ impl Shrinker<'_> {
     pub(super) fn shrink_initial_state(&mut self) {
         while !self.current.plan.stored.is_empty() && !self.is_out_of_work() {
             let plan = self.current.plan.clone();
-            // Also accept an equal cost. The cost grows only logarithmically with log length and term, so
-            // a smaller initial state may cost the same.
+            // Also accept a plan of equal cost (the size that the shrinker minimizes). The cost grows
+            // only logarithmically with log length and term, so a smaller initial state may cost the
+            // same.
             if self
                 .accept_first_cheaper(&mut smaller_initial_states(&plan), self.current.cost.saturating_add(1))
                 .is_none()

@@ -143,13 +143,13 @@ pub fn shrink_with(
         .causes()
         .into_iter()
         .find(|cause| is_panic && cause.property() == failing_case.property);
-    let finding = verdict.failure_of(failing_case.property)?;
+    let violation = verdict.failure_of(failing_case.property)?;
     let target_failure = TargetFailure {
         property: failing_case.property,
-        cause_labels: Some(trail(&verdict.trace, finding)),
+        cause_labels: Some(trail(&verdict.trace, violation)),
         panic_cause,
     };
-    let failure_point = FailurePoint::new(finding, &verdict);
+    let failure_point = FailurePoint::new(violation, &verdict);
     let fault_count = verdict.story.as_ref().map_or(0, |action_log| {
         action_log
             .acts
@@ -169,8 +169,8 @@ pub fn shrink_with(
         runner_pool,
         target_failure,
         original_plan: current.plan.clone(),
-        best_unscripted: current.clone(),
-        // The maximum cost means that no candidate has been accepted yet.
+        shortest_random_run: current.clone(),
+        // Start with the maximum cost, as a sentinel for "the shrinker has not accepted any plan yet".
         best: Candidate { cost: u64::MAX, ..current.clone() },
         current,
         less_random_candidate: None,
@@ -230,14 +230,15 @@ struct Shrinker<'a> {
     runner_pool: RunnerPool<'a>,
     target_failure: TargetFailure,
     current: Candidate,
-    /// The candidate with the lowest cost so far.
+    /// The smallest failing plan so far: the one with the lowest cost.
     best: Candidate,
-    /// An alternative to the best candidate that has fewer sources of randomness but a higher cost.
+    /// A failing plan that is larger than `best` but has fewer sources of randomness. It is a second
+    /// starting point for simulated annealing.
     less_random_candidate: Option<Candidate>,
     /// The plan of the failing run.
     original_plan: Plan,
     /// The shortest failing run whose faults and client requests are still generated at random from a seed.
-    best_unscripted: Candidate,
+    shortest_random_run: Candidate,
     /// The number of times that delta debugging has been applied to a run with randomly generated faults.
     ddmin_pass_count: u64,
     /// The index of the next scenario variation to try in the search for a seed that fails sooner.
@@ -281,7 +282,8 @@ impl ShrinkResult {
 }
 
 impl Shrinker<'_> {
-    /// Returns true if the current pass has used up its share of work, or shrinking has ended.
+    /// Returns true if the current shrinking pass has used up its share of the simulation step budget,
+    /// or shrinking has ended.
     fn is_out_of_work(&self) -> bool {
         self.runner_pool.is_out_of_work(self.work_limit())
     }
@@ -290,7 +292,7 @@ impl Shrinker<'_> {
         self.pass_work_limit.min(self.budget.work_limit())
     }
 
-    /// Runs a pass with a limit on its work.
+    /// Runs a shrinking pass with a limit on the number of steps that it may simulate.
     fn run_with_work_limit(&mut self, max_work: u64, run_pass: impl FnOnce(&mut Self)) {
         let outer_work_limit = self.pass_work_limit;
         // A nested pass may not exceed the limit of the pass that contains it.
@@ -336,13 +338,15 @@ impl Shrinker<'_> {
             self.work_limit(),
         )?;
         self.current = Candidate::new(accepted.plan, accepted.failure_point);
-        // Some passes accept a costlier plan, so the current plan is not always the best.
+        // Some shrinking passes accept a larger plan as an intermediate result, so the current plan is
+        // not always the smallest so far.
         if self.current.cost < self.best.cost {
-            // If a smaller budget would have stopped by now, it would have returned the previous best plan.
-            // Verify that plan's faults before replacing it, so that a larger budget never does worse.
+            // A larger budget must never give a worse result. If shrinking with a smaller budget would
+            // have stopped by now, it would have returned the previous best plan, so check which of
+            // that plan's faults are needed before replacing it.
             if self
                 .fault_check_work_threshold
-                .is_some_and(|checkpoint| checkpoint <= accepted.work_spent_before)
+                .is_some_and(|work_threshold| work_threshold <= accepted.work_spent_before)
             {
                 self.check_best_plan_faults();
             }

@@ -104,7 +104,7 @@ impl Shrinker<'_> {
         // Without any accepted candidate, the result is the original plan.
         let mut best_fault_checked =
             self.best_fault_checked.take().unwrap_or_else(|| FaultCheckedCandidate {
-                candidate: Candidate { plan: self.original_plan.clone(), ..self.best_unscripted.clone() },
+                candidate: Candidate { plan: self.original_plan.clone(), ..self.shortest_random_run.clone() },
                 needed_faults: Vec::new(),
             });
         for restore_default in
@@ -112,7 +112,7 @@ impl Shrinker<'_> {
         {
             let FaultCheckedCandidate { candidate: previous, needed_faults } = &best_fault_checked;
             let plan = restore_default(&previous.plan);
-            // With an unlimited budget, `is_out_of_work` only reports an abort.
+            // Pass an unlimited budget, so that `is_out_of_work` is true only if shrinking was aborted.
             if plan == previous.plan || self.runner_pool.is_out_of_work(u64::MAX) {
                 continue;
             }
@@ -157,8 +157,8 @@ impl Shrinker<'_> {
                 .flat_map(|(next_position, a)| fault_indexes[next_position..].iter().map(|b| vec![*a, *b]));
             for removed_faults in all_faults.into_iter().chain(single_faults).chain(fault_pairs) {
                 if remaining_work == 0 || self.runner_pool.is_out_of_work(u64::MAX) {
-                    // Pairs are tried last. If the work runs out during the pairs, every single fault has
-                    // already been shown to be needed.
+                    // Pairs of faults are removed last. If the step budget runs out during the pairs,
+                    // every single fault has already been shown to be needed.
                     let needed_faults =
                         if removed_faults.len() == 2 { fault_indexes.clone() } else { Vec::new() };
                     return FaultCheckedCandidate { candidate, needed_faults };

@@ -65,8 +65,8 @@ impl PreparedCandidate {
         target_failure: &TargetFailure,
         current_failure_point: FailurePoint,
     ) -> Self {
-        // Allow no more steps than the cost limit permits, and only slightly more than the current failing
-        // run takes.
+        // Limit the candidate's run to the steps that an acceptable plan can have, and to only slightly
+        // more steps than the current failing run takes.
         let max_steps = max_cost
             .saturating_sub(cost_without_steps(&plan))
             .min(u64::from(current_failure_point.step) * 5 / 4 + 150);
@@ -92,8 +92,8 @@ impl RejectedPlanCache {
     fn is_known_rejected(&self, candidate_run: &PreparedCandidate) -> bool {
         self.0.get(&candidate_run.cache_key).is_some_and(|(max_events, failure_point)| match failure_point {
             Some(failure_point) => !candidate_run.is_below_cost_limit(*failure_point),
-            // The cached run did not reach the failure. That rules out a new run only if the new event limit
-            // is no higher.
+            // The earlier run of this plan did not reach the failure within its event limit. Rerunning
+            // the plan is useful only with a higher limit.
             None => *max_events >= candidate_run.max_events,
         })
     }

@@ -23,8 +23,8 @@ use whitewater_sim::actions::ActionLog;
 /// the same property, regardless of the events that caused the violation.
 const ANY_CAUSE_COST_THRESHOLD: u64 = 300;
 
-/// How much more than the best plan a generated plan may cost and still be accepted. Most actions of a
-/// generated plan have no effect and are removed later.
+/// How much larger (in cost) than the smallest failing plan so far a randomly generated plan may be and
+/// still be accepted. Most actions of a generated plan have no effect and are removed later.
 const GENERATED_PLAN_COST_MARGIN: u64 = 150;
 
 /// The maximum number of generated failing plans that are shrunk per round.
@@ -82,12 +82,12 @@ impl Shrinker<'_> {
         let plan = if round.is_multiple_of(2) { &self.original_plan } else { &self.best.plan }.clone();
         let base_plans = plans_without_actions(&plan);
         let message_filters = self.message_filters_per_cluster(&base_plans);
-        let action_kinds = self.action_templates.clone();
+        let action_templates = self.action_templates.clone();
         let rng_key = Key::new(plan.seed, KeyPurpose::Scenario, (2 + round) << 32);
         let (mut next_index, work_limit) = (0, self.runner_pool.work_spent + max_work);
         for _ in 0..MAX_GENERATED_PLANS_PER_ROUND {
-            // The event limit of each candidate is derived from the current run, so pretend that the
-            // current run is short.
+            // A candidate's event limit is derived from the length of the current run. Generated plans
+            // are short, so replace the current run with a short placeholder.
             self.current = placeholder_candidate(&base_plans[0]);
             let max_cost = self.best.cost.saturating_add(GENERATED_PLAN_COST_MARGIN);
             let mut plans = (next_index..).map(|plan_number| {
@@ -97,7 +97,7 @@ impl Shrinker<'_> {
                     random_plan(
                         &base_plans[base_plan_index],
                         &message_filters[base_plan_index],
-                        &action_kinds,
+                        &action_templates,
                         &mut rng,
                     ),
                     max_cost,
@@ -169,7 +169,7 @@ fn plans_without_actions(plan: &Plan) -> Vec<Plan> {
 fn random_plan(
     base_plan: &Plan,
     message_filters: &[MessageFilter],
-    action_kinds: &[Action],
+    action_templates: &[Action],
     rng: &mut KeyedRng,
 ) -> Plan {
     let mut plan = Plan { seed: rng.next_u64(), ..base_plan.clone() };
@@ -186,7 +186,7 @@ fn random_plan(
             .push(timeline_entry_at(election_number * 20 * MS, Action::Timeout(random_node(&plan, rng))));
     }
     for _ in 0..4 + rng.next_below(12) {
-        let timeline_entry = random_timeline_entry(&plan, message_filters, action_kinds, rng);
+        let timeline_entry = random_timeline_entry(&plan, message_filters, action_templates, rng);
         plan.timeline.push(timeline_entry);
     }
     if rng.next_below(2) == 0 {

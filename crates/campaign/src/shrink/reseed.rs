@@ -18,13 +18,13 @@ const CLIENT_SLOWDOWN_FACTORS: [u64; 4] = [1, 3, 10, 30];
 impl Shrinker<'_> {
     /// Searches for seeds that fail sooner, until the pass has used up its work.
     pub(super) fn search_for_earlier_failing_seed(&mut self) {
-        self.current = self.best_unscripted.clone();
+        self.current = self.shortest_random_run.clone();
         let original_plan = self.original_plan.clone();
         // Only a scenario with random faults gets a different fault schedule from another seed.
         while !self.is_out_of_work() && !original_plan.chaos.is_empty() {
             let (plan, failure_point) = (self.current.plan.clone(), self.current.failure_point);
-            // Require the cost to fall by a quarter of the current run's steps, so that the pass does not
-            // spend its work on small improvements.
+            // Accept another seed only if it shrinks the run by at least a quarter of its steps, so
+            // that the budget is not spent on small improvements.
             let max_cost = plan_cost(&plan, failure_point) - u64::from(failure_point.step) / 4;
             let rng_key = Key::new(original_plan.seed, KeyPurpose::Scenario, 1 << 30);
             let is_stall = self.target_failure.is_stall();
@@ -41,11 +41,12 @@ impl Shrinker<'_> {
             });
             let work_spent_before = self.runner_pool.work_spent;
             let accepted_index = self.accept_first_cheaper(&mut candidates, max_cost);
-            // Skip ahead in the sequence of variations by the work spent. The number of candidates drawn
-            // cannot be used, because it depends on the number of threads.
+            // Advance the index of the next seed to try by the simulation steps spent, so that the next
+            // search tries new seeds. The number of candidates drawn cannot be used, because it depends
+            // on the number of threads.
             self.next_variation_index += self.runner_pool.work_spent - work_spent_before;
             if accepted_index.is_some() {
-                self.best_unscripted = self.current.clone();
+                self.shortest_random_run = self.current.clone();
             }
         }
     }

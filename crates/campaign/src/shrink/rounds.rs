@@ -3,8 +3,8 @@
 use crate::shrink::Shrinker;
 use crate::shrink::candidate::randomness_cost;
 
-/// If the best plan costs more than this, the shrinker also runs the expensive passes, such as the seed
-/// search and delta debugging.
+/// If the cost (size) of the smallest failing plan exceeds this, the shrinker also runs its expensive
+/// passes, such as the seed search and delta debugging.
 const LONG_PLAN_COST: u64 = 90;
 
 /// In each round, a shrinking pass may use 1/`PASS_WORK_DIVISOR` of the total work so far, but at least
@@ -12,8 +12,9 @@ const LONG_PLAN_COST: u64 = 90;
 const PASS_WORK_DIVISOR: u64 = 6;
 const MIN_PASS_WORK: u64 = 8_000;
 
-/// While the best plan is long, these three passes (random plans, seed search, delta debugging) get
-/// enough budget to repeat the shortest randomly generated failing run at least this many times.
+/// While the smallest failing plan is still long, three shrinking passes get a larger budget: random
+/// plans, seed search and delta debugging. Each constant gives the budget of one pass, as a number of
+/// repetitions of the shortest randomly generated failing run.
 const RANDOM_PLAN_PASS_RUNS: u64 = 40;
 const SEED_SEARCH_PASS_RUNS: u64 = 20;
 const DDMIN_PASS_RUNS: u64 = 200;
@@ -36,7 +37,7 @@ impl Shrinker<'_> {
                 shrinker.best.cost > LONG_PLAN_COST || randomness_cost(&shrinker.best.plan) > 0
             };
             let budget_for_runs = |shrinker: &Self, run_count: u64| {
-                work_per_pass.max(run_count * u64::from(shrinker.best_unscripted.failure_point.step))
+                work_per_pass.max(run_count * u64::from(shrinker.shortest_random_run.failure_point.step))
             };
             if is_best_plan_long(self) {
                 self.try_random_plans(round, budget_for_runs(self, RANDOM_PLAN_PASS_RUNS * round.min(2)));

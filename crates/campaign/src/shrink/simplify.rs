@@ -171,7 +171,8 @@ impl Shrinker<'_> {
             let mut candidates = simpler_timeline_entries(timeline_entry, plan.nodes)
                 .into_iter()
                 .map(|timeline_entry| with_timeline_entry(&plan, timeline_index, timeline_entry));
-            // A simpler action has the same cost, so accept equal costs too.
+            // Simplifying an action does not lower the plan's cost (its size), so also accept a plan of
+            // equal cost.
             if self.accept_first_cheaper(&mut candidates, self.current.cost.saturating_add(1)).is_none() {
                 timeline_index += 1;
             }
@@ -210,12 +211,13 @@ impl Shrinker<'_> {
             let time = scheduled_time(&plan.timeline[timeline_index]);
             let gap = time.saturating_sub(previous_time);
             let shorter_gaps = [0, MS / 10, MS, 2 * MS, 3 * MS, 5 * MS, gap / 4, gap / 2, gap * 3 / 4];
-            let is_smaller = |new_gap: &Nanos| *new_gap < gap;
+            let is_shorter_gap = |new_gap: &Nanos| *new_gap < gap;
             let mut candidates = shorter_gaps
                 .into_iter()
-                .filter(is_smaller)
+                .filter(is_shorter_gap)
                 .map(|new_gap| move_actions_earlier(&plan, timeline_index, gap - new_gap));
-            // Closer actions are easier to read even if the cost stays the same, so accept equal costs.
+            // Actions that are closer in time are easier to read, so accept the plan even if its cost
+            // (its size) stays the same.
             self.accept_first_cheaper(&mut candidates, self.current.cost.saturating_add(1));
             timeline_index += 1;
         }
@@ -442,7 +444,7 @@ fn renumber_action_nodes(action: &Action, renumber_mask: &impl Fn(u64) -> u64) -
         let partition_masks: Vec<u64> = partition_masks.collect();
         return (!partition_masks.is_empty()).then_some(Action::Partition(partition_masks));
     }
-    if let Action::Intercept(message_filter, interference) = action {
+    if let Action::Intercept(message_filter, intercept_effect) = action {
         // A mask of `u64::MAX` means "any node", so leave it unchanged.
         let renumber_endpoint =
             |node_mask: u64| if node_mask == u64::MAX { node_mask } else { renumber_mask(node_mask) };
@@ -453,7 +455,7 @@ fn renumber_action_nodes(action: &Action, renumber_mask: &impl Fn(u64) -> u64) -
         };
         // If all senders or all receivers were removed, the message filter can never match.
         return (message_filter.from != 0 && message_filter.to != 0)
-            .then_some(Action::Intercept(message_filter, *interference));
+            .then_some(Action::Intercept(message_filter, *intercept_effect));
     }
     let renumber_target = |target: Target| {
         let Target::Nodes(node_mask) = target else { return Some(target) };

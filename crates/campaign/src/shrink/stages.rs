@@ -38,7 +38,7 @@ impl Shrinker<'_> {
     /// Converts the events of the shortest random failing run to explicit actions, then removes as many
     /// actions as possible. Each call tries the removals in a different order.
     pub(super) fn script_then_remove_actions(&mut self) {
-        self.current = self.best_unscripted.clone();
+        self.current = self.shortest_random_run.clone();
         let Some(action_log) = self.run_with_action_log().and_then(|verdict| verdict.story) else { return };
         self.script_events(&action_log);
         self.ddmin_pass_count += 1;
@@ -115,7 +115,8 @@ impl Shrinker<'_> {
         // that, accept any violation of the property for the rest of the shrinking.
         for required_causes in [self.target_failure.cause_labels.clone(), None] {
             self.target_failure.cause_labels = required_causes;
-            // Accept any cost: listing the events explicitly adds many actions, which later stages remove.
+            // Accept the scripted plan however large it is: listing the events explicitly adds many
+            // actions, which later stages remove.
             if self.accept_first_cheaper(&mut candidates.clone().into_iter(), u64::MAX).is_some() {
                 break;
             }
@@ -170,7 +171,8 @@ impl Shrinker<'_> {
             self.make_all_delays_constant();
         }
         self.simplify_structure();
-        // The changes above are accepted at any cost, so the plan may now be worse than before.
+        // Removing randomness is accepted even if it adds actions, so the plan may now be larger than
+        // before.
         self.revert_to_if_cheaper(earlier_candidate);
     }
 
@@ -261,7 +263,7 @@ impl Shrinker<'_> {
         is_accepted
     }
 
-    /// Reverts to an earlier candidate if it is cheaper.
+    /// Makes an earlier failing plan the current one again, if it has a lower cost (is smaller).
     fn revert_to_if_cheaper(&mut self, earlier_candidate: Candidate) {
         if earlier_candidate.cost < self.current.cost {
             let costlier_candidate = std::mem::replace(&mut self.current, earlier_candidate);
@@ -296,8 +298,8 @@ impl Shrinker<'_> {
         let timeline_len = timeline.len();
         let removal_order = self.removal_order(timeline_len);
         let mut find_removable = |kept_positions: &[usize], chunk_ranges: &[Range<usize>]| {
-            // Actions after the violation do not count toward the cost, so the current cost is already
-            // that of the plan without those actions.
+            // Actions after the violation do not count toward a plan's cost (its size), so the current
+            // cost is already that of the plan without those actions.
             let max_cost = if allow_costlier { u64::MAX } else { self.current.cost };
             let plan = Plan { timeline: Vec::new(), ..self.current.plan.clone() };
             let timeline = &timeline;

@@ -17,14 +17,14 @@ impl Explainer<'_> {
     /// Blames a node that leaves a committed entry unapplied for longer than an election timeout,
     /// although no fault blocks the node. Figure 2 requires a node to apply the entries that it knows
     /// to be committed.
-    pub(super) fn check_apply_stall(&mut self, node: NodeId, last_moment: Moment) {
+    pub(super) fn check_apply_stall(&mut self, node: NodeId, last_time_point: Moment) {
         let recording = self.recording;
-        let last_applied = recording.state(node, last_moment).last_applied;
+        let last_applied = recording.state(node, last_time_point).last_applied;
         let has_unapplied_commits = |state: &NodeState| {
             state.up && state.last_applied == last_applied && state.commit_index > last_applied
         };
         let Some(unapplied_since) =
-            recording.history(node).state_matches_since(last_moment, has_unapplied_commits)
+            recording.history(node).state_matches_since(last_time_point, has_unapplied_commits)
         else {
             return;
         };
@@ -33,14 +33,15 @@ impl Explainer<'_> {
             .is_some_and(|faults| faults.paused || faults.disk == DiskState::Stalled);
         // A node may delay an apply until the entry is durable, and until the node has worked through its
         // inbox.
-        let Some(disk_log_change) = recording.history(node).disk.last_change(last_applied + 1, last_moment)
+        let Some(disk_log_change) =
+            recording.history(node).disk.last_change(last_applied + 1, last_time_point)
         else {
             return;
         };
         let was_free_to_apply =
-            !is_blocked && recording.stored_entry(node, last_applied + 1, last_moment).is_some();
+            !is_blocked && recording.stored_entry(node, last_applied + 1, last_time_point).is_some();
         if was_free_to_apply
-            && self.inbox_idle_time(node, unapplied_since.max(disk_log_change.moment), last_moment)
+            && self.inbox_idle_time(node, unapplied_since.max(disk_log_change.moment), last_time_point)
                 > recording.election_timeout_max
         {
             let text = format!(
@@ -54,9 +55,9 @@ impl Explainer<'_> {
 
     /// Blames a node whose lastApplied at the end of the run includes entries that never reached its
     /// state machine.
-    pub(super) fn check_skipped_applies_at_end(&mut self, node: NodeId, last_moment: Moment) {
+    pub(super) fn check_skipped_applies_at_end(&mut self, node: NodeId, last_time_point: Moment) {
         let (state, trace_len) =
-            (self.recording.state(node, last_moment), self.recording.trace().records().len());
+            (self.recording.state(node, last_time_point), self.recording.trace().records().len());
         let (last_update_pos, applied_index) = self.last_state_machine_update(node, trace_len);
         let Some(step_pos) = self
             .find_step_skipping_entries(node, applied_index, (last_update_pos, trace_len))
@@ -66,30 +67,30 @@ impl Explainer<'_> {
         };
         // Some systems advance lastApplied when they hand entries to the state machine, shortly before the
         // apply. Blame the node only if it then sat idle for longer than an election timeout.
-        if self.inbox_idle_time(node, self.recording.moment_after(step_pos), last_moment)
+        if self.inbox_idle_time(node, self.recording.moment_after(step_pos), last_time_point)
             > self.recording.election_timeout_max
         {
             self.blame_skipped_apply(step_pos, applied_index);
         }
     }
 
-    pub(super) fn explain_apply(&mut self, node: NodeId, index: Index, until_moment: Moment) {
+    pub(super) fn explain_apply(&mut self, node: NodeId, index: Index, until_time_point: Moment) {
         let recording = self.recording;
         let is_apply = |record: &Record| {
             record.node == node && record.what == RecordKind::Applied && record.event().log_index() == index
         };
         let last_apply = self
-            .records(0, recording.trace_len(until_moment).max(self.min_search_end_pos(until_moment)))
+            .records(0, recording.trace_len(until_time_point).max(self.min_search_end_pos(until_time_point)))
             .rfind(|(_, record)| is_apply(record));
         let Some((pos, record)) = last_apply else { return };
-        let moment = recording.step_end(record.step, node);
+        let time_point = recording.step_end(record.step, node);
         let entry_text = recording
-            .entry(node, index, moment)
+            .entry(node, index, time_point)
             .map_or(format!("entry {index}"), |entry| format_entry_with_command(index, entry));
         let start_step = self
             .last_record_pos(node, RecordKind::Started, 0, pos)
             .map_or(0, |start_pos| self.record_at(start_pos).step);
-        let step_ended = recording.moments()[moment].ended == Some((record.step, node));
+        let step_ended = recording.moments()[time_point].ended == Some((record.step, node));
         if let Some(out_of_order_pos) = self.find_out_of_order_apply(node, pos) {
             self.explain_out_of_order_apply(out_of_order_pos);
         } else if record.step == start_step {
@@ -108,14 +109,14 @@ impl Explainer<'_> {
                 (LineTopic::Apply, format!("{node} applies {entry_text}")),
             );
         } else if step_ended
-            && recording.state(node, moment).up
-            && recording.state(node, moment).commit_index < index
+            && recording.state(node, time_point).up
+            && recording.state(node, time_point).commit_index < index
         {
             let text = (
                 LineTopic::Apply,
                 format!(
                     "{node} applies {entry_text}, beyond its commitIndex {}",
-                    recording.state(node, moment).commit_index
+                    recording.state(node, time_point).commit_index
                 ),
             );
             self.blame_record(pos, "figure 2", text);
@@ -127,7 +128,7 @@ impl Explainer<'_> {
                 (LineTopic::Apply, format!("{node} applies {entry_text}")),
             );
         }
-        self.queue_explanation(ExplainTask::Commit(node, index, moment));
+        self.queue_explanation(ExplainTask::Commit(node, index, time_point));
     }
 
     /// Checks an apply in a step that was cut short by the end of the run, so that only the step's
@@ -139,16 +140,25 @@ impl Explainer<'_> {
         if self.check_interrupted_append(&append) {
             return true;
         }
-        let ReceivedAppend { node, leader, prev_index, last_index, send_moment, pre_arrival_moment, .. } =
-            append;
-        let Some(local_entry) = self.recording.entry(node, index, pre_arrival_moment) else { return false };
-        let leader_entry = self.recording.entry(leader, index, send_moment);
+        let ReceivedAppend {
+            node,
+            leader,
+            prev_index,
+            last_index,
+            send_time_point,
+            time_point_before_arrival,
+            ..
+        } = append;
+        let Some(local_entry) = self.recording.entry(node, index, time_point_before_arrival) else {
+            return false;
+        };
+        let leader_entry = self.recording.entry(leader, index, send_time_point);
         let apply_event = apply_record.event();
         let applied_local_entry = local_entry
             .command
             .map_or(apply_event.request().is_none(), |command| apply_event.concerns_command(command));
-        let is_known_to_match =
-            index <= prev_index || index <= self.recording.state(node, pre_arrival_moment).commit_index;
+        let is_known_to_match = index <= prev_index
+            || index <= self.recording.state(node, time_point_before_arrival).commit_index;
         if !applied_local_entry
             || is_known_to_match
             || leader_entry.is_some_and(|leader_entry| leader_entry.command == local_entry.command)
@@ -265,21 +275,21 @@ impl Explainer<'_> {
     ) -> Option<usize> {
         let recording = self.recording;
         let step_end = recording.step_end(self.record_at(start_pos).step, node);
-        let moment = recording
+        let time_point = recording
             .history(node)
             .first_moment_where(step_end, |state| state.up && state.last_applied > applied_index)?;
-        recording.step_event(node, moment).map(|(pos, _)| pos).filter(|pos| *pos < end_pos)
+        recording.step_event(node, time_point).map(|(pos, _)| pos).filter(|pos| *pos < end_pos)
     }
 
     /// Blames the step at trace position `pos` for advancing lastApplied beyond `applied_index` without
     /// applying the entries in between.
     fn blame_skipped_apply(&mut self, pos: usize, applied_index: Index) {
         let event = self.record_at(pos);
-        let (node, moment) = (event.node, self.recording.step_end(event.step, event.node));
-        let last_applied = self.recording.state(node, moment).last_applied;
+        let (node, time_point) = (event.node, self.recording.step_end(event.step, event.node));
+        let last_applied = self.recording.state(node, time_point).last_applied;
         let skipped_entries_text = match self
             .recording
-            .entry(node, last_applied, moment)
+            .entry(node, last_applied, time_point)
             .filter(|_| last_applied == applied_index + 1)
         {
             Some(entry) => format_entry_with_command(last_applied, entry),
@@ -305,35 +315,35 @@ impl Explainer<'_> {
             recording.history(node).first_moment_where(step_end, |state| state.last_applied < applied_index);
         // If an earlier step left lastApplied below the index of the state machine, blame that step instead
         // of the repeated apply.
-        match last_applied_regressed_at.filter(|moment| {
-            recording.step_event(node, *moment).is_some_and(|(_, event)| event.step < record.step)
+        match last_applied_regressed_at.filter(|time_point| {
+            recording.step_event(node, *time_point).is_some_and(|(_, event)| event.step < record.step)
         }) {
-            Some(moment) if recording.state(node, moment).last_applied + 1 == index => {
+            Some(time_point) if recording.state(node, time_point).last_applied + 1 == index => {
                 self.add_line(Priority::OUT_OF_ORDER_APPLY, pos, "", (LineTopic::Apply, text));
                 let text = format!(
                     "{node} has lastApplied {}{}, although its state machine is at index {applied_index}",
                     index - 1,
-                    self.describe_trigger(node, moment)
+                    self.describe_trigger(node, time_point)
                 );
-                self.blame_step(node, moment, "figure 2", text);
+                self.blame_step(node, time_point, "figure 2", text);
             }
             _ => self.blame_record(pos, "figure 2", (LineTopic::Apply, text)),
         }
     }
 
-    /// Returns the trace position that a search up to `until_moment` must at least reach. At the last moment
-    /// of the run this is `usize::MAX`, because an unfinished final step writes records after that
-    /// moment. Otherwise it is 0.
-    pub(super) fn min_search_end_pos(&self, until_moment: Moment) -> usize {
-        let last_moment = self.recording.moments().len().saturating_sub(1);
-        if until_moment >= last_moment { usize::MAX } else { 0 }
+    /// Returns a lower bound for the end position of a trace search that covers the run up to
+    /// `until_time_point`. That is `usize::MAX` if `until_time_point` is the end of the run, because an
+    /// unfinished final step writes trace records after the last recorded state. Otherwise it is 0.
+    pub(super) fn min_search_end_pos(&self, until_time_point: Moment) -> usize {
+        let last_time_point = self.recording.moments().len().saturating_sub(1);
+        if until_time_point >= last_time_point { usize::MAX } else { 0 }
     }
 
     /// Lists the entry that each node holds at `index`. The explanation falls back on this list when no
     /// cause was found.
-    pub(super) fn describe_entries_at(&self, index: Index, moment: Moment) -> String {
+    pub(super) fn describe_entries_at(&self, index: Index, time_point: Moment) -> String {
         let describe_node_entry = |node: NodeId| {
-            let entry = self.recording.entry(node, index, moment);
+            let entry = self.recording.entry(node, index, time_point);
             entry.map(|entry| format!("{} on {node}", format_entry_with_command(index, entry)))
         };
         join_list(self.node_ids().filter_map(describe_node_entry))

@@ -41,8 +41,8 @@ impl Explainer<'_> {
     /// Explains a node's reply to a client command.
     fn explain_reply(&mut self, command: Command, pos: usize, reply: &Record) {
         let (node, index) = (reply.node, reply.event().log_index());
-        let moment = self.recording.step_end(reply.step, node);
-        let state = self.recording.state(node, moment);
+        let time_point = self.recording.step_end(reply.step, node);
+        let state = self.recording.state(node, time_point);
         let operation_text = self.describe_operation(command);
         let client_operation = self.verdict.history.as_ref().and_then(|history| history.get(command));
         let read_index = client_operation
@@ -60,18 +60,18 @@ impl Explainer<'_> {
         });
         // A node's commitIndex is recorded only when a step ends, so a reply from a step that never
         // finished cannot be checked against it.
-        let step_ended = self.recording.moments()[moment].ended == Some((reply.step, node));
+        let step_ended = self.recording.moments()[time_point].ended == Some((reply.step, node));
         if step_ended && state.up && !was_applied && state.commit_index < index {
             let text = format!(
                 "{node} replies to {command}{operation_text} before entry {index} is committed (commitIndex {})",
                 state.commit_index
             );
             self.blame_record(pos, "§5.3", text);
-            self.queue_explanation(ExplainTask::EntryOrigin(node, index, moment));
+            self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point));
         } else {
             let text = format!("{node} replies to {command}{operation_text} at index {index}");
             self.add_line(Priority::CLIENT_REPLY, pos, "§8", text);
-            self.queue_explanation(ExplainTask::Commit(node, index, moment));
+            self.queue_explanation(ExplainTask::Commit(node, index, time_point));
         }
     }
 

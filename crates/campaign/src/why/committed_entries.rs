@@ -26,22 +26,23 @@ pub(super) struct Ack {
 }
 
 impl Explainer<'_> {
-    pub(super) fn explain_commit(&mut self, node: NodeId, index: Index, until_moment: Moment) {
+    pub(super) fn explain_commit(&mut self, node: NodeId, index: Index, until_time_point: Moment) {
         let recording = self.recording;
         let has_committed = |state: &NodeState| state.up && state.commit_index >= index;
-        let Some(moment) = recording.history(node).state_matches_since(until_moment, has_committed) else {
+        let Some(time_point) = recording.history(node).state_matches_since(until_time_point, has_committed)
+        else {
             return;
         };
-        let state = recording.state(node, moment);
-        let Some(entry) = recording.entry(node, index, moment) else { return };
-        let Some((pos, event)) = recording.step_event(node, moment) else { return };
+        let state = recording.state(node, time_point);
+        let Some(entry) = recording.entry(node, index, time_point) else { return };
+        let Some((pos, event)) = recording.step_event(node, time_point) else { return };
         let state_before = recording.state(node, recording.moment_before(pos));
         match (state.role, event.what) {
-            (Role::Leader, _) => self.explain_leader_commit(node, index, entry, moment, pos),
+            (Role::Leader, _) => self.explain_leader_commit(node, index, entry, time_point, pos),
             // A leader that commits its own removal steps down in the same step, so the node may no longer be
             // leader at the end of the committing step.
             _ if state_before.up && (state_before.role, state_before.term) == (Role::Leader, state.term) => {
-                self.explain_leader_commit(node, index, entry, moment, pos);
+                self.explain_leader_commit(node, index, entry, time_point, pos);
             }
             (Role::Follower | Role::Candidate, RecordKind::Received(kind))
                 if AdminEvent::from_record(event).is_none() =>
@@ -49,7 +50,7 @@ impl Explainer<'_> {
                 self.explain_follower_commit(node, index, entry, pos, kind);
             }
             (Role::Follower | Role::Candidate, RecordKind::Started)
-                if self.was_committed_before_restart(node, index, entry, moment) => {}
+                if self.was_committed_before_restart(node, index, entry, time_point) => {}
             (Role::Follower | Role::Candidate, _) => {
                 let text = (
                     LineTopic::Commit,
@@ -59,10 +60,10 @@ impl Explainer<'_> {
                         format_trigger(event)
                     ),
                 );
-                self.blame_step(node, moment, "§5.3", text);
+                self.blame_step(node, time_point, "§5.3", text);
             }
         }
-        self.queue_explanation(ExplainTask::EntryOrigin(node, index, moment));
+        self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point));
     }
 
     /// Returns true if a node that has just started may consider `index` committed: either the node's
@@ -72,7 +73,7 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        moment: Moment,
+        time_point: Moment,
     ) -> bool {
         let recording = self.recording;
         let earlier_states = recording
@@ -80,17 +81,17 @@ impl Explainer<'_> {
             .frames
             .iter()
             .rev()
-            .skip_while(|(state_moment, _)| *state_moment >= moment);
+            .skip_while(|(state_time_point, _)| *state_time_point >= time_point);
         let has_committed = |state: &NodeState| state.up && state.commit_index >= index;
         let prior_commit = earlier_states
-            .map(|(state_moment, state)| (*state_moment, *state))
+            .map(|(state_time_point, state)| (*state_time_point, *state))
             .find(|(_, state)| has_committed(state));
         let prior_commit = prior_commit
-            .filter(|(state_moment, _)| recording.entry(node, index, *state_moment) == Some(entry));
-        prior_commit.into_iter().for_each(|(state_moment, _)| {
-            self.queue_explanation(ExplainTask::Commit(node, index, state_moment))
+            .filter(|(state_time_point, _)| recording.entry(node, index, *state_time_point) == Some(entry));
+        prior_commit.into_iter().for_each(|(state_time_point, _)| {
+            self.queue_explanation(ExplainTask::Commit(node, index, state_time_point))
         });
-        prior_commit.is_some() || recording.state(node, moment).covered >= index
+        prior_commit.is_some() || recording.state(node, time_point).covered >= index
     }
 
     /// Explains a commit that a leader decided by counting replicas.
@@ -99,32 +100,32 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        moment: Moment,
+        time_point: Moment,
         pos: usize,
     ) {
-        let state = self.recording.state(node, moment);
+        let state = self.recording.state(node, time_point);
         let (term, commit_index) = (state.term, state.commit_index);
-        let acks = self.highest_acks_at(node, term, moment);
+        let acks = self.highest_acks_at(node, term, time_point);
         let acks_through_index: Vec<Ack> = acks.iter().copied().filter(|ack| ack.index >= index).collect();
         let replica_mask =
             acks_through_index.iter().fold(node.bit(), |node_mask, ack| node_mask | ack.peer.bit());
-        let commit_entry = self.recording.entry(node, commit_index, moment);
+        let commit_entry = self.recording.entry(node, commit_index, time_point);
         let commits_old_term = commit_entry.is_some_and(|commit_entry| commit_entry.term != term)
-            && !self.is_old_term_commit_safe(node, moment, pos);
+            && !self.is_old_term_commit_safe(node, time_point, pos);
         let entry_text = format_entry(index, entry);
-        let members = self.config_for_commit(node, index, moment, replica_mask);
+        let members = self.config_for_commit(node, index, time_point, replica_mask);
         let has_ack_without_entry =
             acks_through_index.iter().any(|ack| self.acked_without_entry(*ack, index, entry));
-        let counted_noun = if has_ack_without_entry { "acks" } else { "replicas" };
+        let acks_or_replicas_label = if has_ack_without_entry { "acks" } else { "replicas" };
         let tally_text = self.describe_quorum_tally(
             QuorumKind::Commit,
-            counted_noun,
-            (node, moment),
+            acks_or_replicas_label,
+            (node, time_point),
             members,
             replica_mask,
         );
-        self.explain_quorum_config(QuorumKind::Commit, node, moment, members, replica_mask);
-        let can_count_acks = self.are_acks_observable() || !self.may_have_received_ack(node, moment);
+        self.explain_quorum_config(QuorumKind::Commit, node, time_point, members, replica_mask);
+        let can_count_acks = self.are_acks_observable() || !self.may_have_received_ack(node, time_point);
         if !can_count_acks {
             self.add_line(
                 Priority::COMMIT_WITH_UNKNOWN_ACKS,
@@ -133,16 +134,16 @@ impl Explainer<'_> {
                 (LineTopic::Commit, format!("{node} commits {entry_text}")),
             );
         } else if !self.is_quorum(QuorumKind::Commit, members, replica_mask) {
-            self.report_stale_ack(node, index, replica_mask, moment);
+            self.report_stale_ack(node, index, replica_mask, time_point);
             self.report_ack_below_index(node, index, &acks, pos);
-            let trigger_text = self.describe_trigger(node, moment);
+            let trigger_text = self.describe_trigger(node, time_point);
             let text = (LineTopic::Commit, format!("{node} commits {entry_text} {tally_text}{trigger_text}"));
             self.blame_record(pos, "§5.3", text);
         } else if commits_old_term {
             let text = (
                 LineTopic::Commit,
                 format!(
-                    "{node} commits {entry_text} in term {term} by counting {counted_noun} ({})",
+                    "{node} commits {entry_text} in term {term} by counting {acks_or_replicas_label} ({})",
                     format_node_list(replica_mask)
                 ),
             );
@@ -152,22 +153,25 @@ impl Explainer<'_> {
                 (LineTopic::Commit, format!("{node} commits entry {index} in term {term} {tally_text}"));
             self.add_line(Priority::COMMIT_WITH_KNOWN_ACKS, pos, "§5.3", text);
         }
-        let leader_log = self.recording.history(node).memory.entries_at(moment);
+        let leader_log = self.recording.history(node).memory.entries_at(time_point);
         acks_through_index.iter().for_each(|ack| self.check_acked_entries(node, index, &leader_log, *ack));
         if can_count_acks {
-            self.check_leader_durability(node, index, entry, (pos, moment), replica_mask);
+            self.check_leader_durability(node, index, entry, (pos, time_point), replica_mask);
         }
-        if self.disputed_entry.is_some_and(|disputed| disputed == (index, entry)) {
-            let ack_send_moment =
-                |ack: &Ack| Some((ack.peer, self.sender_and_send_moment(ack.arrival_pos)?.1));
-            let replicas: Vec<_> =
-                acks_through_index.iter().filter_map(ack_send_moment).chain([(node, moment)]).collect();
-            replicas.iter().for_each(|(peer, ack_moment)| {
-                self.queue_explanation(ExplainTask::EntryLoss(*peer, index, *ack_moment))
+        if self.disputed_entry.is_some_and(|disputed_entry| disputed_entry == (index, entry)) {
+            let ack_send_time_point =
+                |ack: &Ack| Some((ack.peer, self.sender_and_send_time_point(ack.arrival_pos)?.1));
+            let replicas: Vec<_> = acks_through_index
+                .iter()
+                .filter_map(ack_send_time_point)
+                .chain([(node, time_point)])
+                .collect();
+            replicas.iter().for_each(|(peer, ack_time_point)| {
+                self.queue_explanation(ExplainTask::EntryLoss(*peer, index, *ack_time_point))
             });
             if commits_old_term {
-                replicas.iter().for_each(|(peer, ack_moment)| {
-                    self.queue_explanation(ExplainTask::EntryOrigin(*peer, index, *ack_moment))
+                replicas.iter().for_each(|(peer, ack_time_point)| {
+                    self.queue_explanation(ExplainTask::EntryOrigin(*peer, index, *ack_time_point))
                 });
             }
         }
@@ -177,10 +181,10 @@ impl Explainer<'_> {
     /// Returns true if the follower that sent `ack` did not hold `entry` at `index` at the time of
     /// sending.
     fn acked_without_entry(&self, ack: Ack, index: Index, entry: Entry) -> bool {
-        self.sender_and_send_moment(ack.arrival_pos).is_some_and(|(peer, moment)| {
-            self.recording.state(peer, moment).up
-                && self.recording.entry(peer, index, moment) != Some(entry)
-                && !self.is_entry_unrecorded(peer, index, moment)
+        self.sender_and_send_time_point(ack.arrival_pos).is_some_and(|(peer, time_point)| {
+            self.recording.state(peer, time_point).up
+                && self.recording.entry(peer, index, time_point) != Some(entry)
+                && !self.is_entry_unrecorded(peer, index, time_point)
         })
     }
 
@@ -188,14 +192,14 @@ impl Explainer<'_> {
     /// the leader's own log already extended to `index` then. A buggy leader may have counted that
     /// follower as a replica of the entry.
     fn report_ack_below_index(&mut self, node: NodeId, index: Index, acks: &[Ack], pos: usize) {
-        let lower_ack = self.records(0, pos + 1).rfind(|(_, record)| {
+        let ack_below_index = self.records(0, pos + 1).rfind(|(_, record)| {
             let is_below_index = acks.iter().any(|ack| ack.peer == record.peer && ack.index < index);
             record.node == node
                 && record.what == RecordKind::Received(Kind::AppendEntriesReply)
                 && is_below_index
                 && record.granted() == Some(true)
         });
-        let Some((arrival_pos, ack)) = lower_ack else { return };
+        let Some((arrival_pos, ack)) = ack_below_index else { return };
         let last_index = self.recording.state(node, self.recording.moment_before(arrival_pos)).last_index;
         if last_index >= index {
             let text = format!(
@@ -209,11 +213,12 @@ impl Explainer<'_> {
 
     /// Adds an explanation line for the last stale ack that the leader may have counted: an ack from an
     /// earlier term that covers `index` and comes from a follower outside `replica_mask`.
-    fn report_stale_ack(&mut self, node: NodeId, index: Index, replica_mask: u64, moment: Moment) {
-        let (recording, term) = (self.recording, self.recording.state(node, moment).term);
+    fn report_stale_ack(&mut self, node: NodeId, index: Index, replica_mask: u64, time_point: Moment) {
+        let (recording, term) = (self.recording, self.recording.state(node, time_point).term);
         let elected_pos =
-            self.last_record_pos(node, RecordKind::Became(Role::Leader), 0, recording.trace_len(moment));
-        let Some((since_pos, (commit_pos, _))) = elected_pos.zip(recording.step_event(node, moment)) else {
+            self.last_record_pos(node, RecordKind::Became(Role::Leader), 0, recording.trace_len(time_point));
+        let Some((since_pos, (commit_pos, _))) = elected_pos.zip(recording.step_event(node, time_point))
+        else {
             return;
         };
         let stale_ack = self.records(since_pos, commit_pos).rfind(|(_, record)| {
@@ -233,9 +238,9 @@ impl Explainer<'_> {
         }
     }
 
-    /// Returns each peer's highest ack that `node`, as leader of `term`, had received by `moment`.
-    fn highest_acks_at(&self, node: NodeId, term: Term, moment: Moment) -> Vec<Ack> {
-        self.highest_acks_before(node, term, self.recording.trace_len(moment))
+    /// Returns each peer's highest ack that `node`, as leader of `term`, had received by `time_point`.
+    fn highest_acks_at(&self, node: NodeId, term: Term, time_point: Moment) -> Vec<Ack> {
+        self.highest_acks_before(node, term, self.recording.trace_len(time_point))
     }
 
     /// Returns each peer's highest ack that `node`, as leader of `term`, had received before trace
@@ -264,9 +269,14 @@ impl Explainer<'_> {
     }
 
     /// Returns, for each peer, the highest index that the peer had acknowledged to `leader` in `term`
-    /// by `moment`.
-    pub(super) fn acked_indexes(&self, leader: NodeId, term: Term, moment: Moment) -> Vec<(NodeId, Index)> {
-        self.highest_acks_at(leader, term, moment).into_iter().map(|ack| (ack.peer, ack.index)).collect()
+    /// by `time_point`.
+    pub(super) fn acked_indexes(
+        &self,
+        leader: NodeId,
+        term: Term,
+        time_point: Moment,
+    ) -> Vec<(NodeId, Index)> {
+        self.highest_acks_at(leader, term, time_point).into_iter().map(|ack| (ack.peer, ack.index)).collect()
     }
 
     /// Returns true if the trace shows which AppendEntries replies succeeded and which index they
@@ -276,16 +286,16 @@ impl Explainer<'_> {
         self.recording.nodes() == 1 || self.trace_has_ack_fields()
     }
 
-    /// Returns true if, by `moment`, `node` had received an AppendEntries reply or a custom message
+    /// Returns true if, by `time_point`, `node` had received an AppendEntries reply or a custom message
     /// that could be an acknowledgement.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only messages can be acknowledgements")]
-    pub(super) fn may_have_received_ack(&self, node: NodeId, moment: Moment) -> bool {
+    pub(super) fn may_have_received_ack(&self, node: NodeId, time_point: Moment) -> bool {
         let may_be_ack = |record: &Record| match record.what {
             RecordKind::Received(Kind::AppendEntriesReply | Kind::Other) => true,
             RecordKind::Received(Kind::Named(_)) => AdminEvent::from_record(record).is_none(),
             _ => false,
         };
-        self.records(0, self.recording.trace_len(moment))
+        self.records(0, self.recording.trace_len(time_point))
             .any(|(_, record)| record.node == node && may_be_ack(record))
     }
 
@@ -300,20 +310,24 @@ impl Explainer<'_> {
     ) {
         let recording = self.recording;
         let Some(send_pos) = recording.trace().send_pos(ack.arrival_pos) else { return };
-        let Some((peer, moment)) = self.sender_and_send_moment(ack.arrival_pos) else { return };
+        let Some((peer, time_point)) = self.sender_and_send_time_point(ack.arrival_pos) else { return };
         let step = recording.trace().records()[send_pos].step;
-        let step_ended = recording.moments()[moment].ended == Some((step, peer));
+        let step_ended = recording.moments()[time_point].ended == Some((step, peer));
         if let Some(mismatch_index) =
-            first_mismatch_index(leader_log, &recording.history(peer).memory.entries_at(moment), index)
+            first_mismatch_index(leader_log, &recording.history(peer).memory.entries_at(time_point), index)
                 .filter(|_| step_ended)
         {
-            self.mismatched_acks.extend(self.describe_mismatched_ack(leader, send_pos, moment));
-            return self.explain_log_divergence(leader, peer, mismatch_index, (step, moment));
+            self.mismatched_acks.extend(self.describe_mismatched_ack(leader, send_pos, time_point));
+            return self.explain_log_divergence(leader, peer, mismatch_index, (step, time_point));
         }
-        let disk_moment = self.disk_state_moment(peer, send_pos);
+        let disk_time_point = self.disk_state_time_point(peer, send_pos);
         if self.is_fsync_required()
-            && first_mismatch_index(leader_log, &recording.history(peer).disk.entries_at(disk_moment), index)
-                .is_some()
+            && first_mismatch_index(
+                leader_log,
+                &recording.history(peer).disk.entries_at(disk_time_point),
+                index,
+            )
+            .is_some()
         {
             let event_pos = recording.trace().step_start(step).map_or(send_pos, |(pos, _)| pos);
             let text = (LineTopic::Log, self.describe_unpersisted_ack(event_pos, ack.index, leader));
@@ -331,16 +345,17 @@ impl Explainer<'_> {
         &self,
         leader: NodeId,
         send_pos: usize,
-        moment: Moment,
+        time_point: Moment,
     ) -> Option<(usize, String)> {
         let (recording, ack) = (self.recording, self.record_at(send_pos));
         let (peer, index, term) = (ack.node, ack.event().log_index(), Term::from(ack.term));
         let (pos, event) = recording.trace().step_start(ack.step)?;
         let (local_entry, leader_entry) =
-            (recording.entry(peer, index, moment), recording.entry(leader, index, moment)?);
-        let is_same_term = [peer, leader].into_iter().all(|node| recording.state(node, moment).term == term);
-        let is_committed_or_compacted = index <= recording.state(peer, moment).commit_index
-            || self.is_entry_unrecorded(peer, index, moment);
+            (recording.entry(peer, index, time_point), recording.entry(leader, index, time_point)?);
+        let is_same_term =
+            [peer, leader].into_iter().all(|node| recording.state(node, time_point).term == term);
+        let is_committed_or_compacted = index <= recording.state(peer, time_point).commit_index
+            || self.is_entry_unrecorded(peer, index, time_point);
         let text = format!(
             "{peer} acks index {index}{}; it has {} where {leader} has {}",
             format_trigger(event),
@@ -367,21 +382,22 @@ impl Explainer<'_> {
     fn is_fsync_required(&self) -> bool {
         let durability_properties = [Property::PersistBeforeSend, Property::CommitDurability];
         !self.recording.unsynced_writes_survive
-            || self.verdict.violations().any(|finding| durability_properties.contains(&finding.property))
+            || self.verdict.violations().any(|violation| durability_properties.contains(&violation.property))
     }
 
     /// Returns true if a leader may commit an entry from an earlier term (§5.4.2): either every voter
     /// has the entry on disk, or some node had already committed the entry.
-    fn is_old_term_commit_safe(&self, node: NodeId, moment: Moment, pos: usize) -> bool {
-        let NodeState { commit_index: index, members: config, .. } = self.recording.state(node, moment);
+    fn is_old_term_commit_safe(&self, node: NodeId, time_point: Moment, pos: usize) -> bool {
+        let NodeState { commit_index: index, members: config, .. } = self.recording.state(node, time_point);
         let has_entry = |voter| {
-            self.recording.stored_entry(voter, index, moment) == self.recording.entry(node, index, moment)
+            self.recording.stored_entry(voter, index, time_point)
+                == self.recording.entry(node, index, time_point)
         };
         // If the checker flagged this commit as a violation, the leader cannot have known that every voter
         // had the entry.
-        let commit_is_violation = self.verdict.violations().any(|finding| {
-            finding.property == Property::CommittedByTheRule
-                && self.recording.step_end(finding.at.step, node) == moment
+        let commit_is_violation = self.verdict.violations().any(|violation| {
+            violation.property == Property::CommittedByTheRule
+                && self.recording.step_end(violation.at.step, node) == time_point
         });
         !commit_is_violation && nodes_in_mask(config.voters | config.outgoing).all(has_entry)
             || self.node_ids().any(|other_node| {
@@ -395,65 +411,69 @@ impl Explainer<'_> {
         leader: NodeId,
         peer: NodeId,
         mismatch_index: Index,
-        (step, moment): (u32, Moment),
+        (step, time_point): (u32, Moment),
     ) {
         let recording = self.recording;
-        let last_write_moment = |node: NodeId| {
+        let last_write_time_point = |node: NodeId| {
             recording
                 .history(node)
                 .memory
-                .last_change(mismatch_index, moment)
+                .last_change(mismatch_index, time_point)
                 .map(|log_change| log_change.moment)
         };
-        let first_write_moment =
-            last_write_moment(peer).into_iter().chain(last_write_moment(leader)).min().unwrap_or(0);
+        let first_write_time_point =
+            last_write_time_point(peer).into_iter().chain(last_write_time_point(leader)).min().unwrap_or(0);
         let append_request =
             recording.trace().step_start(step).and_then(|(pos, _)| self.append_received_at(pos));
         let is_blamed = append_request.is_some_and(|append| self.check_append_rules(&append));
-        if !is_blamed && !self.check_appends_between(peer, mismatch_index, (first_write_moment, moment)) {
-            self.queue_explanation(ExplainTask::EntryOrigin(peer, mismatch_index, moment));
-            self.queue_explanation(ExplainTask::EntryOrigin(leader, mismatch_index, moment));
+        if !is_blamed
+            && !self.check_appends_between(peer, mismatch_index, (first_write_time_point, time_point))
+        {
+            self.queue_explanation(ExplainTask::EntryOrigin(peer, mismatch_index, time_point));
+            self.queue_explanation(ExplainTask::EntryOrigin(leader, mismatch_index, time_point));
         }
     }
 
     /// Explains a follower that acknowledged entries that differ from the leader's. The leader trusts
     /// the ack, and so never sends the correct entries.
-    pub(super) fn explain_mismatched_ack(&mut self, leader: NodeId, peer: NodeId, last_moment: Moment) {
+    pub(super) fn explain_mismatched_ack(&mut self, leader: NodeId, peer: NodeId, last_time_point: Moment) {
         let recording = self.recording;
-        let term = recording.state(leader, last_moment).term;
+        let term = recording.state(leader, last_time_point).term;
         let Some(ack) =
-            self.highest_acks_at(leader, term, last_moment).into_iter().find(|ack| ack.peer == peer)
+            self.highest_acks_at(leader, term, last_time_point).into_iter().find(|ack| ack.peer == peer)
         else {
             return;
         };
-        let (Some(send_pos), Some((_, moment))) =
-            (recording.trace().send_pos(ack.arrival_pos), self.sender_and_send_moment(ack.arrival_pos))
+        let (Some(send_pos), Some((_, time_point))) =
+            (recording.trace().send_pos(ack.arrival_pos), self.sender_and_send_time_point(ack.arrival_pos))
         else {
             return;
         };
-        let log_of = |node: NodeId| recording.history(node).memory.entries_at(moment);
-        if let Some(mismatch_index) = first_mismatch_index(&log_of(leader), &log_of(peer), ack.index) {
+        let memory_log_of = |node: NodeId| recording.history(node).memory.entries_at(time_point);
+        if let Some(mismatch_index) =
+            first_mismatch_index(&memory_log_of(leader), &memory_log_of(peer), ack.index)
+        {
             let text = (LineTopic::Log, format!("{peer} acks index {} to {leader}", ack.index));
             self.add_line(Priority::ACK_OF_WRONG_ENTRIES, send_pos, "§5.3", text);
             self.explain_log_divergence(
                 leader,
                 peer,
                 mismatch_index,
-                (recording.trace().records()[send_pos].step, moment),
+                (recording.trace().records()[send_pos].step, time_point),
             );
         }
     }
 
-    /// Returns the recorded moment that best represents `node`'s disk at trace position `pos`. If an
-    /// fsync completed between the previous moment and `pos`, returns the next moment. That may count
-    /// too many writes as durable, but never blames a correct node.
-    pub(super) fn disk_state_moment(&self, node: NodeId, pos: usize) -> Moment {
-        let (moment_before, moment_after) =
+    /// Returns the time point whose recorded state best represents `node`'s disk at trace position
+    /// `pos`. That is the last one before `pos`, or the next one if an fsync completed in between. The
+    /// latter may count too many writes as durable, but never blames a correct node.
+    pub(super) fn disk_state_time_point(&self, node: NodeId, pos: usize) -> Moment {
+        let (time_point_before, time_point_after) =
             (self.recording.moment_before(pos), self.recording.moment_after(pos));
-        let mut records_between = self.records(self.recording.trace_len(moment_before), pos);
+        let mut records_between = self.records(self.recording.trace_len(time_point_before), pos);
         let has_synced =
             records_between.any(|(_, record)| record.node == node && record.what == RecordKind::Synced);
-        if has_synced { moment_after } else { moment_before }
+        if has_synced { time_point_after } else { time_point_before }
     }
 
     /// Blames a leader that needed its own copy of the entry to reach a commit quorum, while that copy
@@ -463,15 +483,15 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        (pos, moment): (usize, Moment),
+        (pos, time_point): (usize, Moment),
         replica_mask: u64,
     ) {
-        let members = self.config_for_commit(node, index, moment, replica_mask);
+        let members = self.config_for_commit(node, index, time_point, replica_mask);
         let needs_own_copy = self.is_quorum(QuorumKind::Commit, members, replica_mask)
             && !self.is_quorum(QuorumKind::Commit, members, replica_mask & !node.bit());
         if needs_own_copy
             && self.is_fsync_required()
-            && self.recording.stored_entry(node, index, moment) != Some(entry)
+            && self.recording.stored_entry(node, index, time_point) != Some(entry)
         {
             let text = (
                 LineTopic::Commit,
@@ -481,7 +501,7 @@ impl Explainer<'_> {
                     self.describe_quorum_tally(
                         QuorumKind::Commit,
                         "replicas",
-                        (node, moment),
+                        (node, time_point),
                         members,
                         replica_mask & !node.bit()
                     )
@@ -498,10 +518,10 @@ impl Explainer<'_> {
         let leader = record.peer;
         let append = self.append_received_at(pos);
         let is_blamed = append.is_some_and(|append| self.check_append_rules(&append));
-        let Some((_, send_moment)) = self.sender_and_send_moment(pos) else { return };
+        let Some((_, send_time_point)) = self.sender_and_send_time_point(pos) else { return };
         let last_index = record.event().log_index();
-        let leader_entry = self.recording.entry(leader, index, send_moment);
-        let is_leader_up = self.recording.state(leader, send_moment).up;
+        let leader_entry = self.recording.entry(leader, index, send_time_point);
+        let is_leader_up = self.recording.state(leader, send_time_point).up;
         let differs_from_leader = is_leader_up && leader_entry != Some(entry);
         if kind == Kind::AppendEntries && differs_from_leader && index > last_index && !is_blamed {
             let text = (
@@ -529,7 +549,7 @@ impl Explainer<'_> {
                 (LineTopic::Commit, format!("{node} learns from {leader} that index {index} is committed"));
             self.add_line(Priority::FOLLOWER_COMMIT, pos, "§5.3", text);
         }
-        self.queue_explanation(ExplainTask::Commit(leader, index, send_moment));
+        self.queue_explanation(ExplainTask::Commit(leader, index, send_time_point));
     }
 }
 

@@ -23,9 +23,11 @@ use whitewater_sim::trace::{DiskState, Record, RecordKind};
 fn committed_entry_in_evidence(evidence: &[Evidence]) -> Option<(At, Index, Option<Command>)> {
     evidence.iter().find_map(|evidence_item| match evidence_item.says {
         Statement::AnsweredAsOf { command, index } => Some((evidence_item.at, index, Some(command))),
-        Statement::AcknowledgedMembers { .. } => {
-            Some((evidence_item.at, evidence.iter().find_map(|other_item| other_item.says.index())?, None))
-        }
+        Statement::AcknowledgedMembers { .. } => Some((
+            evidence_item.at,
+            evidence.iter().find_map(|other_evidence| other_evidence.says.index())?,
+            None,
+        )),
         Statement::Committed { index }
         | Statement::CommittedDurably { index }
         | Statement::WasCommitted { index } => Some((evidence_item.at, index, None)),
@@ -34,18 +36,18 @@ fn committed_entry_in_evidence(evidence: &[Evidence]) -> Option<(At, Index, Opti
 }
 
 impl Explainer<'_> {
-    pub(super) fn explain_non_durable_commit(&mut self, finding: &Finding, evidence: &[Evidence]) {
+    pub(super) fn explain_non_durable_commit(&mut self, violation: &Finding, evidence: &[Evidence]) {
         let Some((commit_location, index, command)) = committed_entry_in_evidence(evidence) else { return };
-        let moment = self.recording.step_end(commit_location.step, commit_location.node);
+        let time_point = self.recording.step_end(commit_location.step, commit_location.node);
         command.into_iter().for_each(|command| self.queue_explanation(ExplainTask::ClientResponse(command)));
-        evidence.iter().for_each(|evidence_item| self.report_durable_copy_count(finding, evidence_item));
-        if self.set_investigated_entry(commit_location.node, index, moment).is_some() {
-            self.queue_explanation(ExplainTask::Commit(commit_location.node, index, moment));
-            let violation_moment = self.recording.step_end(finding.at.step, finding.at.node);
-            self.node_ids().for_each(|node| self.enqueue_if_entry_lost(node, violation_moment));
+        evidence.iter().for_each(|evidence_item| self.report_durable_copy_count(violation, evidence_item));
+        if self.set_investigated_entry(commit_location.node, index, time_point).is_some() {
+            self.queue_explanation(ExplainTask::Commit(commit_location.node, index, time_point));
+            let violation_time_point = self.recording.step_end(violation.at.step, violation.at.node);
+            self.node_ids().for_each(|node| self.enqueue_if_entry_lost(node, violation_time_point));
         }
         self.run_explain_tasks();
-        self.report_data_loss_fault(finding.at, index);
+        self.report_data_loss_fault(violation.at, index);
         if !self.has_blamed_step() {
             self.check_premature_commit(commit_location, index, command);
         }
@@ -53,14 +55,14 @@ impl Explainer<'_> {
 
     /// Adds an explanation line that says how many voters had the entry on disk when the violation was
     /// detected.
-    fn report_durable_copy_count(&mut self, finding: &Finding, evidence_item: &Evidence) {
+    fn report_durable_copy_count(&mut self, violation: &Finding, evidence_item: &Evidence) {
         let (Statement::DurableOn { index, disks: durable_copies, nodes: voter_count }
         | Statement::DiskReplaced { index, disks: durable_copies, nodes: voter_count, .. }) =
             evidence_item.says
         else {
             return;
         };
-        let violation_location = finding.at;
+        let violation_location = violation.at;
         let last_record = self.records(0, usize::MAX).rfind(|(_, record)| {
             record.node == violation_location.node
                 && record.time <= violation_location.time
@@ -115,20 +117,21 @@ impl Explainer<'_> {
         let log = recording.history(node).memory.entries_at(recording.moment_before(step_start_pos));
         acks.iter().for_each(|ack| self.check_acked_entries(node, index, &log, *ack));
         let acked_peer_mask = acks.iter().fold(0, |node_mask, ack| node_mask | ack.peer.bit());
-        let stored_entry = recording.stored_entry(node, index, self.disk_state_moment(node, pos));
+        let stored_entry = recording.stored_entry(node, index, self.disk_state_time_point(node, pos));
         let is_durable = stored_entry.is_some()
             && log.get(index as usize - 1).is_none_or(|entry| stored_entry == Some(*entry));
         let replica_mask = acked_peer_mask | if is_durable { node.bit() } else { 0 };
-        let moment = recording.step_end(location.step, node);
-        let members = self.config_for_commit(node, index, moment, replica_mask);
+        let time_point = recording.step_end(location.step, node);
+        let members = self.config_for_commit(node, index, time_point, replica_mask);
         let can_count_acks = is_sole_voter
             || self.are_acks_observable()
             || !self.may_have_received_ack(node, recording.moment_after(pos));
         if !can_count_acks || self.is_quorum(QuorumKind::Commit, members, replica_mask) {
             return;
         }
-        // If the explanation already describes this use of the commit without blaming it, remove that line.
-        // The line added below has the same text and also names the broken Raft rule.
+        // The explanation may already mention this premature reply, apply or commit announcement
+        // without blaming the leader. Remove that line, because the one added below has the same text
+        // and also names the broken Raft rule.
         self.lines.retain(|ranked_line| ranked_line.line.text != use_of_commit.1);
         if self.is_quorum(QuorumKind::Commit, members, replica_mask | node.bit()) {
             let has_later_fsync = recording
@@ -144,7 +147,7 @@ impl Explainer<'_> {
             let quorum_count_text = self.describe_quorum_tally(
                 QuorumKind::Commit,
                 "replicas",
-                (node, moment),
+                (node, time_point),
                 members,
                 acked_peer_mask | node.bit(),
             );

@@ -38,18 +38,23 @@ impl Explainer<'_> {
         let is_leader = |state: &crate::recording::node_history::NodeState| {
             state.role == Role::Leader && state.term == term
         };
-        let Some(moment) = self.recording.history(node).first_moment_where(0, is_leader) else { return };
-        let replies = self.vote_replies(node, term, moment);
+        let Some(time_point) = self.recording.history(node).first_moment_where(0, is_leader) else { return };
+        let replies = self.vote_replies(node, term, time_point);
         let voter_mask =
             replies.granted_votes.iter().fold(node.bit(), |node_mask, (voter, _)| node_mask | voter.bit());
-        let can_count_votes = self.are_votes_observable(moment) && !replies.has_unknown_result;
-        let missing_entry_clause = self.describe_missing_entry(node, moment);
-        let members = self.config_used_for_quorum(QuorumKind::Election, node, moment, voter_mask);
-        let vote_count_text =
-            self.describe_quorum_tally(QuorumKind::Election, "votes", (node, moment), members, voter_mask);
-        self.explain_quorum_config(QuorumKind::Election, node, moment, members, voter_mask);
+        let can_count_votes = self.are_votes_observable(time_point) && !replies.has_unknown_result;
+        let missing_entry_clause = self.describe_missing_entry(node, time_point);
+        let members = self.config_used_for_quorum(QuorumKind::Election, node, time_point, voter_mask);
+        let vote_count_text = self.describe_quorum_tally(
+            QuorumKind::Election,
+            "votes",
+            (node, time_point),
+            members,
+            voter_mask,
+        );
+        self.explain_quorum_config(QuorumKind::Election, node, time_point, members, voter_mask);
         self.explain_election_start(node, term);
-        if (can_count_votes || self.is_elected_without_votes(node, term, moment))
+        if (can_count_votes || self.is_elected_without_votes(node, term, time_point))
             && !self.is_quorum(QuorumKind::Election, members, voter_mask)
         {
             let uncounted_clause = if replies.uncounted_reply_texts.is_empty() {
@@ -63,7 +68,7 @@ impl Explainer<'_> {
                     "{node} becomes leader of term {term} {vote_count_text}{uncounted_clause}{missing_entry_clause}"
                 ),
             );
-            self.blame_step(node, moment, "§5.2", text);
+            self.blame_step(node, time_point, "§5.2", text);
         } else {
             let votes_clause = if can_count_votes { format!(" {vote_count_text}") } else { String::new() };
             let text = (
@@ -73,7 +78,7 @@ impl Explainer<'_> {
             self.add_step_line(
                 Priority::ELECTION,
                 node,
-                moment,
+                time_point,
                 if missing_entry_clause.is_empty() { "§5.2" } else { "§5.4.1" },
                 text,
             );
@@ -83,18 +88,18 @@ impl Explainer<'_> {
             self.queue_explanation(ExplainTask::Votes(voter, term));
         }
         self.queue_explanation(ExplainTask::Votes(node, term));
-        self.queue_leader_log_explanations(node, term, moment);
+        self.queue_leader_log_explanations(node, term, time_point);
     }
 
-    /// Collects the RequestVote replies that `node` received up to `moment`, since it entered `term` or
+    /// Collects the RequestVote replies that `node` received up to `time_point`, since it entered `term` or
     /// last restarted in that term.
-    fn vote_replies(&self, node: NodeId, term: Term, moment: Moment) -> VoteReplies {
+    fn vote_replies(&self, node: NodeId, term: Term, time_point: Moment) -> VoteReplies {
         let is_in_term = |state: &crate::recording::node_history::NodeState| state.up && state.term == term;
-        let term_start_moment =
-            self.recording.history(node).state_matches_since(moment, is_in_term).unwrap_or(moment);
-        let start_pos = self.recording.trace_len(term_start_moment.saturating_sub(1));
+        let term_start_time_point =
+            self.recording.history(node).state_matches_since(time_point, is_in_term).unwrap_or(time_point);
+        let start_pos = self.recording.trace_len(term_start_time_point.saturating_sub(1));
         let mut replies = VoteReplies::default();
-        for (pos, record) in self.records(start_pos, self.recording.trace_len(moment)) {
+        for (pos, record) in self.records(start_pos, self.recording.trace_len(time_point)) {
             if record.node != node || record.what != RecordKind::Received(Kind::RequestVoteReply) {
                 continue;
             }
@@ -118,42 +123,42 @@ impl Explainer<'_> {
         replies
     }
 
-    /// Returns true if votes can be counted from the trace: a RequestVoteReply has arrived by `moment`,
+    /// Returns true if votes can be counted from the trace: a RequestVoteReply has arrived by `time_point`,
     /// or the cluster has a single node.
-    fn are_votes_observable(&self, moment: Moment) -> bool {
+    fn are_votes_observable(&self, time_point: Moment) -> bool {
         let is_reply = |record: &Record| record.what == RecordKind::Received(Kind::RequestVoteReply);
         self.recording.nodes() == 1
-            || self.records(0, self.recording.trace_len(moment)).any(|(_, record)| is_reply(record))
+            || self.records(0, self.recording.trace_len(time_point)).any(|(_, record)| is_reply(record))
     }
 
     /// Returns true if `node` became leader in the very step in which its election timeout started
     /// `term`. The node cannot have received any vote by then.
-    fn is_elected_without_votes(&self, node: NodeId, term: Term, moment: Moment) -> bool {
+    fn is_elected_without_votes(&self, node: NodeId, term: Term, time_point: Moment) -> bool {
         let is_timeout = self
             .recording
-            .step_event(node, moment)
+            .step_event(node, time_point)
             .is_some_and(|(_, event)| event.what == RecordKind::ElectionTimeout);
-        is_timeout && self.recording.state(node, moment.saturating_sub(1)).term < term
+        is_timeout && self.recording.state(node, time_point.saturating_sub(1)).term < term
     }
 
     /// Returns a clause such as ` without committed entry 3 (term 2)` if the new leader lacks the
     /// committed entry under investigation. Otherwise returns an empty string.
-    fn describe_missing_entry(&self, node: NodeId, moment: Moment) -> String {
+    fn describe_missing_entry(&self, node: NodeId, time_point: Moment) -> String {
         let Some((index, entry)) =
-            self.disputed_entry.filter(|_| self.was_investigated_entry_committed(moment))
+            self.disputed_entry.filter(|_| self.was_investigated_entry_committed(time_point))
         else {
             return String::new();
         };
-        match self.recording.entry(node, index, moment) {
+        match self.recording.entry(node, index, time_point) {
             Some(local_entry) if local_entry == entry => String::new(),
-            _ if self.recording.state(node, moment).term < entry.term => String::new(),
+            _ if self.recording.state(node, time_point).term < entry.term => String::new(),
             Some(_) | None => format!(" without committed {}", format_entry(index, entry)),
         }
     }
 
-    /// Returns true if, before `moment`, any node had committed the entry whose loss or divergence the
+    /// Returns true if, before `time_point`, any node had committed the entry whose loss or divergence the
     /// explanation is about.
-    fn was_investigated_entry_committed(&self, moment: Moment) -> bool {
+    fn was_investigated_entry_committed(&self, time_point: Moment) -> bool {
         let Some((index, entry)) = self.disputed_entry else { return false };
         let has_committed = |node: NodeId| {
             let earlier_states = self
@@ -161,24 +166,25 @@ impl Explainer<'_> {
                 .history(node)
                 .frames
                 .iter()
-                .take_while(|(state_moment, _)| *state_moment < moment);
+                .take_while(|(state_time_point, _)| *state_time_point < time_point);
             let mut committed_states = earlier_states.filter(|(_, state)| state.commit_index >= index);
-            committed_states
-                .any(|(state_moment, _)| self.recording.entry(node, index, *state_moment) == Some(entry))
+            committed_states.any(|(state_time_point, _)| {
+                self.recording.entry(node, index, *state_time_point) == Some(entry)
+            })
         };
         self.node_ids().any(has_committed)
     }
 
-    /// Returns the moment at which `node` first sent RequestVote for the term that the node has at
-    /// `moment`.
-    fn vote_request_moment(&self, node: NodeId, moment: Moment) -> Option<Moment> {
-        let term = self.recording.state(node, moment).term;
+    /// Returns the time point at which `node` first sent RequestVote for the term that the node has at
+    /// `time_point`.
+    fn vote_request_time_point(&self, node: NodeId, time_point: Moment) -> Option<Moment> {
+        let term = self.recording.state(node, time_point).term;
         let is_request = |record: &Record| {
             let kind = sent_kind(record.what).map(|(kind, _)| kind);
             record.node == node && kind == Some(Kind::RequestVote) && Term::from(record.term) == term
         };
         let (_, record) =
-            self.records(0, self.recording.trace_len(moment)).find(|(_, record)| is_request(record))?;
+            self.records(0, self.recording.trace_len(time_point)).find(|(_, record)| is_request(record))?;
         Some(self.recording.step_end(record.step, node))
     }
 
@@ -195,19 +201,22 @@ impl Explainer<'_> {
         let Some((_, first_grant)) = self.records(0, reply_pos).find(|(_, record)| is_grant(record)) else {
             return;
         };
-        let grant_moment = self.recording.step_end(first_grant.step, voter);
-        let Some((request_pos, _)) = self.recording.step_event(voter, grant_moment) else { return };
-        let Some((candidate, request_moment)) =
-            self.sender_and_send_moment(request_pos).filter(|(sender, _)| *sender == node)
+        let grant_time_point = self.recording.step_end(first_grant.step, voter);
+        let Some((request_pos, _)) = self.recording.step_event(voter, grant_time_point) else { return };
+        let Some((candidate, request_time_point)) =
+            self.sender_and_send_time_point(request_pos).filter(|(sender, _)| *sender == node)
         else {
             return;
         };
         let (voter_last_term, voter_last_index) =
-            self.last_log_ids_around_step(voter, grant_moment).into_iter().min().unwrap_or_default();
-        let (last_term, index) =
-            self.last_log_ids_around_step(candidate, request_moment).into_iter().max().unwrap_or_default();
+            self.last_log_ids_around_step(voter, grant_time_point).into_iter().min().unwrap_or_default();
+        let (last_term, index) = self
+            .last_log_ids_around_step(candidate, request_time_point)
+            .into_iter()
+            .max()
+            .unwrap_or_default();
         if (voter_last_term, voter_last_index) > (last_term, index) {
-            let snapshot_index = self.recording.state(voter, grant_moment).covered;
+            let snapshot_index = self.recording.state(voter, grant_time_point).covered;
             let compaction_clause = if snapshot_index > 0 && snapshot_index == voter_last_index {
                 ", all compacted into a snapshot"
             } else {
@@ -215,13 +224,13 @@ impl Explainer<'_> {
             };
             let text = format!(
                 "{node} starts an election for term {term}{}; its log {}",
-                self.describe_election_trigger(node, request_moment),
+                self.describe_election_trigger(node, request_time_point),
                 format_log_end((index, last_term))
             );
             self.add_step_line(
                 Priority::CANDIDATE_LAST_ENTRY,
                 node,
-                request_moment,
+                request_time_point,
                 "§5.2",
                 (LineTopic::Vote, text),
             );
@@ -232,25 +241,25 @@ impl Explainer<'_> {
                     format_log_end((voter_last_index, voter_last_term))
                 ),
             );
-            self.blame_step(voter, grant_moment, "§5.4.1", text);
+            self.blame_step(voter, grant_time_point, "§5.4.1", text);
         }
     }
 
     /// Describes the message, such as a TimeoutNow, that made `node` start an election. Returns an
     /// empty string if no message triggered the election.
-    fn describe_election_trigger(&self, node: NodeId, moment: Moment) -> String {
+    fn describe_election_trigger(&self, node: NodeId, time_point: Moment) -> String {
         let event = self
             .recording
-            .step_event(node, moment)
+            .step_event(node, time_point)
             .filter(|(_, event)| matches!(event.what, RecordKind::Received(_)));
         event.map_or_else(String::new, |(_, event)| format_trigger(event))
     }
 
     /// Returns the `(term, index)` of `node`'s last log entry both before and after the step that ended
-    /// at `moment`.
-    pub(super) fn last_log_ids_around_step(&self, node: NodeId, moment: Moment) -> [(Term, Index); 2] {
-        [moment.saturating_sub(1), moment].map(|moment| {
-            let (index, term) = self.recording.last_log_id(node, moment);
+    /// at `time_point`.
+    pub(super) fn last_log_ids_around_step(&self, node: NodeId, time_point: Moment) -> [(Term, Index); 2] {
+        [time_point.saturating_sub(1), time_point].map(|time_point| {
+            let (index, term) = self.recording.last_log_id(node, time_point);
             (term, index)
         })
     }
@@ -258,27 +267,27 @@ impl Explainer<'_> {
     /// Queues follow-up explanations for a new leader that lacks the entry under investigation: where
     /// the leader's last entry came from, if that entry's higher term won the election, and what the
     /// leader holds in place of the missing entry.
-    fn queue_leader_log_explanations(&mut self, node: NodeId, term: Term, moment: Moment) {
+    fn queue_leader_log_explanations(&mut self, node: NodeId, term: Term, time_point: Moment) {
         let Some((index, entry)) = self.disputed_entry else { return };
-        let local_entry = self.recording.entry(node, index, moment);
-        let request_moment = self.vote_request_moment(node, moment).unwrap_or(moment);
-        let (last_index, last_term) = self.recording.last_log_id(node, request_moment);
+        let local_entry = self.recording.entry(node, index, time_point);
+        let request_time_point = self.vote_request_time_point(node, time_point).unwrap_or(time_point);
+        let (last_index, last_term) = self.recording.last_log_id(node, request_time_point);
         if local_entry != Some(entry) && last_term > entry.term && last_index != index {
-            self.queue_explanation(ExplainTask::EntryOrigin(node, last_index, request_moment));
+            self.queue_explanation(ExplainTask::EntryOrigin(node, last_index, request_time_point));
         }
         if local_entry.is_some_and(|local_entry| local_entry != entry && local_entry.term < term) {
-            self.queue_explanation(ExplainTask::EntryOrigin(node, index, moment));
+            self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point));
         } else if local_entry.is_none() {
             self.queue_explanation(ExplainTask::EntryLoss(node, index, 0));
         }
     }
 
-    /// Explains a vote in `term` that `voter` had erased from its disk by moment `until_moment`.
-    pub(super) fn explain_erased_vote(&mut self, voter: NodeId, term: Term, until_moment: Moment) {
+    /// Explains a vote in `term` that `voter` had erased from its disk by `until_time_point`.
+    pub(super) fn explain_erased_vote(&mut self, voter: NodeId, term: Term, until_time_point: Moment) {
         let Some(&(candidate, pos)) = self.votes_cast(voter, term).first() else { return };
         let text = format!("{voter} votes for {} in term {term}", candidate_name(voter, candidate));
         self.add_line(Priority::FIRST_VOTE_IN_TERM, pos, "§5.2", (LineTopic::Vote, text));
-        self.check_vote_cleared(voter, term, self.recording.moment_before(pos), until_moment);
+        self.check_vote_cleared(voter, term, self.recording.moment_before(pos), until_time_point);
     }
 
     pub(super) fn explain_votes(&mut self, voter: NodeId, term: Term) {
@@ -364,11 +373,11 @@ impl Explainer<'_> {
         second_vote_pos: usize,
     ) -> bool {
         let (candidate, first_vote_pos) = vote;
-        let (from_moment, to_moment) =
+        let (from_time_point, to_time_point) =
             (self.recording.moment_before(first_vote_pos), self.recording.moment_after(second_vote_pos));
         if self.report_disk_wipe(voter, first_vote_pos, second_vote_pos, &format!("its vote in term {term}"))
-            || self.check_vote_cleared(voter, term, from_moment, to_moment)
-            || self.check_term_decrease(voter, from_moment, to_moment)
+            || self.check_vote_cleared(voter, term, from_time_point, to_time_point)
+            || self.check_term_decrease(voter, from_time_point, to_time_point)
         {
             return true;
         }
@@ -401,12 +410,12 @@ impl Explainer<'_> {
         }
         // A candidate may request votes before its vote for itself is durable, as long as the candidate
         // does not count its own vote yet.
-        let election_moment = self
+        let election_time_point = self
             .recording
             .history(voter)
             .first_moment_where(0, |state| state.role == Role::Leader && state.term == term);
         let has_vote_violation = !self.recording.evidence(Property::OneVoteATerm).is_empty();
-        let must_persist_vote = candidate != voter || election_moment.is_some() || has_vote_violation;
+        let must_persist_vote = candidate != voter || election_time_point.is_some() || has_vote_violation;
         if !self.check_ignored_disk_error(voter, first_vote_pos) && must_persist_vote {
             let persistence_clause =
                 if term_was_persisted { "without persisting the vote" } else { "before persisting it" };
@@ -427,22 +436,22 @@ impl Explainer<'_> {
         &mut self,
         voter: NodeId,
         term: Term,
-        from_moment: Moment,
-        to_moment: Moment,
+        from_time_point: Moment,
+        to_time_point: Moment,
     ) -> bool {
         let recording = self.recording;
         let state_changes = recording
             .history(voter)
             .frames
             .iter()
-            .filter(|(moment, _)| (from_moment..=to_moment).contains(moment));
-        let mut previous_state = recording.state(voter, from_moment);
-        for (moment, state) in state_changes {
+            .filter(|(time_point, _)| (from_time_point..=to_time_point).contains(time_point));
+        let mut previous_state = recording.state(voter, from_time_point);
+        for (time_point, state) in state_changes {
             let same_term = (previous_state.stored_term, state.stored_term) == (term, term);
             if let Some(vote) =
                 previous_state.stored_vote.filter(|_| same_term && state.stored_vote.is_none())
             {
-                let event = recording.step_event(voter, *moment);
+                let event = recording.step_event(voter, *time_point);
                 if event.is_some_and(|(pos, record)| {
                     record.what != RecordKind::ElectionTimeout
                         && self.check_vote_erased_by_pre_vote(pos, term)
@@ -454,7 +463,7 @@ impl Explainer<'_> {
                     "{voter} clears its vote for {}{trigger_text}, although it stays in term {term}",
                     candidate_name(voter, vote)
                 );
-                self.blame_step(voter, *moment, "§5.2", text);
+                self.blame_step(voter, *time_point, "§5.2", text);
                 return true;
             }
             previous_state = *state;
@@ -462,10 +471,10 @@ impl Explainer<'_> {
         false
     }
 
-    /// Returns the running nodes that consider themselves leader at `moment`, each with its term.
-    pub(super) fn leaders_at(&self, moment: Moment) -> Vec<(NodeId, Term)> {
+    /// Returns the running nodes that consider themselves leader at `time_point`, each with its term.
+    pub(super) fn leaders_at(&self, time_point: Moment) -> Vec<(NodeId, Term)> {
         let nodes = nodes_in_mask((1 << self.recording.nodes()) - 1);
-        let states = nodes.map(|node| (node, self.recording.state(node, moment)));
+        let states = nodes.map(|node| (node, self.recording.state(node, time_point)));
         states
             .filter(|(_, state)| state.up && state.role == Role::Leader)
             .map(|(node, state)| (node, state.term))

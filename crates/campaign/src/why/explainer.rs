@@ -23,18 +23,18 @@ pub(super) enum ExplainTask {
     Election(NodeId, Term),
     /// Explain the vote, or the several votes, that the node cast in the term.
     Votes(NodeId, Term),
-    /// Explain why the node considered the index committed at the given moment.
+    /// Explain why the node considered the index committed at the given time point.
     Commit(NodeId, Index, Moment),
-    /// Explain where the entry came from that the node held at the index at the given moment.
+    /// Explain where the entry came from that the node held at the index at the given time point.
     EntryOrigin(NodeId, Index, Moment),
-    /// Explain how the node lost its entry at the index after the given moment.
+    /// Explain how the node lost its entry at the index after the given time point.
     EntryLoss(NodeId, Index, Moment),
-    /// Explain why the node had applied the entry at the index by the given moment.
+    /// Explain why the node had applied the entry at the index by the given time point.
     EntryApply(NodeId, Index, Moment),
-    /// Explain how the node, by the given moment, restored its state machine from the snapshot at the
+    /// Explain how the node, by the given time point, restored its state machine from the snapshot at the
     /// index.
     SnapshotRestore(NodeId, Index, Moment),
-    /// Explain how the node, by the given moment, came to write the snapshot at the index.
+    /// Explain how the node, by the given time point, came to write the snapshot at the index.
     SnapshotWrite(NodeId, Index, Moment),
     /// Explain the response that a client received for the command.
     ClientResponse(Command),
@@ -92,10 +92,10 @@ pub(super) struct Explainer<'a> {
     pub(super) lines: Vec<RankedLine>,
     /// Whether the failure depends on how the nodes measure time, so that clock faults matter.
     pub(super) depends_on_clocks: bool,
-    /// The `(node, moment)` pairs at which a node's cluster configuration affected the failure. Each of
+    /// The `(node, time point)` pairs at which a node's cluster configuration affected the failure. Each of
     /// these configurations is later checked against the node's log.
     pub(super) configs_to_check: Vec<(NodeId, Moment)>,
-    /// A step that counted a quorum using an outdated cluster configuration, as `(node, moment,
+    /// A step that counted a quorum using an outdated cluster configuration, as `(node, time point,
     /// description)`. This step is blamed only if no other step is.
     pub(super) stale_config_step: Option<(NodeId, Moment, String)>,
     /// The trace position and description of each step in which a follower acknowledged entries that
@@ -166,23 +166,23 @@ impl<'a> Explainer<'a> {
             match task {
                 ExplainTask::Election(node, term) => self.explain_election(node, term),
                 ExplainTask::Votes(node, term) => self.explain_votes(node, term),
-                ExplainTask::Commit(node, index, until_moment) => {
-                    self.explain_commit(node, index, until_moment)
+                ExplainTask::Commit(node, index, until_time_point) => {
+                    self.explain_commit(node, index, until_time_point)
                 }
-                ExplainTask::EntryOrigin(node, index, until_moment) => {
-                    self.explain_entry_origin(node, index, until_moment)
+                ExplainTask::EntryOrigin(node, index, until_time_point) => {
+                    self.explain_entry_origin(node, index, until_time_point)
                 }
-                ExplainTask::EntryLoss(node, index, after_moment) => {
-                    self.explain_lost_entry(node, index, after_moment)
+                ExplainTask::EntryLoss(node, index, after_time_point) => {
+                    self.explain_lost_entry(node, index, after_time_point)
                 }
-                ExplainTask::EntryApply(node, index, until_moment) => {
-                    self.explain_apply(node, index, until_moment)
+                ExplainTask::EntryApply(node, index, until_time_point) => {
+                    self.explain_apply(node, index, until_time_point)
                 }
-                ExplainTask::SnapshotRestore(node, index, until_moment) => {
-                    self.explain_snapshot_restore(node, index, until_moment)
+                ExplainTask::SnapshotRestore(node, index, until_time_point) => {
+                    self.explain_snapshot_restore(node, index, until_time_point)
                 }
-                ExplainTask::SnapshotWrite(node, index, until_moment) => {
-                    self.explain_snapshot_write(node, index, until_moment)
+                ExplainTask::SnapshotWrite(node, index, until_time_point) => {
+                    self.explain_snapshot_write(node, index, until_time_point)
                 }
                 ExplainTask::ClientResponse(command) => self.explain_response(command),
             }
@@ -190,33 +190,33 @@ impl<'a> Explainer<'a> {
         self.causal_depth = 0;
     }
 
-    /// Adds an explanation line, without blame, about the step that `node` finished at `moment`.
+    /// Adds an explanation line, without blame, about the step that `node` finished at `time_point`.
     pub(super) fn add_step_line(
         &mut self,
         priority: Priority,
         node: NodeId,
-        moment: Moment,
+        time_point: Moment,
         paper_section: &'static str,
         text: impl Into<LineText>,
     ) {
         self.add_or_merge_line(
             Some(priority),
-            self.step_start_location(node, moment),
+            self.step_start_location(node, time_point),
             paper_section,
             text.into(),
         );
     }
 
-    /// Adds an explanation line that blames the step that `node` finished at `moment` for breaking a
+    /// Adds an explanation line that blames the step that `node` finished at `time_point` for breaking a
     /// Raft rule.
     pub(super) fn blame_step(
         &mut self,
         node: NodeId,
-        moment: Moment,
+        time_point: Moment,
         paper_section: &'static str,
         text: impl Into<LineText>,
     ) {
-        self.add_or_merge_line(None, self.step_start_location(node, moment), paper_section, text.into());
+        self.add_or_merge_line(None, self.step_start_location(node, time_point), paper_section, text.into());
     }
 
     /// Adds an explanation line, without blame, about the trace record at position `pos`.
@@ -241,14 +241,15 @@ impl<'a> Explainer<'a> {
         self.add_or_merge_line(None, self.line_location_of_record(pos), paper_section, text.into());
     }
 
-    /// Returns the trace position and location of the event that began the step which `node` finished
-    /// at `moment`. If it finished no step then, returns those of `moment` itself.
-    fn step_start_location(&self, node: NodeId, moment: Moment) -> (usize, At) {
-        match self.recording.step_event(node, moment) {
+    /// Returns the trace position, time and step number of the event that began the step which `node`
+    /// finished at `time_point`. If the node finished no step then, returns those of `time_point` itself.
+    fn step_start_location(&self, node: NodeId, time_point: Moment) -> (usize, At) {
+        match self.recording.step_event(node, time_point) {
             Some((pos, event)) => (pos, location_of(event)),
-            None => {
-                (self.recording.trace_len(moment).saturating_sub(1), self.recording.location(node, moment))
-            }
+            None => (
+                self.recording.trace_len(time_point).saturating_sub(1),
+                self.recording.location(node, time_point),
+            ),
         }
     }
 
@@ -341,9 +342,11 @@ impl<'a> Explainer<'a> {
     }
 
     /// Returns a clause, such as ` on an election timeout`, that names the event that triggered the
-    /// step that `node` finished at `moment`.
-    pub(super) fn describe_trigger(&self, node: NodeId, moment: Moment) -> String {
-        self.recording.step_event(node, moment).map_or_else(String::new, |(_, event)| format_trigger(event))
+    /// step that `node` finished at `time_point`.
+    pub(super) fn describe_trigger(&self, node: NodeId, time_point: Moment) -> String {
+        self.recording
+            .step_event(node, time_point)
+            .map_or_else(String::new, |(_, event)| format_trigger(event))
     }
 
     /// Iterates over the trace records from position `from_pos` up to but excluding `to_pos`, with their
@@ -359,33 +362,38 @@ impl<'a> Explainer<'a> {
         (from_pos..to_pos).zip(&records[from_pos..to_pos])
     }
 
-    /// Iterates over the other members of `leader`'s cluster configuration at `moment`: the nodes to
+    /// Iterates over the other members of `leader`'s cluster configuration at `time_point`: the nodes to
     /// which the leader must replicate.
-    pub(super) fn peers(&self, leader: NodeId, moment: Moment) -> impl Iterator<Item = NodeId> + use<> {
-        nodes_in_mask(self.recording.state(leader, moment).members.all_nodes() & !leader.bit())
+    pub(super) fn peers(&self, leader: NodeId, time_point: Moment) -> impl Iterator<Item = NodeId> + use<> {
+        nodes_in_mask(self.recording.state(leader, time_point).members.all_nodes() & !leader.bit())
     }
 
     pub(super) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         self.recording.node_ids()
     }
 
-    /// Iterates, in order, over the recorded moments at which `node` finished a step.
-    pub(super) fn step_end_moments(&self, node: NodeId) -> impl DoubleEndedIterator<Item = Moment> + use<'a> {
-        let moments = self.recording.moments().iter().enumerate();
+    /// Iterates, in order, over the recorded time points at which `node` finished a step.
+    pub(super) fn step_end_time_points(
+        &self,
+        node: NodeId,
+    ) -> impl DoubleEndedIterator<Item = Moment> + use<'a> {
+        let time_points = self.recording.moments().iter().enumerate();
         let is_step_of_node = move |ended_step: Option<(u32, NodeId)>| {
             ended_step.is_some_and(|(_, step_node)| step_node == node)
         };
-        moments.filter(move |(_, moment_info)| is_step_of_node(moment_info.ended)).map(|(moment, _)| moment)
+        time_points
+            .filter(move |(_, time_point_info)| is_step_of_node(time_point_info.ended))
+            .map(|(time_point, _)| time_point)
     }
 
-    /// Given the trace position at which a message arrived, returns the sender and the moment at which
-    /// the sending step ended. If that step never ended, the moment is the first one after the step
+    /// Given the trace position at which a message arrived, returns the sender and the time point at which
+    /// the sending step ended. If that step never ended, the time point is the first one after the step
     /// began.
-    pub(super) fn sender_and_send_moment(&self, arrival_pos: usize) -> Option<(NodeId, Moment)> {
+    pub(super) fn sender_and_send_time_point(&self, arrival_pos: usize) -> Option<(NodeId, Moment)> {
         let send_pos = self.recording.trace().send_pos(arrival_pos)?;
         let record = &self.recording.trace().records()[send_pos];
-        let moment = self.recording.step_end(record.step, record.node);
-        Some((record.node, moment))
+        let time_point = self.recording.step_end(record.step, record.node);
+        Some((record.node, time_point))
     }
 }
 

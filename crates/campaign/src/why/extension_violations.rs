@@ -14,8 +14,8 @@ use whitewater_sim::trace::{Record, RecordKind};
 /// corrupt snapshot.
 const MAX_SHOWN_SNAPSHOT_CHUNKS: usize = 6;
 
-/// The contents of an explanation line that blames a step: the section of the Raft paper or thesis
-/// that states the broken rule, the line's topic, and the line's text.
+/// The contents of an explanation line that blames a step, as `(section, topic, text)`. The section is
+/// the part of the Raft paper or thesis that states the broken rule.
 type BlameDescription = (&'static str, LineTopic, String);
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "each function selects the statements of one feature")]
@@ -23,17 +23,17 @@ impl Explainer<'_> {
     /// Explains a violation in a Raft extension (membership changes, pre-vote, leadership transfer,
     /// snapshots or reads) for which the checker has identified the faulty step. Returns false for any
     /// other violation.
-    pub(super) fn explain_raft_feature_violation(&mut self, finding: &Finding) -> bool {
-        let Some((pos, event)) = self.recording.trace().step_start(finding.at.step) else { return false };
-        let evidence = self.recording.evidence(finding.property);
-        let moment = self.recording.step_end(event.step, event.node);
+    pub(super) fn explain_raft_feature_violation(&mut self, violation: &Finding) -> bool {
+        let Some((pos, event)) = self.recording.trace().step_start(violation.at.step) else { return false };
+        let evidence = self.recording.evidence(violation.property);
+        let time_point = self.recording.step_end(event.step, event.node);
         let uses_wrong_config = evidence
             .iter()
             .any(|evidence_item| matches!(evidence_item.says, Statement::UsesOtherMembers { .. }));
-        if uses_wrong_config && self.check_configuration(event.node, moment) {
+        if uses_wrong_config && self.check_configuration(event.node, time_point) {
             return true;
         }
-        let blame_describers = [
+        let violation_formatters = [
             Self::describe_membership_blame,
             Self::describe_election_blame,
             Self::describe_snapshot_blame,
@@ -41,7 +41,7 @@ impl Explainer<'_> {
         ];
         let mut evidence_pairs = evidence.iter().zip(evidence.iter().rev());
         let blame_description = evidence_pairs.find_map(|(evidence_item, other_evidence)| {
-            blame_describers
+            violation_formatters
                 .iter()
                 .find_map(|describe_blame| describe_blame(self, pos, evidence_item.says, other_evidence))
         });
@@ -85,11 +85,11 @@ impl Explainer<'_> {
             AcknowledgedMembers, ChangedMembers, CommittedMembers, DisjointQuorums, UsesOtherMembers,
         };
         let event = self.record_at(pos);
-        let (node, moment) = (event.node, self.recording.step_end(event.step, event.node));
+        let (node, time_point) = (event.node, self.recording.step_end(event.step, event.node));
         let (topic, text) = match (statement, other_evidence.says) {
             (AcknowledgedMembers { members }, CommittedMembers { .. }) => {
-                if let Some((index, _)) = self.latest_config(node, Index::MAX, moment) {
-                    self.add_config_append_line(node, index, moment);
+                if let Some((index, _)) = self.latest_config(node, Index::MAX, time_point) {
+                    self.add_config_append_line(node, index, time_point);
                 }
                 (
                     LineTopic::Other,
@@ -97,7 +97,7 @@ impl Explainer<'_> {
                 )
             }
             (ChangedMembers { index, members, .. }, DisjointQuorums { previous: previous_config, .. }) => {
-                let previous_config = self.describe_config(node, previous_config, moment);
+                let previous_config = self.describe_config(node, previous_config, time_point);
                 let text = format!(
                     "{node} appends entry {index} ({members}) directly after {previous_config}; their quorums \
                      need not overlap"
@@ -163,13 +163,12 @@ impl Explainer<'_> {
         let Record { node, step, .. } = *self.record_at(pos);
         match (statement, other_evidence.says) {
             (SnapshotMembers { index, members }, MembersAt { .. }) => {
-                let moment = self.recording.step_end(step, node);
+                let time_point = self.recording.step_end(step, node);
                 let config_entries =
-                    [index, Index::MAX].map(|max_index| self.latest_config(node, max_index, moment));
-                config_entries
-                    .into_iter()
-                    .flatten()
-                    .for_each(|(config_index, _)| self.add_config_append_line(node, config_index, moment));
+                    [index, Index::MAX].map(|max_index| self.latest_config(node, max_index, time_point));
+                config_entries.into_iter().flatten().for_each(|(config_index, _)| {
+                    self.add_config_append_line(node, config_index, time_point)
+                });
                 Some((
                     "§7",
                     LineTopic::Snapshot,

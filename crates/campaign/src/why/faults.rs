@@ -135,9 +135,9 @@ impl Explainer<'_> {
     }
 
     /// Adds an explanation line for the crash or pause, if any, that keeps `node` from replying at
-    /// `moment`.
-    pub(super) fn add_node_outage_line(&mut self, node: NodeId, moment: Moment) {
-        let end_pos = self.recording.trace_len(moment);
+    /// `time_point`.
+    pub(super) fn add_node_outage_line(&mut self, node: NodeId, time_point: Moment) {
+        let end_pos = self.recording.trace_len(time_point);
         let ongoing_fault_pos = |start_kind, end_kind| {
             self.last_record_pos(node, start_kind, 0, end_pos)
                 .filter(|pos| self.first_record_pos(node, end_kind, *pos, end_pos).is_none())
@@ -268,8 +268,9 @@ impl Explainer<'_> {
             ),
             _ => format!(" and loses {lost_write_count} of {unsynced_count} separate unsynced writes"),
         };
-        // If every unsynced write was lost, the line for the restart already shows the missing term and
-        // entries. The list is then needed only for metadata keys, which appear in backticks.
+        // If the crash lost every unsynced write, the explanation line for the restart already shows
+        // the missing term and entries. List the lost writes then only if they include a metadata key,
+        // which their text shows in backticks.
         let should_list_writes =
             kept_write_count > 0 || write_texts.iter().any(|write_text| write_text.contains('`'));
         if !should_list_writes || unsynced_count > MAX_LISTED_WRITES {

@@ -19,17 +19,17 @@ impl Explainer<'_> {
     /// Explains a violated protocol invariant, unless the violating step is already blamed. A secondary
     /// violation (`is_primary_failure` is false) is also skipped if another step is blamed and the explanation does
     /// not mention the violating step.
-    pub(super) fn explain_invariant(&mut self, finding: &Finding, is_primary_failure: bool) {
-        let evidence = self.recording.evidence(finding.property);
+    pub(super) fn explain_invariant(&mut self, violation: &Finding, is_primary_failure: bool) {
+        let evidence = self.recording.evidence(violation.property);
         // A removed leader should have stepped down on learning of its removal, so blame the step in which
         // it learned.
         let location = match evidence {
             [removal_evidence, Evidence { says: Statement::Leads { .. }, .. }]
-                if finding.property == Property::OnlyVotersLead =>
+                if violation.property == Property::OnlyVotersLead =>
             {
                 removal_evidence.at
             }
-            _ => finding.at,
+            _ => violation.at,
         };
         let is_step_mentioned = self.lines_of_step(location.step).next().is_some();
         let has_blamed_step = self.has_blamed_step();
@@ -38,19 +38,19 @@ impl Explainer<'_> {
         {
             return;
         }
-        if self.explain_raft_feature_violation(finding) {
+        if self.explain_raft_feature_violation(violation) {
             return;
         }
         let Some((pos, _)) = self.recording.trace().step_start(location.step) else { return };
-        let paper_section = finding.property.paper_section();
+        let paper_section = violation.property.paper_section();
         // The following kinds of violation are the fault of the violating node alone, so its step is
         // blamed. Any other violation may result from what other nodes did.
-        let local_violation = self
+        let single_node_violation_text = self
             .describe_index_violation(evidence, location)
             .or_else(|| self.describe_election_violation(evidence, location))
             .or_else(|| self.describe_leadership_violation(evidence, location))
             .or_else(|| self.describe_membership_violation(evidence, location));
-        if let Some(text) = local_violation {
+        if let Some(text) = single_node_violation_text {
             self.blame_record(pos, paper_section, text);
         } else if is_step_mentioned
             || has_blamed_step
@@ -58,12 +58,12 @@ impl Explainer<'_> {
         {
             // Add no line: the failure report already states the violation, and the explanation so far gives
             // its cause.
-        } else if finding.property == Property::PersistBeforeSend {
+        } else if violation.property == Property::PersistBeforeSend {
             self.describe_unpersisted_send(pos)
                 .into_iter()
                 .for_each(|text| self.add_line(Priority::INVARIANT_VIOLATION, pos, paper_section, text));
         } else if let Some(checker_message) =
-            finding.facts.last().filter(|checker_message| checker_message.at.step == location.step)
+            violation.facts.last().filter(|checker_message| checker_message.at.step == location.step)
         {
             self.add_line(Priority::INVARIANT_VIOLATION, pos, paper_section, checker_message.text.clone());
         }
@@ -242,16 +242,16 @@ impl Explainer<'_> {
         use Statement::{ChangedMembers, HadCommittedOnly, HadNothingOfItsTerm, KnewMembers};
         use Statement::{Leads, ReturnsToMembers, Stood, UsesMembers};
         let (first, last, node) = (evidence.first()?, evidence.last()?, at.node);
-        let moment = self.recording.step_end(at.step, node);
+        let time_point = self.recording.step_end(at.step, node);
         let describe_removal = |members: Membership| {
             let node_status = if members.learners & node.bit() == 0 { "not a member" } else { "a learner" };
             format!("{node} is {node_status} in its committed configuration ({members})")
         };
         Some(match (first.says, last.says) {
             (ChangedMembers { index, members, .. }, HadCommittedOnly { index: commit_index }) => {
-                let pending_config = self.latest_config(node, index - 1, moment);
+                let pending_config = self.latest_config(node, index - 1, time_point);
                 pending_config.into_iter().for_each(|(index, _)| {
-                    self.queue_explanation(ExplainTask::EntryOrigin(node, index, moment))
+                    self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point))
                 });
                 let pending_text = pending_config
                     .map_or_else(String::new, |(index, members)| format!(", entry {index} ({members}),"));
@@ -293,8 +293,8 @@ impl Explainer<'_> {
                 (LineTopic::Other, self.explain_config_not_in_log(at, members))
             }
             (_, ReturnsToMembers { members, from: config_in_log, index }) => {
-                self.queue_explanation(ExplainTask::EntryOrigin(node, index, moment));
-                let state = self.recording.state(node, moment);
+                self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point));
+                let state = self.recording.state(node, time_point);
                 let snapshot_text = self.describe_step_snapshot(at);
                 (
                     LineTopic::Other,
@@ -329,14 +329,15 @@ impl Explainer<'_> {
     /// Describes a node that uses a cluster configuration that is not in its log. If the node deleted
     /// the configuration entry, also queues an explanation of the deletion.
     fn explain_config_not_in_log(&mut self, at: At, members: Membership) -> String {
-        let (node, previous_moment) = (at.node, self.recording.step_end(at.step, at.node).saturating_sub(1));
+        let (node, previous_time_point) =
+            (at.node, self.recording.step_end(at.step, at.node).saturating_sub(1));
         match self
-            .latest_config(node, Index::MAX, previous_moment)
+            .latest_config(node, Index::MAX, previous_time_point)
             .filter(|(_, previous_config)| *previous_config == members)
         {
             Some((index, _)) => {
-                self.queue_explanation(ExplainTask::EntryOrigin(node, index, previous_moment));
-                self.queue_explanation(ExplainTask::EntryLoss(node, index, previous_moment));
+                self.queue_explanation(ExplainTask::EntryOrigin(node, index, previous_time_point));
+                self.queue_explanation(ExplainTask::EntryLoss(node, index, previous_time_point));
                 format!("{node} keeps using {members} from the deleted entry {index}")
             }
             None => format!("{node} uses {members}, a configuration that is not in its log"),

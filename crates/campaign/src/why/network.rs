@@ -23,7 +23,7 @@ impl Explainer<'_> {
             if !begins_step(self.record_at(ranked_line.trace_pos).what) {
                 continue;
             }
-            let is_leader = |moment| self.recording.state(node, moment).role == Role::Leader;
+            let is_leader = |time_point| self.recording.state(node, time_point).role == Role::Leader;
             if ranked_line.topic == LineTopic::Election {
                 // Lost messages explain why the new leader stopped hearing from earlier leaders.
                 let is_sent_by_leader = |pos: &usize| {

@@ -18,15 +18,15 @@ impl Explainer<'_> {
     /// Explains a message that a node sent before persisting the state that the message depends on.
     /// Either the sender wrongly believed that the state was durable, or the sender did not wait for
     /// the fsync.
-    pub(super) fn explain_unpersisted_send(&mut self, finding: &Finding) {
-        let (node, step) = (finding.at.node, finding.at.step);
+    pub(super) fn explain_unpersisted_send(&mut self, violation: &Finding) {
+        let (node, step) = (violation.at.node, violation.at.step);
         let Some((pos, _)) = self.recording.trace().step_start(step) else { return };
         let Some(text) = self.describe_unpersisted_send(pos) else { return };
         if self.check_ignored_disk_error(node, pos + 1) || self.check_recovered_state(node, pos + 1) {
             return self.add_line(Priority::UNPERSISTED_STATE, pos, "figure 2", text);
         }
         self.report_unpersisted_term(node, step);
-        self.blame_record(pos, finding.property.paper_section(), text);
+        self.blame_record(pos, violation.property.paper_section(), text);
     }
 
     /// Describes the message that was sent before its term, vote or entries were durable (the property
@@ -86,14 +86,14 @@ impl Explainer<'_> {
     /// trace position of the sending step.
     pub(super) fn describe_unpersisted_ack(&mut self, pos: usize, index: Index, receiver: NodeId) -> String {
         let (recording, event) = (self.recording, self.record_at(pos));
-        let (node, moment) = (event.node, recording.step_end(event.step, event.node));
+        let (node, time_point) = (event.node, recording.step_end(event.step, event.node));
         if event.what == RecordKind::Received(Kind::InstallSnapshot) {
             return format!("{node} acks {receiver}'s snapshot at index {index} before persisting it");
         }
         self.report_write_during_fsync(pos, index);
         let (memory_log, disk_log) = (
-            recording.history(node).memory.entries_at(moment),
-            recording.history(node).disk.entries_at(moment),
+            recording.history(node).memory.entries_at(time_point),
+            recording.history(node).disk.entries_at(time_point),
         );
         let mismatch = (1..=index)
             .zip(memory_log.iter().zip(disk_log))
@@ -104,13 +104,13 @@ impl Explainer<'_> {
                 format_optional_entry(mismatch_index, Some(*memory_entry)),
                 format_optional_entry(mismatch_index, Some(stored_entry))
             ),
-            None if recording.step_event(node, moment).is_some()
-                && recording.state(node, moment).last_index < index =>
+            None if recording.step_event(node, time_point).is_some()
+                && recording.state(node, time_point).last_index < index =>
             {
                 format!(
                     "{node} acks index {index}{}, but its log only reaches index {}",
-                    self.describe_trigger(node, moment),
-                    recording.state(node, moment).last_index
+                    self.describe_trigger(node, time_point),
+                    recording.state(node, time_point).last_index
                 )
             }
             None => format!("{node} acks entry {index} to {receiver} before persisting it"),
@@ -160,22 +160,22 @@ impl Explainer<'_> {
         let recording = self.recording;
         let step_end = recording.step_end(step, node);
         let term = recording.state(node, step_end).term;
-        let is_same_term = |moment: &Moment| recording.state(node, *moment).term == term;
-        let term_start_moment = self
-            .step_end_moments(node)
+        let is_same_term = |time_point: &Moment| recording.state(node, *time_point).term == term;
+        let term_start_time_point = self
+            .step_end_time_points(node)
             .rev()
-            .skip_while(|moment| *moment > step_end)
+            .skip_while(|time_point| *time_point > step_end)
             .take_while(is_same_term)
             .last();
-        let Some(term_start_moment) =
-            term_start_moment.filter(|term_start_moment| *term_start_moment < step_end)
+        let Some(term_start_time_point) =
+            term_start_time_point.filter(|term_start_time_point| *term_start_time_point < step_end)
         else {
             return;
         };
-        let stored_term = recording.state(node, term_start_moment).stored_term;
+        let stored_term = recording.state(node, term_start_time_point).stored_term;
         if stored_term < term {
             let text = format!("{node} moves to term {term}, with term {stored_term} still on disk");
-            self.add_step_line(Priority::UNPERSISTED_STATE, node, term_start_moment, "figure 2", text);
+            self.add_step_line(Priority::UNPERSISTED_STATE, node, term_start_time_point, "figure 2", text);
         }
     }
 
@@ -186,8 +186,8 @@ impl Explainer<'_> {
         let Some((start_pos, record)) = self.records(0, pos).rfind(|(_, record)| is_start(record)) else {
             return false;
         };
-        let moment = self.recording.step_end(record.step, node);
-        let state = self.recording.state(node, moment);
+        let time_point = self.recording.step_end(record.step, node);
+        let state = self.recording.state(node, time_point);
         let (last_index, stored_last_index) = (state.last_index, record.event().log_index());
         // A node may write a term or entries during startup, for example to bootstrap. Such state is new
         // rather than recovered, so it need not have been on disk.
@@ -208,7 +208,7 @@ impl Explainer<'_> {
             )
         } else if last_index > stored_last_index
             && !writes_log
-            && self.recording.stored_entry(node, last_index, moment).is_none()
+            && self.recording.stored_entry(node, last_index, time_point).is_none()
         {
             format!(
                 "{node} recovers a log up to index {last_index}, but only {stored_last_index} entries are intact on disk"

@@ -56,8 +56,8 @@ impl Explainer<'_> {
     /// Neither step is blamed: the in-memory votedFor is not recorded, so either step may have cleared
     /// the vote.
     pub(super) fn check_vote_erased_by_pre_vote(&mut self, pos: usize, term: Term) -> bool {
-        let (event, previous_moment) = (self.record_at(pos), self.recording.moment_before(pos));
-        let (node, state) = (event.node, self.recording.state(event.node, previous_moment));
+        let (event, previous_time_point) = (self.record_at(pos), self.recording.moment_before(pos));
+        let (node, state) = (event.node, self.recording.state(event.node, previous_time_point));
         let Some(vote) = state.stored_vote.filter(|_| state.stored_term == term) else { return false };
         let write_pos = self.last_record_pos(node, RecordKind::Wrote, 0, pos);
         let since_pos = write_pos.max(self.last_record_pos(node, RecordKind::Started, 0, pos)).unwrap_or(0);

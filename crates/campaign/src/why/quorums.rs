@@ -30,17 +30,17 @@ impl Explainer<'_> {
     }
 
     /// Returns the cluster configuration under which `node` counted a quorum in the step that ended at
-    /// `moment`. If the step changed the configuration, returns the old configuration if `counted_mask` is a
-    /// quorum in it, and the new one otherwise.
+    /// `time_point`. If the step changed the configuration, returns the old configuration if
+    /// `counted_mask` is a quorum in it, and the new one otherwise.
     pub(super) fn config_for_counting_quorum(
         &self,
         quorum_kind: QuorumKind,
         node: NodeId,
-        moment: Moment,
+        time_point: Moment,
         counted_mask: u64,
     ) -> Membership {
-        let [config_before, config_after] =
-            [moment.saturating_sub(1), moment].map(|moment| self.recording.state(node, moment).members);
+        let [config_before, config_after] = [time_point.saturating_sub(1), time_point]
+            .map(|time_point| self.recording.state(node, time_point).members);
         if self.is_quorum(quorum_kind, config_before, counted_mask) { config_before } else { config_after }
     }
 }

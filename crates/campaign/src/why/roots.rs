@@ -26,7 +26,7 @@ impl Explainer<'_> {
         }
         let verdict = self.verdict;
         match verdict.violations().next() {
-            Some(finding) => self.explain_violation(finding),
+            Some(violation) => self.explain_violation(violation),
             None if verdict.stalled.is_some() => self.explain_stall(),
             None if verdict.outcome() == Outcome::Unmet => {
                 if verdict.settling != RecoveryOutcome::Settled {
@@ -51,7 +51,7 @@ impl Explainer<'_> {
         }
         let verdict = self.verdict;
         let first_violation = verdict.violations().next();
-        let end_time = first_violation.map_or(u64::MAX, |finding| finding.at.time);
+        let end_time = first_violation.map_or(u64::MAX, |violation| violation.at.time);
         for violation in verdict
             .early
             .iter()
@@ -68,26 +68,26 @@ impl Explainer<'_> {
         }
     }
 
-    fn explain_violation(&mut self, finding: &Finding) {
-        if self.explain_raft_feature_violation(finding) {
+    fn explain_violation(&mut self, violation: &Finding) {
+        if self.explain_raft_feature_violation(violation) {
             return;
         }
-        let evidence = self.recording.evidence(finding.property);
-        match finding.property {
+        let evidence = self.recording.evidence(violation.property);
+        match violation.property {
             Property::LeaderCompleteness => self.explain_leader_completeness(evidence),
             Property::StateMachineSafety => self.explain_state_machine_safety(evidence),
             Property::LogMatching => self.explain_log_matching(evidence),
             Property::AcknowledgedMeansKept | Property::CommitDurability => {
-                self.explain_non_durable_commit(finding, evidence)
+                self.explain_non_durable_commit(violation, evidence)
             }
             Property::Linearizability | Property::LogOrder => self.explain_client_responses(evidence),
             Property::ExactlyOnce => self.explain_exactly_once(evidence),
             Property::OneVoteATerm | Property::PersistBeforeSend | Property::TermsGoUp => {
-                self.explain_hard_state_violation(finding, evidence)
+                self.explain_hard_state_violation(violation, evidence)
             }
             Property::Monotonicity => self.check_index_regression(
-                finding.at.node,
-                self.recording.step_end(finding.at.step, finding.at.node),
+                violation.at.node,
+                self.recording.step_end(violation.at.step, violation.at.node),
             ),
             Property::ElectionSafety
             | Property::ElectedByAQuorum
@@ -107,17 +107,17 @@ impl Explainer<'_> {
             | Property::ChangeAfterOwnCommit
             | Property::OnlyVotersLead
             | Property::MembersFromLog
-            | Property::StepsDownInTime => self.explain_invariant(finding, true),
+            | Property::StepsDownInTime => self.explain_invariant(violation, true),
             Property::Progress => self.explain_stall(),
-            Property::Panicked | Property::Audit => self.explain_failing_step(finding),
+            Property::Panicked | Property::Audit => self.explain_failing_step(violation),
         }
     }
 
-    /// If this item of a violation report describes an election, commit, truncation or snapshot, queues
-    /// that event to be explained.
+    /// If this piece of the checker's evidence for a violation describes an election, commit,
+    /// truncation or snapshot, queues that event to be explained.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these statements are claims")]
     fn enqueue_task_for_evidence(&mut self, evidence_item: &Evidence) {
-        let (node, moment) = (evidence_item.at.node, self.evidence_moment(evidence_item));
+        let (node, time_point) = (evidence_item.at.node, self.evidence_time_point(evidence_item));
         match evidence_item.says {
             Statement::Leads { term }
             | Statement::GrantedBy { term, .. }
@@ -126,24 +126,24 @@ impl Explainer<'_> {
                 self.queue_explanation(ExplainTask::EntryLoss(
                     node,
                     first_changed_index,
-                    moment.saturating_sub(1),
+                    time_point.saturating_sub(1),
                 ));
             }
             Statement::LeaderCommitted { index, .. } | Statement::CommittedBefore { index, .. } => {
-                self.queue_explanation(ExplainTask::Commit(node, index, moment))
+                self.queue_explanation(ExplainTask::Commit(node, index, time_point))
             }
             Statement::WritesSnapshot { index } => {
-                self.queue_explanation(ExplainTask::SnapshotWrite(node, index, moment))
+                self.queue_explanation(ExplainTask::SnapshotWrite(node, index, time_point))
             }
             Statement::RestoresSnapshot { index } => {
-                self.queue_explanation(ExplainTask::SnapshotRestore(node, index, moment))
+                self.queue_explanation(ExplainTask::SnapshotRestore(node, index, time_point))
             }
             _ => {}
         }
     }
 
-    /// Returns the moment at which the step that this item of a violation report refers to ended.
-    fn evidence_moment(&self, evidence_item: &Evidence) -> Moment {
+    /// Returns the time point at which the step cited by this piece of the checker's evidence ended.
+    fn evidence_time_point(&self, evidence_item: &Evidence) -> Moment {
         self.recording.step_end(evidence_item.at.step, evidence_item.at.node)
     }
 
@@ -153,9 +153,9 @@ impl Explainer<'_> {
         &mut self,
         node: NodeId,
         index: Index,
-        moment: Moment,
+        time_point: Moment,
     ) -> Option<(Index, Entry)> {
-        let log_entry = self.recording.entry(node, index, moment)?;
+        let log_entry = self.recording.entry(node, index, time_point)?;
         self.disputed_entry = Some((index, log_entry));
         self.disputed_entry
     }
@@ -165,29 +165,29 @@ impl Explainer<'_> {
     fn explain_leader_completeness(&mut self, evidence: &[Evidence]) {
         let mut leader = None;
         for evidence_item in evidence {
-            let (node, moment) = (evidence_item.at.node, self.evidence_moment(evidence_item));
+            let (node, time_point) = (evidence_item.at.node, self.evidence_time_point(evidence_item));
             match evidence_item.says {
                 Statement::CommittedIn { index, .. } => {
-                    self.set_investigated_entry(node, index, moment);
-                    self.queue_explanation(ExplainTask::Commit(node, index, moment));
+                    self.set_investigated_entry(node, index, time_point);
+                    self.queue_explanation(ExplainTask::Commit(node, index, time_point));
                 }
-                Statement::LeadsWithout { term, .. } => leader = Some((node, term, moment)),
+                Statement::LeadsWithout { term, .. } => leader = Some((node, term, time_point)),
                 _ => {}
             }
         }
-        if let Some((node, term, moment)) = leader {
+        if let Some((node, term, time_point)) = leader {
             self.queue_explanation(ExplainTask::Election(node, term));
-            self.enqueue_if_entry_lost(node, moment);
+            self.enqueue_if_entry_lost(node, time_point);
         }
     }
 
     /// If `node` lacks the entry that the violation is about, in memory or on disk, queues an
     /// explanation of how the node lost the entry.
-    pub(super) fn enqueue_if_entry_lost(&mut self, node: NodeId, moment: Moment) {
+    pub(super) fn enqueue_if_entry_lost(&mut self, node: NodeId, time_point: Moment) {
         let Some((index, log_entry)) = self.disputed_entry else { return };
         let log_entry = Some(log_entry);
-        if self.recording.entry(node, index, moment) != log_entry
-            || self.recording.stored_entry(node, index, moment) != log_entry
+        if self.recording.entry(node, index, time_point) != log_entry
+            || self.recording.stored_entry(node, index, time_point) != log_entry
         {
             self.queue_explanation(ExplainTask::EntryLoss(node, index, 0));
         }
@@ -198,24 +198,25 @@ impl Explainer<'_> {
         evidence.iter().for_each(|evidence_item| self.enqueue_task_for_evidence(evidence_item));
         let applied_entries = evidence.iter().filter_map(|evidence_item| {
             let Statement::Applied { index, .. } = evidence_item.says else { return None };
-            Some((evidence_item.at.node, index, self.evidence_moment(evidence_item)))
+            Some((evidence_item.at.node, index, self.evidence_time_point(evidence_item)))
         });
         let applied_entries: Vec<(NodeId, Index, Moment)> = applied_entries.collect();
         self.explain_dedup_mismatch(evidence);
-        let entry_of =
-            |(node, index, moment): (NodeId, Index, Moment)| self.recording.entry(node, index, moment);
-        let entries: Vec<Option<Entry>> = applied_entries.iter().copied().map(entry_of).collect();
+        let applied_entry_of = |(node, index, time_point): (NodeId, Index, Moment)| {
+            self.recording.entry(node, index, time_point)
+        };
+        let entries: Vec<Option<Entry>> = applied_entries.iter().copied().map(applied_entry_of).collect();
         let entries_differ = entries.first() != entries.last();
         if let ([Some(_), Some(_)], true) = (&entries[..], entries_differ) {
-            let (node, index, moment) = applied_entries[0];
-            self.set_investigated_entry(node, index, moment);
+            let (node, index, time_point) = applied_entries[0];
+            self.set_investigated_entry(node, index, time_point);
         }
-        applied_entries.iter().for_each(|(node, index, moment)| {
-            self.queue_explanation(ExplainTask::EntryApply(*node, *index, *moment))
+        applied_entries.iter().for_each(|(node, index, time_point)| {
+            self.queue_explanation(ExplainTask::EntryApply(*node, *index, *time_point))
         });
         if let ([first_apply, second_apply], true) = (&applied_entries[..], entries_differ) {
-            for (node, index, moment) in [first_apply, second_apply] {
-                self.queue_explanation(ExplainTask::Commit(*node, *index, *moment));
+            for (node, index, time_point) in [first_apply, second_apply] {
+                self.queue_explanation(ExplainTask::Commit(*node, *index, *time_point));
             }
             self.queue_explanation(ExplainTask::EntryLoss(second_apply.0, second_apply.1, 0));
         }
@@ -257,16 +258,16 @@ impl Explainer<'_> {
     /// Explains a Log Matching violation: two logs have the same term at some index, but their entries
     /// differ at or before that index.
     fn explain_log_matching(&mut self, evidence: &[Evidence]) {
-        let [first_item, second_item] = evidence else { return };
-        let Statement::Holds { index, .. } = first_item.says else { return };
-        let node_and_moment =
-            |evidence_item: &Evidence| (evidence_item.at.node, self.evidence_moment(evidence_item));
-        let (log_a, log_b) = (node_and_moment(first_item), node_and_moment(second_item));
-        let entry_in = |(node, moment), index| self.recording.entry(node, index, moment);
-        let entries_differ_at = |i: &Index| entry_in(log_a, *i) != entry_in(log_b, *i);
+        let [first_evidence, second_evidence] = evidence else { return };
+        let Statement::Holds { index, .. } = first_evidence.says else { return };
+        let node_and_time_point =
+            |evidence_item: &Evidence| (evidence_item.at.node, self.evidence_time_point(evidence_item));
+        let (log_a, log_b) = (node_and_time_point(first_evidence), node_and_time_point(second_evidence));
+        let entry_in_log = |(node, time_point), index| self.recording.entry(node, index, time_point);
+        let entries_differ_at = |i: &Index| entry_in_log(log_a, *i) != entry_in_log(log_b, *i);
         let terms_match_at = |i: &Index| {
-            entry_in(log_a, *i).map(|log_entry| log_entry.term)
-                == entry_in(log_b, *i).map(|log_entry| log_entry.term)
+            entry_in_log(log_a, *i).map(|log_entry| log_entry.term)
+                == entry_in_log(log_b, *i).map(|log_entry| log_entry.term)
         };
         let mut indexes_to_explain = vec![index];
         if let Some(mismatch_index) = (1..index).find(entries_differ_at) {
@@ -275,7 +276,7 @@ impl Explainer<'_> {
         }
         let mismatch_index = indexes_to_explain[indexes_to_explain.len() - 1];
         if let (Some(entry_a), Some(entry_b)) =
-            (entry_in(log_a, mismatch_index), entry_in(log_b, mismatch_index))
+            (entry_in_log(log_a, mismatch_index), entry_in_log(log_b, mismatch_index))
             && entry_b != entry_a
         {
             let other_log_text =
@@ -341,12 +342,12 @@ impl Explainer<'_> {
         self.queue_explanation(ExplainTask::EntryOrigin(
             first_apply.at.node,
             first_index,
-            self.evidence_moment(first_apply),
+            self.evidence_time_point(first_apply),
         ));
         self.queue_explanation(ExplainTask::EntryOrigin(
             second_apply.at.node,
             second_index,
-            self.evidence_moment(second_apply),
+            self.evidence_time_point(second_apply),
         ));
     }
 
@@ -356,30 +357,30 @@ impl Explainer<'_> {
         clippy::wildcard_enum_match_arm,
         reason = "among the statements of these findings, only these name a term"
     )]
-    fn explain_hard_state_violation(&mut self, finding: &Finding, evidence: &[Evidence]) {
-        let node = finding.at.node;
-        let term_of = |evidence_item: &Evidence| match evidence_item.says {
+    fn explain_hard_state_violation(&mut self, violation: &Finding, evidence: &[Evidence]) {
+        let node = violation.at.node;
+        let term_in_evidence = |evidence_item: &Evidence| match evidence_item.says {
             Statement::Voted { term, .. }
             | Statement::DiskHolds { term, .. }
             | Statement::Sent { term, .. } => Some(term),
             _ => None,
         };
-        let highest_term: Option<Term> = evidence.iter().filter_map(term_of).max();
+        let highest_term: Option<Term> = evidence.iter().filter_map(term_in_evidence).max();
         highest_term.into_iter().for_each(|term| self.queue_explanation(ExplainTask::Votes(node, term)));
-        if finding.property == Property::OneVoteATerm
+        if violation.property == Property::OneVoteATerm
             && let Some(Statement::DiskHolds { term, .. }) =
                 evidence.last().map(|evidence_item| evidence_item.says)
         {
-            self.explain_erased_vote(node, term, self.recording.step_end(finding.at.step, node));
+            self.explain_erased_vote(node, term, self.recording.step_end(violation.at.step, node));
         }
-        if finding.property == Property::PersistBeforeSend {
-            self.explain_unpersisted_send(finding);
+        if violation.property == Property::PersistBeforeSend {
+            self.explain_unpersisted_send(violation);
         }
-        if finding.property == Property::TermsGoUp {
-            let violation_moment = self.recording.step_end(finding.at.step, node);
-            self.check_term_decrease(node, 0, violation_moment);
+        if violation.property == Property::TermsGoUp {
+            let violation_time_point = self.recording.step_end(violation.at.step, node);
+            self.check_term_decrease(node, 0, violation_time_point);
         }
-        let end_pos = self.recording.trace_len(self.recording.step_end(finding.at.step, node));
+        let end_pos = self.recording.trace_len(self.recording.step_end(violation.at.step, node));
         let crash_pos = self.last_record_pos(node, RecordKind::Crashed, 0, end_pos);
         if let Some(crash_pos) = crash_pos.filter(|_| !self.has_blamed_step()) {
             self.add_crash_line(Priority::LAST_CRASH, crash_pos, None);
@@ -440,9 +441,9 @@ impl Explainer<'_> {
 
     /// Adds explanation lines for the event that triggered the violating step. This is the fallback for
     /// violations that no specific Raft rule explains.
-    fn explain_failing_step(&mut self, finding: &Finding) {
-        let node = finding.at.node;
-        let moment = self.recording.step_end(finding.at.step, node);
+    fn explain_failing_step(&mut self, violation: &Finding) {
+        let node = violation.at.node;
+        let time_point = self.recording.step_end(violation.at.step, node);
         let blamed_step = self
             .lines
             .iter()
@@ -450,18 +451,19 @@ impl Explainer<'_> {
             .map(|ranked_line| ranked_line.line.at.step);
         let reported_log_index = self
             .recording
-            .evidence(finding.property)
+            .evidence(violation.property)
             .iter()
             .find_map(|evidence_item| evidence_item.says.index())
             .filter(|_| blamed_step.is_none());
-        let is_in_any_log =
-            |index: &Index| self.node_ids().any(|node| self.recording.entry(node, *index, moment).is_some());
+        let is_in_any_log = |index: &Index| {
+            self.node_ids().any(|node| self.recording.entry(node, *index, time_point).is_some())
+        };
         if let Some(index) = reported_log_index.filter(is_in_any_log) {
-            let text = format!("the logs contain {}", self.describe_entries_at(index, moment));
-            self.add_step_line(Priority::CLUSTER_STATE, node, moment, "", text);
+            let text = format!("the logs contain {}", self.describe_entries_at(index, time_point));
+            self.add_step_line(Priority::CLUSTER_STATE, node, time_point, "", text);
         }
-        self.add_causal_chain_lines(blamed_step.unwrap_or(finding.at.step));
-        if let Some((pos, _)) = self.recording.trace().step_records(finding.at.step).last()
+        self.add_causal_chain_lines(blamed_step.unwrap_or(violation.at.step));
+        if let Some((pos, _)) = self.recording.trace().step_records(violation.at.step).last()
             && !self.check_ignored_disk_error(node, pos)
         {
             self.check_recovered_state(node, pos);

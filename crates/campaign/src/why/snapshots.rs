@@ -25,30 +25,30 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        moment: Moment,
+        time_point: Moment,
         pos: usize,
     ) {
         let record = &self.recording.trace().records()[pos];
         let (leader, term, last_index) = (record.peer, Term::from(record.term), record.event().log_index());
-        self.check_snapshot_term(node, pos, moment);
+        self.check_snapshot_term(node, pos, time_point);
         if index > last_index {
-            return self.blame_undiscarded_entries(node, index, entry, moment, pos);
+            return self.blame_undiscarded_entries(node, index, entry, time_point, pos);
         }
         let text =
             (LineTopic::Snapshot, format!("{node} installs {leader}'s snapshot at index {last_index}"));
-        self.add_step_line(Priority::SNAPSHOT_COVERING_ENTRY, node, moment, "§7", text);
+        self.add_step_line(Priority::SNAPSHOT_COVERING_ENTRY, node, time_point, "§7", text);
         self.queue_explanation(ExplainTask::Election(leader, term));
-        if let Some((_, send_moment)) = self.sender_and_send_moment(pos) {
-            self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_moment));
+        if let Some((_, send_time_point)) = self.sender_and_send_time_point(pos) {
+            self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_time_point));
         }
-        self.queue_explanation(ExplainTask::SnapshotRestore(node, last_index, moment));
+        self.queue_explanation(ExplainTask::SnapshotRestore(node, last_index, time_point));
     }
 
     /// Blames a node that installed a snapshot sent in an earlier term. The node must ignore such a
     /// message (§5.1).
-    fn check_snapshot_term(&mut self, node: NodeId, pos: usize, moment: Moment) {
+    fn check_snapshot_term(&mut self, node: NodeId, pos: usize, time_point: Moment) {
         let record = &self.recording.trace().records()[pos];
-        let current_term = self.recording.state(node, moment.saturating_sub(1)).term;
+        let current_term = self.recording.state(node, time_point.saturating_sub(1)).term;
         if current_term > Term::from(record.term) {
             let text = (
                 LineTopic::Snapshot,
@@ -57,7 +57,7 @@ impl Explainer<'_> {
                     record.peer, record.term
                 ),
             );
-            self.blame_step(node, moment, "§5.1", text);
+            self.blame_step(node, time_point, "§5.1", text);
         }
     }
 
@@ -68,13 +68,13 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        moment: Moment,
+        time_point: Moment,
         pos: usize,
     ) {
         let record = &self.recording.trace().records()[pos];
         let (leader, last_index) = (record.peer, record.event().log_index());
-        let entry_before = self.recording.entry(node, last_index, moment.saturating_sub(1));
-        let entry_after = self.recording.entry(node, last_index, moment);
+        let entry_before = self.recording.entry(node, last_index, time_point.saturating_sub(1));
+        let entry_after = self.recording.entry(node, last_index, time_point);
         let text = (
             LineTopic::Snapshot,
             format!(
@@ -85,7 +85,7 @@ impl Explainer<'_> {
                 format_optional_entry(last_index, entry_before)
             ),
         );
-        self.blame_step(node, moment, "§7", text);
+        self.blame_step(node, time_point, "§7", text);
     }
 
     /// Explains an entry that was removed by installing another node's snapshot.
@@ -94,45 +94,52 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        moment: Moment,
+        time_point: Moment,
         pos: usize,
     ) {
         let recording = self.recording;
         let record = &recording.trace().records()[pos];
         let (leader, last_index) = (record.peer, record.event().log_index());
-        self.check_snapshot_term(node, pos, moment);
-        let previous_moment = moment.saturating_sub(1);
+        self.check_snapshot_term(node, pos, time_point);
+        let previous_time_point = time_point.saturating_sub(1);
         let action_text = format!(
             "{node} installs {leader}'s snapshot at index {last_index} and deletes {}",
             format_entry(index, entry)
         );
-        let commit_index = recording.state(node, previous_moment).commit_index;
-        let log_matches =
-            recording.entry(node, last_index, previous_moment) == recording.entry(node, last_index, moment);
+        let commit_index = recording.state(node, previous_time_point).commit_index;
+        let log_matches = recording.entry(node, last_index, previous_time_point)
+            == recording.entry(node, last_index, time_point);
         if last_index <= commit_index {
             let text = (
                 LineTopic::Snapshot,
                 format!("{action_text}, although its commitIndex is already {commit_index}"),
             );
-            self.blame_step(node, moment, "§7", text);
+            self.blame_step(node, time_point, "§7", text);
         } else if index > last_index && log_matches {
             let text = (
                 LineTopic::Snapshot,
                 format!("{action_text}, although its log matches the snapshot's last entry"),
             );
-            self.blame_step(node, moment, "§7", text);
+            self.blame_step(node, time_point, "§7", text);
         } else {
-            self.add_step_line(Priority::LOST_ENTRY, node, moment, "§7", (LineTopic::Snapshot, action_text));
+            self.add_step_line(
+                Priority::LOST_ENTRY,
+                node,
+                time_point,
+                "§7",
+                (LineTopic::Snapshot, action_text),
+            );
         }
     }
 
     /// Explains how `node` restored its state machine from the snapshot at `index`, and where that
     /// snapshot came from.
-    pub(super) fn explain_snapshot_restore(&mut self, node: NodeId, index: Index, until_moment: Moment) {
+    pub(super) fn explain_snapshot_restore(&mut self, node: NodeId, index: Index, until_time_point: Moment) {
         let is_restore = |record: &Record| {
             record.node == node && record.what == RecordKind::Restored && record.event().log_index() == index
         };
-        let end_pos = self.recording.trace_len(until_moment).max(self.min_search_end_pos(until_moment));
+        let end_pos =
+            self.recording.trace_len(until_time_point).max(self.min_search_end_pos(until_time_point));
         let Some((pos, record)) = self.records(0, end_pos).rfind(|(_, record)| is_restore(record)) else {
             return;
         };
@@ -140,9 +147,9 @@ impl Explainer<'_> {
         let is_message =
             |event: &Record| received_kind(event.what).is_some() && AdminEvent::from_record(event).is_none();
         let sender = event.filter(|(_, event)| is_message(event)).map(|(_, event)| event.peer);
-        let whose_snapshot = sender.map_or("its own".to_owned(), |sender| format!("{sender}'s"));
+        let snapshot_owner_text = sender.map_or("its own".to_owned(), |sender| format!("{sender}'s"));
         let applied_index = snapshot_state_index(record);
-        let mut text = format!("{node} restores {whose_snapshot} snapshot at index {index}");
+        let mut text = format!("{node} restores {snapshot_owner_text} snapshot at index {index}");
         if applied_index != index {
             text += &format!(", which contains the state at index {applied_index}");
         }
@@ -152,8 +159,9 @@ impl Explainer<'_> {
 
     /// Explains a snapshot at `index` that `node` took or received and wrote to disk. Also checks that
     /// the snapshot contains the state as of that index.
-    pub(super) fn explain_snapshot_write(&mut self, node: NodeId, index: Index, until_moment: Moment) {
-        let end_pos = self.recording.trace_len(until_moment).max(self.min_search_end_pos(until_moment));
+    pub(super) fn explain_snapshot_write(&mut self, node: NodeId, index: Index, until_time_point: Moment) {
+        let end_pos =
+            self.recording.trace_len(until_time_point).max(self.min_search_end_pos(until_time_point));
         self.explain_snapshot_origin(node, index, end_pos);
     }
 

@@ -8,26 +8,26 @@ use whitewater_check::types::{NodeId, Term};
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
-    /// If `node`'s term decreased between two moments, even across a restart, adds the cause to the
+    /// If `node`'s term decreased between two time points, even across a restart, adds the cause to the
     /// explanation and returns true.
     pub(super) fn check_term_decrease(
         &mut self,
         node: NodeId,
-        from_moment: Moment,
-        to_moment: Moment,
+        from_time_point: Moment,
+        to_time_point: Moment,
     ) -> bool {
         let states = &self.recording.history(node).frames;
         let running_states = states.iter().filter(|(_, state)| state.up);
         let consecutive_states: Vec<_> = running_states
             .clone()
             .zip(running_states.skip(1))
-            .filter(|(_, (moment, _))| (from_moment..=to_moment).contains(moment))
+            .filter(|(_, (time_point, _))| (from_time_point..=to_time_point).contains(time_point))
             .collect();
-        for ((_, state_before), (moment, state_after)) in consecutive_states {
+        for ((_, state_before), (time_point, state_after)) in consecutive_states {
             if state_after.term >= state_before.term {
                 continue;
             }
-            let event = self.recording.step_event(node, *moment);
+            let event = self.recording.step_event(node, *time_point);
             let (trigger_text, paper_section) = match event.map(|(pos, record)| (pos, record.what)) {
                 Some((pos, RecordKind::Started)) if state_after.term >= state_after.stored_term => {
                     return self.check_persisted_term_decrease(node, state_before.term, pos);
@@ -39,7 +39,7 @@ impl Explainer<'_> {
                 "{node} lowers its term from {} to {}{trigger_text}",
                 state_before.term, state_after.term
             );
-            self.blame_step(node, *moment, paper_section, text);
+            self.blame_step(node, *time_point, paper_section, text);
             return true;
         }
         false
@@ -74,12 +74,14 @@ impl Explainer<'_> {
         true
     }
 
-    /// Blames the step that `node` finished at `moment` if the step lowered commitIndex or lastApplied,
+    /// Blames the step that `node` finished at `time_point` if the step lowered commitIndex or lastApplied,
     /// or moved commitIndex past the end of the log.
-    pub(super) fn check_index_regression(&mut self, node: NodeId, moment: Moment) {
-        let (state_before, state_after) =
-            (self.recording.state(node, moment.saturating_sub(1)), self.recording.state(node, moment));
-        let trigger_text = self.describe_trigger(node, moment);
+    pub(super) fn check_index_regression(&mut self, node: NodeId, time_point: Moment) {
+        let (state_before, state_after) = (
+            self.recording.state(node, time_point.saturating_sub(1)),
+            self.recording.state(node, time_point),
+        );
+        let trigger_text = self.describe_trigger(node, time_point);
         if state_before.life == state_after.life && state_after.commit_index < state_before.commit_index {
             let text = (
                 LineTopic::Commit,
@@ -88,11 +90,11 @@ impl Explainer<'_> {
                     state_before.commit_index, state_after.commit_index
                 ),
             );
-            self.blame_step(node, moment, "figure 2", text);
+            self.blame_step(node, time_point, "figure 2", text);
             self.queue_explanation(ExplainTask::Commit(
                 node,
                 state_before.commit_index,
-                moment.saturating_sub(1),
+                time_point.saturating_sub(1),
             ));
         } else if state_before.life == state_after.life
             && state_after.last_applied < state_before.last_applied
@@ -101,13 +103,13 @@ impl Explainer<'_> {
                 "{node} lowers lastApplied from {} to {}{trigger_text}",
                 state_before.last_applied, state_after.last_applied
             );
-            self.blame_step(node, moment, "figure 2", text);
+            self.blame_step(node, time_point, "figure 2", text);
         } else if state_after.commit_index > state_after.last_index {
             let text = format!(
                 "{node} has commitIndex {} but last log index {}{trigger_text}",
                 state_after.commit_index, state_after.last_index
             );
-            self.blame_step(node, moment, "figure 2", text);
+            self.blame_step(node, time_point, "figure 2", text);
         }
     }
 }

@@ -46,7 +46,7 @@ impl Explainer<'_> {
         if let Some((arrival_pos, _)) = timeout_now_arrivals.next() {
             return self.check_transfer_election(arrival_pos, target);
         }
-        let last_index = |moment| self.recording.state(leader, moment).last_index;
+        let last_index = |time_point| self.recording.state(leader, time_point).last_index;
         if self.step_has_admin_event(pos, refusal_event) {
             self.blame_record(
                 pos,
@@ -63,18 +63,20 @@ impl Explainer<'_> {
     /// removed from the voters, adds an explanation line for the removal.
     pub(super) fn add_target_removal_line(&mut self, request_pos: usize) {
         let Record { node, peer, .. } = *self.record_at(request_pos);
-        let (recording, request_moment) = (self.recording, self.recording.moment_before(request_pos));
-        let is_voter = |moment| is_voter_in(recording.state(node, moment).members, peer);
-        let removal_moment =
-            self.step_end_moments(node).find(|moment| *moment > request_moment && !is_voter(*moment));
-        if let Some(moment) = removal_moment.filter(|_| is_voter(request_moment)) {
-            let config_text = self.describe_config(node, recording.state(node, moment).members, moment);
+        let (recording, request_time_point) = (self.recording, self.recording.moment_before(request_pos));
+        let is_voter = |time_point| is_voter_in(recording.state(node, time_point).members, peer);
+        let removal_time_point = self
+            .step_end_time_points(node)
+            .find(|time_point| *time_point > request_time_point && !is_voter(*time_point));
+        if let Some(time_point) = removal_time_point.filter(|_| is_voter(request_time_point)) {
+            let config_text =
+                self.describe_config(node, recording.state(node, time_point).members, time_point);
             let text =
                 format!("{node} removes transfer target {peer} from the voters: it adopts {config_text}");
             self.add_step_line(
                 Priority::STUCK_REQUEST_CAUSE,
                 node,
-                moment,
+                time_point,
                 TRANSFER_THESIS_SECTION,
                 (LineTopic::Configuration, text),
             );

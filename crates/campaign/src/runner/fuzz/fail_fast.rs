@@ -54,9 +54,9 @@ impl<T> FailFastBuffer<T> {
             return None;
         }
         // Take the run under the lock, so that sequence numbers follow the order of the seed queue.
-        let numbered_run = (state.started_count, take_next_run()?);
+        let sequence_number_and_run = (state.started_count, take_next_run()?);
         state.started_count += 1;
-        Some(numbered_run)
+        Some(sequence_number_and_run)
     }
 
     /// Buffers a finished run, then passes every buffered run whose predecessors are all recorded to

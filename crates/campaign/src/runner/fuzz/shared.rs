@@ -88,9 +88,11 @@ impl SharedState {
         for (job_index, summary) in resume_state.summaries.iter().enumerate() {
             rejected_seed_counts[job_index] =
                 u64::try_from(summary.skipped_of(jobs[job_index].seeds)).unwrap_or(u64::MAX);
-            // Rejected seeds were taken from the queue too, although they do not count as runs.
+            // Seeds that the system rejected do not count as runs, but the resumed campaign must skip
+            // them too.
             seed_queue.skip(job_index, summary.totals.runs.saturating_add(rejected_seed_counts[job_index]));
-            // All threads' results are merged in the end, so any thread can hold the resumed totals.
+            // Store the interrupted campaign's totals in one thread's results. Any thread will do,
+            // because all threads' results are merged at the end.
             thread_states[0].add_resumed_summary(job_index, summary, options.named);
         }
         seed_queue.restore_round_robin();
@@ -175,8 +177,8 @@ impl SharedState {
             progress.unmet += thread_state.unmet_expectation_runs.load(Ordering::Relaxed);
         }
         for group in lock_ignoring_poison(&self.failure_groups).iter().flat_map(FailureGroups::iter) {
-            // Unmet expectations are grouped under the `progress` property without violating it, and
-            // are already counted in `progress.unmet`.
+            // Skip the failure groups of unmet scenario expectations. They are filed under the
+            // `progress` property without violating it, and `progress.unmet` already counts their runs.
             if group.is_unmet_expectation() {
                 continue;
             }

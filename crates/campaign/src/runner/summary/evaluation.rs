@@ -102,7 +102,7 @@ impl<'a> Evaluation<'a> {
         } else if summary.violated > 0 {
             ScenarioStatus::Violated
         } else if summary.refused.is_some() && summary.totals.runs == 0 {
-            // A scenario counts as refused only if none of its seeds could run.
+            // Report the scenario as unsupported by the system only if none of its seeds could run.
             ScenarioStatus::Refused
         } else if summary.unmet > 0
             || self.never_met().next().is_some()

@@ -231,7 +231,8 @@ impl Summary {
         self.intersect_unobserved_properties(&verdict.not_observed);
         self.totals.merge(&Totals::from_verdict(&verdict));
         self.per_run.add(&verdict);
-        // Addition is commutative, so the digest does not depend on the order in which runs finish.
+        // Combine the runs' digests by addition, so that the result does not depend on the order in
+        // which runs finish.
         self.digest = match self.wanted {
             1 => verdict.digest,
             _ => self.digest.wrapping_add(mix(verdict.seed, verdict.digest)),
@@ -274,8 +275,8 @@ impl Summary {
         self.violated += other.violated;
         other.refused.iter().for_each(|reason| self.record_rejection(reason.clone()));
         self.nodes = (self.nodes.0.min(other.nodes.0), self.nodes.1.max(other.nodes.1));
-        // Skip a summary without runs: intersecting with its empty list would wrongly clear the set of
-        // unobserved properties.
+        // A summary without runs lists no unobserved properties. Skip it, because intersecting with its
+        // empty list would wrongly clear this summary's list.
         if other.totals.runs > 0 {
             self.intersect_unobserved_properties(&other.not_observed);
         }
@@ -426,8 +427,8 @@ impl Summary {
     }
 
     fn record_violations(&mut self, verdict: &Verdict) {
-        for finding in verdict.violations() {
-            RunCount { runs: 1, seed: verdict.seed }.merge_into(&mut self.found, finding.property);
+        for failure in verdict.violations() {
+            RunCount { runs: 1, seed: verdict.seed }.merge_into(&mut self.found, failure.property);
         }
     }
 
@@ -438,8 +439,9 @@ impl Summary {
         }
     }
 
-    /// Restricts `not_observed` to `properties`, the properties that some newly added runs did not observe.
-    /// Must be called before those runs are added to `totals`.
+    /// Keeps a property in the list of those that no run observed (`not_observed`) only if it is in
+    /// `properties`, the ones that the new runs did not observe either. Must be called before those
+    /// runs are added to `totals`.
     fn intersect_unobserved_properties(&mut self, properties: &[Property]) {
         // The first runs initialize the set of unobserved properties. Later runs can only remove from it.
         if self.totals.runs == 0 {
@@ -470,14 +472,17 @@ fn extend_sorted(sorted_properties: &mut Vec<Property>, properties: &[Property])
     sorted_properties.dedup();
 }
 
-/// Replaces `kept_verdict` with `verdict` if `verdict` is more severe. Safety violations rank first, then
-/// panics, then other failures. Ties go to the lowest seed.
-fn keep_most_severe(kept_verdict: &mut Option<Box<Verdict>>, verdict: &Verdict) {
+/// Replaces `most_severe_verdict` with `verdict` if `verdict` is more severe. Safety violations rank
+/// first, then panics, then other failures. Ties go to the lowest seed.
+fn keep_most_severe(most_severe_verdict: &mut Option<Box<Verdict>>, verdict: &Verdict) {
     let severity_rank = |verdict: &Verdict| {
-        let property = verdict.violation.as_ref().map(|finding| finding.property);
+        let property = verdict.violation.as_ref().map(|failure| failure.property);
         (property.is_none(), property == Some(Property::Panicked), verdict.seed)
     };
-    if kept_verdict.as_ref().is_none_or(|kept_verdict| severity_rank(verdict) < severity_rank(kept_verdict)) {
-        *kept_verdict = Some(Box::new(verdict.clone()));
+    if most_severe_verdict
+        .as_ref()
+        .is_none_or(|most_severe_verdict| severity_rank(verdict) < severity_rank(most_severe_verdict))
+    {
+        *most_severe_verdict = Some(Box::new(verdict.clone()));
     }
 }

@@ -98,11 +98,11 @@ impl Explainer<'_> {
             (*quantifier == Quantifier::Never, *quantifier == Quantifier::Finally);
         let end_pos =
             recovery_start.filter(|_| !expects_finally).unwrap_or(self.recording.trace().records().len());
-        let mut changes_to_failing = value_changes.iter().filter(|(moment, condition_holds)| {
+        let mut changes_to_failing = value_changes.iter().filter(|(time_point, condition_holds)| {
             *condition_holds == expects_never
-                && (expects_never || self.recording.trace_len(*moment) <= end_pos)
+                && (expects_never || self.recording.trace_len(*time_point) <= end_pos)
         });
-        let Some(&(moment, _)) =
+        let Some(&(time_point, _)) =
             (if expects_never { changes_to_failing.next() } else { changes_to_failing.next_back() })
         else {
             if !expects_never {
@@ -121,15 +121,15 @@ impl Explainer<'_> {
             return !expects_never;
         };
         let (from_pos, to_pos) =
-            (self.recording.trace_len(moment.saturating_sub(1)), self.recording.trace_len(moment));
+            (self.recording.trace_len(time_point.saturating_sub(1)), self.recording.trace_len(time_point));
         let mut text = format!("`{condition}` becomes {expects_never}");
         if let Some(recovery_start) =
             recovery_start.filter(|recovery_start| expects_finally && *recovery_start < to_pos)
         {
-            let last_fault_moment = self.recording.moment_before(recovery_start);
+            let last_fault_time_point = self.recording.moment_before(recovery_start);
             if value_changes
                 .iter()
-                .rfind(|(moment, _)| *moment <= last_fault_moment)
+                .rfind(|(time_point, _)| *time_point <= last_fault_time_point)
                 .is_some_and(|(_, condition_holds)| *condition_holds)
             {
                 text += "; it was true when fault injection ended";
@@ -142,7 +142,7 @@ impl Explainer<'_> {
         if !expects_never {
             self.show_faults_and_elections(Priority::EVENT_IN_FAILING_PERIOD, (to_pos, end_pos));
         }
-        let event = self.recording.moments()[moment]
+        let event = self.recording.moments()[time_point]
             .ended
             .and_then(|(step, _)| self.recording.trace().step_start(step));
         if let Some((_, event)) = event {
@@ -257,7 +257,7 @@ impl Explainer<'_> {
     /// Shows the faults and elections in a range of the trace, including faults that were already
     /// active, and the cluster state at the end of the range.
     fn show_events_in_range(&mut self, (from_pos, to_pos): TraceRange) {
-        let (recording, first_moment, last_moment) =
+        let (recording, first_time_point, last_time_point) =
             (self.recording, self.recording.moment_before(from_pos), self.recording.moment_before(to_pos));
         for (pos, partition) in
             LinkState::after_records(&recording.trace().records()[..from_pos]).partitions()
@@ -266,29 +266,30 @@ impl Explainer<'_> {
         }
         self.show_faults_and_elections(Priority::EVENT_IN_FAILING_PERIOD, (from_pos, to_pos + 1));
         for node in self.node_ids() {
-            self.add_node_outage_line(node, first_moment);
+            self.add_node_outage_line(node, first_time_point);
             self.add_disk_stall_line(node, from_pos);
-            self.report_inbox_backlog(node, last_moment);
+            self.report_inbox_backlog(node, last_time_point);
         }
-        let leaders = self.leaders_at(last_moment);
+        let leaders = self.leaders_at(last_time_point);
         if leaders.is_empty() {
             self.show_candidacies((from_pos, to_pos));
         }
         for (leader, term) in leaders {
-            let Some(moment) = self.step_end_moments(leader).rev().find(|moment| *moment <= last_moment)
+            let Some(time_point) =
+                self.step_end_time_points(leader).rev().find(|time_point| *time_point <= last_time_point)
             else {
                 continue;
             };
             let (log_end_text, commit_index) = (
-                format_log_end(recording.last_log_id(leader, moment)),
-                recording.state(leader, moment).commit_index,
+                format_log_end(recording.last_log_id(leader, time_point)),
+                recording.state(leader, time_point).commit_index,
             );
             let text = format!(
                 "{leader} is leader of term {term}; its log {log_end_text}, commitIndex is {commit_index}"
             );
-            self.add_step_line(Priority::CLUSTER_STATE, leader, moment, "", text);
-            self.peers(leader, last_moment)
-                .for_each(|peer| self.report_slow_follower(leader, peer, first_moment, last_moment));
+            self.add_step_line(Priority::CLUSTER_STATE, leader, time_point, "", text);
+            self.peers(leader, last_time_point)
+                .for_each(|peer| self.report_slow_follower(leader, peer, first_time_point, last_time_point));
         }
     }
 

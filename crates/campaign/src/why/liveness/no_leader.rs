@@ -58,8 +58,8 @@ impl Explainer<'_> {
         let is_role_change_to = |role: Role| move |record: &Record| record.what == RecordKind::Became(role);
         let has_elected_leader =
             self.records(since_pos, usize::MAX).any(|(_, record)| is_role_change_to(Role::Leader)(record));
-        let last_moment = self.recording.moments().len().saturating_sub(1);
-        for node in self.node_ids().filter(|node| self.recording.state(*node, last_moment).up) {
+        let last_time_point = self.recording.moments().len().saturating_sub(1);
+        for node in self.node_ids().filter(|node| self.recording.state(*node, last_time_point).up) {
             let is_candidacy =
                 |record: &Record| record.node == node && is_role_change_to(Role::Candidate)(record);
             let candidacy_count =
@@ -79,7 +79,7 @@ impl Explainer<'_> {
                     );
                     self.add_line(Priority::FAILED_ELECTION, pos, "§5.2", text);
                 }
-                None if self.is_non_voter_everywhere(node, last_moment) => {}
+                None if self.is_non_voter_everywhere(node, last_time_point) => {}
                 None if self
                     .lines
                     .iter()
@@ -88,18 +88,18 @@ impl Explainer<'_> {
                 None if self.blocks_election_after_removal(node, since_pos) => {}
                 None if !has_elected_leader
                     && self
-                        .leaders_at(last_moment)
+                        .leaders_at(last_time_point)
                         .iter()
-                        .all(|(_, term)| *term < self.recording.state(node, last_moment).term) =>
+                        .all(|(_, term)| *term < self.recording.state(node, last_time_point).term) =>
                 {
                     let text = match self.is_voter_at_end(node) {
                         true => format!("{node} has started no election since {since_text}"),
-                        false => self.describe_non_voter(node, last_moment),
+                        false => self.describe_non_voter(node, last_time_point),
                     };
                     self.add_step_line(
                         Priority::FAILED_ELECTION,
                         node,
-                        last_moment,
+                        last_time_point,
                         "§5.2",
                         (LineTopic::FinalState, text),
                     );
@@ -135,22 +135,22 @@ impl Explainer<'_> {
     /// Returns true if `node` is a voter in the cluster configuration that the node itself uses at the
     /// end of the run.
     fn is_voter_at_end(&self, node: NodeId) -> bool {
-        let last_moment = self.recording.moments().len().saturating_sub(1);
-        is_voter_in(self.recording.state(node, last_moment).members, node)
+        let last_time_point = self.recording.moments().len().saturating_sub(1);
+        is_voter_in(self.recording.state(node, last_time_point).members, node)
     }
 
     /// Returns true if `node` is not a voter in any leader's configuration. If there is no leader, the
     /// configurations of all nodes are checked.
-    fn is_non_voter_everywhere(&self, node: NodeId, last_moment: Moment) -> bool {
-        let leaders = self.leaders_at(last_moment);
+    fn is_non_voter_everywhere(&self, node: NodeId, last_time_point: Moment) -> bool {
+        let leaders = self.leaders_at(last_time_point);
         let mut config_holders = self.node_ids().filter(|other_node| {
             leaders.is_empty() || leaders.iter().any(|(leader, _)| leader == other_node)
         });
         let has_voters = self.node_ids().any(|other_node| self.is_voter_at_end(other_node));
         has_voters
             && !config_holders.any(|config_holder| {
-                let latest_config = self.latest_config(config_holder, Index::MAX, last_moment);
-                is_voter_in(self.recording.state(config_holder, last_moment).members, node)
+                let latest_config = self.latest_config(config_holder, Index::MAX, last_time_point);
+                is_voter_in(self.recording.state(config_holder, last_time_point).members, node)
                     || latest_config.is_some_and(|(_, config)| is_voter_in(config, node))
             })
     }
@@ -159,27 +159,27 @@ impl Explainer<'_> {
     /// timer. A leader needs a heartbeat timer, and any other voter needs an election timer (§5.2).
     fn check_missing_timer(&mut self, node: NodeId) {
         let recording = self.recording;
-        let last_moment = recording.moments().len().saturating_sub(1);
-        let has_no_timer = |moment: Moment| {
-            let timers = recording.timers(node, moment);
+        let last_time_point = recording.moments().len().saturating_sub(1);
+        let has_no_timer = |time_point: Moment| {
+            let timers = recording.timers(node, time_point);
             timers.election.is_none() && timers.interval.is_none()
         };
-        let state = recording.state(node, last_moment);
-        let is_sole_leader = state.role == Role::Leader && self.peers(node, last_moment).next().is_none();
-        if !state.up || is_sole_leader || !has_no_timer(last_moment) || !self.is_voter_at_end(node) {
+        let state = recording.state(node, last_time_point);
+        let is_sole_leader = state.role == Role::Leader && self.peers(node, last_time_point).next().is_none();
+        if !state.up || is_sole_leader || !has_no_timer(last_time_point) || !self.is_voter_at_end(node) {
             return;
         }
-        let Some(no_timer_moment) = self
-            .step_end_moments(node)
+        let Some(no_timer_time_point) = self
+            .step_end_time_points(node)
             .rev()
-            .take_while(|moment| has_no_timer(*moment))
-            .filter(|moment| recording.step_event(node, *moment).is_some())
+            .take_while(|time_point| has_no_timer(*time_point))
+            .filter(|time_point| recording.step_event(node, *time_point).is_some())
             .last()
-            .filter(|no_timer_moment| !self.may_await_custom_timer(*no_timer_moment))
+            .filter(|no_timer_time_point| !self.may_await_custom_timer(*no_timer_time_point))
         else {
             return;
         };
-        let state_without_timer = recording.state(node, no_timer_moment);
+        let state_without_timer = recording.state(node, no_timer_time_point);
         let timer_name = if state_without_timer.role == Role::Leader { "heartbeat" } else { "election" };
         let topic =
             if state_without_timer.role == Role::Leader { LineTopic::Election } else { LineTopic::Vote };
@@ -188,7 +188,7 @@ impl Explainer<'_> {
             role_name(state_without_timer.role),
             state_without_timer.term
         );
-        self.blame_step(node, no_timer_moment, "§5.2", (topic, text));
+        self.blame_step(node, no_timer_time_point, "§5.2", (topic, text));
     }
 
     /// Blames the last step in which `node` reset its election timer on a stale AppendEntries or while
@@ -196,17 +196,17 @@ impl Explainer<'_> {
     /// (§5.2).
     fn check_election_timer_reset(&mut self, node: NodeId) {
         let recording = self.recording;
-        let is_illegal_timer_reset = |moment: &Moment| {
+        let is_illegal_timer_reset = |time_point: &Moment| {
             let (old_timers, new_timers) =
-                (recording.timers(node, moment.saturating_sub(1)), recording.timers(node, *moment));
+                (recording.timers(node, time_point.saturating_sub(1)), recording.timers(node, *time_point));
             let was_reset = new_timers.election.is_some()
                 && old_timers.election.is_some()
                 && new_timers.election != old_timers.election;
-            let Some((_, event)) = recording.step_event(node, *moment).filter(|_| was_reset) else {
+            let Some((_, event)) = recording.step_event(node, *time_point).filter(|_| was_reset) else {
                 return false;
             };
             let (state_before, state) =
-                (recording.state(node, moment.saturating_sub(1)), recording.state(node, *moment));
+                (recording.state(node, time_point.saturating_sub(1)), recording.state(node, *time_point));
             let is_refusal = |(_, record): (usize, &Record)| {
                 sent_kind(record.what).is_some_and(|(kind, _)| kind == Kind::RequestVoteReply)
                     && record.granted() == Some(false)
@@ -218,18 +218,20 @@ impl Explainer<'_> {
             is_non_leader_in_same_term
                 && (is_stale_append || recording.trace().step_records(event.step).any(is_refusal))
         };
-        let Some(moment) = self.step_end_moments(node).rev().find(is_illegal_timer_reset) else { return };
-        let Some((_, event)) = recording.step_event(node, moment) else { return };
+        let Some(time_point) = self.step_end_time_points(node).rev().find(is_illegal_timer_reset) else {
+            return;
+        };
+        let Some((_, event)) = recording.step_event(node, time_point) else { return };
         let reason = match received_kind(event.what) == Some(Kind::RequestVote) {
             true => "rejects it".to_owned(),
-            false => format!("is in term {}", recording.state(node, moment).term),
+            false => format!("is in term {}", recording.state(node, time_point).term),
         };
         let text = format!(
             "{node} resets its election timer on {}'s {}, although it {reason}",
             event.peer,
             format_message(event)
         );
-        self.blame_step(node, moment, "§5.2", text);
+        self.blame_step(node, time_point, "§5.2", text);
     }
 
     /// Adds an explanation line for each voter that refused votes, with the number of refusals and the
@@ -305,16 +307,16 @@ impl Explainer<'_> {
     /// candidate's last log entry when the vote was requested.
     fn last_log_ids_at_refusal(&self, refusal_pos: usize) -> ((Index, Term), (Index, Term)) {
         let record = self.recording.trace().records()[refusal_pos];
-        let candidate_and_moment = self
+        let candidate_and_time_point = self
             .recording
             .trace()
             .step_start(record.step)
-            .and_then(|(pos, _)| self.sender_and_send_moment(pos));
-        let moment =
-            candidate_and_moment.map_or(self.recording.moment_before(refusal_pos), |(_, moment)| moment);
+            .and_then(|(pos, _)| self.sender_and_send_time_point(pos));
+        let time_point = candidate_and_time_point
+            .map_or(self.recording.moment_before(refusal_pos), |(_, time_point)| time_point);
         (
             self.recording.last_log_id(record.node, self.recording.moment_before(refusal_pos)),
-            self.recording.last_log_id(record.peer, moment),
+            self.recording.last_log_id(record.peer, time_point),
         )
     }
 
@@ -324,11 +326,11 @@ impl Explainer<'_> {
         let recording = self.recording;
         let record = recording.trace().records()[refusal_pos];
         let (voter, candidate, term) = (record.node, record.peer, Term::from(record.term));
-        let reply_moment = recording.step_end(record.step, voter);
+        let reply_time_point = recording.step_end(record.step, voter);
         let Some((pos, event)) = recording.trace().step_start(record.step) else {
             return Some(RefusalReason::StaleTermOrLiveLeader);
         };
-        let Some((_, request_moment)) = self.sender_and_send_moment(pos) else {
+        let Some((_, request_time_point)) = self.sender_and_send_time_point(pos) else {
             return Some(RefusalReason::StaleTermOrLiveLeader);
         };
         if event.what != RecordKind::Received(Kind::RequestVote) || Term::from(event.term) < term {
@@ -347,9 +349,9 @@ impl Explainer<'_> {
         {
             return Some(RefusalReason::AlreadyVoted(voted_for));
         }
-        let max_log_id = |node, moment| self.last_log_ids_around_step(node, moment).into_iter().max();
-        let min_log_id = |node, moment| self.last_log_ids_around_step(node, moment).into_iter().min();
-        if max_log_id(voter, reply_moment) > min_log_id(candidate, request_moment) {
+        let max_log_id = |node, time_point| self.last_log_ids_around_step(node, time_point).into_iter().max();
+        let min_log_id = |node, time_point| self.last_log_ids_around_step(node, time_point).into_iter().min();
+        if max_log_id(voter, reply_time_point) > min_log_id(candidate, request_time_point) {
             return Some(RefusalReason::VoterLogNewer);
         }
         let is_from_leader = |earlier_record: &Record| {

@@ -47,8 +47,9 @@ impl Explainer<'_> {
                 .filter(|(pos, record)| *pos < crash_pos && record.node == node)
         };
         let has_halted = step_records().any(|(_, record)| record.what == RecordKind::Halted);
-        // A crash from the scenario that is set to fire on a node's next write or message can also occur in
-        // the recovery phase. Unlike a crash by the recovery check, such a crash interrupts a running step.
+        // The scenario can also cause a crash in the recovery phase, by arming it to fire on a node's
+        // next write or message. Such a crash interrupts a running step, whereas a crash that checks
+        // recovery does not.
         let was_step_finished =
             self.recording.moments()[self.recording.step_end(step, node)].ended == Some((step, node));
         let was_step_waiting = step_records()

@@ -41,14 +41,14 @@ impl Explainer<'_> {
             let rejected_append =
                 self.recording.trace().step_start(step).and_then(|(pos, _)| self.append_received_at(pos));
             let is_follower_blamed = rejected_append.is_some_and(|append| self.check_append_rules(&append));
-            let moment = self.recording.step_end(step, node);
+            let time_point = self.recording.step_end(step, node);
             let text = (
                 LineTopic::Log,
                 format!(
                     "{node} rejects {leader}'s AppendEntries ({} time); it is in term {} and its log {}",
                     format_ordinal(positions.len() as u32),
-                    self.recording.state(node, moment).term,
-                    format_log_end(self.recording.last_log_id(node, moment))
+                    self.recording.state(node, time_point).term,
+                    format_log_end(self.recording.last_log_id(node, time_point))
                 ),
             );
             self.add_line(Priority::REPEATED_REJECTION, send_pos, "§5.3", text);
@@ -71,8 +71,8 @@ impl Explainer<'_> {
     fn check_next_index_lowered(&mut self, node: NodeId, leader: NodeId, rejections: &[usize]) {
         let recording = self.recording;
         let records = recording.trace().records();
-        let last_moment = recording.moments().len().saturating_sub(1);
-        let state = recording.state(leader, last_moment);
+        let last_time_point = recording.moments().len().saturating_sub(1);
+        let state = recording.state(leader, last_time_point);
         let is_current_term = |pos: &usize| Term::from(records[*pos].term) == state.term;
         let positions: Vec<usize> = rejections.iter().copied().filter(is_current_term).collect();
         // Finds the leader's next AppendEntries to the follower after a rejection. The run may have ended
@@ -104,13 +104,15 @@ impl Explainer<'_> {
         {
             return;
         }
-        let follower_ack =
-            self.acked_indexes(leader, state.term, last_moment).into_iter().find(|(peer, _)| *peer == node);
+        let follower_ack = self
+            .acked_indexes(leader, state.term, last_time_point)
+            .into_iter()
+            .find(|(peer, _)| *peer == node);
         if let Some((_, index)) = follower_ack.filter(|(_, index)| *index >= Index::from(prev_index)) {
             let text = format!(
                 "{leader} keeps nextIndex for {node} above index {index}, which {node} acked earlier"
             );
-            self.check_ack_from_replaced_disk(leader, node, index, last_moment);
+            self.check_ack_from_replaced_disk(leader, node, index, last_time_point);
             let was_disk_wiped =
                 self.last_record_pos(node, RecordKind::Disk(DiskState::Wiped), 0, pos).is_some();
             // Raft lets a leader trust an earlier ack. The leader is at fault only if it has the option
@@ -124,11 +126,11 @@ impl Explainer<'_> {
             } else {
                 self.add_line(Priority::RESENT_APPEND_ENTRIES, pos, "§5.3", text);
             }
-            let index_appended_moment =
+            let index_appended_time_point =
                 recording.history(node).first_moment_where(0, |state| state.last_index >= index);
-            return index_appended_moment
-                .into_iter()
-                .for_each(|moment| self.queue_explanation(ExplainTask::EntryLoss(node, index, moment)));
+            return index_appended_time_point.into_iter().for_each(|time_point| {
+                self.queue_explanation(ExplainTask::EntryLoss(node, index, time_point))
+            });
         }
         let text = format!(
             "{leader} sends {node} prevLogIndex {prev_index} again after {rejection_count} rejections, \

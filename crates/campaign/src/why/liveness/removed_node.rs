@@ -20,66 +20,67 @@ impl Explainer<'_> {
     /// after trace position `since_pos`.
     pub(in crate::why) fn blocks_election_after_removal(&mut self, node: NodeId, since_pos: usize) -> bool {
         let recording = self.recording;
-        let last_moment = recording.moments().len().saturating_sub(1);
-        let Some((index, configuration)) = self.find_uncommitted_removal(node, last_moment) else {
+        let last_time_point = recording.moments().len().saturating_sub(1);
+        let Some((index, configuration)) = self.find_uncommitted_removal(node, last_time_point) else {
             return false;
         };
         let can_campaign = |other_node: &NodeId| {
-            let state = recording.state(*other_node, last_moment);
+            let state = recording.state(*other_node, last_time_point);
             state.up && is_voter_in(state.members, *other_node)
         };
         let best_candidate = self
             .node_ids()
             .filter(can_campaign)
-            .max_by_key(|other_node| self.last_term_and_index(*other_node, last_moment));
+            .max_by_key(|other_node| self.last_term_and_index(*other_node, last_time_point));
         let Some(candidate) = best_candidate
-            .filter(|best_candidate| self.needs_vote_from_newer_log(*best_candidate, node, last_moment))
+            .filter(|best_candidate| self.needs_vote_from_newer_log(*best_candidate, node, last_time_point))
         else {
             return false;
         };
-        if self.leaders_at(last_moment).into_iter().next().is_some() {
+        if self.leaders_at(last_time_point).into_iter().next().is_some() {
             return false;
         }
-        let removal_entry = recording.entry(node, index, last_moment);
-        let has_removal_entry =
-            |log_owner: NodeId, moment: Moment| recording.entry(log_owner, index, moment) == removal_entry;
-        let append_moment = self
-            .step_end_moments(node)
+        let removal_entry = recording.entry(node, index, last_time_point);
+        let has_removal_entry = |log_owner: NodeId, time_point: Moment| {
+            recording.entry(log_owner, index, time_point) == removal_entry
+        };
+        let append_time_point = self
+            .step_end_time_points(node)
             .rev()
-            .take_while(|moment| has_removal_entry(node, *moment))
+            .take_while(|time_point| has_removal_entry(node, *time_point))
             .last()
-            .unwrap_or(last_moment);
+            .unwrap_or(last_time_point);
         let text = (
             LineTopic::Log,
             format!(
                 "{node} appends entry {index} ({configuration}), which removes it; the entry \
                  remains only on {} and is never committed",
-                join_list(self.node_ids().filter(|log_owner| has_removal_entry(*log_owner, last_moment)))
+                join_list(self.node_ids().filter(|log_owner| has_removal_entry(*log_owner, last_time_point)))
             ),
         );
-        self.add_step_line(Priority::NODE_REMOVAL_DEADLOCK, node, append_moment, "§6", text);
-        self.add_step_down_line(node, append_moment);
+        self.add_step_line(Priority::NODE_REMOVAL_DEADLOCK, node, append_time_point, "§6", text);
+        self.add_step_down_line(node, append_time_point);
         let text = (
             LineTopic::FinalState,
             format!(
                 "{candidate} still uses {} and cannot win without a vote from a newer log: its \
                  own {}, {node}'s {}",
-                recording.state(candidate, last_moment).members,
-                format_log_end(recording.last_log_id(candidate, last_moment)),
-                format_log_end(recording.last_log_id(node, last_moment))
+                recording.state(candidate, last_time_point).members,
+                format_log_end(recording.last_log_id(candidate, last_time_point)),
+                format_log_end(recording.last_log_id(node, last_time_point))
             ),
         );
-        self.add_step_line(Priority::BLOCKED_CANDIDATE, candidate, last_moment, "§5.4.1", text);
-        self.check_ignored_timeout(node, index, recording.trace_len(append_moment), since_pos);
+        self.add_step_line(Priority::BLOCKED_CANDIDATE, candidate, last_time_point, "§5.4.1", text);
+        self.check_ignored_timeout(node, index, recording.trace_len(append_time_point), since_pos);
         true
     }
 
     /// Returns the index and the configuration of the log entry that removed `node` from the voters, if
     /// no node has committed that entry.
-    fn find_uncommitted_removal(&self, node: NodeId, last_moment: Moment) -> Option<(Index, Membership)> {
-        let (recording, state) = (self.recording, self.recording.state(node, last_moment));
+    fn find_uncommitted_removal(&self, node: NodeId, last_time_point: Moment) -> Option<(Index, Membership)> {
+        let (recording, state) = (self.recording, self.recording.state(node, last_time_point));
         let config_at = |index| {
-            Some((index, Membership::from_command(recording.entry(node, index, last_moment)?.command?)?))
+            Some((index, Membership::from_command(recording.entry(node, index, last_time_point)?.command?)?))
         };
         let configs_newest_first = (state.covered + 1..=state.last_index).rev().filter_map(config_at);
         let (index, removal_config) =
@@ -91,16 +92,18 @@ impl Explainer<'_> {
             .then_some((index, removal_config))
     }
 
-    /// If `node` was leader at `moment`, adds an explanation line for the crash or step-down that ended
+    /// If `node` was leader at `time_point`, adds an explanation line for the crash or step-down that ended
     /// the leadership.
-    fn add_step_down_line(&mut self, node: NodeId, moment: Moment) {
+    fn add_step_down_line(&mut self, node: NodeId, time_point: Moment) {
         let recording = self.recording;
         let ends_leadership = |record: &Record| {
             record.node == node && matches!(record.what, RecordKind::Became(_) | RecordKind::Crashed)
         };
-        let step_down =
-            self.records(recording.trace_len(moment), usize::MAX).find(|(_, record)| ends_leadership(record));
-        let Some((pos, record)) = step_down.filter(|_| recording.state(node, moment).role == Role::Leader)
+        let step_down = self
+            .records(recording.trace_len(time_point), usize::MAX)
+            .find(|(_, record)| ends_leadership(record));
+        let Some((pos, record)) =
+            step_down.filter(|_| recording.state(node, time_point).role == Role::Leader)
         else {
             return;
         };
@@ -118,25 +121,25 @@ impl Explainer<'_> {
 
     /// Returns the term and index of `node`'s last log entry. A greater pair means a more up-to-date
     /// log (§5.4.1).
-    fn last_term_and_index(&self, node: NodeId, moment: Moment) -> (Term, Index) {
-        let (index, term) = self.recording.last_log_id(node, moment);
+    fn last_term_and_index(&self, node: NodeId, time_point: Moment) -> (Term, Index) {
+        let (index, term) = self.recording.last_log_id(node, time_point);
         (term, index)
     }
 
     /// Returns true if `candidate` cannot reach a quorum without voters whose logs are more up-to-date
     /// than its own, and `voter` is such a voter.
-    fn needs_vote_from_newer_log(&self, candidate: NodeId, voter: NodeId, last_moment: Moment) -> bool {
-        let state = self.recording.state(candidate, last_moment);
-        let log_end_of = |node| self.last_term_and_index(node, last_moment);
-        let supporters = self.node_ids().filter(|node| {
-            self.recording.state(*node, last_moment).up && log_end_of(*node) <= log_end_of(candidate)
+    fn needs_vote_from_newer_log(&self, candidate: NodeId, voter: NodeId, last_time_point: Moment) -> bool {
+        let state = self.recording.state(candidate, last_time_point);
+        let log_end_of = |node| self.last_term_and_index(node, last_time_point);
+        let nodes_that_would_vote = self.node_ids().filter(|node| {
+            self.recording.state(*node, last_time_point).up && log_end_of(*node) <= log_end_of(candidate)
         });
         is_voter_in(state.members, voter)
             && log_end_of(voter) > log_end_of(candidate)
             && !self.is_quorum(
                 QuorumKind::Election,
                 state.members,
-                supporters.fold(0, |node_mask, node| node_mask | node.bit()),
+                nodes_that_would_vote.fold(0, |node_mask, node| node_mask | node.bit()),
             )
     }
 

@@ -11,53 +11,57 @@ use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::RecordKind;
 
 /// The explanation says that a slow follower is falling further behind only if the leader kept
-/// appending: it may be idle for at most the last 1/`LEADER_IDLE_FRACTION_DIVISOR` of the period.
+/// appending entries. The leader may have been idle for at most the last 1/N of the measured period,
+/// where N is this constant.
 const LEADER_IDLE_FRACTION_DIVISOR: u64 = 4;
 
 impl Explainer<'_> {
     /// If `node`'s inbox has been non-empty for longer than the minimum election timeout, returns the
-    /// moment at which the inbox last became non-empty.
-    pub(in crate::why) fn backlogged_since(&self, node: NodeId, moment: Moment) -> Option<Moment> {
-        let inbox_lengths = self.recording.inbox_length_changes(node, moment);
+    /// time point at which the inbox last became non-empty.
+    pub(in crate::why) fn backlogged_since(&self, node: NodeId, time_point: Moment) -> Option<Moment> {
+        let inbox_lengths = self.recording.inbox_length_changes(node, time_point);
         let (backlog_start, _) =
             inbox_lengths.iter().rev().take_while(|(_, inbox_len)| *inbox_len > 0).last()?;
-        (self.time_between(*backlog_start, moment) > self.recording.election_timeout_min())
+        (self.time_between(*backlog_start, time_point) > self.recording.election_timeout_min())
             .then_some(*backlog_start)
     }
 
-    /// Returns the total time between two moments during which `node`'s inbox was empty.
+    /// Returns the total time between two time points during which `node`'s inbox was empty.
     pub(in crate::why) fn inbox_idle_time(
         &self,
         node: NodeId,
-        from_moment: Moment,
-        to_moment: Moment,
+        from_time_point: Moment,
+        to_time_point: Moment,
     ) -> Nanos {
-        let inbox_lengths = self.recording.inbox_length_changes(node, to_moment);
-        let interval_ends = inbox_lengths.iter().skip(1).map(|(moment, _)| *moment).chain([to_moment]);
+        let inbox_lengths = self.recording.inbox_length_changes(node, to_time_point);
+        let interval_ends =
+            inbox_lengths.iter().skip(1).map(|(time_point, _)| *time_point).chain([to_time_point]);
         let busy_intervals = inbox_lengths
             .iter()
             .zip(interval_ends)
-            .filter(|((_, inbox_len), interval_end)| *inbox_len > 0 && *interval_end > from_moment);
+            .filter(|((_, inbox_len), interval_end)| *inbox_len > 0 && *interval_end > from_time_point);
         let busy_time: Nanos = busy_intervals
             .map(|((interval_start, _), interval_end)| {
-                self.time_between(from_moment.max(*interval_start), interval_end)
+                self.time_between(from_time_point.max(*interval_start), interval_end)
             })
             .sum();
-        self.time_between(from_moment, to_moment).saturating_sub(busy_time)
+        self.time_between(from_time_point, to_time_point).saturating_sub(busy_time)
     }
 
-    pub(in crate::why) fn time_between(&self, from_moment: Moment, to_moment: Moment) -> Nanos {
-        self.recording.moments()[to_moment].time.saturating_sub(self.recording.moments()[from_moment].time)
+    pub(in crate::why) fn time_between(&self, from_time_point: Moment, to_time_point: Moment) -> Nanos {
+        self.recording.moments()[to_time_point]
+            .time
+            .saturating_sub(self.recording.moments()[from_time_point].time)
     }
 
     /// Adds an explanation line if events have been queuing in `node`'s inbox behind fsyncs for longer
     /// than an election timeout.
-    pub(in crate::why) fn report_inbox_backlog(&mut self, node: NodeId, moment: Moment) {
-        let Some(backlog_start) = self.backlogged_since(node, moment) else { return };
-        let Some(&(_, queued_count)) = self.recording.inbox_length_changes(node, moment).last() else {
+    pub(in crate::why) fn report_inbox_backlog(&mut self, node: NodeId, time_point: Moment) {
+        let Some(backlog_start) = self.backlogged_since(node, time_point) else { return };
+        let Some(&(_, queued_count)) = self.recording.inbox_length_changes(node, time_point).last() else {
             return;
         };
-        let end_pos = self.recording.trace_len(moment);
+        let end_pos = self.recording.trace_len(time_point);
         // Events also queue up while a node is paused. The explanation shows the pause separately, so do
         // not attribute that backlog to an fsync.
         let is_paused = self.last_record_pos(node, RecordKind::Paused, 0, end_pos)
@@ -68,51 +72,61 @@ impl Explainer<'_> {
             let text = format!(
                 "{node} waits for an fsync, with {} queued behind it {} later; its queue has not been empty for {}",
                 pluralize(queued_count as u64, "event", "events"),
-                format_millis(self.recording.moments()[moment].time - self.record_at(fsync_pos).time),
-                format_millis(self.time_between(backlog_start, moment))
+                format_millis(self.recording.moments()[time_point].time - self.record_at(fsync_pos).time),
+                format_millis(self.time_between(backlog_start, time_point))
             );
-            let state = self.recording.state(node, moment);
+            let state = self.recording.state(node, time_point);
             let text =
                 format!("{text} (commitIndex {}, lastApplied {})", state.commit_index, state.last_applied);
             self.add_line(Priority::SLOW_NODE, fsync_pos, "", text);
         }
     }
 
-    /// Adds an explanation line if `follower`'s log grew between two moments, but more slowly than
+    /// Adds an explanation line if `follower`'s log grew between two time points, but more slowly than
     /// `leader`'s log.
     pub(in crate::why) fn report_slow_follower(
         &mut self,
         leader: NodeId,
         follower: NodeId,
-        start: Moment,
-        end: Moment,
+        start_time_point: Moment,
+        end_time_point: Moment,
     ) {
         let recording = self.recording;
         let up_since = |node| {
-            recording
-                .history(node)
-                .state_matches_since(end, |state| state.up && state.life == recording.state(node, end).life)
+            recording.history(node).state_matches_since(end_time_point, |state| {
+                state.up && state.life == recording.state(node, end_time_point).life
+            })
         };
         let Some((leader_up_since, follower_up_since)) = up_since(leader).zip(up_since(follower)) else {
             return;
         };
-        let term_start = recording
+        let term_start_time_point = recording
             .history(leader)
-            .state_matches_since(end, |state| state.term == recording.state(leader, end).term)
-            .unwrap_or(end);
-        let earliest_start = start.max(leader_up_since).max(follower_up_since).max(term_start);
+            .state_matches_since(end_time_point, |state| {
+                state.term == recording.state(leader, end_time_point).term
+            })
+            .unwrap_or(end_time_point);
+        let earliest_start =
+            start_time_point.max(leader_up_since).max(follower_up_since).max(term_start_time_point);
         // A node's log is recorded only when a step ends, so measure between the ends of the follower's
         // steps.
-        let Some(start) =
-            self.step_end_moments(follower).find(|moment| (earliest_start..end).contains(moment))
+        let Some(start_time_point) = self
+            .step_end_time_points(follower)
+            .find(|time_point| (earliest_start..end_time_point).contains(time_point))
         else {
             return;
         };
-        let Some(end) = self.step_end_moments(follower).rev().find(|moment| *moment <= end) else { return };
-        let last_index = |node, moment| recording.state(node, moment).last_index;
-        let log_growth = |node| last_index(node, end).saturating_sub(last_index(node, start));
-        let arrivals =
-            self.records(recording.trace_len(start), recording.trace_len(end)).filter(|(_, record)| {
+        let Some(end_time_point) =
+            self.step_end_time_points(follower).rev().find(|time_point| *time_point <= end_time_point)
+        else {
+            return;
+        };
+        let last_index = |node, time_point| recording.state(node, time_point).last_index;
+        let log_growth =
+            |node| last_index(node, end_time_point).saturating_sub(last_index(node, start_time_point));
+        let arrivals = self
+            .records(recording.trace_len(start_time_point), recording.trace_len(end_time_point))
+            .filter(|(_, record)| {
                 (record.node, record.peer) == (follower, leader)
                     && matches!(record.what, RecordKind::Received(_))
             });
@@ -126,7 +140,8 @@ impl Explainer<'_> {
             .fold((0, 0), |(batch_count, max_batch_size), batch_size| {
                 (batch_count + 1, batch_size.max(max_batch_size))
             });
-        let entries_behind = last_index(leader, end).saturating_sub(last_index(follower, end));
+        let entries_behind =
+            last_index(leader, end_time_point).saturating_sub(last_index(follower, end_time_point));
         // Even a healthy follower lags by the entries in flight, so report only a lag of more than two
         // batches.
         if batch_count == 0
@@ -140,10 +155,12 @@ impl Explainer<'_> {
         // "falling back".
         let leader_idle_since = recording
             .history(leader)
-            .state_matches_since(end, |state| state.last_index == last_index(leader, end))
-            .unwrap_or(end);
-        let trend_clause = if self.time_between(leader_idle_since, end)
-            > self.time_between(start, end) / LEADER_IDLE_FRACTION_DIVISOR
+            .state_matches_since(end_time_point, |state| {
+                state.last_index == last_index(leader, end_time_point)
+            })
+            .unwrap_or(end_time_point);
+        let trend_clause = if self.time_between(leader_idle_since, end_time_point)
+            > self.time_between(start_time_point, end_time_point) / LEADER_IDLE_FRACTION_DIVISOR
         {
             ""
         } else {
@@ -153,11 +170,11 @@ impl Explainer<'_> {
             "{follower} is {} behind {leader}{trend_clause}: in {} it gained {} from {batch_count} AppendEntries \
              of at most {}, while {leader} appended {}",
             pluralize(entries_behind, "entry", "entries"),
-            format_millis(self.time_between(start, end)),
+            format_millis(self.time_between(start_time_point, end_time_point)),
             log_growth(follower),
             pluralize(max_batch_size, "entry", "entries"),
             log_growth(leader)
         );
-        self.add_step_line(Priority::SLOW_NODE, follower, end, "", text);
+        self.add_step_line(Priority::SLOW_NODE, follower, end_time_point, "", text);
     }
 }

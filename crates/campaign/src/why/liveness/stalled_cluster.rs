@@ -25,57 +25,64 @@ const STALL_ELECTION_TIMEOUTS: Nanos = 20;
 impl Explainer<'_> {
     pub(in crate::why) fn explain_stall(&mut self) {
         let recording = self.recording;
-        let last_moment = recording.moments().len().saturating_sub(1);
+        let last_time_point = recording.moments().len().saturating_sub(1);
         let since_pos = self.recovery_phase_start().unwrap_or(0);
         self.recovery_phase_start().into_iter().for_each(|start_pos| self.add_recovery_start_line(start_pos));
         self.show_recovery_check_crashes();
         let stall_start_pos = self.last_recovery_check_crash().unwrap_or(since_pos);
-        self.node_ids().for_each(|node| self.report_permanent_faults(node, last_moment));
-        self.node_ids().for_each(|node| self.report_halt(node, since_pos, last_moment));
-        self.node_ids().for_each(|node| _ = self.check_configuration(node, last_moment));
-        if self.check_stuck_request(last_moment) {
+        self.node_ids().for_each(|node| self.report_permanent_faults(node, last_time_point));
+        self.node_ids().for_each(|node| self.report_halt(node, since_pos, last_time_point));
+        self.node_ids().for_each(|node| _ = self.check_configuration(node, last_time_point));
+        if self.check_stuck_request(last_time_point) {
             return;
         }
         self.explain_no_leader(
-            stall_start_pos.max(self.stable_leader_election_pos(last_moment).unwrap_or(0)),
+            stall_start_pos.max(self.stable_leader_election_pos(last_time_point).unwrap_or(0)),
         );
-        self.node_ids().for_each(|node| self.check_ignored_term(node, last_moment));
-        self.node_ids().for_each(|node| self.check_apply_stall(node, last_moment));
-        self.node_ids().for_each(|node| self.check_skipped_applies_at_end(node, last_moment));
-        self.node_ids().for_each(|node| self.report_inbox_backlog(node, last_moment));
+        self.node_ids().for_each(|node| self.check_ignored_term(node, last_time_point));
+        self.node_ids().for_each(|node| self.check_apply_stall(node, last_time_point));
+        self.node_ids().for_each(|node| self.check_skipped_applies_at_end(node, last_time_point));
+        self.node_ids().for_each(|node| self.report_inbox_backlog(node, last_time_point));
         self.check_append_rejections(stall_start_pos);
         self.check_heartbeats(since_pos);
-        for (node, term) in self.leaders_at(last_moment) {
-            let state = recording.state(node, last_moment);
+        for (node, term) in self.leaders_at(last_time_point) {
+            let state = recording.state(node, last_time_point);
             let text = (
                 LineTopic::FinalState,
                 format!(
                     "{node} is still leader of term {term}; its log {}, commitIndex is {}",
-                    format_log_end(recording.last_log_id(node, last_moment)),
+                    format_log_end(recording.last_log_id(node, last_time_point)),
                     state.commit_index
                 ),
             );
-            self.add_step_line(Priority::STALLED_LEADER, node, last_moment, "§5.3", text);
-            self.check_missed_commit(node, last_moment);
-            self.report_follower_progress(node, last_moment);
-            self.peers(node, last_moment).for_each(|peer| {
-                self.report_slow_follower(node, peer, recording.moment_before(stall_start_pos), last_moment)
+            self.add_step_line(Priority::STALLED_LEADER, node, last_time_point, "§5.3", text);
+            self.check_missed_commit(node, last_time_point);
+            self.report_follower_progress(node, last_time_point);
+            self.peers(node, last_time_point).for_each(|peer| {
+                self.report_slow_follower(
+                    node,
+                    peer,
+                    recording.moment_before(stall_start_pos),
+                    last_time_point,
+                )
             });
             self.check_transfer_timeout(node);
         }
-        self.check_stuck_rpcs(since_pos, last_moment);
+        self.check_stuck_rpcs(since_pos, last_time_point);
     }
 
     /// Returns the trace position of the last election, if the winner is still leader and has been for
     /// many election timeouts. Elections before that position cannot be the cause of the stall.
-    fn stable_leader_election_pos(&self, last_moment: Moment) -> Option<usize> {
+    fn stable_leader_election_pos(&self, last_time_point: Moment) -> Option<usize> {
         let (pos, election_record) = self
             .records(0, usize::MAX)
             .rfind(|(_, record)| record.what == RecordKind::Became(Role::Leader))?;
-        let has_led_long_enough = self.time_between(self.recording.moment_after(pos), last_moment)
+        let has_led_long_enough = self.time_between(self.recording.moment_after(pos), last_time_point)
             > STALL_ELECTION_TIMEOUTS * self.recording.election_timeout_min();
         (has_led_long_enough
-            && self.leaders_at(last_moment).contains(&(election_record.node, election_record.term.into())))
+            && self
+                .leaders_at(last_time_point)
+                .contains(&(election_record.node, election_record.term.into())))
         .then_some(pos)
     }
 
@@ -164,9 +171,9 @@ impl Explainer<'_> {
     }
 
     /// Reports the faults that last until the end of the run and keep a node from working.
-    fn report_permanent_faults(&mut self, node: NodeId, last_moment: Moment) {
+    fn report_permanent_faults(&mut self, node: NodeId, last_time_point: Moment) {
         let Some(faults) =
-            self.recording.final_faults(node).filter(|_| self.recording.state(node, last_moment).up)
+            self.recording.final_faults(node).filter(|_| self.recording.state(node, last_time_point).up)
         else {
             return;
         };
@@ -200,10 +207,10 @@ impl Explainer<'_> {
 
     /// Adds an explanation line if `node` halted itself after fault injection ended and is still down
     /// at the end of the run.
-    fn report_halt(&mut self, node: NodeId, since_pos: usize, last_moment: Moment) {
+    fn report_halt(&mut self, node: NodeId, since_pos: usize, last_time_point: Moment) {
         let is_halt = |record: &Record| record.node == node && record.what == RecordKind::Halted;
         let halt_record = self.records(since_pos, usize::MAX).rfind(|(_, record)| is_halt(record));
-        if let Some((pos, _)) = halt_record.filter(|_| !self.recording.state(node, last_moment).up) {
+        if let Some((pos, _)) = halt_record.filter(|_| !self.recording.state(node, last_time_point).up) {
             let crash_pos = self.first_record_pos(node, RecordKind::Crashed, pos, usize::MAX).unwrap_or(pos);
             self.add_line(
                 Priority::PERMANENT_FAULT,
@@ -225,7 +232,7 @@ impl Explainer<'_> {
     /// Blames a node that received a message with a higher term and never adopted or persisted that
     /// term (§5.1). RequestVote is exempt, because a node may ignore it while hearing from a leader
     /// (thesis §4.2.3).
-    fn check_ignored_term(&mut self, node: NodeId, last_moment: Moment) {
+    fn check_ignored_term(&mut self, node: NodeId, last_time_point: Moment) {
         let recording = self.recording;
         let must_update_term = |kind: Kind| match kind {
             Kind::AppendEntries | Kind::AppendEntriesReply | Kind::RequestVoteReply => true,
@@ -244,40 +251,41 @@ impl Explainer<'_> {
             is_receipt_of(event, "PreVoteReply")
                 && (is_positive_reply(event)
                     || recording.trace().send_pos(pos).is_some_and(|send_pos| {
-                        let send_moment = recording.step_end(self.record_at(send_pos).step, event.peer);
-                        recording.state(event.peer, send_moment).term < Term::from(event.term)
+                        let send_time_point = recording.step_end(self.record_at(send_pos).step, event.peer);
+                        recording.state(event.peer, send_time_point).term < Term::from(event.term)
                     }))
         };
-        let ignores_term = |moment: &Moment| {
-            let Some((pos, event)) = recording.step_event(node, *moment) else { return false };
+        let ignores_term = |time_point: &Moment| {
+            let Some((pos, event)) = recording.step_event(node, *time_point) else { return false };
             received_kind(event.what).is_some_and(must_update_term)
-                && recording.state(node, *moment).up
+                && recording.state(node, *time_point).up
                 && highest_term < Term::from(event.term)
                 && !is_pre_vote_term(pos, event)
         };
-        let Some(moment) = (0..=last_moment).rev().find(ignores_term) else { return };
-        let Some((_, event)) = recording.step_event(node, moment) else { return };
-        let state = recording.state(node, moment);
+        let Some(time_point) = (0..=last_time_point).rev().find(ignores_term) else { return };
+        let Some((_, event)) = recording.step_event(node, time_point) else { return };
+        let state = recording.state(node, time_point);
         let text = format!(
             "{node} remains {} in term {}{}",
             role_name(state.role),
             state.term,
             format_trigger(event)
         );
-        self.blame_step(node, moment, "§5.1", text);
+        self.blame_step(node, time_point, "§5.1", text);
     }
 
-    /// Returns true if a node might be waiting for a custom (numbered) timer, which is invisible in the
-    /// recording until it fires. That is possible if any such timer fired in the run, or if the run
-    /// ended less than an election timeout after `since_moment`.
-    pub(in crate::why) fn may_await_custom_timer(&self, since_moment: Moment) -> bool {
-        let moments = self.recording.moments();
-        let remaining_time = moments
-            .last()
-            .zip(moments.get(since_moment))
-            .map_or(0, |(last_moment_info, since_moment_info)| {
-                last_moment_info.time - since_moment_info.time
-            });
+    /// Returns true if a node might be waiting for an implementation-specific timer, other than its
+    /// election and interval timers. The recording shows such a timer only when it fires. So one may be
+    /// pending if any such timer fired in the run, or if the run ended less than an election timeout
+    /// after `since_time_point`.
+    pub(in crate::why) fn may_await_custom_timer(&self, since_time_point: Moment) -> bool {
+        let time_points = self.recording.moments();
+        let remaining_time = time_points.last().zip(time_points.get(since_time_point)).map_or(
+            0,
+            |(last_time_point_info, since_time_point_info)| {
+                last_time_point_info.time - since_time_point_info.time
+            },
+        );
         let is_custom_timer =
             |record: &Record| matches!(record.event(), TraceEvent::Interval { timer: Some(_) });
         remaining_time < self.recording.election_timeout_min()
@@ -288,7 +296,7 @@ impl Explainer<'_> {
     /// to send heartbeats to every peer within an election timeout (§5.2, §5.6).
     fn check_heartbeats(&mut self, since_pos: usize) {
         let recording = self.recording;
-        let end_time = recording.moments().last().map_or(0, |moment_info| moment_info.time);
+        let end_time = recording.moments().last().map_or(0, |time_point_info| time_point_info.time);
         let is_election = |record: &Record| record.what == RecordKind::Became(Role::Leader);
         let (mut is_heartbeat_timer_blamed, mut is_missing_heartbeat_blamed) = (false, false);
         for (pos, record) in
@@ -300,16 +308,16 @@ impl Explainer<'_> {
                 event.node == leader && steps_down
             });
             let time_as_leader = leadership_end.map_or(end_time, |(_, event)| event.time) - record.time;
-            let election_moment = recording.step_end(record.step, leader);
-            let timers = recording.timers(leader, election_moment);
+            let election_time_point = recording.step_end(record.step, leader);
+            let timers = recording.timers(leader, election_time_point);
             let heartbeat_delay = timers.interval.map_or(0, |deadline| deadline.saturating_sub(record.time));
             // Some leaders start the heartbeat timer only when a follower replies, so check the whole
             // leadership.
-            let has_no_timer = (election_moment..recording.moments().len())
-                .take_while(|moment| recording.state(leader, *moment).role == Role::Leader)
-                .map(|moment| recording.timers(leader, moment))
+            let has_no_timer = (election_time_point..recording.moments().len())
+                .take_while(|time_point| recording.state(leader, *time_point).role == Role::Leader)
+                .map(|time_point| recording.timers(leader, time_point))
                 .all(|timers| timers.interval.is_none() && timers.election.is_none());
-            let is_leader = recording.state(leader, election_moment).role == Role::Leader;
+            let is_leader = recording.state(leader, election_time_point).role == Role::Leader;
             // A node that uses a single timer for all its deadlines may reschedule the timer to fire earlier,
             // so check when it actually fired.
             let fires_in_time = self
@@ -319,7 +327,7 @@ impl Explainer<'_> {
             if has_no_timer
                 && is_leader
                 && !is_heartbeat_timer_blamed
-                && !self.may_await_custom_timer(election_moment)
+                && !self.may_await_custom_timer(election_time_point)
             {
                 let text = format!("{leader} never starts its heartbeat timer as leader in term {term}");
                 self.blame_record(pos, "§5.2", (LineTopic::Election, text));
@@ -337,7 +345,7 @@ impl Explainer<'_> {
                 self.blame_record(pos, "§5.6", (LineTopic::Election, text));
                 is_heartbeat_timer_blamed = true;
             }
-            let start_pos = recording.trace_len(election_moment.saturating_sub(1));
+            let start_pos = recording.trace_len(election_time_point.saturating_sub(1));
             let leadership_records =
                 || self.records(start_pos, leadership_end.map_or(usize::MAX, |(pos, _)| pos));
             let sends_to = |peer: NodeId| {
@@ -363,15 +371,16 @@ impl Explainer<'_> {
 
     /// If a quorum holds an entry of the leader's term that the leader never commits (§5.3), blames the
     /// first step in which the leader could have committed the entry.
-    fn check_missed_commit(&mut self, leader: NodeId, last_moment: Moment) {
+    fn check_missed_commit(&mut self, leader: NodeId, last_time_point: Moment) {
         let recording = self.recording;
-        let state = recording.state(leader, last_moment);
+        let state = recording.state(leader, last_time_point);
         // A leader with a backlog in its inbox may simply not have processed the acks yet.
-        if !self.are_acks_observable() || self.backlogged_since(leader, last_moment).is_some() {
+        if !self.are_acks_observable() || self.backlogged_since(leader, last_time_point).is_some() {
             return;
         }
-        let mut match_indexes = self.acked_indexes(leader, state.term, last_moment);
-        match_indexes.push((leader, recording.history(leader).disk.entries_at(last_moment).len() as Index));
+        let mut match_indexes = self.acked_indexes(leader, state.term, last_time_point);
+        match_indexes
+            .push((leader, recording.history(leader).disk.entries_at(last_time_point).len() as Index));
         match_indexes.sort_by_key(|(_, index)| std::cmp::Reverse(*index));
         let mut replica_mask = 0;
         let quorum_match_index = match_indexes.iter().find(|(node, _)| {
@@ -379,48 +388,48 @@ impl Explainer<'_> {
             self.is_quorum(QuorumKind::Commit, state.members, replica_mask)
         });
         let Some((_, index)) = quorum_match_index.copied() else { return };
-        let is_current_term = recording.term_at(leader, index, last_moment) == Some(state.term);
+        let is_current_term = recording.term_at(leader, index, last_time_point) == Some(state.term);
         if !is_current_term || index <= state.commit_index {
             return;
         }
         // Use the first entry that the leader could have committed rather than the latest one, because the
         // first entry shows when the stall began.
-        let log = recording.history(leader).memory.entries_at(last_moment);
+        let log = recording.history(leader).memory.entries_at(last_time_point);
         let is_from_leader_term = |entry_index: &Index| {
             log.get(*entry_index as usize - 1).is_some_and(|entry| entry.term == state.term)
         };
         let index = (state.commit_index + 1..index).find(is_from_leader_term).unwrap_or(index);
-        let replica_mask_at = |moment: Moment| {
-            let match_indexes = self.acked_indexes(leader, state.term, moment);
+        let replica_mask_at = |time_point: Moment| {
+            let match_indexes = self.acked_indexes(leader, state.term, time_point);
             let acked_mask = match_indexes
                 .iter()
                 .filter(|(_, acked_index)| *acked_index >= index)
                 .fold(0, |node_mask, (node, _)| node_mask | node.bit());
-            acked_mask | recording.stored_entry(leader, index, moment).map_or(0, |_| leader.bit())
+            acked_mask | recording.stored_entry(leader, index, time_point).map_or(0, |_| leader.bit())
         };
         // The set of nodes that hold the entry only grows while this node leads, so a binary search finds
         // the first step at which they form a quorum.
         let config_adopted_at = recording
             .history(leader)
-            .state_matches_since(last_moment, |past_state| past_state.members == state.members)
+            .state_matches_since(last_time_point, |past_state| past_state.members == state.members)
             .unwrap_or(0);
-        let moments: Vec<Moment> =
-            self.step_end_moments(leader).filter(|moment| *moment >= config_adopted_at).collect();
-        let first_quorum_index = moments.partition_point(|moment| {
-            !self.is_quorum(QuorumKind::Commit, state.members, replica_mask_at(*moment))
+        let time_points: Vec<Moment> =
+            self.step_end_time_points(leader).filter(|time_point| *time_point >= config_adopted_at).collect();
+        let first_quorum_index = time_points.partition_point(|time_point| {
+            !self.is_quorum(QuorumKind::Commit, state.members, replica_mask_at(*time_point))
         });
-        let moment = moments.get(first_quorum_index).copied().unwrap_or(last_moment);
+        let time_point = time_points.get(first_quorum_index).copied().unwrap_or(last_time_point);
         let text = format!(
             "{leader} leaves entry {index} from its term uncommitted, although a quorum ({}) has it from here on",
-            format_nodes(replica_mask_at(moment))
+            format_nodes(replica_mask_at(time_point))
         );
-        self.blame_step(leader, moment, "§5.3", text);
+        self.blame_step(leader, time_point, "§5.3", text);
     }
 
     /// Checks the replication from `leader` to each follower. For a follower that has not caught up,
     /// adds an explanation line with the leader's last AppendEntries and the follower's last ack.
-    fn report_follower_progress(&mut self, leader: NodeId, last_moment: Moment) {
-        for peer in self.peers(leader, last_moment) {
+    fn report_follower_progress(&mut self, leader: NodeId, last_time_point: Moment) {
+        for peer in self.peers(leader, last_time_point) {
             let is_message = |record: &Record, sender: NodeId, receiver: NodeId, expected_kind: Kind| {
                 let kind = sent_kind(record.what).map(|(kind, _)| kind);
                 (record.node, record.peer, kind) == (sender, receiver, Some(expected_kind))
@@ -430,9 +439,9 @@ impl Explainer<'_> {
                 records().rfind(|(_, record)| is_message(record, leader, peer, Kind::AppendEntries));
             let reply =
                 records().rfind(|(_, record)| is_message(record, peer, leader, Kind::AppendEntriesReply));
-            let is_up = self.recording.state(peer, last_moment).up;
+            let is_up = self.recording.state(peer, last_time_point).up;
             if is_up {
-                self.explain_mismatched_ack(leader, peer, last_moment);
+                self.explain_mismatched_ack(leader, peer, last_time_point);
                 self.check_unacked_match_index(leader, peer);
                 let answered_request =
                     reply.and_then(|(_, reply)| self.recording.trace().step_start(reply.step));
@@ -441,7 +450,7 @@ impl Explainer<'_> {
                     self.check_append_rules(&append_request);
                 });
             }
-            let last_log_id = self.recording.last_log_id(peer, last_moment);
+            let last_log_id = self.recording.last_log_id(peer, last_time_point);
             let peer_status = if is_up {
                 format!("{peer}'s log {}", format_log_end(last_log_id))
             } else {
@@ -452,12 +461,12 @@ impl Explainer<'_> {
             }
             let Some((pos, record)) = last_request else {
                 let text = format!("{leader} has sent no AppendEntries to {peer}; {peer_status}");
-                self.add_step_line(Priority::STALLED_REPLICATION, leader, last_moment, "§5.3", text);
+                self.add_step_line(Priority::STALLED_REPLICATION, leader, last_time_point, "§5.3", text);
                 continue;
             };
             // A leader may stop sending to a follower that is down or has a backlog of unread messages, so
             // check only responsive followers.
-            if is_up && self.backlogged_since(peer, last_moment).is_none() {
+            if is_up && self.backlogged_since(peer, last_time_point).is_none() {
                 self.check_leader_skips_follower(leader, peer);
             }
             self.check_last_snapshot_send(leader, peer);
@@ -468,12 +477,15 @@ impl Explainer<'_> {
                 }
                 Some(_) | None => String::new(),
             });
-            let acked_indexes =
-                self.acked_indexes(leader, self.recording.state(leader, last_moment).term, last_moment);
+            let acked_indexes = self.acked_indexes(
+                leader,
+                self.recording.state(leader, last_time_point).term,
+                last_time_point,
+            );
             let has_blamed_step = self.has_blamed_step();
             if !is_up
                 || has_blamed_step
-                || acked_indexes.contains(&(peer, self.recording.state(leader, last_moment).last_index))
+                || acked_indexes.contains(&(peer, self.recording.state(leader, last_time_point).last_index))
             {
                 continue;
             }
@@ -496,8 +508,8 @@ impl Explainer<'_> {
         else {
             return;
         };
-        if recording.moments().last().is_none_or(|last_moment_info| {
-            last_moment_info.time - last_send.time <= recording.election_timeout_min()
+        if recording.moments().last().is_none_or(|last_time_point_info| {
+            last_time_point_info.time - last_send.time <= recording.election_timeout_min()
         }) {
             return;
         }

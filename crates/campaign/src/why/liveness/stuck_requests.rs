@@ -16,17 +16,17 @@ use whitewater_sim::trace::{Record, RecordKind};
 impl Explainer<'_> {
     /// If the run stalled on a membership change, leadership transfer or read, looks for the step at
     /// fault. Returns true if a step was blamed.
-    pub(in crate::why) fn check_stuck_request(&mut self, last_moment: Moment) -> bool {
-        let Some(finding) = self.verdict.stalled.as_ref().filter(|_| !self.has_blamed_step()) else {
+    pub(in crate::why) fn check_stuck_request(&mut self, last_time_point: Moment) -> bool {
+        let Some(violation) = self.verdict.stalled.as_ref().filter(|_| !self.has_blamed_step()) else {
             return false;
         };
         let since_pos =
-            self.recording.trace().records().partition_point(|record| record.time < finding.at.time);
-        match Stall::from_finding(finding) {
-            Stall::Joint => self.check_stuck_joint_consensus(finding.at.node, last_moment),
-            Stall::Change => self.check_stuck_membership_change(since_pos, last_moment),
+            self.recording.trace().records().partition_point(|record| record.time < violation.at.time);
+        match Stall::from_finding(violation) {
+            Stall::Joint => self.check_stuck_joint_consensus(violation.at.node, last_time_point),
+            Stall::Change => self.check_stuck_membership_change(since_pos, last_time_point),
             Stall::Transfer => self.check_stuck_transfer(since_pos),
-            Stall::Read => self.check_stuck_read(finding.at.node, since_pos),
+            Stall::Read => self.check_stuck_read(violation.at.node, since_pos),
             Stall::Recovery | Stall::CatchUp | _ => {}
         }
         self.has_blamed_step()
@@ -100,13 +100,13 @@ impl Explainer<'_> {
         since_pos: usize,
         required_index: impl Fn(Moment) -> Index,
     ) -> Option<usize> {
-        let (leader, start_moment) =
+        let (leader, start_time_point) =
             (self.record_at(since_pos).node, self.recording.moment_before(since_pos));
         let acked_indexes =
-            self.acked_indexes(leader, self.recording.state(leader, start_moment).term, start_moment);
+            self.acked_indexes(leader, self.recording.state(leader, start_time_point).term, start_time_point);
         if acked_indexes
             .iter()
-            .any(|(follower, index)| *follower == peer && *index >= required_index(start_moment))
+            .any(|(follower, index)| *follower == peer && *index >= required_index(start_time_point))
         {
             return Some(since_pos);
         }

@@ -26,7 +26,7 @@ const RPC_REQUEST_NAMES: [&str; 5] =
 impl Explainer<'_> {
     /// Looks for an RPC that a healthy node keeps repeating or ignoring after trace position
     /// `since_pos`. Stops as soon as one of the checks has blamed a step.
-    pub(in crate::why) fn check_stuck_rpcs(&mut self, since_pos: usize, last_moment: Moment) {
+    pub(in crate::why) fn check_stuck_rpcs(&mut self, since_pos: usize, last_time_point: Moment) {
         let stall_checks = [
             Self::check_ignored_requests,
             Self::check_endless_snapshot,
@@ -42,8 +42,8 @@ impl Explainer<'_> {
                     .recording
                     .final_faults(node)
                     .is_some_and(|faults| !faults.paused && faults.disk == DiskState::Works)
-                    && self.backlogged_since(node, last_moment).is_none();
-                if is_healthy && self.recording.state(node, last_moment).up && !self.has_blamed_step() {
+                    && self.backlogged_since(node, last_time_point).is_none();
+                if is_healthy && self.recording.state(node, last_time_point).up && !self.has_blamed_step() {
                     stall_check(self, node, since_pos);
                 }
             }
@@ -100,16 +100,16 @@ impl Explainer<'_> {
     /// In a joint configuration, the candidate must ask a quorum of both the old and the new voters
     /// (§6).
     fn check_missing_vote_requests(&mut self, node: NodeId, since_pos: usize) {
-        let (recording, last_moment) = (self.recording, self.recording.moments().len() - 1);
-        let NodeState { members, last_applied, commit_index, .. } = recording.state(node, last_moment);
-        let Some(config_adopted_moment) = recording
+        let (recording, last_time_point) = (self.recording, self.recording.moments().len() - 1);
+        let NodeState { members, last_applied, commit_index, .. } = recording.state(node, last_time_point);
+        let Some(config_adopted_time_point) = recording
             .history(node)
-            .state_matches_since(last_moment, |state| state.up && state.members == members)
+            .state_matches_since(last_time_point, |state| state.up && state.members == members)
         else {
             return;
         };
         let node_records = || {
-            self.records(since_pos.max(recording.trace_len(config_adopted_moment)), usize::MAX)
+            self.records(since_pos.max(recording.trace_len(config_adopted_time_point)), usize::MAX)
                 .filter(|(_, record)| record.node == node)
         };
         // Some Raft implementations do not campaign until they have applied all committed entries.
@@ -118,7 +118,7 @@ impl Explainer<'_> {
         }
         let live_voters = self
             .node_ids()
-            .filter(|voter| recording.state(*voter, last_moment).up && is_voter_in(members, *voter));
+            .filter(|voter| recording.state(*voter, last_time_point).up && is_voter_in(members, *voter));
         let live_voter_mask = live_voters.fold(0, |node_mask, voter| node_mask | voter.bit());
         let send_positions_of = |rpc_name| {
             node_records()
@@ -140,15 +140,15 @@ impl Explainer<'_> {
             let sent_requests = node_records().filter(|(pos, record)| {
                 *pos >= first_pos && request_name.split(" or ").any(|rpc_name| is_send_of(record, rpc_name))
             });
-            let asked_voter_mask =
+            let contacted_voter_mask =
                 sent_requests.fold(node.bit(), |node_mask, (_, record)| node_mask | record.peer.bit());
             if self.is_quorum(QuorumKind::Election, members, live_voter_mask)
-                && !self.is_quorum(QuorumKind::Election, members, asked_voter_mask & live_voter_mask)
+                && !self.is_quorum(QuorumKind::Election, members, contacted_voter_mask & live_voter_mask)
                 && self.is_leaderless(recording.moment_before(first_pos))
             {
                 let text = format!(
                     "{node} sends no {request_name} to {}{}, or later, so it cannot reach a quorum of {}",
-                    format_nodes(live_voter_mask & !asked_voter_mask),
+                    format_nodes(live_voter_mask & !contacted_voter_mask),
                     self.describe_trigger(node, recording.step_end(self.record_at(first_pos).step, node)),
                     self.describe_config_at(node, first_pos)
                 );
@@ -161,23 +161,23 @@ impl Explainer<'_> {
     /// Blames a leader that sends nothing to a member of its configuration. A leader must replicate to
     /// every member, including learners (thesis §4.2.1).
     fn check_member_not_contacted(&mut self, leader: NodeId, _since_pos: usize) {
-        let (recording, last_moment) = (self.recording, self.recording.moments().len() - 1);
-        for peer in self.peers(leader, last_moment) {
+        let (recording, last_time_point) = (self.recording, self.recording.moments().len() - 1);
+        for peer in self.peers(leader, last_time_point) {
             let has_peer = |state: &NodeState| {
                 state.up && state.role == Role::Leader && state.members.all_nodes() & peer.bit() != 0
             };
-            let Some(peer_added_moment) =
-                recording.history(leader).state_matches_since(last_moment, has_peer)
+            let Some(peer_added_time_point) =
+                recording.history(leader).state_matches_since(last_time_point, has_peer)
             else {
                 return;
             };
-            let Some(peer_added_moment) =
-                self.step_end_moments(leader).find(|moment| *moment >= peer_added_moment)
+            let Some(peer_added_time_point) =
+                self.step_end_time_points(leader).find(|time_point| *time_point >= peer_added_time_point)
             else {
                 return;
             };
             let leader_records = self
-                .records(recording.trace_len(peer_added_moment), usize::MAX)
+                .records(recording.trace_len(peer_added_time_point), usize::MAX)
                 .filter(|(_, record)| record.node == leader);
             let leader_positions: Vec<usize> = leader_records.map(|(pos, _)| pos).collect();
             let is_sent_to_peer =
@@ -187,12 +187,17 @@ impl Explainer<'_> {
             {
                 let config_text = self.describe_config(
                     leader,
-                    recording.state(leader, peer_added_moment).members,
-                    peer_added_moment,
+                    recording.state(leader, peer_added_time_point).members,
+                    peer_added_time_point,
                 );
                 let text =
                     format!("{leader} leads with {config_text}, but sends {peer} nothing after this step");
-                return self.blame_step(leader, peer_added_moment, "§6", (LineTopic::Configuration, text));
+                return self.blame_step(
+                    leader,
+                    peer_added_time_point,
+                    "§6",
+                    (LineTopic::Configuration, text),
+                );
             }
         }
     }
@@ -201,13 +206,13 @@ impl Explainer<'_> {
     /// leader may reject requests only temporarily, such as during a leadership transfer (thesis
     /// §3.10).
     fn check_rejected_clients(&mut self, leader: NodeId, since_pos: usize) {
-        let (recording, last_moment) = (self.recording, self.recording.moments().len() - 1);
-        let state = recording.state(leader, last_moment);
+        let (recording, last_time_point) = (self.recording, self.recording.moments().len() - 1);
+        let state = recording.state(leader, last_time_point);
         let is_fully_committed = |leader_state: &NodeState| {
             leader_state.role == Role::Leader && leader_state.commit_index == state.last_index
         };
         let Some(committed_since) =
-            recording.history(leader).state_matches_since(last_moment, is_fully_committed)
+            recording.history(leader).state_matches_since(last_time_point, is_fully_committed)
         else {
             return;
         };
@@ -244,8 +249,8 @@ impl Explainer<'_> {
     }
 
     fn describe_config_at(&self, node: NodeId, pos: usize) -> String {
-        let moment = self.recording.moment_before(pos);
-        self.describe_config(node, self.recording.state(node, moment).members, moment)
+        let time_point = self.recording.moment_before(pos);
+        self.describe_config(node, self.recording.state(node, time_point).members, time_point)
     }
 
     /// Given the trace positions of repeated failures, returns the first position if there are at least
@@ -262,25 +267,27 @@ impl Explainer<'_> {
     /// has been no leader recently, the request's term is not stale, and the candidate's log is at
     /// least as up-to-date as the voter's.
     fn should_grant_vote(&self, pos: usize) -> bool {
-        let (recording, request, moment) =
+        let (recording, request, time_point) =
             (self.recording, self.record_at(pos), self.recording.moment_before(pos));
-        let log_end_of = |node| self.last_log_ids_around_step(node, moment)[1];
+        let log_end_of = |node| self.last_log_ids_around_step(node, time_point)[1];
         let cutoff_time = request
             .time
             .saturating_sub(recording.election_timeout_min().saturating_mul(MIN_FAILED_ATTEMPTS as u64));
-        let cutoff_moment = recording.moments().partition_point(|moment_info| moment_info.time < cutoff_time);
-        Term::from(request.term) >= recording.state(request.node, moment).term
+        let cutoff_time_point =
+            recording.moments().partition_point(|time_point_info| time_point_info.time < cutoff_time);
+        Term::from(request.term) >= recording.state(request.node, time_point).term
             && log_end_of(request.peer) >= log_end_of(request.node)
-            && recording.state(request.node, cutoff_moment).life == recording.state(request.node, moment).life
-            && self.is_leaderless(cutoff_moment)
+            && recording.state(request.node, cutoff_time_point).life
+                == recording.state(request.node, time_point).life
+            && self.is_leaderless(cutoff_time_point)
     }
 
-    /// Returns true if no node is leader at any time from `since_moment` to the end of the run.
-    fn is_leaderless(&self, since_moment: Moment) -> bool {
+    /// Returns true if no node is leader at any time from `since_time_point` to the end of the run.
+    fn is_leaderless(&self, since_time_point: Moment) -> bool {
         self.node_ids().all(|node| {
             self.recording
                 .history(node)
-                .first_moment_where(since_moment, |state| state.up && state.role == Role::Leader)
+                .first_moment_where(since_time_point, |state| state.up && state.role == Role::Leader)
                 .is_none()
         })
     }
@@ -297,12 +304,12 @@ impl Explainer<'_> {
             pre_vote_positions.filter(|pos| self.should_grant_vote(*pos)).collect();
         positions.reverse();
         let Some(pos) = self.first_of_sustained_failures(&positions) else { return };
-        let (candidate, moment) = (self.record_at(pos).peer, self.recording.moment_before(pos));
+        let (candidate, time_point) = (self.record_at(pos).peer, self.recording.moment_before(pos));
         let text = format!(
             "{node} does not grant {candidate} a pre-vote, although there is no leader; its log {}, \
              {candidate}'s {}",
-            format_log_end(self.recording.last_log_id(node, moment)),
-            format_log_end(self.recording.last_log_id(candidate, moment))
+            format_log_end(self.recording.last_log_id(node, time_point)),
+            format_log_end(self.recording.last_log_id(candidate, time_point))
         );
         self.blame_record(pos, "thesis §9.6", (LineTopic::Vote, text));
     }
@@ -340,23 +347,23 @@ impl Explainer<'_> {
             .first_of_sustained_failures(&positions)
             .filter(|pos| self.is_leaderless(recording.moment_before(*pos)))
         {
-            let (vote_label, next_action, paper_section) =
+            let (vote_label, expected_action_text, paper_section) =
                 match is_receipt_of(self.record_at(pos), "PreVoteReply") {
                     true => ("pre-votes", "start an election", "thesis §9.6"),
                     false => ("votes", "become leader", "§5.2"),
                 };
-            let (moment, voter_mask) = (recording.moment_before(pos), ignored_quorums[0].1);
+            let (time_point, voter_mask) = (recording.moment_before(pos), ignored_quorums[0].1);
             let tally_text = self.describe_quorum_tally(
                 QuorumKind::Election,
                 vote_label,
-                (node, moment),
-                self.config_for_counting_quorum(QuorumKind::Election, node, moment, voter_mask),
+                (node, time_point),
+                self.config_for_counting_quorum(QuorumKind::Election, node, time_point, voter_mask),
                 voter_mask,
             );
             self.blame_record(
                 pos,
                 paper_section,
-                format!("{node} has a quorum {tally_text} but does not {next_action}"),
+                format!("{node} has a quorum {tally_text} but does not {expected_action_text}"),
             );
         }
     }
@@ -415,16 +422,16 @@ impl Explainer<'_> {
     /// Returns true if `node`'s commitIndex increases within a few election timeouts after trace
     /// position `pos`.
     fn commit_advances_soon(&self, node: NodeId, pos: usize) -> bool {
-        let (recording, moment) = (self.recording, self.recording.moment_before(pos));
-        let commit_index = recording.state(node, moment).commit_index;
+        let (recording, time_point) = (self.recording, self.recording.moment_before(pos));
+        let commit_index = recording.state(node, time_point).commit_index;
         let deadline = self
             .record_at(pos)
             .time
             .saturating_add(recording.election_timeout_min().saturating_mul(MIN_FAILED_ATTEMPTS as u64));
         recording
             .history(node)
-            .first_moment_where(moment, |state| state.commit_index > commit_index)
-            .is_some_and(|moment| recording.moments()[moment].time <= deadline)
+            .first_moment_where(time_point, |state| state.commit_index > commit_index)
+            .is_some_and(|time_point| recording.moments()[time_point].time <= deadline)
     }
 
     /// Compares two snapshot chunks that arrived consecutively at a follower. If the transfer did not

@@ -19,13 +19,13 @@ impl Explainer<'_> {
         &self,
         quorum_kind: QuorumKind,
         tally_label: &str,
-        (node, moment): (NodeId, Moment),
+        (node, time_point): (NodeId, Moment),
         members: Membership,
         counted_nodes: u64,
     ) -> String {
         let all_are_voters = members == Membership::with_first_voters(self.recording.nodes().into());
         let counted_names = format_node_list(counted_nodes);
-        let config_text = || self.describe_config(node, members, moment);
+        let config_text = || self.describe_config(node, members, time_point);
         match (self.is_quorum(quorum_kind, members, counted_nodes), all_are_voters) {
             (true, true) => format!("({tally_label}: {counted_names})"),
             (true, false) => format!("({tally_label}: {counted_names}; {})", config_text()),
@@ -48,52 +48,52 @@ impl Explainer<'_> {
     }
 
     /// Returns the cluster configuration under which `node` won an election or committed an entry, in
-    /// the step that ended at `moment`. A configuration adopted during that step is returned only if
+    /// the step that ended at `time_point`. A configuration adopted during that step is returned only if
     /// the nodes in `counted_nodes` form a quorum in it.
     pub(in crate::why) fn config_used_for_quorum(
         &self,
         quorum_kind: QuorumKind,
         node: NodeId,
-        moment: Moment,
+        time_point: Moment,
         counted_nodes: u64,
     ) -> Membership {
-        let members = self.config_for_counting_quorum(quorum_kind, node, moment, counted_nodes);
-        self.config_before_step(node, moment)
+        let members = self.config_for_counting_quorum(quorum_kind, node, time_point, counted_nodes);
+        self.config_before_step(node, time_point)
             .filter(|_| !self.is_quorum(quorum_kind, members, counted_nodes))
             .unwrap_or(members)
     }
 
     /// Returns the cluster configuration under which `node` committed `index`, in the step that ended
-    /// at `moment`. Committing a configuration entry can activate the next configuration within the
+    /// at `time_point`. Committing a configuration entry can activate the next configuration within the
     /// same step (§6), but entries up to the committed configuration entry still need a quorum of the
     /// earlier configuration.
     pub(in crate::why) fn config_for_commit(
         &self,
         node: NodeId,
         index: Index,
-        moment: Moment,
+        time_point: Moment,
         replica_mask: u64,
     ) -> Membership {
-        let previous_moment = moment.saturating_sub(1);
-        let [old_commit_index, new_commit_index] =
-            [previous_moment, moment].map(|moment| self.recording.state(node, moment).commit_index);
+        let previous_time_point = time_point.saturating_sub(1);
+        let [old_commit_index, new_commit_index] = [previous_time_point, time_point]
+            .map(|time_point| self.recording.state(node, time_point).commit_index);
         let pending_config = self
-            .config_entries(node, previous_moment)
+            .config_entries(node, previous_time_point)
             .into_iter()
             .find(|(entry_index, _)| *entry_index > old_commit_index);
         let commits_config_entry =
             pending_config.is_some_and(|(entry_index, _)| (index..=new_commit_index).contains(&entry_index));
-        self.config_before_step(node, moment)
-            .filter(|_| commits_config_entry)
-            .unwrap_or_else(|| self.config_used_for_quorum(QuorumKind::Commit, node, moment, replica_mask))
+        self.config_before_step(node, time_point).filter(|_| commits_config_entry).unwrap_or_else(|| {
+            self.config_used_for_quorum(QuorumKind::Commit, node, time_point, replica_mask)
+        })
     }
 
-    /// Returns `node`'s cluster configuration just before the step that ended at `moment`. Returns
+    /// Returns `node`'s cluster configuration just before the step that ended at `time_point`. Returns
     /// `None` if the step is a restart or an admin request, because those set the configuration before
     /// any quorum is counted.
-    fn config_before_step(&self, node: NodeId, moment: Moment) -> Option<Membership> {
-        let state_before = self.recording.state(node, moment.saturating_sub(1));
-        let (_, event) = self.recording.step_event(node, moment)?;
+    fn config_before_step(&self, node: NodeId, time_point: Moment) -> Option<Membership> {
+        let state_before = self.recording.state(node, time_point.saturating_sub(1));
+        let (_, event) = self.recording.step_event(node, time_point)?;
         (state_before.up && AdminEvent::from_record(event).is_none()).then_some(state_before.members)
     }
 
@@ -103,10 +103,10 @@ impl Explainer<'_> {
         &self,
         node: NodeId,
         members: Membership,
-        moment: Moment,
+        time_point: Moment,
     ) -> String {
-        let snapshot_index = self.recording.state(node, moment).covered;
-        match self.config_source_index(node, members, moment) {
+        let snapshot_index = self.recording.state(node, time_point).covered;
+        match self.config_source_index(node, members, time_point) {
             Some(index) if index <= snapshot_index => {
                 format!("{members} from its snapshot at index {snapshot_index}")
             }
@@ -119,14 +119,14 @@ impl Explainer<'_> {
 
     /// Returns a sentence saying that `node` is not a voter in its own cluster configuration, and
     /// naming any newer configuration entry that the node has not adopted.
-    pub(in crate::why) fn describe_non_voter(&self, node: NodeId, moment: Moment) -> String {
-        let members = self.recording.state(node, moment).members;
+    pub(in crate::why) fn describe_non_voter(&self, node: NodeId, time_point: Moment) -> String {
+        let members = self.recording.state(node, time_point).members;
         let unadopted_config = self
-            .latest_config(node, Index::MAX, moment)
+            .latest_config(node, Index::MAX, time_point)
             .filter(|(_, newest_config)| *newest_config != members);
         let unadopted_clause = unadopted_config
             .map(|(index, newest_config)| format!("; it has not adopted entry {index} ({newest_config})"));
-        let config_text = self.describe_config(node, members, moment);
+        let config_text = self.describe_config(node, members, time_point);
         format!(
             "{node} is not a voter in its own configuration: {config_text}{}",
             unadopted_clause.unwrap_or_default()
@@ -135,9 +135,9 @@ impl Explainer<'_> {
 
     /// Returns the index of the log entry from which `node` took the configuration `members`. If
     /// several entries hold that configuration, returns the latest one that the node can have adopted.
-    fn config_source_index(&self, node: NodeId, members: Membership, moment: Moment) -> Option<Index> {
-        let configs = self.config_entries(node, moment);
-        let commit_index = self.recording.state(node, moment).commit_index;
+    fn config_source_index(&self, node: NodeId, members: Membership, time_point: Moment) -> Option<Index> {
+        let configs = self.config_entries(node, time_point);
+        let commit_index = self.recording.state(node, time_point).commit_index;
         let mut matching_indexes = configs
             .iter()
             .rev()
@@ -154,12 +154,16 @@ impl Explainer<'_> {
     }
 
     pub(super) fn initial_config(&self, node: NodeId) -> Membership {
-        self.recording.state(node, self.step_end_moments(node).next().unwrap_or(0)).members
+        self.recording.state(node, self.step_end_time_points(node).next().unwrap_or(0)).members
     }
 
     /// The configuration entries in a node's log, including those that its snapshot covers.
-    pub(in crate::why) fn config_entries(&self, node: NodeId, moment: Moment) -> Vec<(Index, Membership)> {
-        let log = (1..).zip(self.recording.history(node).memory.entries_at(moment));
+    pub(in crate::why) fn config_entries(
+        &self,
+        node: NodeId,
+        time_point: Moment,
+    ) -> Vec<(Index, Membership)> {
+        let log = (1..).zip(self.recording.history(node).memory.entries_at(time_point));
         log.filter_map(|(index, entry)| Some((index, Membership::from_command(entry.command?)?))).collect()
     }
 
@@ -169,28 +173,28 @@ impl Explainer<'_> {
         &self,
         node: NodeId,
         max_index: Index,
-        moment: Moment,
+        time_point: Moment,
     ) -> Option<(Index, Membership)> {
-        self.config_entries(node, moment).into_iter().rfind(|(index, _)| *index <= max_index)
+        self.config_entries(node, time_point).into_iter().rfind(|(index, _)| *index <= max_index)
     }
 
     /// Explains the cluster configuration under which `node` counted a quorum in the step that ended at
-    /// `moment`: where the configuration came from, and whether the node's log held a newer one.
+    /// `time_point`: where the configuration came from, and whether the node's log held a newer one.
     pub(in crate::why) fn explain_quorum_config(
         &mut self,
         quorum_kind: QuorumKind,
         node: NodeId,
-        moment: Moment,
+        time_point: Moment,
         members: Membership,
         counted_nodes: u64,
     ) {
-        let previous_moment = moment.saturating_sub(1);
-        self.configs_to_check.push((node, previous_moment));
-        if let Some(index) = self.config_source_index(node, members, previous_moment) {
-            self.add_config_append_line(node, index, previous_moment);
+        let previous_time_point = time_point.saturating_sub(1);
+        self.configs_to_check.push((node, previous_time_point));
+        if let Some(index) = self.config_source_index(node, members, previous_time_point) {
+            self.add_config_append_line(node, index, previous_time_point);
         }
-        let state = self.recording.state(node, previous_moment);
-        let configs = self.config_entries(node, previous_moment);
+        let state = self.recording.state(node, previous_time_point);
+        let configs = self.config_entries(node, previous_time_point);
         let Some(&(index, newest_config)) =
             configs.last().filter(|(_, newest_config)| *newest_config != state.members)
         else {
@@ -204,7 +208,7 @@ impl Explainer<'_> {
         self.add_step_line(
             Priority::OUTDATED_CONFIGURATION,
             node,
-            moment,
+            time_point,
             "thesis §4.1",
             (LineTopic::Configuration, text.clone()),
         );
@@ -215,15 +219,15 @@ impl Explainer<'_> {
             && !self.is_quorum(quorum_kind, previous_config, counted_nodes)
             && !self.is_quorum(quorum_kind, newest_config, counted_nodes)
             && self
-                .config_source_index(node, members, previous_moment)
+                .config_source_index(node, members, previous_time_point)
                 .is_none_or(|source_index| source_index < previous_index)
         {
-            self.add_restart_line(node, self.recording.trace_len(moment));
+            self.add_restart_line(node, self.recording.trace_len(time_point));
             let text = format!(
                 "{text}, and neither entry {previous_index} nor entry {index} makes {} a quorum",
                 format_nodes(counted_nodes)
             );
-            self.stale_config_step.get_or_insert((node, moment, text));
+            self.stale_config_step.get_or_insert((node, time_point, text));
         }
     }
 
@@ -233,10 +237,10 @@ impl Explainer<'_> {
         &mut self,
         log_owner: NodeId,
         index: Index,
-        until_moment: Moment,
+        until_time_point: Moment,
     ) {
         let recording = self.recording;
-        let Some(entry) = recording.entry(log_owner, index, until_moment) else { return };
+        let Some(entry) = recording.entry(log_owner, index, until_time_point) else { return };
         let leader_append = self.node_ids().find_map(|node| {
             let mut log_changes =
                 recording.history(node).memory.changes.iter().filter(|log_change| log_change.from <= index);
@@ -246,14 +250,14 @@ impl Explainer<'_> {
             let state = recording.state(node, log_change.moment);
             (state.role == Role::Leader && state.term == entry.term).then_some((node, log_change.moment))
         });
-        let Some(((node, moment), members)) =
+        let Some(((node, time_point), members)) =
             leader_append.zip(entry.command.and_then(Membership::from_command))
         else {
             return;
         };
-        let commit_index = recording.state(node, moment).commit_index;
+        let commit_index = recording.state(node, time_point).commit_index;
         let pending_config =
-            self.latest_config(node, index - 1, moment).filter(|(pending_index, old_config)| {
+            self.latest_config(node, index - 1, time_point).filter(|(pending_index, old_config)| {
                 let joint_change_phases = [(members.outgoing, members.voters), (0, members.outgoing)];
                 *pending_index > commit_index
                     && !joint_change_phases.contains(&(old_config.outgoing, old_config.voters))
@@ -265,13 +269,13 @@ impl Explainer<'_> {
                     "{text} before the previous configuration, entry {pending_index} ({old_config}), is committed \
                      (commitIndex {commit_index})"
                 );
-                self.blame_step(node, moment, "thesis §4.1", (LineTopic::Log, text));
-                self.add_config_append_line(node, pending_index, moment);
+                self.blame_step(node, time_point, "thesis §4.1", (LineTopic::Log, text));
+                self.add_config_append_line(node, pending_index, time_point);
             }
             None => self.add_step_line(
                 Priority::CONFIG_ENTRY_APPENDED,
                 node,
-                moment,
+                time_point,
                 "§6",
                 (LineTopic::Log, text + " as leader"),
             ),

@@ -14,12 +14,13 @@ impl Explainer<'_> {
     /// For every node whose cluster configuration affected the failure, checks that the configuration
     /// matches the node's log and snapshot.
     pub(in crate::why) fn check_configurations(&mut self) {
-        for (node, moment) in std::mem::take(&mut self.configs_to_check) {
-            self.check_configuration(node, moment);
+        for (node, time_point) in std::mem::take(&mut self.configs_to_check) {
+            self.check_configuration(node, time_point);
         }
-        if let Some((node, moment, text)) = self.stale_config_step.take().filter(|_| !self.has_blamed_step())
+        if let Some((node, time_point, text)) =
+            self.stale_config_step.take().filter(|_| !self.has_blamed_step())
         {
-            self.blame_step(node, moment, "§6", (LineTopic::Configuration, text));
+            self.blame_step(node, time_point, "§6", (LineTopic::Configuration, text));
         }
     }
 
@@ -45,19 +46,20 @@ impl Explainer<'_> {
         *self.cached_adopts_on_append.get_or_init(|| self.node_ids().any(has_adopted_on_append))
     }
 
-    /// Returns true if `node`'s cluster configuration at `moment` contradicts the node's log and
+    /// Returns true if `node`'s cluster configuration at `time_point` contradicts the node's log and
     /// snapshot. Allows both for implementations that adopt a configuration on append and for those
     /// that adopt it on apply.
-    fn is_misconfigured(&self, node: NodeId, moment: Moment) -> bool {
-        let state = self.recording.state(node, moment);
+    fn is_misconfigured(&self, node: NodeId, time_point: Moment) -> bool {
+        let state = self.recording.state(node, time_point);
         if state.members.all_nodes() == 0 && state.covered > 0 {
             return state.up;
         }
-        if !state.up || state.last_index > 0 && self.recording.entry(node, state.last_index, moment).is_none()
+        if !state.up
+            || state.last_index > 0 && self.recording.entry(node, state.last_index, time_point).is_none()
         {
             return false;
         }
-        let configs = self.config_entries(node, moment);
+        let configs = self.config_entries(node, time_point);
         let Some(&(latest_index, newest_config)) = configs.last() else {
             return !self.is_initial_config(state.members)
                 && state.members.all_nodes() != 0
@@ -76,26 +78,26 @@ impl Explainer<'_> {
                 || snapshot_config_position.is_some_and(config_predates_snapshot))
     }
 
-    /// If `node`'s cluster configuration at `moment` is wrong, returns the end of the step in which
+    /// If `node`'s cluster configuration at `time_point` is wrong, returns the end of the step in which
     /// that configuration first became wrong.
-    fn misconfigured_since(&self, node: NodeId, moment: Moment) -> Option<Moment> {
-        let members = self.recording.state(node, moment).members;
+    fn misconfigured_since(&self, node: NodeId, time_point: Moment) -> Option<Moment> {
+        let members = self.recording.state(node, time_point).members;
         let mut last_checked_state = None;
-        let misconfigured_moments =
-            self.step_end_moments(node).rev().skip_while(|step_end| *step_end > moment).take_while(
+        let misconfigured_time_points =
+            self.step_end_time_points(node).rev().skip_while(|step_end| *step_end > time_point).take_while(
                 |step_end| {
                     let state = self.recording.state(node, *step_end);
                     last_checked_state.replace(state) == Some(state)
                         || state.members == members && self.is_misconfigured(node, *step_end)
                 },
             );
-        misconfigured_moments.last()
+        misconfigured_time_points.last()
     }
 
-    /// If `node`'s cluster configuration at `moment` contradicts the node's log and snapshot, blames
+    /// If `node`'s cluster configuration at `time_point` contradicts the node's log and snapshot, blames
     /// the step that introduced the error and returns true.
-    pub(in crate::why) fn check_configuration(&mut self, node: NodeId, moment: Moment) -> bool {
-        let Some(wrong_since) = self.misconfigured_since(node, moment) else { return false };
+    pub(in crate::why) fn check_configuration(&mut self, node: NodeId, time_point: Moment) -> bool {
+        let Some(wrong_since) = self.misconfigured_since(node, time_point) else { return false };
         let Some((pos, event)) = self.recording.step_event(node, wrong_since) else { return false };
         if self.lines_of_step(event.step).any(|ranked_line| ranked_line.line.broken) {
             return true;
@@ -128,13 +130,14 @@ impl Explainer<'_> {
         true
     }
 
-    /// Returns true if `node`'s cluster configuration at `moment` came from the node's snapshot rather
+    /// Returns true if `node`'s cluster configuration at `time_point` came from the node's snapshot rather
     /// than from a log entry.
-    fn is_config_from_snapshot(&self, node: NodeId, moment: Moment) -> bool {
-        let [old_state, new_state] = self.states_around_step(node, moment);
+    fn is_config_from_snapshot(&self, node: NodeId, time_point: Moment) -> bool {
+        let [old_state, new_state] = self.states_around_step(node, time_point);
         let is_restart = !old_state.up || old_state.life != new_state.life;
-        let has_newer_config_entry =
-            self.latest_config(node, Index::MAX, moment).is_some_and(|(index, _)| index > new_state.covered);
+        let has_newer_config_entry = self
+            .latest_config(node, Index::MAX, time_point)
+            .is_some_and(|(index, _)| index > new_state.covered);
         if new_state.covered == 0 || has_newer_config_entry {
             return false;
         }
@@ -150,14 +153,15 @@ impl Explainer<'_> {
                 && (is_restart || old_state.covered != new_state.covered)
     }
 
-    /// Returns `node`'s state before and after the step that ended at `moment`. The step may have begun
-    /// several moments earlier, because other nodes keep running while it waits for an fsync.
-    fn states_around_step(&self, node: NodeId, moment: Moment) -> [NodeState; 2] {
-        let pre_step_moment = self
+    /// Returns `node`'s state before and after the step that ended at `time_point`. The step may have begun
+    /// several time points earlier, because other nodes keep running while it waits for an fsync.
+    fn states_around_step(&self, node: NodeId, time_point: Moment) -> [NodeState; 2] {
+        let time_point_before_step = self
             .recording
-            .step_event(node, moment)
-            .map_or(moment, |(pos, _)| self.recording.moment_before(pos));
-        [pre_step_moment, moment].map(|state_moment| self.recording.state(node, state_moment))
+            .step_event(node, time_point)
+            .map_or(time_point, |(pos, _)| self.recording.moment_before(pos));
+        [time_point_before_step, time_point]
+            .map(|state_time_point| self.recording.state(node, state_time_point))
     }
 
     /// Returns the trace position at which `node`'s snapshot at `index` was originally taken. Follows

@@ -30,8 +30,8 @@ impl Explainer<'_> {
             (LineTopic::Read, format!("{text} after {leader}'s {}", message_name(self.record_at(reply_pos))));
         self.add_line(Priority::SERVED_READ, pos, READ_INDEX_THESIS_SECTION, line_text);
         if self.node_ids().all(|other_node| self.highest_commit_index(other_node, read_pos) <= index) {
-            let is_reported_stale = self.verdict.violations().any(|finding| {
-                finding.property == Property::FreshReads && finding.at.step == read_record.step
+            let is_reported_stale = self.verdict.violations().any(|violation| {
+                violation.property == Property::FreshReads && violation.at.step == read_record.step
             });
             if is_reported_stale
                 && !self.is_leadership_confirmed(request_pos, reply_pos)
@@ -130,11 +130,12 @@ impl Explainer<'_> {
     /// Returns a clause, such as ` without confirming its leadership with a quorum`, that says why the
     /// leader's read index was stale.
     fn describe_stale_read_index(&self, request_pos: usize, reply_pos: usize, commit_index: Index) -> String {
-        let (leader, moment) = (self.record_at(request_pos).node, self.recording.moment_before(request_pos));
-        let state = self.recording.state(leader, moment);
+        let (leader, time_point) =
+            (self.record_at(request_pos).node, self.recording.moment_before(request_pos));
+        let state = self.recording.state(leader, time_point);
         if state.role != Role::Leader {
             format!(", as a {}", role_name(state.role))
-        } else if self.recording.term_at(leader, commit_index, moment) != Some(state.term) {
+        } else if self.recording.term_at(leader, commit_index, time_point) != Some(state.term) {
             format!(": when the request arrived, it had not committed any entry in term {}", state.term)
         } else if self.is_leadership_confirmed(request_pos, reply_pos) {
             String::new()

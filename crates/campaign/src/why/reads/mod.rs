@@ -34,16 +34,16 @@ impl Explainer<'_> {
     /// Explains the reply to the read `command` that a node sent at trace position `pos`.
     pub(super) fn explain_read(&mut self, command: Command, pos: usize, reply: &Record) {
         let (recording, node, index) = (self.recording, reply.node, reply.event().log_index());
-        let pre_read_moment = recording.moment_before(pos);
-        let state = recording.state(node, pre_read_moment);
+        let time_point_before_read = recording.moment_before(pos);
+        let state = recording.state(node, time_point_before_read);
         let text =
             format!("{node} serves read {command}{} at index {index}", self.describe_operation(command));
         let read_pos = self.read_arrival_pos(command, pos);
         // A leader may commit the first entry of its term and serve the read in the same step, so check
         // commitIndex both before and after the step.
         let has_committed_in_term =
-            [pre_read_moment, recording.step_end(reply.step, node)].into_iter().any(|moment| {
-                recording.term_at(node, recording.state(node, moment).commit_index, moment)
+            [time_point_before_read, recording.step_end(reply.step, node)].into_iter().any(|time_point| {
+                recording.term_at(node, recording.state(node, time_point).commit_index, time_point)
                     == Some(state.term)
             });
         if state.role == Role::Leader {
@@ -60,7 +60,7 @@ impl Explainer<'_> {
             self.blame_record(pos, self.read_rule_citation(), (LineTopic::Read, text));
         }
         let newer_leaders = self
-            .leaders_at(pre_read_moment)
+            .leaders_at(time_point_before_read)
             .into_iter()
             .filter(|(other_node, term)| *other_node != node && *term > state.term);
         newer_leaders
@@ -80,13 +80,13 @@ impl Explainer<'_> {
 
     fn explain_leader_read(&mut self, command: Command, pos: usize, text: String) {
         let Record { node, step, .. } = *self.record_at(pos);
-        let pre_read_moment = self.recording.moment_before(pos);
-        let term = self.recording.state(node, pre_read_moment).term;
+        let time_point_before_read = self.recording.moment_before(pos);
+        let term = self.recording.state(node, time_point_before_read).term;
         let read_pos = self.read_arrival_pos(command, pos);
         if self.record_at(read_pos).step != step {
             self.add_line(Priority::READ_REQUEST, read_pos, "", format!("{node} receives read {command}"));
         }
-        self.configs_to_check.push((node, pre_read_moment));
+        self.configs_to_check.push((node, time_point_before_read));
         let arrival_commit_index =
             self.recording.state(node, self.recording.moment_before(read_pos)).commit_index;
         let index = self.record_at(pos).event().log_index();
@@ -95,7 +95,7 @@ impl Explainer<'_> {
                 format!("{text}, although its commitIndex was {arrival_commit_index} when the read arrived");
             return self.blame_record(pos, "thesis §6.4", (LineTopic::Read, text));
         }
-        if self.recording.term_at(node, index, pre_read_moment).unwrap_or(0) < term
+        if self.recording.term_at(node, index, time_point_before_read).unwrap_or(0) < term
             && index < self.recording.state(node, self.recording.step_end(step, node)).commit_index
         {
             let text = format!("{text}, which precedes its first entry of term {term}");
@@ -153,20 +153,20 @@ impl Explainer<'_> {
 
     /// Returns the highest commitIndex that `node` had at any time before trace position `pos`.
     pub(super) fn highest_commit_index(&self, node: NodeId, pos: usize) -> Index {
-        let end_moment = self.recording.moment_before(pos);
+        let end_time_point = self.recording.moment_before(pos);
         let states = self
             .recording
             .history(node)
             .frames
             .iter()
-            .take_while(|(state_moment, _)| *state_moment <= end_moment);
+            .take_while(|(state_time_point, _)| *state_time_point <= end_time_point);
         states.map(|(_, state)| state.commit_index).max().unwrap_or(0)
     }
 
     /// Adds an explanation line if some followers, but fewer than a quorum, sent replies that could
     /// confirm the read or renew the lease.
     fn report_partial_quorum(&mut self, read_pos: usize, lease_renewal_pos: Option<usize>, pos: usize) {
-        let (node, moment) = (self.record_at(pos).node, self.recording.moment_before(pos));
+        let (node, time_point) = (self.record_at(pos).node, self.recording.moment_before(pos));
         let (min_request_step, since_when_text) = match (self.recording.leases(), lease_renewal_pos) {
             (LeaseStatus::Off, _) => (self.record_at(read_pos).step, "since the read arrived".to_owned()),
             (_, Some(send_pos)) => {
@@ -179,7 +179,7 @@ impl Explainer<'_> {
             reply.request_pos.is_some_and(|send_pos| self.record_at(send_pos).step >= min_request_step)
         });
         let responder_mask = replies.iter().fold(node.bit(), |node_mask, reply| node_mask | reply.peer.bit());
-        let members = self.config_for_counting_quorum(QuorumKind::Read, node, moment, responder_mask);
+        let members = self.config_for_counting_quorum(QuorumKind::Read, node, time_point, responder_mask);
         // If the system has a dedicated message for quorum checks, the leader probably counts only replies
         // to that message, so prefer those to AppendEntries replies.
         let reply_kind = |reply: &LeadershipAck| self.record_at(reply.arrival_pos).what;
@@ -209,7 +209,7 @@ impl Explainer<'_> {
             last_reply.peer,
             format_nodes(responder_mask & !node.bit()),
             format_quorum_shortfall(members, responder_mask),
-            self.describe_config(node, members, moment)
+            self.describe_config(node, members, time_point)
         );
         self.add_line(
             Priority::PARTIAL_READ_QUORUM,

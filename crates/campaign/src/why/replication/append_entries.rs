@@ -26,12 +26,12 @@ pub(in crate::why) struct ReceivedAppend {
     pub(in crate::why) prev_index: Index,
     /// The index of the last entry in the message.
     pub(in crate::why) last_index: Index,
-    /// When the leader finished the step that sent the message, as an index into the recorded states.
-    pub(in crate::why) send_moment: Moment,
-    /// The moment at which the receiver finished handling the message.
-    pub(in crate::why) step_end_moment: Moment,
-    /// The index of the last cluster state that was recorded before the message arrived.
-    pub(in crate::why) pre_arrival_moment: Moment,
+    /// The time point at which the leader finished the step that sent the message.
+    pub(in crate::why) send_time_point: Moment,
+    /// The time point at which the receiver finished handling the message.
+    pub(in crate::why) step_end_time_point: Moment,
+    /// The time point of the last cluster state that was recorded before the message arrived.
+    pub(in crate::why) time_point_before_arrival: Moment,
     /// The trace position at which the message was sent.
     send_pos: usize,
     /// The trace position at which the message arrived.
@@ -84,9 +84,9 @@ impl Explainer<'_> {
             term: Term::from(record.term),
             prev_index: Index::from(prev_log_index),
             last_index: record.event().log_index(),
-            send_moment: self.recording.step_end(trace.records()[send_pos].step, record.peer),
-            step_end_moment: self.recording.step_end(record.step, record.node),
-            pre_arrival_moment: self.recording.moment_before(pos),
+            send_time_point: self.recording.step_end(trace.records()[send_pos].step, record.peer),
+            step_end_time_point: self.recording.step_end(record.step, record.node),
+            time_point_before_arrival: self.recording.moment_before(pos),
             send_pos,
             arrival_pos: pos,
             reply: reply.and_then(|(_, reply_record)| {
@@ -105,13 +105,16 @@ impl Explainer<'_> {
         };
         match faulty_party {
             FaultyParty::Sender => self.blame_record(append.send_pos, paper_section, text),
-            FaultyParty::Receiver => {
-                self.blame_step(append.node, append.step_end_moment, paper_section, (LineTopic::Log, text))
-            }
+            FaultyParty::Receiver => self.blame_step(
+                append.node,
+                append.step_end_time_point,
+                paper_section,
+                (LineTopic::Log, text),
+            ),
             FaultyParty::SenderOrReceiver => self.add_step_line(
                 Priority::UNATTRIBUTED_VIOLATION,
                 append.node,
-                append.step_end_moment,
+                append.step_end_time_point,
                 paper_section,
                 (LineTopic::Log, text),
             ),
@@ -119,17 +122,17 @@ impl Explainer<'_> {
         true
     }
 
-    /// Checks each AppendEntries that `node` handled between two moments and whose last index is at
+    /// Checks each AppendEntries that `node` handled between two time points and whose last index is at
     /// least `index`. Adds the first rule violation to the explanation, and returns true if there is
     /// one.
     pub(in crate::why) fn check_appends_between(
         &mut self,
         node: NodeId,
         index: Index,
-        (from_moment, to_moment): (Moment, Moment),
+        (from_time_point, to_time_point): (Moment, Moment),
     ) -> bool {
-        for moment in from_moment..=to_moment {
-            let Some((pos, record)) = self.recording.step_event(node, moment) else { continue };
+        for time_point in from_time_point..=to_time_point {
+            let Some((pos, record)) = self.recording.step_event(node, time_point) else { continue };
             let last_index = record.event().log_index();
             let covers_index =
                 record.what == RecordKind::Received(Kind::AppendEntries) && last_index >= index;
@@ -161,18 +164,18 @@ impl Explainer<'_> {
     }
 
     fn find_append_violation(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
-        let ReceivedAppend { node, leader, term, step_end_moment: moment, .. } = *append;
-        let state_before = self.recording.state(node, append.pre_arrival_moment);
-        let state_after = self.recording.state(node, moment);
+        let ReceivedAppend { node, leader, term, step_end_time_point: time_point, .. } = *append;
+        let state_before = self.recording.state(node, append.time_point_before_arrival);
+        let state_after = self.recording.state(node, time_point);
         let step = self.recording.trace().records()[append.arrival_pos].step;
         // If the node crashed in the middle of the step, no state after the step was recorded, so the rules
         // cannot be checked.
-        if self.recording.moments()[moment].ended != Some((step, node)) {
+        if self.recording.moments()[time_point].ended != Some((step, node)) {
             return None;
         }
         let is_accepted = append.reply.is_some_and(|(is_accepted, _)| is_accepted);
         let changed_log_or_commit =
-            self.has_log_change(node, moment) || state_after.commit_index > state_before.commit_index;
+            self.has_log_change(node, time_point) || state_after.commit_index > state_before.commit_index;
         if state_before.term > term {
             let text = format!(
                 "{node} accepts {}, although it is in term {}",
@@ -181,7 +184,7 @@ impl Explainer<'_> {
             );
             return (is_accepted || changed_log_or_commit).then(|| RuleViolation::by_receiver("§5.1", text));
         }
-        if !self.recording.state(leader, append.send_moment).up {
+        if !self.recording.state(leader, append.send_time_point).up {
             return None;
         }
         if state_before.role == Role::Leader && state_before.term == term {
@@ -197,10 +200,10 @@ impl Explainer<'_> {
         }
     }
 
-    /// Returns true if `node`'s in-memory log changed in the step that ended at `moment`.
-    fn has_log_change(&self, node: NodeId, moment: Moment) -> bool {
+    /// Returns true if `node`'s in-memory log changed in the step that ended at `time_point`.
+    fn has_log_change(&self, node: NodeId, time_point: Moment) -> bool {
         let log_changes = &self.recording.history(node).memory.changes;
-        log_changes.binary_search_by_key(&moment, |log_change| log_change.moment).is_ok()
+        log_changes.binary_search_by_key(&time_point, |log_change| log_change.moment).is_ok()
     }
 
     /// Returns a violation if the node rejected entries that it should have accepted.
@@ -210,17 +213,17 @@ impl Explainer<'_> {
             leader,
             term,
             prev_index,
-            send_moment,
-            step_end_moment: moment,
-            pre_arrival_moment,
+            send_time_point,
+            step_end_time_point: time_point,
+            time_point_before_arrival,
             ..
         } = *append;
         let local_term =
-            self.recording.entry(node, prev_index, pre_arrival_moment).map(|log_entry| log_entry.term);
+            self.recording.entry(node, prev_index, time_point_before_arrival).map(|log_entry| log_entry.term);
         let leader_term =
-            self.recording.entry(leader, prev_index, send_moment).map(|log_entry| log_entry.term);
+            self.recording.entry(leader, prev_index, send_time_point).map(|log_entry| log_entry.term);
         let log_matches = prev_index == 0 || local_term.is_some() && local_term == leader_term;
-        let text = match self.recording.state(node, pre_arrival_moment).role {
+        let text = match self.recording.state(node, time_point_before_arrival).role {
             Role::Candidate => {
                 format!(
                     "{node} rejects {} and remains a candidate in the same term",
@@ -232,22 +235,23 @@ impl Explainer<'_> {
                 self.describe_append(append)
             ),
         };
-        let paper_section = if self.recording.state(node, pre_arrival_moment).role == Role::Candidate {
+        let paper_section = if self.recording.state(node, time_point_before_arrival).role == Role::Candidate {
             "§5.2"
         } else {
             "§5.3"
         };
-        (log_matches && self.recording.state(node, moment).term == term)
+        (log_matches && self.recording.state(node, time_point).term == term)
             .then(|| RuleViolation::by_receiver(paper_section, text))
     }
 
     /// Returns a violation if the node accepted entries although its entry at prevLogIndex differs from
     /// the leader's.
     fn check_prev_entry(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
-        let ReceivedAppend { node, leader, prev_index, send_moment, pre_arrival_moment, .. } = *append;
-        let local_entry = self.recording.entry(node, prev_index, pre_arrival_moment);
-        let leader_entry = self.recording.entry(leader, prev_index, send_moment)?;
-        let in_snapshot = prev_index <= self.recording.state(node, pre_arrival_moment).covered;
+        let ReceivedAppend { node, leader, prev_index, send_time_point, time_point_before_arrival, .. } =
+            *append;
+        let local_entry = self.recording.entry(node, prev_index, time_point_before_arrival);
+        let leader_entry = self.recording.entry(leader, prev_index, send_time_point)?;
+        let in_snapshot = prev_index <= self.recording.state(node, time_point_before_arrival).covered;
         let prev_entry_matches =
             in_snapshot || local_entry.is_some_and(|local_entry| local_entry.term == leader_entry.term);
         let describe_violation = || {
@@ -266,11 +270,17 @@ impl Explainer<'_> {
     /// AppendEntries to its previous log.
     fn check_resulting_log(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
         let ReceivedAppend {
-            node, leader, prev_index, last_index, send_moment, step_end_moment: moment, ..
+            node,
+            leader,
+            prev_index,
+            last_index,
+            send_time_point,
+            step_end_time_point: time_point,
+            ..
         } = *append;
-        let (before_step, after_step) = (append.pre_arrival_moment, moment);
-        let local_entry = |index, moment| self.recording.entry(node, index, moment);
-        let leader_entry = |index| self.recording.entry(leader, index, send_moment);
+        let (before_step, after_step) = (append.time_point_before_arrival, time_point);
+        let local_entry = |index, time_point| self.recording.entry(node, index, time_point);
+        let leader_entry = |index| self.recording.entry(leader, index, send_time_point);
         let local_and_leader_terms = |index| {
             (
                 local_entry(index, before_step).map(|log_entry| log_entry.term),
@@ -323,23 +333,33 @@ impl Explainer<'_> {
     /// Returns a violation if the receiver acknowledged an index beyond the last entry in the message,
     /// and its log differs from the leader's in that extra range.
     fn check_acked_index(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
-        let ReceivedAppend { node, leader, last_index, send_moment, step_end_moment: moment, reply, .. } =
-            *append;
+        let ReceivedAppend {
+            node,
+            leader,
+            last_index,
+            send_time_point,
+            step_end_time_point: time_point,
+            reply,
+            ..
+        } = *append;
         let (_, acked_index) =
             reply.filter(|(is_accepted, acked_index)| *is_accepted && *acked_index > last_index)?;
         let differs_from_leader = |i: &Index| {
-            let entries_differ =
-                self.recording.entry(node, *i, moment) != self.recording.entry(leader, *i, send_moment);
+            let entries_differ = self.recording.entry(node, *i, time_point)
+                != self.recording.entry(leader, *i, send_time_point);
             entries_differ
-                && !self.is_entry_unrecorded(node, *i, moment)
-                && !self.is_entry_unrecorded(leader, *i, send_moment)
+                && !self.is_entry_unrecorded(node, *i, time_point)
+                && !self.is_entry_unrecorded(leader, *i, send_time_point)
         };
         let mismatch_index = (last_index + 1..=acked_index).find(differs_from_leader)?;
         let text = format!(
             "{node} acks index {acked_index} in reply to {}; it has {} where {leader} has {}",
             self.describe_append(append),
-            format_optional_entry(mismatch_index, self.recording.entry(node, mismatch_index, moment)),
-            format_optional_entry(mismatch_index, self.recording.entry(leader, mismatch_index, send_moment))
+            format_optional_entry(mismatch_index, self.recording.entry(node, mismatch_index, time_point)),
+            format_optional_entry(
+                mismatch_index,
+                self.recording.entry(leader, mismatch_index, send_time_point)
+            )
         );
         Some(RuleViolation::by_receiver("figure 2", text))
     }
@@ -347,9 +367,9 @@ impl Explainer<'_> {
     /// Returns true if `node`'s log extends to `index`, but the contents of that entry are unknown.
     /// Logs are recorded between steps, so this happens when one step both appends and compacts the
     /// entry.
-    pub(in crate::why) fn is_entry_unrecorded(&self, node: NodeId, index: Index, moment: Moment) -> bool {
-        index <= self.recording.state(node, moment).last_index
-            && self.recording.entry(node, index, moment).is_none()
+    pub(in crate::why) fn is_entry_unrecorded(&self, node: NodeId, index: Index, time_point: Moment) -> bool {
+        index <= self.recording.state(node, time_point).last_index
+            && self.recording.entry(node, index, time_point).is_none()
     }
 
     /// Finds the broken rule, if any, when the receiver's entry at `index` after the step differs from
@@ -448,12 +468,12 @@ impl Explainer<'_> {
         index: Index,
         stored_entry: Entry,
     ) -> Option<RuleViolation> {
-        let ReceivedAppend { node, leader, prev_index, last_index, send_moment, .. } = *append;
+        let ReceivedAppend { node, leader, prev_index, last_index, send_time_point, .. } = *append;
         let leader_index = (prev_index + 1..=last_index)
-            .find(|i| self.recording.entry(leader, *i, send_moment) == Some(stored_entry))?;
+            .find(|i| self.recording.entry(leader, *i, send_time_point) == Some(stored_entry))?;
         let already_had_entry =
-            self.recording.entry(node, leader_index, append.pre_arrival_moment) == Some(stored_entry);
-        let snapshot_index = self.recording.state(node, append.pre_arrival_moment).covered;
+            self.recording.entry(node, leader_index, append.time_point_before_arrival) == Some(stored_entry);
+        let snapshot_index = self.recording.state(node, append.time_point_before_arrival).covered;
         let duplicate_entry_text = match already_had_entry {
             _ if leader_index <= snapshot_index => {
                 format!(", although its snapshot at index {snapshot_index} covers it")

@@ -17,51 +17,56 @@ const TORN_WRITE_LOOKBACK_RECORDS: usize = 4;
 
 impl Explainer<'_> {
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these events bring entries from elsewhere")]
-    pub(in crate::why) fn explain_entry_origin(&mut self, node: NodeId, index: Index, until_moment: Moment) {
+    pub(in crate::why) fn explain_entry_origin(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        until_time_point: Moment,
+    ) {
         let recording = self.recording;
-        let Some(entry) = recording.entry(node, index, until_moment) else { return };
-        let Some(log_change) = recording.history(node).memory.last_change(index, until_moment) else {
+        let Some(entry) = recording.entry(node, index, until_time_point) else { return };
+        let Some(log_change) = recording.history(node).memory.last_change(index, until_time_point) else {
             return;
         };
-        let moment = log_change.moment;
-        let Some((pos, event)) = recording.step_event(node, moment) else { return };
+        let time_point = log_change.moment;
+        let Some((pos, event)) = recording.step_event(node, time_point) else { return };
         match event.what {
-            RecordKind::Started => self.explain_recovered_entry(node, index, entry, moment, pos),
+            RecordKind::Started => self.explain_recovered_entry(node, index, entry, time_point, pos),
             RecordKind::Received(Kind::AppendEntries) => {
-                self.explain_replicated_entry(node, index, entry, moment, pos)
+                self.explain_replicated_entry(node, index, entry, time_point, pos)
             }
             RecordKind::Received(Kind::InstallSnapshot) => {
-                self.explain_snapshot_install(node, index, entry, moment, pos)
+                self.explain_snapshot_install(node, index, entry, time_point, pos)
             }
-            _ => self.explain_local_append(node, index, entry, moment),
+            _ => self.explain_local_append(node, index, entry, time_point),
         }
         // Also check the AppendEntries that the node handled after it got the entry: the node should have
         // replaced the entry if a leader sent a conflicting one.
-        self.check_appends_between(node, index, (moment + 1, until_moment));
+        self.check_appends_between(node, index, (time_point + 1, until_time_point));
     }
 
     /// Explains an entry that the node appended itself.
-    fn explain_local_append(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment) {
-        let state = self.recording.state(node, moment);
+    fn explain_local_append(&mut self, node: NodeId, index: Index, entry: Entry, time_point: Moment) {
+        let state = self.recording.state(node, time_point);
         if state.role != Role::Leader {
             let text = (
                 LineTopic::Log,
                 format!(
                     "{node} adds {} to its log{}",
                     format_entry_with_command(index, entry),
-                    self.describe_trigger(node, moment)
+                    self.describe_trigger(node, time_point)
                 ),
             );
-            return self.add_step_line(Priority::NON_LEADER_LOCAL_APPEND, node, moment, "", text);
+            return self.add_step_line(Priority::NON_LEADER_LOCAL_APPEND, node, time_point, "", text);
         }
         let text =
             (LineTopic::Log, format!("{node} appends {} as leader", format_entry_with_command(index, entry)));
         // Omit the no-op that a leader appends on being elected, because the explanation already shows the
         // election.
         if entry.command.is_some()
-            || self.recording.state(node, moment.saturating_sub(1)).role == Role::Leader
+            || self.recording.state(node, time_point.saturating_sub(1)).role == Role::Leader
         {
-            self.add_step_line(Priority::LEADER_APPEND, node, moment, "§5.3", text);
+            self.add_step_line(Priority::LEADER_APPEND, node, time_point, "§5.3", text);
         }
         self.queue_explanation(ExplainTask::Election(node, state.term));
     }
@@ -72,11 +77,11 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        moment: Moment,
+        time_point: Moment,
         pos: usize,
     ) {
         let recording = self.recording;
-        let snapshot_index = recording.state(node, moment).covered;
+        let snapshot_index = recording.state(node, time_point).covered;
         let text = match index <= snapshot_index {
             true => format!("{} with a snapshot at index {snapshot_index}", self.describe_startup(pos)),
             false => {
@@ -96,45 +101,52 @@ impl Explainer<'_> {
         let has_torn_write = records_around_crash
             .into_iter()
             .any(|(_, record)| record.node == node && record.what == RecordKind::Torn);
-        if recording.stored_entry(node, index, moment) != Some(entry) {
+        if recording.stored_entry(node, index, time_point) != Some(entry) {
             let reason =
                 if has_torn_write { "recovered from the torn record" } else { "which is not on its disk" };
             let text = (LineTopic::StepStart, format!("{text}, {reason}"));
-            return self.blame_step(node, moment, "figure 2", text);
+            return self.blame_step(node, time_point, "figure 2", text);
         }
         let Some((crash_pos, _)) = crash_record else {
             return self.add_step_line(
                 Priority::RECOVERED_ENTRY,
                 node,
-                moment,
+                time_point,
                 "",
                 (LineTopic::StepStart, text),
             );
         };
-        let pre_crash_moment = recording.moment_before(crash_pos);
-        let text = text + &self.describe_preceding_entry(node, index, (crash_pos, moment));
+        let time_point_before_crash = recording.moment_before(crash_pos);
+        let text = text + &self.describe_preceding_entry(node, index, (crash_pos, time_point));
         if index <= snapshot_index {
-            self.add_step_line(Priority::RECOVERED_ENTRY, node, moment, "§7", (LineTopic::StepStart, text));
-            self.queue_explanation(ExplainTask::SnapshotWrite(node, snapshot_index, pre_crash_moment));
+            self.add_step_line(
+                Priority::RECOVERED_ENTRY,
+                node,
+                time_point,
+                "§7",
+                (LineTopic::StepStart, text),
+            );
+            self.queue_explanation(ExplainTask::SnapshotWrite(node, snapshot_index, time_point_before_crash));
         } else {
-            if let Some(truncation_moment) =
-                self.find_unpersisted_truncation(node, index, entry, pre_crash_moment)
+            if let Some(truncation_time_point) =
+                self.find_unpersisted_truncation(node, index, entry, time_point_before_crash)
             {
                 let entry_text = format_entry(index, entry);
                 let text = (
                     LineTopic::Log,
                     format!("{node} truncates {entry_text} in memory but leaves it on disk"),
                 );
-                self.blame_step(node, truncation_moment, "§5.3", text);
+                self.blame_step(node, truncation_time_point, "§5.3", text);
             }
-            self.add_step_line(Priority::RECOVERED_ENTRY, node, moment, "", (LineTopic::StepStart, text));
+            self.add_step_line(Priority::RECOVERED_ENTRY, node, time_point, "", (LineTopic::StepStart, text));
         }
-        let write_moment = self.last_entry_write_moment(node, index, entry, pre_crash_moment);
-        let in_log_at_crash = recording.entry(node, index, pre_crash_moment) == Some(entry);
-        let last_in_log_moment = if in_log_at_crash { Some(pre_crash_moment) } else { write_moment };
-        last_in_log_moment
+        let write_time_point = self.last_entry_write_time_point(node, index, entry, time_point_before_crash);
+        let in_log_at_crash = recording.entry(node, index, time_point_before_crash) == Some(entry);
+        let last_in_log_time_point =
+            if in_log_at_crash { Some(time_point_before_crash) } else { write_time_point };
+        last_in_log_time_point
             .into_iter()
-            .for_each(|moment| self.queue_explanation(ExplainTask::EntryOrigin(node, index, moment)));
+            .for_each(|time_point| self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point)));
     }
 
     /// Adds detail for a Log Matching violation. Returns a clause that names the entry just before the
@@ -144,7 +156,7 @@ impl Explainer<'_> {
         &mut self,
         node: NodeId,
         index: Index,
-        (crash_pos, moment): (usize, Moment),
+        (crash_pos, time_point): (usize, Moment),
     ) -> String {
         let recording = self.recording;
         let is_log_mismatch = self
@@ -152,7 +164,7 @@ impl Explainer<'_> {
             .violations()
             .next()
             .is_some_and(|first_violation| first_violation.property == Property::LogMatching);
-        if !is_log_mismatch || index <= recording.state(node, moment).covered.max(1) {
+        if !is_log_mismatch || index <= recording.state(node, time_point).covered.max(1) {
             return String::new();
         }
         let step = self.record_at(crash_pos).step;
@@ -168,52 +180,54 @@ impl Explainer<'_> {
                 (LineTopic::Log, format!("{node} starts a log write{}", format_trigger(event))),
             );
         }
-        recording.entry(node, index - 1, moment).map_or_else(String::new, |previous_entry| {
+        recording.entry(node, index - 1, time_point).map_or_else(String::new, |previous_entry| {
             format!(" right after {}", format_entry(index - 1, previous_entry))
         })
     }
 
-    /// Returns the moment at which `node` truncated `entry` from its in-memory log and sent a
+    /// Returns the time point at which `node` truncated `entry` from its in-memory log and sent a
     /// successful reply, while the entry remained on disk. The node may have received other entries for
-    /// `index` between that moment and the crash.
+    /// `index` between that time point and the crash.
     fn find_unpersisted_truncation(
         &self,
         node: NodeId,
         index: Index,
         entry: Entry,
-        pre_crash_moment: Moment,
+        time_point_before_crash: Moment,
     ) -> Option<Moment> {
         let recording = self.recording;
         let memory_log = &recording.history(node).memory;
-        if memory_log.entry(index, pre_crash_moment) == Some(entry)
-            || !recording.state(node, pre_crash_moment).up
+        if memory_log.entry(index, time_point_before_crash) == Some(entry)
+            || !recording.state(node, time_point_before_crash).up
         {
             return None;
         }
-        let write_moment = self.last_entry_write_moment(node, index, entry, pre_crash_moment)?;
-        let moment = memory_log
-            .lost_at(index, entry, write_moment)
-            .filter(|moment| recording.state(node, *moment).up)?;
-        let (step, _) = recording.moments()[moment].ended?;
+        let write_time_point =
+            self.last_entry_write_time_point(node, index, entry, time_point_before_crash)?;
+        let time_point = memory_log
+            .lost_at(index, entry, write_time_point)
+            .filter(|time_point| recording.state(node, *time_point).up)?;
+        let (step, _) = recording.moments()[time_point].ended?;
         let sent_success_reply =
             recording.trace().step_records(step).any(|(_, record)| record.granted() == Some(true));
-        (sent_success_reply && recording.stored_entry(node, index, moment) == Some(entry)).then_some(moment)
+        (sent_success_reply && recording.stored_entry(node, index, time_point) == Some(entry))
+            .then_some(time_point)
     }
 
-    /// Returns the last moment, up to `until_moment`, at which `node` wrote `entry` at `index` of its
+    /// Returns the last time point, up to `until_time_point`, at which `node` wrote `entry` at `index` of its
     /// in-memory log.
-    fn last_entry_write_moment(
+    fn last_entry_write_time_point(
         &self,
         node: NodeId,
         index: Index,
         entry: Entry,
-        until_moment: Moment,
+        until_time_point: Moment,
     ) -> Option<Moment> {
         let log_changes = &self.recording.history(node).memory.changes;
         let entry_writes = log_changes
             .iter()
             .rev()
-            .filter(|log_change| log_change.moment <= until_moment && log_change.from <= index);
+            .filter(|log_change| log_change.moment <= until_time_point && log_change.from <= index);
         let mut entry_writes = entry_writes
             .filter(|log_change| log_change.entries.get((index - log_change.from) as usize) == Some(&entry));
         entry_writes.next().map(|log_change| log_change.moment)
@@ -225,17 +239,17 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        moment: Moment,
+        time_point: Moment,
         pos: usize,
     ) {
         let Some(append) = self.append_received_at(pos) else { return };
         self.check_append_rules(&append);
-        let ReceivedAppend { leader, term, last_index, send_moment, .. } = append;
-        let previous_moment = moment.saturating_sub(1);
-        let old_entry = self.recording.entry(node, index, previous_moment);
+        let ReceivedAppend { leader, term, last_index, send_time_point, .. } = append;
+        let previous_time_point = time_point.saturating_sub(1);
+        let old_entry = self.recording.entry(node, index, previous_time_point);
         if index > last_index {
             return if old_entry == Some(entry) {
-                self.queue_explanation(ExplainTask::EntryOrigin(node, index, previous_moment))
+                self.queue_explanation(ExplainTask::EntryOrigin(node, index, previous_time_point))
             };
         }
         match old_entry.filter(|old_entry| *old_entry != entry) {
@@ -248,12 +262,12 @@ impl Explainer<'_> {
                         entry.term
                     ),
                 );
-                self.add_step_line(Priority::REPLACED_ENTRY, node, moment, "§5.3", text);
+                self.add_step_line(Priority::REPLACED_ENTRY, node, time_point, "§5.3", text);
             }
             None => self.add_step_line(
                 Priority::FOLLOWER_APPEND,
                 node,
-                moment,
+                time_point,
                 "§5.3",
                 (
                     LineTopic::Log,
@@ -262,6 +276,6 @@ impl Explainer<'_> {
             ),
         }
         self.queue_explanation(ExplainTask::Election(leader, term));
-        self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_moment));
+        self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_time_point));
     }
 }

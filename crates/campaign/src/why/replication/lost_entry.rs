@@ -13,63 +13,76 @@ use whitewater_sim::trace::{DiskState, RecordKind};
 
 impl Explainer<'_> {
     /// Explains how `node` lost an entry at `index`. If the violation is about an entry at that index,
-    /// follows that entry. Otherwise follows the entry that the node held there at `start_moment`.
+    /// follows that entry. Otherwise follows the entry that the node held there at `start_time_point`.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these events may remove entries")]
-    pub(in crate::why) fn explain_lost_entry(&mut self, node: NodeId, index: Index, start_moment: Moment) {
+    pub(in crate::why) fn explain_lost_entry(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        start_time_point: Moment,
+    ) {
         let recording = self.recording;
         let investigated_entry = self
             .disputed_entry
             .filter(|(investigated_index, _)| *investigated_index == index)
             .map(|(_, entry)| entry);
-        let entry = recording.entry(node, index, start_moment);
+        let entry = recording.entry(node, index, start_time_point);
         let Some(entry) = investigated_entry.or(entry) else { return };
         let memory_log = &recording.history(node).memory;
-        let Some(start_moment) = self.first_moment_with_entry(node, index, entry, start_moment) else {
+        let Some(start_time_point) = self.first_time_point_with_entry(node, index, entry, start_time_point)
+        else {
             return;
         };
-        let Some(moment) = memory_log.lost_at(index, entry, start_moment) else { return };
-        if !recording.state(node, moment).up {
-            return self.explain_entry_lost_in_crash(node, index, entry, moment);
+        let Some(time_point) = memory_log.lost_at(index, entry, start_time_point) else { return };
+        if !recording.state(node, time_point).up {
+            return self.explain_entry_lost_in_crash(node, index, entry, time_point);
         }
-        let Some((pos, event)) = recording.step_event(node, moment) else { return };
+        let Some((pos, event)) = recording.step_event(node, time_point) else { return };
         match event.what {
             RecordKind::Received(Kind::AppendEntries) => {
-                self.explain_overwrite(node, index, entry, moment, pos)
+                self.explain_overwrite(node, index, entry, time_point, pos)
             }
             RecordKind::Received(Kind::InstallSnapshot) => {
-                self.explain_snapshot_truncation(node, index, entry, moment, pos)
+                self.explain_snapshot_truncation(node, index, entry, time_point, pos)
             }
-            RecordKind::Started => self.explain_entry_lost_in_crash(node, index, entry, moment),
-            _ => self.blame_unrequested_truncation(node, index, entry, moment),
+            RecordKind::Started => self.explain_entry_lost_in_crash(node, index, entry, time_point),
+            _ => self.blame_unrequested_truncation(node, index, entry, time_point),
         }
     }
 
-    /// Returns the first moment, at or after `start_moment`, at which `node` held `entry` at `index`.
-    fn first_moment_with_entry(
+    /// Returns the first time point, at or after `start_time_point`, at which `node` held `entry` at `index`.
+    fn first_time_point_with_entry(
         &self,
         node: NodeId,
         index: Index,
         entry: Entry,
-        start_moment: Moment,
+        start_time_point: Moment,
     ) -> Option<Moment> {
         let memory_log = &self.recording.history(node).memory;
-        if memory_log.entry(index, start_moment) == Some(entry) {
-            return Some(start_moment);
+        if memory_log.entry(index, start_time_point) == Some(entry) {
+            return Some(start_time_point);
         }
         let entry_writes = memory_log
             .changes
             .iter()
-            .filter(|log_change| log_change.moment > start_moment && log_change.from <= index);
+            .filter(|log_change| log_change.moment > start_time_point && log_change.from <= index);
         let mut entry_writes = entry_writes
             .filter(|log_change| log_change.entries.get((index - log_change.from) as usize) == Some(&entry));
         entry_writes.next().map(|log_change| log_change.moment)
     }
 
     /// Explains an entry that was removed by a leader's AppendEntries.
-    fn explain_overwrite(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment, pos: usize) {
+    fn explain_overwrite(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        entry: Entry,
+        time_point: Moment,
+        pos: usize,
+    ) {
         let Some(append) = self.append_received_at(pos) else { return };
-        let ReceivedAppend { leader, term, send_moment, .. } = append;
-        let state_before = self.recording.state(node, moment.saturating_sub(1));
+        let ReceivedAppend { leader, term, send_time_point, .. } = append;
+        let state_before = self.recording.state(node, time_point.saturating_sub(1));
         if state_before.role == Role::Leader && state_before.term == term {
             let text = (
                 LineTopic::Log,
@@ -78,10 +91,10 @@ impl Explainer<'_> {
                     format_entry(index, entry)
                 ),
             );
-            return self.blame_step(node, moment, "§5.3", text);
+            return self.blame_step(node, time_point, "§5.3", text);
         }
         self.check_append_rules(&append);
-        let text = match self.recording.entry(node, index, moment) {
+        let text = match self.recording.entry(node, index, time_point) {
             Some(new_entry) => {
                 format!(
                     "{node} replaces {} with {leader}'s entry from term {}",
@@ -92,46 +105,47 @@ impl Explainer<'_> {
             None => format!(
                 "{node} deletes {}{}",
                 format_entry(index, entry),
-                self.describe_trigger(node, moment)
+                self.describe_trigger(node, time_point)
             ),
         };
-        self.add_step_line(Priority::LOST_ENTRY, node, moment, "§5.3", (LineTopic::Log, text));
+        self.add_step_line(Priority::LOST_ENTRY, node, time_point, "§5.3", (LineTopic::Log, text));
         self.queue_explanation(ExplainTask::Election(leader, term));
-        self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_moment));
+        self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_time_point));
     }
 
     /// Explains an entry lost in a crash. After a restart, a node has only what was on its disk.
-    fn explain_entry_lost_in_crash(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment) {
+    fn explain_entry_lost_in_crash(&mut self, node: NodeId, index: Index, entry: Entry, time_point: Moment) {
         let recording = self.recording;
         // The recovered log is recorded only when the startup step ends, which may be later than the
         // restart if the step waits for an fsync.
-        let restart_moment = recording.history(node).first_moment_where(moment, |state| state.up);
-        let restart_moment = restart_moment.map(|start_moment| {
-            start_moment.max(recording.step_end(recording.location(node, start_moment).step, node))
+        let restart_time_point = recording.history(node).first_moment_where(time_point, |state| state.up);
+        let restart_time_point = restart_time_point.map(|start_time_point| {
+            start_time_point.max(recording.step_end(recording.location(node, start_time_point).step, node))
         });
-        let recovery_moment = restart_moment.unwrap_or(recording.moments().len().saturating_sub(1));
-        if restart_moment
-            .is_some_and(|start_moment| recording.entry(node, index, start_moment) == Some(entry))
+        let recovery_time_point = restart_time_point.unwrap_or(recording.moments().len().saturating_sub(1));
+        if restart_time_point
+            .is_some_and(|start_time_point| recording.entry(node, index, start_time_point) == Some(entry))
         {
-            return self.queue_explanation(ExplainTask::EntryLoss(node, index, recovery_moment));
+            return self.queue_explanation(ExplainTask::EntryLoss(node, index, recovery_time_point));
         }
         let entry_text = format_entry(index, entry);
         let wipe_kind = RecordKind::Disk(DiskState::Wiped);
-        let end_pos = recording.trace_len(recovery_moment);
+        let end_pos = recording.trace_len(recovery_time_point);
         let wipe_record = self
-            .records(recording.trace_len(moment.saturating_sub(1)), end_pos)
+            .records(recording.trace_len(time_point.saturating_sub(1)), end_pos)
             .find(|(_, record)| record.node == node && record.what == wipe_kind);
-        let stored_before_crash = recording.stored_entry(node, index, moment.saturating_sub(1));
+        let stored_before_crash = recording.stored_entry(node, index, time_point.saturating_sub(1));
         if let Some((pos, _)) = wipe_record {
             self.report_disk_wipe(node, pos, end_pos, &entry_text);
-        } else if recording.stored_entry(node, index, recovery_moment) == Some(entry) {
-            if let Some(start_moment) =
-                restart_moment.filter(|start_moment| recording.step_event(node, *start_moment).is_some())
+        } else if recording.stored_entry(node, index, recovery_time_point) == Some(entry) {
+            if let Some(start_time_point) = restart_time_point
+                .filter(|start_time_point| recording.step_event(node, *start_time_point).is_some())
             {
-                let recovered_text = format_optional_entry(index, recording.entry(node, index, start_moment));
+                let recovered_text =
+                    format_optional_entry(index, recording.entry(node, index, start_time_point));
                 self.blame_step(
                     node,
-                    start_moment,
+                    start_time_point,
                     "figure 2",
                     (
                         LineTopic::StepStart,
@@ -140,7 +154,7 @@ impl Explainer<'_> {
                 );
             }
         } else if let Some(crash_pos) =
-            self.last_record_pos(node, RecordKind::Crashed, 0, recording.trace_len(moment))
+            self.last_record_pos(node, RecordKind::Crashed, 0, recording.trace_len(time_point))
         {
             if stored_before_crash == Some(entry) {
                 let text = format!(
@@ -160,17 +174,17 @@ impl Explainer<'_> {
 
     /// Blames a node that deleted a log entry without an AppendEntries or InstallSnapshot telling it
     /// to.
-    fn blame_unrequested_truncation(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment) {
-        let state = self.recording.state(node, moment.saturating_sub(1));
+    fn blame_unrequested_truncation(&mut self, node: NodeId, index: Index, entry: Entry, time_point: Moment) {
+        let state = self.recording.state(node, time_point.saturating_sub(1));
         let role_clause = if state.role == Role::Leader { " while leader" } else { "" };
         let text = (
             LineTopic::Log,
             format!(
                 "{node} deletes {} from its own log{role_clause}{}",
                 format_entry(index, entry),
-                self.describe_trigger(node, moment)
+                self.describe_trigger(node, time_point)
             ),
         );
-        self.blame_step(node, moment, "§5.3", text);
+        self.blame_step(node, time_point, "§5.3", text);
     }
 }

@@ -27,8 +27,8 @@ pub(super) fn run_worker(thread_index: usize, shared: &SharedState) {
     let interleaved_runs = new_interleaved_runs(shared);
     let mut thread =
         FuzzThread { thread_index, shared, thread_state, worker, interleaved_runs, runs_started: 0 };
-    // The runs in resumed failure groups are already counted as finished, so all groups must be
-    // restored even if the campaign is stopped meanwhile.
+    // Restore every failure group of the interrupted campaign, even if this campaign is stopped
+    // meanwhile, because the runs in those groups already count as finished.
     let next_resumed_group = || lock_ignoring_poison(&shared.groups_to_restore).pop();
     while let Some((job_index, group)) = next_resumed_group() {
         thread.restore_failure_group(job_index, group);
@@ -108,15 +108,15 @@ impl FuzzThread<'_> {
         let is_run_of_seed = |claimed_seed: &ClaimedSeed, run: &FinishedRun| {
             (run.job_index, run.seed) == (claimed_seed.job_index, claimed_seed.seed)
         };
-        // Rerun the run that hit the process failure last, so that it is known by then whether one of
-        // the other runs reproduces that failure.
+        // Rerun last the run during which the system's process failed. By then it is known whether one
+        // of the other aborted runs reproduces that failure.
         claimed_seeds.sort_by_key(|claimed_seed| {
             failed_run.as_ref().is_some_and(|run| is_run_of_seed(claimed_seed, run))
         });
         for claimed_seed in claimed_seeds {
             let standalone_run = self.run_or_verify_seed(claimed_seed, None)?;
-            // If this rerun reproduces a process failure, discard the original interleaved failure,
-            // because the reproducible one is reported instead.
+            // If this rerun makes the system's process fail too, report this reproducible failure and
+            // discard the one that occurred while runs were interleaved.
             failed_run.take_if(|_| standalone_run.has_panicked());
             self.submit_run(
                 claimed_seed,

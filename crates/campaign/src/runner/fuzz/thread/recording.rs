@@ -100,7 +100,8 @@ impl FuzzThread<'_> {
             self.report_unreproduced_panic(job_index, verdict);
         }
         let digests = (verdict.digest, rerun.digest);
-        // If the first run may have stopped early, the digests are not comparable.
+        // Compare the trace digests only if the original run cannot have stopped early, because the
+        // rerun always continues to the end.
         let digests_differ = digests.0 != digests.1 && !self.shared.options.settings.stop_early;
         digests_differ.then_some(Difference { seed: verdict.seed, step: None, digests })
     }
@@ -145,7 +146,8 @@ impl FuzzThread<'_> {
         if let Some((plan, verdict)) = &reproduced_run {
             self.save_failure(job_index, &batch, plan, verdict);
         }
-        // A reproduced run has just been added to the group, so do not count it twice.
+        // If the rerun reproduced the failure, it has just been added to the failure group, so do not
+        // count that run twice.
         let runs_to_add = group.runs.saturating_sub(reproduced_run.is_some().into());
         lock_ignoring_poison(&self.shared.failure_groups)[job_index]
             .add(FailureGroup { runs: runs_to_add, ..group });
@@ -154,15 +156,15 @@ impl FuzzThread<'_> {
     /// Adds a failed run to its failure group. If the run is the group's shortest, also writes it to a
     /// capsule (saved failing run).
     fn save_failure(&self, job_index: usize, batch: &Batch<'_>, plan: &Plan, verdict: &Verdict) {
-        let Some(finding) = failure_to_report(verdict) else { return };
+        let Some(failure) = failure_to_report(verdict) else { return };
         let Job { scenario, file, schema, .. } = &self.shared.jobs[job_index];
         let Some(mut group) = FailureGroup::from_verdict(file, verdict) else { return };
         let file_name = group.file_name(scenario.name());
         // Hold the lock while writing, so that a longer run cannot overwrite the file of a shorter one.
         let mut failure_groups = lock_ignoring_poison(&self.shared.failure_groups);
         if failure_groups[job_index].decide_example(&group) == ExampleDecision::Smallest {
-            let capsule_text = capsule(batch, plan, verdict, &finding, schema.as_deref());
-            match self.shared.listener.capsule(&file_name, &capsule_text) {
+            let failure_file_text = capsule(batch, plan, verdict, &failure, schema.as_deref());
+            match self.shared.listener.capsule(&file_name, &failure_file_text) {
                 Ok(path) => group.capsule = Some(path),
                 // The campaign continues without saving this run, and reports the first write error at
                 // the end.
