@@ -294,7 +294,7 @@ impl Server {
 
     fn detect_truncation(&mut self) {
         // While raftlog is loading its log, it reports an empty log and a snapshot installation in
-        // progress. That is not a truncation.
+        // progress. Do not mistake that empty log for a truncation.
         if self.raft.is_snapshot_installing() {
             return;
         }

@@ -35,7 +35,8 @@ static PRINT_TIMEOUT_NOTICE_ONCE: Once = Once::new();
 const OUT_OF_SYNC_ERROR: &str = "the program gave an invalid or extra response in another run";
 
 thread_local! {
-    /// Passes a task into its coroutine, whose closure can only capture `Send` values.
+    /// Hands the next run's task to its coroutine. The task cannot be captured instead, because the
+    /// coroutine's closure can only capture `Send` values.
     static NEXT_TASK: Cell<Option<RunTask>> = const { Cell::new(None) };
 }
 

@@ -41,8 +41,9 @@ impl IndexOffset {
             Effect::Reply(reply) => self.shift_entry_index("reply", Some(&mut reply.index)),
             Effect::Restore(snapshot) => self.shift_indexes_saturating([&mut snapshot.last_index]),
             Effect::StoreChunk(chunk) => self.shift_indexes_saturating([&mut chunk.last_index]),
-            // The simulator only hands `retain` entries back to the program, so their indexes stay
-            // in the program's numbering. They may include placeholder entries below the offset.
+            // Do not shift the entries of a `retain` effect. The simulator only stores them and hands
+            // them back to the program, so they keep the program's numbering. They may include
+            // placeholder entries below the offset.
             Effect::Retain(_)
             | Effect::Sync
             | Effect::SyncAsync(_)

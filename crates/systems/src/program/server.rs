@@ -223,8 +223,8 @@ impl ProgramNode {
                         sent_message.to, self.node_count
                     ));
                 }
-                effects.send_with(to, &info, |packet| {
-                    *packet = ProgramMessage {
+                effects.send_with(to, &info, |message_buffer| {
+                    *message_buffer = ProgramMessage {
                         info,
                         payload: Some(sent_message.message.to_owned()),
                         may_contain_snapshot_name: !captured_states.is_empty(),

@@ -46,7 +46,8 @@ impl BugDisabledSteps {
     }
 }
 
-/// The planted bug and two shadow copies of the node, one with the bug and one without.
+/// The planted bug and two extra copies of the Raft node, one with the bug and one without. Both handle
+/// the same events as the real node, and a difference between them shows that the bug was triggered.
 #[derive(Debug)]
 pub(super) struct ShadowNodes {
     disabled_steps: BugDisabledSteps,
@@ -218,7 +219,8 @@ fn is_membership_committed(node: &Node<Command>, target: Membership) -> bool {
     node.committed_members().map(to_membership) == Some(target)
 }
 
-/// The state in which the two shadow nodes must agree for their next steps to be comparable.
+/// A node's role and persistent state. The buggy and the correct copy of a node must agree on these for
+/// their next steps to be comparable.
 fn role_and_persistent_state(node: &Node<Command>) -> (raft::Role, raft::HardState, Members, &Log<Command>) {
     (node.role(), node.hard_state(), node.state().members, node.log())
 }

@@ -246,8 +246,8 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
 
     fn cancel_timer(&mut self, timer: NodeTimer) {
         match timer {
-            // `SameTimeout` uses the interval timer as its election timer. The new leader sets that
-            // timer again right away, for heartbeats.
+            // The faulty driver `Driver::SameTimeout` uses the interval timer as its election timer. A
+            // new leader sets that timer again right away, for heartbeats.
             NodeTimer::Election if self.driver_state.driver == Driver::SameTimeout => {
                 self.effects.cancel_timer(Timer::Interval);
             }

@@ -89,8 +89,8 @@ impl System for Whitewater {
 
     fn explorable(&self) -> Result<(), Unsupported> {
         let reason = "depend on step numbers, which explore does not model; remove them";
-        let to_error = |_| Err(Unsupported(format!("{HONEST_AFTER} and {HONEST_IN} {reason}")));
-        self.options.bug_disabled_steps.map_or(Ok(()), to_error)
+        let unsupported_error = |_| Err(Unsupported(format!("{HONEST_AFTER} and {HONEST_IN} {reason}")));
+        self.options.bug_disabled_steps.map_or(Ok(()), unsupported_error)
     }
 
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {

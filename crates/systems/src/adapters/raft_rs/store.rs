@@ -122,7 +122,8 @@ impl Storage for Store {
         _: GetEntriesContext,
     ) -> raft::Result<Vec<LibraryEntry>> {
         let max_size = max_size.into();
-        // An entry needs at least four bytes, for its term and its index.
+        // Bound the number of entries by the size limit in bytes. An entry needs at least four bytes,
+        // for its term and its index.
         let max_entries = max_size.map_or(u64::MAX, |bytes| bytes / 4 + 1).min(high - low);
         let first_offset = self.log_offset(low).ok_or(StorageError::Compacted)?;
         let mut entries = self.log[first_offset..first_offset + max_entries as usize].to_vec();

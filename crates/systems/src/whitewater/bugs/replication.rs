@@ -233,8 +233,8 @@ pub(super) const LEADER_TRUNCATES_OWN_LOG: Bug = Bug {
     hunted_in: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| {
         rules.back_up = |view| {
-            let backtrack = back_up(view);
-            BackUp { cut_log_to: Some(backtrack.next_index - 1), ..backtrack }
+            let next_index_backoff = back_up(view);
+            BackUp { cut_log_to: Some(next_index_backoff.next_index - 1), ..next_index_backoff }
         };
     }),
 };

@@ -142,8 +142,8 @@ pub(crate) struct ServiceMessage(Option<Envelope<Command>>, Option<StateName>);
 #[derive(Clone, Copy, Debug)]
 enum PendingRequest {
     Client(Command),
-    /// A membership change and its target. The target is `None` for the preliminary change that adds
-    /// the new voters as learners.
+    /// A pending membership change request and its target configuration. The target is `None` for the
+    /// preliminary change that adds the new voters as learners.
     MembershipChange(Option<Membership>),
     Transfer(NodeId),
 }
@@ -281,8 +281,8 @@ impl Server {
                     .state_ids_by_snapshot_index
                     .get(&info.prev_log_index)
                     .filter(|_| info.kind == Kind::InstallSnapshot);
-                return effects.send_with(to, &info, |packet| {
-                    *packet = ServiceMessage(Some(envelope), state_id.copied())
+                return effects.send_with(to, &info, |message_buffer| {
+                    *message_buffer = ServiceMessage(Some(envelope), state_id.copied())
                 });
             }
             Output::Applied { request, index, result } => {
