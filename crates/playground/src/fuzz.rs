@@ -59,9 +59,9 @@ pub(crate) fn shrink(setup: &RunSetup) -> Result<Value, String> {
         faults: shrunk_run.from.faults as u64,
         nodes: shrunk_run.from.nodes.into(),
     };
-    let capsule_text =
+    let failure_file_text =
         shrunk_capsule_with(&shrunk_run, property, new_built_in_runner, &shrunk_from, None, exemptions);
-    Ok(capsule_text
+    Ok(failure_file_text
         .map(|text| json!({ "text": text, "from": shrunk_run.from.steps, "to": shrunk_run.to.steps }))
         .into())
 }
