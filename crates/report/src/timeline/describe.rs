@@ -173,8 +173,8 @@ fn describe_write(term: u32, first_index: Option<u32>, entry_total: u32) -> Stri
     }
 }
 
-fn describe_message_event(arrow: &str, message: TracedMessage, suffix: &str) -> String {
-    format!("{arrow} {}  {}{suffix}", message.peer, message_text(message))
+fn describe_message_event(direction_arrow: &str, message: TracedMessage, suffix: &str) -> String {
+    format!("{direction_arrow} {}  {}{suffix}", message.peer, message_text(message))
 }
 
 /// Describes a message: its kind, its term, and the parts of its payload that the trace recorded.

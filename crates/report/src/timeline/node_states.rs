@@ -113,30 +113,30 @@ impl<'a> StateFieldLookup<'a> {
     pub(crate) fn from_recording(recording: &'a Recording) -> Self {
         let mut state_index =
             Self { recording, state_after_step: BTreeMap::new(), truncated_entries: BTreeMap::new() };
-        let mut trackers = vec![ReconstructedNode::default(); usize::from(recording.nodes())];
+        let mut reconstructed_nodes = vec![ReconstructedNode::default(); usize::from(recording.nodes())];
         let mut record_count = 0;
-        for (boundary_index, step_boundary) in recording.moments().iter().enumerate() {
-            for index in record_count..step_boundary.noted {
+        for (time_point, time_point_info) in recording.moments().iter().enumerate() {
+            for index in record_count..time_point_info.noted {
                 if let Some(RecordContent { hard_state: Some(hard_state), .. }) = recording.content(index) {
-                    trackers[state_index.record_at(index).node.slot()].hard_state = *hard_state;
+                    reconstructed_nodes[state_index.record_at(index).node.slot()].hard_state = *hard_state;
                 }
             }
             // The recording does not say which node took the very first step of a run, and gives step 0
             // instead. In that case, take the step and node from the first trace record.
             let first_step =
                 || state_index.recording.trace().records().first().map(|record| (record.step, record.node));
-            let ended_step = step_boundary.ended.and_then(|step_and_node| {
+            let ended_step = time_point_info.ended.and_then(|step_and_node| {
                 if step_and_node.0 > 0 { Some(step_and_node) } else { first_step() }
             });
             if let Some((step, node)) = ended_step {
                 state_index.add_state_after_step(
                     (step, node),
-                    boundary_index,
-                    step_boundary.noted,
-                    &mut trackers[node.slot()],
+                    time_point,
+                    time_point_info.noted,
+                    &mut reconstructed_nodes[node.slot()],
                 );
             }
-            record_count = step_boundary.noted;
+            record_count = time_point_info.noted;
         }
         state_index
     }
@@ -149,22 +149,26 @@ impl<'a> StateFieldLookup<'a> {
     fn add_state_after_step(
         &mut self,
         (step, node): (u32, NodeId),
-        boundary_index: Moment,
+        time_point: Moment,
         record_count: usize,
-        tracker: &mut ReconstructedNode,
+        reconstructed_node: &mut ReconstructedNode,
     ) {
         let is_in_step = |&index: &usize| {
             let record = self.record_at(index);
             record.step == step && record.node == node && !is_cluster_wide(record.what)
         };
         let Some(index) = (0..record_count).rev().find(is_in_step) else { return };
-        let node_state = self.recording.state(node, boundary_index);
-        let has_restarted = std::mem::replace(&mut tracker.incarnation, node_state.life) != node_state.life;
+        let node_state = self.recording.state(node, time_point);
+        let has_restarted =
+            std::mem::replace(&mut reconstructed_node.incarnation, node_state.life) != node_state.life;
         let (first_changed_index, removed_entries) =
-            tracker.apply_log_changes(self.recording, node, boundary_index);
+            reconstructed_node.apply_log_changes(self.recording, node, time_point);
         let log_from = if has_restarted { Some(1) } else { first_changed_index };
         let log_from = log_from.map(|first_index| first_index.max(node_state.covered + 1));
-        let vote = tracker.hard_state.vote.filter(|_| tracker.hard_state.term == node_state.term);
+        let vote = reconstructed_node
+            .hard_state
+            .vote
+            .filter(|_| reconstructed_node.hard_state.term == node_state.term);
         let state_after = NodeStateJson {
             role: role_name(node_state.role),
             term: node_state.term,
@@ -174,12 +178,14 @@ impl<'a> StateFieldLookup<'a> {
             snapshot_index: node_state.covered,
             log_from,
             log: log_from.map(|first_index| {
-                LogEntryJson::from_entries(tracker.log.get(first_index as usize - 1..).unwrap_or_default())
+                LogEntryJson::from_entries(
+                    reconstructed_node.log.get(first_index as usize - 1..).unwrap_or_default(),
+                )
             }),
         };
         let state_without_log = NodeStateJson { log_from: None, log: None, ..state_after.clone() };
-        if tracker.last_state.as_ref() != Some(&state_without_log) || log_from.is_some() {
-            tracker.last_state = Some(state_without_log);
+        if reconstructed_node.last_state.as_ref() != Some(&state_without_log) || log_from.is_some() {
+            reconstructed_node.last_state = Some(state_without_log);
             self.state_after_step.insert(index, state_after);
         }
         // If the step truncated the log, the `Truncated` record is among the step's last three records.
@@ -237,18 +243,18 @@ impl<'a> StateFieldLookup<'a> {
 }
 
 impl ReconstructedNode {
-    /// Updates `log` with the node's recorded log changes up to the step boundary `boundary_index`.
+    /// Updates `log` with the node's recorded log changes up to the step boundary `time_point`.
     /// Returns the lowest log index that changed, and the entries that the log held from that index on
     /// before the changes.
     fn apply_log_changes(
         &mut self,
         recording: &Recording,
         node: NodeId,
-        boundary_index: Moment,
+        time_point: Moment,
     ) -> (Option<Index>, Vec<LogEntryJson>) {
         let unapplied_changes = &recording.history(node).memory.changes[self.applied_log_changes..];
         let due_change_count =
-            unapplied_changes.partition_point(|log_change| log_change.moment <= boundary_index);
+            unapplied_changes.partition_point(|log_change| log_change.moment <= time_point);
         let first_changed_index =
             unapplied_changes[..due_change_count].iter().map(|log_change| log_change.from).min();
         let removed_entries = first_changed_index.map_or(Vec::new(), |first_index| {

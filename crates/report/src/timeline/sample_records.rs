@@ -48,8 +48,10 @@ pub(crate) fn records_of_every_kind() -> Vec<Record> {
         Settling,
     ];
     for kind in [RequestVote, RequestVoteReply, AppendEntries, AppendEntriesReply, InstallSnapshot, Other] {
-        kinds
-            .extend([Received, Sent, Lost, Cut, Severed, Dropped, Held, Missed].map(|variant| variant(kind)));
+        kinds.extend(
+            [Received, Sent, Lost, Cut, Severed, Dropped, Held, Missed]
+                .map(|to_record_kind| to_record_kind(kind)),
+        );
     }
     kinds.extend([Role::Follower, Role::Candidate, Role::Leader].map(Became));
     kinds.extend([Isolated, Deaf, Mute, Groups, Bridge, Ring].map(Partitioned));

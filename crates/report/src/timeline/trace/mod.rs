@@ -152,8 +152,8 @@ pub fn line(record: &Record) -> String {
 pub(crate) fn format_trace_line(record: &Record, text: &str) -> String {
     let Record { time, step, .. } = record;
     let timestamp = format_seconds(*time);
-    let is_global = is_cluster_wide(record.what);
-    let node = if is_global { "--".to_owned() } else { record.node.to_string() };
+    let is_cluster_event = is_cluster_wide(record.what);
+    let node = if is_cluster_event { "--".to_owned() } else { record.node.to_string() };
     format!("{timestamp:>12}  {step:>6}  {node:<3}  {text}")
 }
 
