@@ -147,8 +147,12 @@ mod tests {
         // The sandbox renames only scratch folders, which are not results.
         assert_eq!(
             files,
-            ["campaign/src/atomic_file.rs", "cli/src/machine/sandbox.rs", "cli/src/output/report_folder.rs"]
-                .map(|file| crates_dir.join(file))
+            [
+                "campaign/src/atomic_file.rs",
+                "cli/src/component/machine/sandbox.rs",
+                "cli/src/output/report_folder.rs"
+            ]
+            .map(|file| crates_dir.join(file))
         );
     }
 }

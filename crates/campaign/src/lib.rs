@@ -10,6 +10,7 @@
 //! | [`mod@why`], `causes` | explaining a violation |
 //! | [`recording`], [`debug`] | recording every step of a run, and the debugger |
 //! | [`mod@explore`] | searching every schedule of a small cluster |
+//! | `component` | the results and the capsules of a state machine or a log store |
 //! | `machine` | shrinking, explaining and saving the failures of a state machine |
 //! | `planted_bugs` | how well the deliberately injected bugs of the [`zoo`] are found, shrunk and explained |
 //! | [`atomic_file`] | writing files atomically |
@@ -23,6 +24,7 @@
 pub mod atomic_file;
 mod causes;
 mod compat;
+mod component;
 pub mod debug;
 pub mod explore;
 mod failures;

@@ -2,6 +2,7 @@
 //! asks it to stop and write them, and the second exits the process. Other commands exit on the
 //! first signal.
 
+use crate::component::scratch::remove_scratch_folders;
 use crate::exit::Exit;
 use crate::output::eprint;
 use crate::program::kill_all_programs;
@@ -22,6 +23,7 @@ pub(crate) fn install_handler(has_partial_results: bool) -> Arc<AtomicBool> {
         let is_second_signal = first_signal_time.get_or_insert_with(Instant::now).elapsed() > SIGNAL_DEBOUNCE;
         if handler_flag.swap(true, Ordering::Relaxed) && is_second_signal || !has_partial_results {
             kill_all_programs();
+            remove_scratch_folders();
             std::process::exit(Exit::Interrupted.code().into());
         }
     };

@@ -21,7 +21,7 @@
 //! | `project`, `startup` | the project file, and applying it before a command runs |
 //! | `suite`, `test_api` | the scenarios of `test`, and its entry points for `cargo test` |
 //! | `program`, `command_line`, `timeouts` | an external program, its command and time limits |
-//! | `machine` | the user's state machine: its processes, seeds and failures |
+//! | `component` | the user's state machine and log store: their processes, seeds and failures |
 //! | `output` | the terminal, progress, GitHub Actions and the report folder |
 //! | `error`, [`exit`], `interrupt`, `panics` | errors, exit codes, signals and panics |
 //!
@@ -31,13 +31,13 @@ mod args;
 mod campaign;
 mod command_line;
 mod commands;
+mod component;
 mod error;
 pub mod exit;
 mod files;
 mod help;
 mod input;
 mod interrupt;
-mod machine;
 mod output;
 mod panics;
 mod program;
@@ -48,10 +48,10 @@ mod suite;
 mod test_api;
 mod timeouts;
 
-pub use test_api::{assert_machine, assert_suite};
+pub use test_api::{assert_machine, assert_store, assert_suite};
 
 use crate::args::{CliArgs, CliCommand, GithubEnv};
-use crate::commands::machine_run::{is_machine_run, machine_run};
+use crate::commands::component_run::{component_of_input, component_run};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{eprint, print_error};
@@ -130,10 +130,11 @@ fn execute(mut invocation: Invocation, systems: &[SystemEntry], stop_flag: &Atom
         if let Err(error) = startup::open_project(&mut invocation, stop_flag) {
             return print_error(error);
         }
-        // One run of a state machine needs no Raft, so the project's program is not started.
-        if is_machine_run(&invocation.args.command) {
+        // One run of a component needs no Raft, so the project's program is not started.
+        if let Some(kind) = component_of_input(&invocation.args.command) {
             let Invocation { program_name, args: CliArgs { common, command }, .. } = &invocation;
-            return machine_run(command, common, program_name, stop_flag).unwrap_or_else(print_error);
+            return component_run((command, kind), common, program_name, stop_flag)
+                .unwrap_or_else(print_error);
         }
         let systems = match startup::start_systems(&mut invocation, systems) {
             Ok(systems) => systems,
@@ -145,7 +146,7 @@ fn execute(mut invocation: Invocation, systems: &[SystemEntry], stop_flag: &Atom
         if matches!(invocation.args.command, CliCommand::Test(_) | CliCommand::Fuzz(_)) {
             startup::warn_of_unused_project(&invocation.args.common);
         }
-        startup::warn_of_untested_machine(&mut invocation.args);
+        startup::warn_of_untested_components(&mut invocation.args);
         let exit = dispatch(&invocation, &systems, stop_flag).unwrap_or_else(print_error);
         if exit == Exit::Held {
             startup::warn_of_unused_project(&invocation.args.common);

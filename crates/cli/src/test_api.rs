@@ -7,8 +7,9 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::{env, thread};
+use whitewater_campaign::internal::ComponentKind;
 use whitewater_machine::Machine;
-use whitewater_machine::internal::PROGRAM_ENV_VAR;
+use whitewater_store::Store;
 use whitewater_systems::{SYSTEMS, SystemEntry};
 
 /// Runs `whitewater test` on a system, with further arguments such as `["--profile", "ci"]`.
@@ -44,17 +45,35 @@ pub fn assert_suite(system: SystemEntry, args: &[&str]) {
 /// If the command does not exit with 0. The message contains the report.
 #[track_caller]
 pub fn assert_machine<M: Machine>(args: &[&str]) {
-    if env::var_os(PROGRAM_ENV_VAR).is_some() {
-        return whitewater_machine::serve::<M>();
+    match env::var_os(whitewater_machine::internal::PROGRAM_ENV_VAR) {
+        Some(_) => whitewater_machine::serve::<M>(),
+        None => assert_component(ComponentKind::Machine, args),
     }
+}
+
+/// Runs `whitewater test` on a log store, as [`assert_machine`] does on a state machine. It needs Linux.
+///
+/// # Panics
+///
+/// If the command does not exit with 0. The message contains the report.
+#[track_caller]
+pub fn assert_store<S: Store>(args: &[&str]) {
+    match env::var_os(whitewater_store::internal::PROGRAM_ENV_VAR) {
+        Some(_) => whitewater_store::serve::<S>(),
+        None => assert_component(ComponentKind::Store, args),
+    }
+}
+
+/// Runs the command with the current test function as the component's program.
+#[track_caller]
+fn assert_component(kind: ComponentKind, args: &[&str]) {
     let thread = thread::current();
     let test_name = thread.name().filter(|name| *name != "main");
-    let test_name =
-        test_name.expect("call `assert_machine` from a #[test] function; in `main`, call `serve`");
+    let test_name = test_name.expect("call this from a #[test] function; in `main`, call `serve`");
     let executable = env::current_exe().expect("cannot find the test's executable");
     let child_args =
         [&executable.to_string_lossy(), test_name, "--exact", "--include-ignored", "--nocapture"];
-    let machine = child_args.map(command_line::quote).join(" ");
+    let (flag, program) = (format!("--{}", kind.key()), child_args.map(command_line::quote).join(" "));
     // The test harness takes these words as further name filters, and leaves them in the arguments.
     let is_subcommand = |arg: &String| ["replay", "why", "shrink"].contains(&arg.as_str());
     let single_run = Vec::from_iter(env::args().skip_while(|arg| !is_subcommand(arg)).take(2));
@@ -65,9 +84,9 @@ pub fn assert_machine<M: Machine>(args: &[&str]) {
         }
         _ => [&["test"], args].concat(),
     };
-    let command_args = [&command_args[..], &["--machine", &machine]].concat();
+    let command_args = [&command_args[..], &[&flag, &program]].concat();
     assert_command(
-        TestedPart::Machine,
+        TestedPart::Component(kind),
         &format!("cargo test {test_name} --"),
         &command_args,
         SYSTEMS,

@@ -7,6 +7,9 @@ pub const PROTOCOL: &str = include_str!("../protocol.md");
 /// The state machine protocol reference, in Markdown.
 pub const MACHINE_PROTOCOL: &str = include_str!("../machine-protocol.md");
 
+/// The log store protocol reference, in Markdown.
+pub const STORE_PROTOCOL: &str = include_str!("../store-protocol.md");
+
 /// The Python client library, and a skeleton Raft implementation for the user to complete.
 pub const PYTHON: &[(&str, &str)] = &[
     ("raft.py", include_str!("../python/skeleton.py")),

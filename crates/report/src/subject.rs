@@ -63,7 +63,7 @@ pub fn with_external_program(command_prefix: &str, external_command: &str) -> St
 }
 
 /// Splits a command prefix into the executable and the project flags (`--project`, `--no-project`,
-/// the state machine and the timeouts). A trailing `--program` flag is dropped.
+/// the components and the timeouts). A trailing `--program` flag is dropped.
 fn split_project_flags(command_prefix: &str) -> (&str, &str) {
     let before_program_flag = command_prefix
         .split_once(PROGRAM_FLAG)
@@ -73,6 +73,7 @@ fn split_project_flags(command_prefix: &str) -> (&str, &str) {
         " --no-project",
         " --machine ",
         " --old-machine ",
+        " --store ",
         " --start-timeout ",
         " --step-timeout ",
     ];
@@ -87,7 +88,7 @@ pub(crate) fn with_project_flags(command_prefix: &str, flags: &[String]) -> Stri
 }
 
 impl CommandOptions {
-    /// Returns the arguments that select the project, the state machine and the timeouts, if they were given.
+    /// Returns the arguments that select the project, the components and the timeouts, if they were given.
     pub(crate) fn project_flags(&self) -> Vec<String> {
         shlex::split(split_project_flags(&self.program).1).unwrap_or_default()
     }

@@ -3,10 +3,10 @@
 pub use crate::disk::Model;
 pub use crate::disk::image::{Change, DATA_FOLDER, Image, Inode, Name, PAGE_BYTES, Page, ROOT, display_path};
 pub use crate::disk::timeline::Flush;
-pub use crate::engine::capsule::{CAPSULE_FORMAT, CrashedFolder, Origin, StoreCapsule};
+pub use crate::engine::capsule::{CrashedFolder, Origin, StoreCapsule};
 pub use crate::engine::evidence::{Evidence, Warning};
 pub use crate::engine::explain::{Explanation, explain};
-pub use crate::engine::explore::{Outcome, run_script, run_seed};
+pub use crate::engine::explore::{Outcome, run_script, run_seed, run_without_faults};
 pub use crate::engine::failure::{CAUSE_PREFIX, Failure};
 pub use crate::engine::host::{Aborted, ErrorKind, Event, Fault, Host, Operation, Recording, StoreError};
 pub use crate::engine::script::{Scenario, Script};

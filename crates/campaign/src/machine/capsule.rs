@@ -6,9 +6,6 @@ use whitewater_machine::internal::{Script, ScriptKind, Step, decimal};
 const FORMAT_NAME: &str = "whitewater/machine";
 const FORMAT_VERSION: u32 = 1;
 
-/// With a longer file name, the command that replays a capsule would not fit 80 columns.
-const MAX_SYMPTOM_CHARS_IN_NAME: usize = 21;
-
 /// A saved failing run of a state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MachineCapsule {
@@ -51,19 +48,7 @@ struct CapsuleJson {
     script: Script,
 }
 
-/// Returns true if the text is meant to be a state machine's capsule, even if it is damaged.
-#[must_use]
-pub fn is_machine_capsule(text: &str) -> bool {
-    match serde_json::from_str::<serde_json::Value>(text.trim_start_matches('\u{feff}')) {
-        Ok(value) => value["format"] == FORMAT_NAME,
-        Err(_) => text.contains(&format!("\"format\": \"{FORMAT_NAME}\"")),
-    }
-}
-
 impl MachineCapsule {
-    /// The start of the name of every capsule's file.
-    pub const FILE_NAME_PREFIX: &str = "machine-";
-
     /// Parses a capsule.
     ///
     /// # Errors
@@ -95,27 +80,10 @@ impl MachineCapsule {
         )
     }
 
-    /// The name of the capsule's file. It depends on the content, so that two Git branches never give
-    /// different files the same name.
-    #[must_use]
-    pub fn file_name(&self) -> String {
-        format!("{}-{:08x}.json", self.file_name_prefix(), crc32fast::hash(self.to_text().as_bytes()))
-    }
-
-    /// The start of the file name, which is the same for all failures with one symptom.
-    #[must_use]
-    pub fn file_name_prefix(&self) -> String {
-        let words =
-            self.found.symptom.split(|c: char| !c.is_ascii_alphabetic()).filter(|word| !word.is_empty());
-        let mut name = String::new();
-        for word in
-            words.filter(|word| !["after", "differs", "high", "in", "is", "the", "to", "too"].contains(word))
-        {
-            if name.len() + word.len() <= MAX_SYMPTOM_CHARS_IN_NAME {
-                name.extend([word, "-"]);
-            }
-        }
-        format!("{}{}", Self::FILE_NAME_PREFIX, name.trim_end_matches('-'))
+    /// Returns false if the run failed before it had its commands.
+    pub(crate) fn has_commands(&self) -> bool {
+        let mut commits = self.script.steps.iter().filter_map(Step::commit).peekable();
+        commits.peek().is_some() && commits.all(|commit| commit.command.is_some() || commit.voters.is_some())
     }
 }
 

@@ -10,7 +10,7 @@ use whitewater_machine::internal::{
 };
 
 /// The start of every cause of a state machine, which tells it from a cluster's.
-pub const MACHINE_CAUSE_PREFIX: &str = "machine: ";
+pub(crate) const MACHINE_CAUSE_PREFIX: &str = "machine: ";
 
 /// The max number of causes of one run.
 const MAX_CAUSES: usize = 16;

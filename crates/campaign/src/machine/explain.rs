@@ -22,24 +22,24 @@ const MAX_COMMON_PREFIX_CHARS: usize = 24;
 
 /// The explanation of a failure. Its lines are not yet fitted to a terminal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MachineExplanation {
+pub struct ComponentExplanation {
     /// What went wrong.
     pub heading: String,
     /// The likely cause. `None` if the run was not shrunk, and its symptom allows several.
     pub cause: Option<String>,
     /// How to fix it, unless the cause implies that.
     pub remedy: Option<String>,
-    /// The steps, each with its node.
+    /// The steps.
     pub why: Vec<String>,
-    /// A caption, and below it the differences or the machine's message.
+    /// A caption, and below it the differences or the component's message.
     pub facts: Vec<String>,
 }
 
 /// Explains a failure. If the script is shrunk, pass `hosts`, so that its cause can be diagnosed.
 #[must_use]
-pub fn explain(outcome: &Outcome, failure: &Failure, hosts: Option<&mut Hosts<'_>>) -> MachineExplanation {
+pub fn explain(outcome: &Outcome, failure: &Failure, hosts: Option<&mut Hosts<'_>>) -> ComponentExplanation {
     let diagnosis = diagnose(outcome, failure, hosts);
-    MachineExplanation {
+    ComponentExplanation {
         heading: heading(failure),
         cause: diagnosis.map(|(cause, _)| cause.to_owned()),
         remedy: diagnosis.map(|(_, remedy)| remedy.to_owned()).filter(|remedy| !remedy.is_empty()),

@@ -6,11 +6,9 @@
 //! | `shrink` | reproducing a failure, and shrinking its script |
 //! | `diagnose`, `explain` | the likely cause, and the text of the steps and of the difference |
 //! | `capsule` | the file of a failing script |
-//! | `results` | the results of many runs |
 
 pub(crate) mod capsule;
 pub(crate) mod cause;
 mod diagnose;
 pub(crate) mod explain;
-pub(crate) mod results;
 pub(crate) mod shrink;

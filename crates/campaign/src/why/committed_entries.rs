@@ -116,10 +116,10 @@ impl Explainer<'_> {
         let members = self.config_for_commit(node, index, time_point, replica_mask);
         let has_ack_without_entry =
             acks_through_index.iter().any(|ack| self.acked_without_entry(*ack, index, entry));
-        let acks_or_replicas_label = if has_ack_without_entry { "acks" } else { "replicas" };
+        let tally_label = if has_ack_without_entry { "acks" } else { "replicas" };
         let tally_text = self.describe_quorum_tally(
             QuorumKind::Commit,
-            acks_or_replicas_label,
+            tally_label,
             (node, time_point),
             members,
             replica_mask,
@@ -143,7 +143,7 @@ impl Explainer<'_> {
             let text = (
                 LineTopic::Commit,
                 format!(
-                    "{node} commits {entry_text} in term {term} by counting {acks_or_replicas_label} ({})",
+                    "{node} commits {entry_text} in term {term} by counting {tally_label} ({})",
                     format_node_list(replica_mask)
                 ),
             );
@@ -159,19 +159,16 @@ impl Explainer<'_> {
             self.check_leader_durability(node, index, entry, (pos, time_point), replica_mask);
         }
         if self.disputed_entry.is_some_and(|disputed_entry| disputed_entry == (index, entry)) {
-            let ack_send_time_point =
+            let ack_origin =
                 |ack: &Ack| Some((ack.peer, self.sender_and_send_time_point(ack.arrival_pos)?.1));
-            let replicas: Vec<_> = acks_through_index
-                .iter()
-                .filter_map(ack_send_time_point)
-                .chain([(node, time_point)])
-                .collect();
-            replicas.iter().for_each(|(peer, ack_time_point)| {
-                self.queue_explanation(ExplainTask::EntryLoss(*peer, index, *ack_time_point))
+            let replicas: Vec<_> =
+                acks_through_index.iter().filter_map(ack_origin).chain([(node, time_point)]).collect();
+            replicas.iter().for_each(|(peer, sent_at)| {
+                self.queue_explanation(ExplainTask::EntryLoss(*peer, index, *sent_at))
             });
             if commits_old_term {
-                replicas.iter().for_each(|(peer, ack_time_point)| {
-                    self.queue_explanation(ExplainTask::EntryOrigin(*peer, index, *ack_time_point))
+                replicas.iter().for_each(|(peer, sent_at)| {
+                    self.queue_explanation(ExplainTask::EntryOrigin(*peer, index, *sent_at))
                 });
             }
         }

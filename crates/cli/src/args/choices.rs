@@ -62,6 +62,8 @@ pub(crate) enum SchemaKind {
     Program,
     /// The line protocol of --machine, in Markdown
     Machine,
+    /// The line protocol of --store, in Markdown
+    Store,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -19,7 +19,7 @@ Exit codes:
   130  interrupted";
 
 pub(super) const TEST_HELP: &str = "\
-Tests the Raft and the state machine that whitewater.toml names, or the built-in Raft if there is no such file. The profile ci does 10 \
+Tests the Raft, the state machine and the log store that whitewater.toml names, or the built-in Raft if there is no such file. The profile ci does 10 \
 times the work of the default; nightly does 200 times, with random seeds.
 
 Examples:

@@ -1,13 +1,13 @@
 //! Command-line arguments and help texts, one type per command. The commands are implemented in `commands`.
 
 pub(crate) mod choices;
+mod component;
 mod examples;
 pub(crate) mod exemptions;
 mod explore;
 mod github;
 mod groups;
 mod init;
-mod machine;
 mod project;
 mod runs;
 mod shard;
@@ -15,11 +15,11 @@ mod test;
 mod tools;
 mod values;
 
+pub(crate) use component::{ComponentCommand, TestedPart};
 pub(crate) use explore::ExploreArgs;
 pub(crate) use github::GithubEnv;
 pub(crate) use groups::{OverrideArgs, RunSelector, SharedRunArgs, SingleRunArgs};
 pub(crate) use init::InitArgs;
-pub(crate) use machine::{MachineCommand, TestedPart};
 pub(crate) use runs::{
     ExportArgs, ExportFormat, FuzzArgs, MergeArgs, ReplayArgs, ReportArgs, RunCommandArgs, ShrinkArgs,
     WhyArgs,
@@ -33,7 +33,7 @@ pub(crate) use tools::{
 pub(crate) use values::SeedSelection;
 
 use crate::args::choices::{ColorMode, ProgressMode};
-use crate::args::machine::MachineFlags;
+use crate::args::component::ComponentFlags;
 use crate::args::project::ProjectFlags;
 use crate::project::Project;
 use crate::timeouts::Timeouts;
@@ -72,7 +72,7 @@ pub(crate) struct GlobalArgs {
     #[arg(long, global = true, value_name = "COMMAND", value_hint = ValueHint::CommandString)]
     pub(crate) program: Option<String>,
     #[command(flatten)]
-    pub(crate) machine_flags: MachineFlags,
+    pub(crate) component_flags: ComponentFlags,
     #[command(flatten)]
     pub(crate) timeouts: Timeouts,
     #[command(flatten)]
@@ -99,7 +99,7 @@ pub(crate) struct GlobalArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
-    /// Test a Raft or a state machine: run its regression tests, then everything that applies to it
+    /// Test a Raft, a state machine or a log store: run its regression tests, then everything that applies to it
     #[command(after_help = examples::TEST_HELP)]
     Test(Box<TestArgs>),
     /// Run scenarios and check every step
@@ -128,7 +128,7 @@ pub(crate) enum CliCommand {
     /// Merge the reports of a campaign's shards into one
     #[command(after_help = examples::MERGE_HELP)]
     Merge(MergeArgs),
-    /// Create a scenario, or a project that tests a state machine or a Raft
+    /// Create a scenario, or a project that tests a Raft, a state machine or a log store
     #[command(after_help = examples::NEW_HELP)]
     New(NewArgs),
     /// Create a Rust crate that tests your own Raft

@@ -87,8 +87,8 @@ pub(crate) struct NewArgs {
     /// Create a project in this language instead, in the folder NAME
     #[arg(long, value_enum, conflicts_with_all = ["from", "output"])]
     pub(crate) language: Option<Language>,
-    /// Test a state machine; or, in Go, your solution to MIT's Raft lab or hashicorp/raft [default: a new Raft]
-    #[arg(long, value_name = "KIT", value_parser = ["machine", "6.5840", "hashicorp"], requires = "language")]
+    /// Test a state machine or a log store; or, in Go, your solution to MIT's Raft lab or hashicorp/raft [default: a new Raft]
+    #[arg(long, value_name = "KIT", value_parser = ["machine", "store", "6.5840", "hashicorp"], requires = "language")]
     #[arg(conflicts_with_all = ["from", "output"])]
     pub(crate) kit: Option<String>,
     /// Copy this scenario, with its comments: a file or a built-in name such as campaign/small

@@ -40,10 +40,10 @@ const MAX_SIBLING_FILES: usize = 256;
 pub(crate) fn from_files(scenarios: &[Subject], global_args: &GlobalArgs) -> Identity {
     let cluster_command =
         global_args.program.as_deref().map(|line| (line, global_args.program_folder.as_deref()));
-    let machine_commands = global_args.machine_commands().into_iter().flatten();
+    let component_commands = global_args.component_commands().into_iter().flatten();
     let commands = cluster_command
         .into_iter()
-        .chain(machine_commands.map(|command| (command.line, command.working_dir)));
+        .chain(component_commands.map(|command| (command.line, command.working_dir)));
     let files = commands
         .flat_map(|(line, folder)| command_checksums(line, folder.unwrap_or(Path::new(""))))
         .collect();

@@ -14,7 +14,7 @@ use crate::output::{Output, eprint, print_error, write_error};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use whitewater_report::failure_groups::RetryResult;
-use whitewater_report::internal::MachineReportExt;
+use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::merge::merge_reports;
 use whitewater_report::record::Record;
 use whitewater_report::restore::restore_report;
@@ -51,7 +51,7 @@ pub(crate) fn merge(args: &MergeArgs, global_args: &GlobalArgs, program: &str) -
     let env = report_environment(1, start_time);
     let write_result = ReportFolder::open(report_dir).and_then(|folder| {
         copy_capsules(&mut report.record, &folder);
-        report.map_machine_capsules(|source_path| copy_capsule(source_path, None, &folder));
+        report.map_component_capsules(|source_path| copy_capsule(source_path, None, &folder));
         for regression in report.regressions.iter_mut().flat_map(|regressions| &mut regressions.results) {
             regression.file =
                 regression.file.take().and_then(|source_path| copy_regression_run(&source_path, &folder));

@@ -2,13 +2,13 @@
 //! outside this folder.
 
 pub(crate) mod check;
+pub(crate) mod component_run;
 pub(crate) mod explore;
 pub(crate) mod export;
 pub(crate) mod fuzz;
 pub(crate) mod init;
 pub(crate) mod judge;
 pub(crate) mod list;
-pub(crate) mod machine_run;
 pub(crate) mod merge;
 pub(crate) mod new;
 pub(crate) mod replay;

@@ -2,10 +2,10 @@
 
 use crate::args::choices::ColorMode;
 use crate::args::{GlobalArgs, ReportArgs, RunSelector, SingleRunArgs};
+use crate::component::read_if_capsule;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::read_generated_file;
-use crate::machine::read_if_capsule;
 use crate::output::Output;
 use crate::replay::recorded_run::{record_capsule, record_run};
 use serde_json::Value;

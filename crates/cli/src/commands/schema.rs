@@ -24,6 +24,7 @@ pub(crate) fn schema(args: &SchemaArgs, global_args: &GlobalArgs) -> Result<Exit
         }
         (SchemaKind::Program, SchemaFormat::Json) => program::schema(),
         (SchemaKind::Program, SchemaFormat::Markdown) => program::PROTOCOL_DOCS.to_owned(),
+        (SchemaKind::Store, _) => whitewater_clients::internal::STORE_PROTOCOL.to_owned(),
         (SchemaKind::Machine, _) => whitewater_clients::internal::MACHINE_PROTOCOL.to_owned(),
     };
     write_output(args.output.as_deref(), global_args, &text)

@@ -9,10 +9,11 @@ const SCENARIO_FIELDS: [&str; 4] = ["nodes", "run_for", "timeline", "chaos"];
 
 /// The JSON documents that Whitewater writes: the value of each one's `format` field, and a
 /// description for error messages.
-const KNOWN_DOCUMENT_FORMATS: [(&str, &str); 5] = [
+const KNOWN_DOCUMENT_FORMATS: [(&str, &str); 6] = [
     ("whitewater/campaign", "a campaign summary; pass its folder to `whitewater report`"),
     ("whitewater/zoo", "a zoo report; pass its folder to `whitewater report`"),
     ("whitewater/machine", "a run of a state machine; pass it to `whitewater why` or `replay`"),
+    ("whitewater/store", "a run of a log store; pass it to `whitewater why` or `replay`"),
     ("whitewater/events", "the trace of a run"),
     ("whitewater/history", "a client history; check it with `whitewater judge`"),
 ];

@@ -8,7 +8,7 @@ use crate::output::{Output, print_and_silence};
 use std::time::Instant;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_report::campaign_lines::FailedRun;
-use whitewater_report::internal::{MachineReportExt, machine_line};
+use whitewater_report::internal::{ComponentReportExt, component_line};
 use whitewater_report::run_json::{CommandSummary, Env};
 use whitewater_report::scenario::Verbosity;
 use whitewater_report::subject::Subject;
@@ -54,7 +54,7 @@ impl CampaignOutput<'_> {
     }
 
     /// Returns the NDJSON lines that follow the streamed lines of [`NdjsonStream`]: one per scenario,
-    /// one per failure group, one for the state machine, and a final summary line.
+    /// one per failure group, one per component, and a final summary line.
     fn ndjson_lines(&self) -> impl Iterator<Item = String> {
         let results = self.report.record.results().into_iter();
         let scenario_lines =
@@ -62,10 +62,10 @@ impl CampaignOutput<'_> {
         let group_lines = self.report.record.groups.iter().map(campaign_lines::group_line);
         let command_summary =
             CommandSummary::from_report(self.report, false, self.exit_code.code(), self.env.clone());
-        let machine_line = self.report.machine().map(machine_line);
+        let component_lines = self.report.components().iter().map(component_line);
         scenario_lines
             .chain(group_lines)
-            .chain(machine_line)
+            .chain(component_lines)
             .chain([campaign_lines::end_line(command_summary)])
     }
 }

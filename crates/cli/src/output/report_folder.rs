@@ -5,6 +5,7 @@
 //! | failures/ | the capsules (saved failing runs) of all campaigns, one for each group of failures |
 //! | reproduced/ | new recordings of failing regression tests, and of saved failures that now run differently |
 //! | latest/ | the report of the last campaign, with copies of its capsules; replaced as a whole |
+//! | crashed/ | the folders on which a log store failed, as their capsules contain them |
 //! | journal/ | the seed that each thread is running |
 //! | progress | the checkpoint of the last campaign, if it ran long enough or `--resume` was given |
 
@@ -13,7 +14,7 @@ use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 use whitewater_report::failure_groups::RetryResult;
-use whitewater_report::internal::MachineReportExt;
+use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::run_json::Env;
 use whitewater_report::test_report::TestReport;
 use whitewater_report::{junit, markdown};
@@ -95,9 +96,9 @@ impl ReportFolder {
             .filter(|retried_failure| retried_failure.fate == RetryResult::Fails)
             .map(|retried_failure| &retried_failure.path);
         let new_capsules = report.record.groups.iter().filter_map(|group| group.capsule.as_ref());
-        let machine_failures = report.machine().into_iter().flat_map(|machine| &machine.failures);
+        let component_failures = report.components().iter().flat_map(|results| &results.failures);
         let new_capsules =
-            new_capsules.chain(machine_failures.filter_map(|failure| failure.capsule.as_ref()));
+            new_capsules.chain(component_failures.filter_map(|failure| failure.capsule.as_ref()));
         let regressions = report.regressions.iter().flat_map(|regressions| &regressions.results);
         let saved_paths = saved_paths.chain(regressions.filter_map(|regression| regression.file.as_ref()));
         // Skip missing files: reports written by older versions of Whitewater have no copies of saved

@@ -135,6 +135,10 @@ impl ExternalProcess {
         })
     }
 
+    pub(crate) fn id(&self) -> u32 {
+        self.process_group.id()
+    }
+
     pub(crate) fn no_response_reason(&self) -> Option<NoResponseReason> {
         self.no_response_reason
     }

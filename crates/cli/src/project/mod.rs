@@ -1,5 +1,5 @@
-//! The project file, `whitewater.toml`, which names the Raft implementation and the state machine
-//! that a repository tests, and configures the tests.
+//! The project file, `whitewater.toml`, which names the Raft implementation, the state machine and the
+//! log store that a repository tests, and configures the tests.
 
 pub(crate) mod discover;
 pub(crate) mod options;
@@ -34,6 +34,8 @@ pub(crate) struct Project {
     /// The commands that start the state machine and its old build.
     pub(crate) machine: Option<String>,
     pub(crate) old_machine: Option<String>,
+    /// The command that starts the log store.
+    pub(crate) store: Option<String>,
     pub(crate) build_command: Option<String>,
     pub(crate) timeouts: Timeouts,
     /// How long the cluster may take for each stage of recovery once faults end, before the liveness
@@ -57,8 +59,8 @@ pub(crate) struct Project {
 pub(crate) struct TestProfile {
     /// The total number of simulated steps to divide among the scenarios.
     pub(crate) step_budget: Option<u64>,
-    /// The number of runs of the state machine, in place of its share of the budget.
-    pub(crate) machine_runs: Option<u64>,
+    /// The number of runs of the state machine and of the log store, in place of their shares of the budget.
+    pub(crate) component_runs: [Option<u64>; 2],
     /// Whether each invocation starts from a random seed.
     pub(crate) uses_random_seeds: Option<bool>,
     /// Scenarios of the suite to leave out.

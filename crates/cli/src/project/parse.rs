@@ -15,11 +15,12 @@ use whitewater_check::exemptions::{
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Diagnostic;
 
-const TOP_LEVEL_KEYS: [&str; 15] = [
+const TOP_LEVEL_KEYS: [&str; 16] = [
     "program",
     "system",
     "machine",
     "old_machine",
+    "store",
     "build",
     "scenarios",
     "regressions",
@@ -63,8 +64,8 @@ impl<'a> TomlReader<'a> {
         let folder = file.with_file_name("");
         let [system, build, regressions] =
             ["system", "build", "regressions"].map(|key| self.read_string(table.get(key)?));
-        let [program, machine, old_machine] =
-            ["program", "machine", "old_machine"].map(|key| self.read_command(key, table.get(key)?));
+        let [program, machine, old_machine, store] =
+            ["program", "machine", "old_machine", "store"].map(|key| self.read_command(key, table.get(key)?));
         let [start_timeout, step_timeout, recovery_deadline] =
             ["start_timeout", "step_timeout", "settle_within"].map(|key| self.read_timeout(table.get(key)?));
         let waivers =
@@ -81,6 +82,7 @@ impl<'a> TomlReader<'a> {
             program,
             machine,
             old_machine,
+            store,
             system,
             build_command: build,
             timeouts: Timeouts { start_timeout, step_timeout },
@@ -252,10 +254,10 @@ impl<'a> TomlReader<'a> {
         if !item.get_ref().is_table() {
             return self.record_type_error(item, "a named profile, such as `[profile.default]`");
         }
-        let table = self.read_table(item, &["budget", "machine_runs", "seeds", "skip"])?;
+        let table = self.read_table(item, &["budget", "machine_runs", "store_runs", "seeds", "skip"])?;
         Some(TestProfile {
             step_budget: table.get("budget").and_then(|budget| self.read_number(budget, 1)),
-            machine_runs: table.get("machine_runs").and_then(|runs| self.read_number(runs, 1)),
+            component_runs: ["machine_runs", "store_runs"].map(|key| self.read_number(table.get(key)?, 1)),
             uses_random_seeds: table.get("seeds").map(|seeds| self.read_random_seeds_flag(seeds)),
             skipped_scenarios: self.read_list(
                 table.get("skip"),

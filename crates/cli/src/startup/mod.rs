@@ -3,7 +3,7 @@
 mod build;
 
 use crate::args::choices::ListTopic;
-use crate::args::{CliArgs, CliCommand, GlobalArgs, TestedPart};
+use crate::args::{CliArgs, CliCommand, GlobalArgs};
 use crate::error::CliError;
 use crate::files::error::FileError;
 use crate::files::find_single_scenario;
@@ -33,9 +33,9 @@ pub(crate) fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) 
     let CliArgs { command, common: global_args } = &mut invocation.args;
     if command.needs_system() {
         invocation.program_name += &global_args.timeouts.to_cli_flags();
-        // Under `cargo test`, the test function itself selects the state machine.
+        // Under `cargo test`, the test function itself selects the component.
         if global_args.only_part.is_none() {
-            invocation.program_name += &global_args.machine_flags.to_cli_flags();
+            invocation.program_name += &global_args.component_flags.to_cli_flags();
         }
     }
     if let (Ok(Some(file)), Some(report_dir), true) =
@@ -145,7 +145,7 @@ pub(crate) fn find_unused_project(
         || global_args.project_flags.project.is_some()
         || global_args.project_flags.no_project
         || global_args.program.is_some()
-        || global_args.machine_flags.machine.is_some()
+        || !global_args.named_components().is_empty()
         || overrides.system.is_some()
         || !overrides.bugs.is_empty()
         || custom_default_system(systems).is_some();
@@ -162,15 +162,15 @@ pub(crate) fn warn_of_unused_project(global_args: &GlobalArgs) {
     eprint(format_args!("help: pass `--project {file}`, or `--no-project` to test the built-in Raft"));
 }
 
-/// Warns if the user has named only a state machine, but the command tests a Raft.
-pub(crate) fn warn_of_untested_machine(CliArgs { command, common: global_args }: &mut CliArgs) {
+/// Warns if the user has named only components, but the command tests a Raft.
+pub(crate) fn warn_of_untested_components(CliArgs { command, common: global_args }: &mut CliArgs) {
     let tests_only_a_raft =
         matches!(command, CliCommand::Fuzz(_) | CliCommand::Run(_) | CliCommand::Explore(_));
     let has_raft = global_args.program.is_some()
         || global_args.project.as_ref().is_some_and(|project| project.system_name().is_some())
         || command.override_args().is_some_and(|overrides| overrides.system.is_some());
-    if tests_only_a_raft && !has_raft && global_args.machine_commands()[0].is_some() {
-        eprint("warning: this command does not test your state machine; only `test` does");
+    for kind in global_args.named_components().into_iter().filter(|_| tests_only_a_raft && !has_raft) {
+        eprint(format_args!("warning: this command does not test your {}; only `test` does", kind.noun()));
     }
 }
 
@@ -221,10 +221,7 @@ fn recorded_system(path: &Path) -> Option<String> {
 fn apply_project(CliArgs { command, common: global_args }: &mut CliArgs, mut project: Project) {
     if global_args.program.is_some() {
         (project.program, project.system) = (None, None);
-    } else if project.program.is_some()
-        && command.needs_system()
-        && global_args.only_part != Some(TestedPart::Machine)
-    {
+    } else if project.program.is_some() && command.needs_system() && global_args.covers_cluster() {
         global_args.program.clone_from(&project.program);
         global_args.program_folder = Some(project.folder.clone());
     }

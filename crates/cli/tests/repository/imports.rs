@@ -9,11 +9,12 @@ use std::path::{Path, PathBuf};
 
 /// The crates from the lowest layer to the highest. A crate, including its tests, may depend only
 /// on earlier ones.
-const CRATE_LAYERS: [&str; 14] = [
+const CRATE_LAYERS: [&str; 15] = [
     "built-in",
     "clients",
     "raft",
     "machine",
+    "store",
     "check",
     "scenario",
     "sim",

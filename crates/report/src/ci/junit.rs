@@ -41,8 +41,8 @@ pub fn report(test_report: &TestReport) -> String {
             .flat_map(|regressions| &regressions.results)
             .filter_map(TestCase::from_regression),
     );
-    let machine_scenarios = test_report.machine.iter().flat_map(|machine| &machine.scenarios);
-    cases.extend(machine_scenarios.filter(|results| results.runs.passed > 0).map(|results| {
+    let component_scenarios = test_report.components.iter().flat_map(|results| &results.scenarios);
+    cases.extend(component_scenarios.filter(|results| results.runs.passed > 0).map(|results| {
         let runs = format!(
             "{} of {} passed",
             format_number(results.runs.passed),

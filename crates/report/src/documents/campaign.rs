@@ -20,7 +20,7 @@ use crate::subject::Subject;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::internal::MachineResults;
+use whitewater_campaign::internal::{ComponentKind, ComponentResults};
 use whitewater_campaign::summary::{QuantileBound, Summary};
 use whitewater_scenario::plan::Bound;
 
@@ -48,7 +48,9 @@ pub(crate) struct CampaignDocumentJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) regressions: Option<Regressions>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) machine: Option<MachineResults>,
+    pub(crate) machine: Option<ComponentResults>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) store: Option<ComponentResults>,
     pub(crate) hung: Vec<HungRunJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) causes: Option<CauseCountsJson>,
@@ -170,6 +172,9 @@ impl TestReport {
     #[must_use]
     pub fn document(&self, exit_code: u8, env: Option<Env>) -> String {
         let record = &self.record;
+        let [machine, store] = ComponentKind::ALL.map(|kind| {
+            Some(self.component(kind)?.clone().map_capsules(|path| Some(file_name(path).to_owned())))
+        });
         let hung_run_json = |hung_run: &HungRun| HungRunJson {
             scenario: hung_run.scenario.clone(),
             seed: DecimalString(hung_run.seed),
@@ -189,10 +194,8 @@ impl TestReport {
                 .iter()
                 .map(|failure| retried_failure_json(failure, self.evidence.get(&failure.capsule)))
                 .collect(),
-            machine: self
-                .machine
-                .clone()
-                .map(|machine| machine.map_capsules(|path| Some(file_name(path).to_owned()))),
+            machine,
+            store,
             hung: record.hung.iter().map(hung_run_json).collect(),
             causes: CauseCountsJson::from_counts(&self.causes),
             checks_run: self

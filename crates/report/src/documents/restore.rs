@@ -29,7 +29,7 @@ use std::collections::BTreeMap;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::determinism::Difference;
 use whitewater_campaign::group::{FailureGroup, ShrinkSummary};
-use whitewater_campaign::internal::MachineResults;
+use whitewater_campaign::internal::ComponentResults;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ExpectationCounts, QuantileBound, RunCount, Summary, Totals};
@@ -105,10 +105,12 @@ pub fn restore_report(
         .take()
         .map(|stored_regressions| stored_regressions.restore(command_prefix, &capsule_path_of));
     let suite = document.suite.take();
-    let machine = document.machine.take().map(|machine| {
-        let machine = machine.map_capsules(|name| validate_file_name(name).ok().map(&capsule_path_of));
-        MachineResults { command: with_project_flags(command_prefix, &machine.flags), ..machine }
-    });
+    let restore_component = |results: ComponentResults| {
+        let results = results.map_capsules(|name| validate_file_name(name).ok().map(&capsule_path_of));
+        ComponentResults { command: with_project_flags(command_prefix, &results.flags), ..results }
+    };
+    let components =
+        document.machine.take().into_iter().chain(document.store.take()).map(restore_component).collect();
     let mut cause_counts =
         document.causes.take().map(CauseCountsJson::restore).transpose()?.unwrap_or_default();
     cause_counts.exercised = document.checks_run.as_deref().map(ExercisedChecks::from_names);
@@ -131,7 +133,7 @@ pub fn restore_report(
         interrupted,
         identity,
         suite,
-        machine,
+        components,
         regressions,
         evidence: retry_details,
         causes: cause_counts,

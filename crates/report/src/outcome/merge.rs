@@ -7,6 +7,7 @@ use crate::outcome::test_report::{Regressions, TestReport};
 use crate::sections::failure_groups::{RetriedFailure, RetryResult};
 use crate::subject::{CommandOptions, Subject};
 use whitewater_campaign::group::{FailureGroup, FailureGroups};
+use whitewater_campaign::internal::ComponentKind;
 use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::Exemptions;
 
@@ -119,8 +120,10 @@ pub fn conflict(base: &TestReport, other: &TestReport) -> Option<String> {
     if base.suite != other.suite {
         return Some("the profiles, budgets, first seeds or tested features differ".to_owned());
     }
-    if have_different_machines(base, other) {
-        return Some("the state machines, or their budgets or seeds, differ".to_owned());
+    if let Some(kind) =
+        ComponentKind::ALL.into_iter().find(|kind| has_different_component(base, other, *kind))
+    {
+        return Some(format!("the {}s, or their budgets or seeds, differ", kind.noun()));
     }
     campaign_mismatch(&base.record, &other.record)
         .or_else(|| exemptions_mismatch(&base.exemptions, &other.exemptions))
@@ -131,10 +134,10 @@ pub fn conflict(base: &TestReport, other: &TestReport) -> Option<String> {
         })
 }
 
-fn have_different_machines(base: &TestReport, other: &TestReport) -> bool {
-    // A shard that was killed has no results for its state machine. It is reported as missing.
+fn has_different_component(base: &TestReport, other: &TestReport, kind: ComponentKind) -> bool {
+    // A shard that was killed has no results for its components. It is reported as missing.
     let has_finished = |report: &TestReport| !report.interrupted && !report.record.shards.done.is_empty();
-    match (&base.machine, &other.machine) {
+    match (base.component(kind), other.component(kind)) {
         (Some(lhs), Some(rhs)) => !lhs.is_same_campaign(rhs),
         (Some(_), None) => has_finished(other),
         (None, Some(_)) => has_finished(base),
@@ -235,9 +238,11 @@ fn merge_into(merged: &mut TestReport, mut shard_report: TestReport) {
     }
     merged.causes.merge(&shard_report.causes);
     merged.regressions = Regressions::merge(merged.regressions.take(), shard_report.regressions);
-    match (&mut merged.machine, shard_report.machine) {
-        (Some(lhs), Some(rhs)) => lhs.merge(rhs),
-        (lhs, rhs) => *lhs = lhs.take().or(rhs),
+    for results in shard_report.components {
+        match merged.components.iter_mut().find(|earlier| earlier.kind() == results.kind()) {
+            Some(earlier) => earlier.merge(results),
+            None => merged.components.push(results),
+        }
     }
     hung_runs.extend(shard_report.record.hung);
     shards.done.extend(shard_report.record.shards.done);

@@ -2,12 +2,12 @@
 
 pub mod admin_requests;
 pub(crate) mod checks;
+pub(crate) mod component;
 pub mod exemptions;
 pub mod explanation;
 pub mod failure;
 pub mod failure_groups;
 pub(crate) mod headline;
-pub(crate) mod machine;
 pub(crate) mod measures;
 pub mod scenario;
 pub mod scenario_line;

@@ -90,11 +90,14 @@ impl<'a> CrashPoint<'a> {
             Model::Kill => vec![Loss::new()],
             _ if self.unsynced.is_empty() => Vec::new(),
             Model::Order => {
-                let starts = self.sample(limit, random, |_| true).into_iter().chain([self.unsynced[0]]);
+                let starts =
+                    self.sample(limit, random, TimedChange::is_visible).into_iter().chain([self.unsynced[0]]);
                 starts.map(|start| self.lose(|position, _| position >= start)).collect()
             }
             Model::Pages => {
-                let singles = self.sample(limit, random, |timed| !matches!(timed.change, Change::Grow(..)));
+                let singles = self.sample(limit, random, |timed| {
+                    timed.is_visible() && !matches!(timed.change, Change::Grow(..))
+                });
                 let mut losses = Vec::from_iter(singles.into_iter().map(|position| self.roll_back(position)));
                 losses.push(self.lose(|_, timed| timed.page_id().is_some()));
                 losses.push(self.lose(|_, timed| !timed.is_ordered()));

@@ -162,6 +162,16 @@ pub enum Change {
     Page(Inode, u64, Page),
 }
 
+impl Change {
+    /// The file that changes, or what gets a name.
+    pub(crate) fn inode(&self) -> Option<Inode> {
+        match self {
+            Self::Names(names) => names.iter().find_map(|(_, inode)| *inode),
+            Self::Resize(inode, _) | Self::Grow(inode, _) | Self::Page(inode, ..) => Some(*inode),
+        }
+    }
+}
+
 /// The content of the recorded folder.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Image {
@@ -169,17 +179,25 @@ pub struct Image {
     pub names: BTreeMap<Name, Inode>,
     /// A file that is missing here is empty.
     pub files: BTreeMap<Inode, File>,
+    /// The highest number of any inode so far. After a kill, the removal of one can still be undone, so its number
+    /// must not be reused.
+    pub last_inode_number: u32,
 }
 
 impl Image {
     /// The image before the store's first start.
     #[must_use]
     pub fn initial() -> Self {
-        Self { names: [((ROOT, DATA_FOLDER.to_owned()), Inode::Folder(1))].into(), files: BTreeMap::new() }
+        let mut image = Self::default();
+        image.apply(&Change::Names(vec![((ROOT, DATA_FOLDER.to_owned()), Some(Inode::Folder(1)))]));
+        image
     }
 
     /// Applies a change.
     pub fn apply(&mut self, change: &Change) {
+        if let Some(Inode::Folder(number) | Inode::File(number)) = change.inode() {
+            self.last_inode_number = self.last_inode_number.max(number);
+        }
         match change {
             Change::Names(names) => {
                 for (name, inode) in names {

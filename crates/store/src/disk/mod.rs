@@ -39,11 +39,11 @@ impl Model {
     /// The name of the model, and what it allows.
     pub(crate) fn description(self) -> &'static str {
         match self {
-            Self::Kill => "kill (the process dies, and no write is lost)",
+            Self::Kill => "kill (the process dies; no write is lost)",
             Self::Order => "order (the newest unsynced changes are lost)",
-            Self::Pages => "pages (unsynced 4 KiB pages are lost in any order)",
-            Self::Sectors => "sectors (an unsynced page is torn at 512 bytes)",
-            Self::Posix => "posix (allowed by POSIX, but not seen on ext4 or XFS)",
+            Self::Pages => "pages (any unsynced 4 KiB pages are lost)",
+            Self::Sectors => "sectors (an unsynced page can be torn)",
+            Self::Posix => "posix (weaker than ext4 and XFS)",
         }
     }
 }

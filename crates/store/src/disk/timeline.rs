@@ -53,15 +53,17 @@ impl TimedChange {
         matches!(self.change, Change::Names(_) | Change::Resize(..))
     }
 
+    /// Returns false for a page that was written with the content that it had, as when a file is filled with zeros.
+    pub(crate) fn is_visible(&self) -> bool {
+        self.page_id().is_none() || self.changed_sectors != 0
+    }
+
     pub(crate) fn page_id(&self) -> Option<(Inode, u64)> {
         if let Change::Page(inode, number, _) = self.change { Some((inode, number)) } else { None }
     }
 
     pub(crate) fn file(&self) -> Option<Inode> {
-        match self.change {
-            Change::Names(_) => None,
-            Change::Resize(inode, _) | Change::Grow(inode, _) | Change::Page(inode, ..) => Some(inode),
-        }
+        self.change.inode().filter(|_| !matches!(self.change, Change::Names(_)))
     }
 
     /// Returns whether POSIX says that the flush covers this change, and whether the journal must be

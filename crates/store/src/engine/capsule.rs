@@ -12,8 +12,7 @@ use crate::engine::script::{Scenario, Script, Step};
 use serde::{Deserialize, Serialize};
 use whitewater_machine::internal::decimal;
 
-/// The value of `format`.
-pub const CAPSULE_FORMAT: &str = "whitewater/store";
+const CAPSULE_FORMAT: &str = "whitewater/store";
 const FORMAT_VERSION: u32 = 1;
 
 /// A saved failing run of a store.
@@ -111,7 +110,7 @@ struct Header {
 }
 
 impl StoreCapsule {
-    /// Parses a file whose `format` is [`CAPSULE_FORMAT`].
+    /// Parses a file whose `format` is that of a store.
     ///
     /// # Errors
     ///

@@ -80,6 +80,14 @@ pub fn run_seed(host: &mut dyn Host, scenario: Scenario, seed: u64) -> Outcome {
     explorer.into_outcome(result)
 }
 
+/// Runs the workload of a seed, and opens the store once after it has closed.
+pub fn run_without_faults(host: &mut dyn Host, seed: u64) -> Outcome {
+    let script = Script::generate(Scenario::Crash, seed, host.declarations());
+    let mut explorer = Explorer::new(host, script.clone(), Effort::SAMPLE);
+    let result = explorer.record(&script.steps, None, None).and_then(|session| explorer.check_end(&session));
+    explorer.into_outcome(result.map(|_| ()))
+}
+
 /// Runs a saved script on nearly all of its crash states. Also returns how often it ran.
 pub fn run_script(host: &mut dyn Host, script: &Script) -> (Outcome, u32) {
     let mut explorer = Explorer::new(host, script.clone(), Effort::THOROUGH);
@@ -210,6 +218,14 @@ impl<'a> Explorer<'a> {
             self.count_lost_process(Some(error.kind))?;
         }
         Ok(session)
+    }
+
+    /// Has the store recover from the files at the end of a session. Returns true if that is no failure.
+    pub(crate) fn check_end(&mut self, session: &Arc<Session>) -> Result<bool, Stop> {
+        let crash = Crash { point: session.end(), model: Model::Kill, loss: Loss::new() };
+        let (image, expectation) = (session.image(&crash), session.expectation(crash.point));
+        let state = CrashState { crash, image, flip: None, expectation };
+        Ok(session.recording.error.is_none() && self.check(session, state)?.is_some())
     }
 
     /// The points to crash at, in the order in which to try them.

@@ -165,6 +165,19 @@ impl Failure {
         self.violation.error.as_ref().map(|error| error.kind)
     }
 
+    /// Returns true if the store loads a wrong state, rather than none.
+    #[must_use]
+    pub fn loses_data(&self) -> bool {
+        self.violation.error.is_none()
+    }
+
+    /// Returns true if the store cannot even be created.
+    #[must_use]
+    pub fn is_at_first_open(&self) -> bool {
+        let is_plain = self.session.restart.is_none() && self.session.fault.is_none();
+        is_plain && self.violation.symptom == Symptom::RequestFails && self.is_during_creation()
+    }
+
     /// Returns true if the crash came before the store's first `open` was answered.
     pub(crate) fn is_during_creation(&self) -> bool {
         let first = self.session.restart.as_ref().map(|restart| (&restart.session, restart.crash.point));

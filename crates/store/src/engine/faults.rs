@@ -58,9 +58,7 @@ impl Explorer<'_> {
         let (crash, earlier_crash) =
             (kill_at(session.end()), kill_at(before_last_write.unwrap_or(session.end())));
         let (image, earlier_image) = (session.image(&crash), session.image(&earlier_crash));
-        let expectation = session.expectation(crash.point);
-        let intact = CrashState { crash: crash.clone(), image: image.clone(), flip: None, expectation };
-        if self.check(&session, intact)?.is_none() || session.recording.error.is_some() {
+        if !self.check_end(&session)? {
             return Ok(());
         }
         let files = files_with_data(&image);

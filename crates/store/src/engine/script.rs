@@ -56,12 +56,6 @@ impl Scenario {
             Self::FlippedBit => "store/flipped-bit",
         }
     }
-
-    /// The scenario with this name.
-    #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|scenario| scenario.name() == name)
-    }
 }
 
 /// Something that a Raft node asks of its store.

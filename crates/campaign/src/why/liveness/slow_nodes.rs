@@ -88,45 +88,38 @@ impl Explainer<'_> {
         &mut self,
         leader: NodeId,
         follower: NodeId,
-        start_time_point: Moment,
-        end_time_point: Moment,
+        start: Moment,
+        end: Moment,
     ) {
         let recording = self.recording;
         let up_since = |node| {
-            recording.history(node).state_matches_since(end_time_point, |state| {
-                state.up && state.life == recording.state(node, end_time_point).life
-            })
+            recording
+                .history(node)
+                .state_matches_since(end, |state| state.up && state.life == recording.state(node, end).life)
         };
         let Some((leader_up_since, follower_up_since)) = up_since(leader).zip(up_since(follower)) else {
             return;
         };
-        let term_start_time_point = recording
+        let term_start = recording
             .history(leader)
-            .state_matches_since(end_time_point, |state| {
-                state.term == recording.state(leader, end_time_point).term
-            })
-            .unwrap_or(end_time_point);
-        let earliest_start =
-            start_time_point.max(leader_up_since).max(follower_up_since).max(term_start_time_point);
+            .state_matches_since(end, |state| state.term == recording.state(leader, end).term)
+            .unwrap_or(end);
+        let earliest_start = start.max(leader_up_since).max(follower_up_since).max(term_start);
         // A node's log is recorded only when a step ends, so measure between the ends of the follower's
         // steps.
-        let Some(start_time_point) = self
-            .step_end_time_points(follower)
-            .find(|time_point| (earliest_start..end_time_point).contains(time_point))
+        let Some(start) =
+            self.step_end_time_points(follower).find(|time_point| (earliest_start..end).contains(time_point))
         else {
             return;
         };
-        let Some(end_time_point) =
-            self.step_end_time_points(follower).rev().find(|time_point| *time_point <= end_time_point)
+        let Some(end) = self.step_end_time_points(follower).rev().find(|time_point| *time_point <= end)
         else {
             return;
         };
         let last_index = |node, time_point| recording.state(node, time_point).last_index;
-        let log_growth =
-            |node| last_index(node, end_time_point).saturating_sub(last_index(node, start_time_point));
-        let arrivals = self
-            .records(recording.trace_len(start_time_point), recording.trace_len(end_time_point))
-            .filter(|(_, record)| {
+        let log_growth = |node| last_index(node, end).saturating_sub(last_index(node, start));
+        let arrivals =
+            self.records(recording.trace_len(start), recording.trace_len(end)).filter(|(_, record)| {
                 (record.node, record.peer) == (follower, leader)
                     && matches!(record.what, RecordKind::Received(_))
             });
@@ -140,8 +133,7 @@ impl Explainer<'_> {
             .fold((0, 0), |(batch_count, max_batch_size), batch_size| {
                 (batch_count + 1, batch_size.max(max_batch_size))
             });
-        let entries_behind =
-            last_index(leader, end_time_point).saturating_sub(last_index(follower, end_time_point));
+        let entries_behind = last_index(leader, end).saturating_sub(last_index(follower, end));
         // Even a healthy follower lags by the entries in flight, so report only a lag of more than two
         // batches.
         if batch_count == 0
@@ -155,12 +147,10 @@ impl Explainer<'_> {
         // "falling back".
         let leader_idle_since = recording
             .history(leader)
-            .state_matches_since(end_time_point, |state| {
-                state.last_index == last_index(leader, end_time_point)
-            })
-            .unwrap_or(end_time_point);
-        let trend_clause = if self.time_between(leader_idle_since, end_time_point)
-            > self.time_between(start_time_point, end_time_point) / LEADER_IDLE_FRACTION_DIVISOR
+            .state_matches_since(end, |state| state.last_index == last_index(leader, end))
+            .unwrap_or(end);
+        let trend_clause = if self.time_between(leader_idle_since, end)
+            > self.time_between(start, end) / LEADER_IDLE_FRACTION_DIVISOR
         {
             ""
         } else {
@@ -170,11 +160,11 @@ impl Explainer<'_> {
             "{follower} is {} behind {leader}{trend_clause}: in {} it gained {} from {batch_count} AppendEntries \
              of at most {}, while {leader} appended {}",
             pluralize(entries_behind, "entry", "entries"),
-            format_millis(self.time_between(start_time_point, end_time_point)),
+            format_millis(self.time_between(start, end)),
             log_growth(follower),
             pluralize(max_batch_size, "entry", "entries"),
             log_growth(leader)
         );
-        self.add_step_line(Priority::SLOW_NODE, follower, end_time_point, "", text);
+        self.add_step_line(Priority::SLOW_NODE, follower, end, "", text);
     }
 }

@@ -5,9 +5,9 @@ use crate::campaign::retry::attempts::{
     RetryOutcome, RetryResults, RetryStrategy, SavedFailure, default_plan, plan_for_original_seed,
     retry_failures,
 };
+use crate::component::read_if_capsule;
 use crate::error::CliError;
 use crate::files::{find_scenarios, read};
-use crate::machine::read_if_capsule;
 use crate::output::capsule_store::{CapsuleSortKey, ProtectedCapsule, file_name};
 use crate::output::eprint;
 use crate::output::report_folder::ReportFolder;
@@ -55,7 +55,7 @@ pub(crate) fn retry_saved_failures(
 ) -> Result<Vec<RetriedCapsule>, CliError> {
     let mut to_retry: (Vec<StoredCapsule>, Vec<SavedFailure>) = Default::default();
     for file in find_scenarios(&[folder.failures_dir()]).sources {
-        // Only `test` runs a state machine.
+        // Only `test` runs a state machine or a log store.
         if read_if_capsule(&file.path).is_some() {
             continue;
         }

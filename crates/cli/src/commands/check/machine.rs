@@ -1,7 +1,8 @@
 //! Checks that a state machine's program follows the protocol.
 
+use crate::component::machine::MachineTarget;
+use crate::component::runs::Component;
 use crate::error::CliError;
-use crate::machine::MachineTarget;
 use whitewater_campaign::internal::explain;
 use whitewater_machine::internal::{CallKind, ScriptKind, Symptom, Verdict};
 use whitewater_report::format::printable;

@@ -1,19 +1,21 @@
 //! `check`: validates scenario files or a project and reports all errors, without testing the system.
 
-pub(crate) mod machine;
+mod machine;
 mod protocol;
+mod store;
 
 use crate::args::choices::OutputFormat;
 use crate::args::{CheckArgs, GlobalArgs};
 use crate::commands::check::machine::check_machine;
 use crate::commands::check::protocol::check_protocol;
+use crate::commands::check::store::check_store;
+use crate::component::Components;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::error::FileError;
 use crate::input::load::{LoadRequest, LoadResult, LoadedScenario, ScenarioReader, no_scenarios_message};
 use crate::input::overrides::ScenarioOverrides;
 use crate::input::systems::support_errors;
-use crate::machine::MachineTarget;
 use crate::output::{Output, eprint, escape_ci_commands, print_error, refuse_to_overwrite_input};
 use crate::{getting_started_help, missing_scenario_error};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -33,8 +35,9 @@ pub(crate) fn check(
     let project = global_args.project.as_ref().filter(|_| args.scenarios.is_empty());
     let external_system =
         systems.iter().find(|system| system.name == program::NAME && args.scenarios.is_empty());
-    let machine = args.scenarios.is_empty().then(|| MachineTarget::start(global_args)).transpose()?.flatten();
-    if args.scenarios.is_empty() && project.is_none() && external_system.is_none() && machine.is_none() {
+    let components = args.scenarios.is_empty().then(|| Components::start(global_args, stop_flag));
+    let components = components.transpose()?.unwrap_or_default();
+    if args.scenarios.is_empty() && project.is_none() && external_system.is_none() && components.is_empty() {
         return Err(missing_scenario_error(&getting_started_help(program_name, systems)));
     }
     if external_system.is_some() && args.results.format != OutputFormat::Human {
@@ -49,8 +52,9 @@ pub(crate) fn check(
         output.write_text(&format!("  ok   {}\n", printable(&project.file.display().to_string())));
     }
     let cluster_result = external_system.map(|system| check_protocol(&overrides, system, stop_flag));
-    let machine_result = machine.iter().map(check_machine);
-    match cluster_result.into_iter().chain(machine_result).collect::<Result<String, _>>() {
+    let component_results =
+        components.machine.iter().map(check_machine).chain(components.store.iter().map(check_store));
+    match cluster_result.into_iter().chain(component_results).collect::<Result<String, _>>() {
         Ok(lines) if args.results.format == OutputFormat::Human => {
             output.write_text(&escape_ci_commands(&lines))
         }

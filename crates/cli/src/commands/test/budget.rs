@@ -5,6 +5,7 @@ use crate::args::TestArgs;
 use crate::error::CliError;
 use crate::project::{Project, TestProfile};
 use std::collections::BTreeSet;
+use whitewater_campaign::internal::ComponentKind;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Expect};
 use whitewater_scenario::scenario::Scenario;
@@ -15,11 +16,18 @@ const DEFAULT_STEP_BUDGET: u64 = 28_000_000;
 /// The default budget for an external program, where every step is a round trip to another process.
 const DEFAULT_EXTERNAL_STEP_BUDGET: u64 = 900_000;
 
-/// The number of runs of a state machine under the default budget. Other budgets scale it.
-const DEFAULT_MACHINE_RUNS: u64 = 2_000;
+/// The number of runs of a component under the default budget. Other budgets scale it.
+fn default_runs(kind: ComponentKind) -> u64 {
+    match kind {
+        ComponentKind::Machine => 2_000,
+        ComponentKind::Store => 48,
+    }
+}
 
-/// What one run of a state machine counts as in a budget.
-pub(super) const STEPS_PER_MACHINE_RUN: u64 = DEFAULT_EXTERNAL_STEP_BUDGET / DEFAULT_MACHINE_RUNS;
+/// What one run of a component counts as in a budget.
+pub(super) fn steps_per_run(kind: ComponentKind) -> u64 {
+    DEFAULT_EXTERNAL_STEP_BUDGET / default_runs(kind)
+}
 
 /// The built-in profiles, with their budgets as multiples of the default.
 const PROFILE_BUDGET_FACTORS: [(&str, u64); 3] = [("default", 1), ("ci", 10), ("nightly", 200)];
@@ -41,7 +49,8 @@ const MIN_SEEDS_FOR_QUANTILE_BOUNDS: u64 = 60;
 pub(super) struct TestBudget {
     pub(super) system: &'static str,
     pub(super) steps: u64,
-    pub(super) machine_runs: u64,
+    /// By [`ComponentKind`].
+    pub(super) component_runs: [u64; ComponentKind::ALL.len()],
     pub(super) first_seed: u64,
     pub(super) has_random_seeds: bool,
     /// The names of the scenarios to leave out.
@@ -63,7 +72,7 @@ impl TestBudget {
         if budget_factor.is_none() && find_profile(name).is_none() {
             return Err(unknown_profile_error(name, project));
         }
-        let TestProfile { step_budget: budget, machine_runs, uses_random_seeds, skipped_scenarios } =
+        let TestProfile { step_budget: budget, component_runs, uses_random_seeds, skipped_scenarios } =
             find_profile(name).cloned().unwrap_or_default();
         let built_in_steps =
             if system == EXTERNAL_SYSTEM { DEFAULT_EXTERNAL_STEP_BUDGET } else { DEFAULT_STEP_BUDGET };
@@ -71,15 +80,16 @@ impl TestBudget {
             find_profile("default").and_then(|profile| profile.step_budget).unwrap_or(built_in_steps);
         let steps =
             args.budget.or(budget).unwrap_or(default_steps.saturating_mul(budget_factor.unwrap_or(1)));
-        // The machine's runs grow with the budget, from the default profile's count or else the built-in one.
-        let (base_runs, base_steps) = match find_profile("default").and_then(|profile| profile.machine_runs) {
-            Some(runs) => (runs, default_steps),
-            None => (DEFAULT_MACHINE_RUNS, built_in_steps),
-        };
-        let scaled_runs = (u128::from(base_runs) * u128::from(steps)).div_ceil(base_steps.into());
-        let machine_runs = machine_runs
-            .filter(|_| args.budget.is_none())
-            .unwrap_or(scaled_runs.try_into().unwrap_or(u64::MAX));
+        // A component's runs grow with the budget, from the default profile's count or else the built-in one.
+        let component_runs = ComponentKind::ALL.map(|kind| {
+            let default_profile_runs =
+                find_profile("default").and_then(|profile| profile.component_runs[kind as usize]);
+            let (base_runs, base_steps) = default_profile_runs
+                .map_or((default_runs(kind), built_in_steps), |runs| (runs, default_steps));
+            let scaled_runs = (u128::from(base_runs) * u128::from(steps)).div_ceil(base_steps.into());
+            let own_runs = component_runs[kind as usize].filter(|_| args.budget.is_none());
+            own_runs.unwrap_or(scaled_runs.try_into().unwrap_or(u64::MAX))
+        });
         let random_by_default = uses_random_seeds.unwrap_or(name == "nightly") && !args.regressions;
         let (first_seed, has_random_seeds) = args.first_seed(random_by_default);
         if has_random_seeds && (args.resume || args.shard.is_some_and(|shard| shard.total() > 1)) {
@@ -87,7 +97,7 @@ impl TestBudget {
             let help = "pass the same --first-seed to each, such as the build number times 1000000";
             return Err(CliError::usage(message).with_help(help));
         }
-        Ok(Self { system, steps, machine_runs, first_seed, has_random_seeds, skipped_scenarios })
+        Ok(Self { system, steps, component_runs, first_seed, has_random_seeds, skipped_scenarios })
     }
 
     /// Returns how many runs of `steps_per_run` steps each fit into `share / total_shares` of the step budget.

@@ -10,7 +10,7 @@ use whitewater_campaign::atomic_file;
 use whitewater_campaign::fuzz::CauseCounts;
 use whitewater_check::exemptions::Cause;
 use whitewater_report::format::{pluralize, printable};
-use whitewater_report::internal::MachineReportExt;
+use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::test_report::TestReport;
 
 const KNOWN_FAILURE_KEY: &str = "known_failure";
@@ -23,8 +23,9 @@ const DEFAULT_REASON: &str = "not fixed yet";
 pub(super) fn record_known_failures(report: &TestReport, project: &Project) -> Result<(), CliError> {
     let file = project.file.display().to_string();
     // Do not record failure counts from an incomplete test run, because they would be too low.
-    let has_machine_stopped = report.machine().is_some_and(|machine| machine.total_runs().unfinished() > 0);
-    if report.interrupted || !report.record.hung.is_empty() || has_machine_stopped {
+    let has_component_stopped =
+        report.components().iter().any(|results| results.total_runs().unfinished() > 0);
+    if report.interrupted || !report.record.hung.is_empty() || has_component_stopped {
         eprint(format_args!("{file} is unchanged, because not every run finished"));
         return Ok(());
     }
@@ -71,7 +72,7 @@ fn update_known_failure_tables(
     for table in tables.iter_mut() {
         let Some(cause) = parse_cause(table) else { continue };
         unlisted_causes.remove(&cause);
-        // The command may have tested only the cluster, or only the state machine.
+        // The command may have tested only the cluster, or only a component.
         let Some(step_budget) = budget_of(&cause) else { continue };
         let runs = runs_by_cause.get(&cause).copied();
         if superseded_causes.contains(&cause) {

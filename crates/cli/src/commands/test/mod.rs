@@ -1,31 +1,32 @@
-//! `test`: runs the saved regression tests, the state machine, the project's own scenarios and the
+//! `test`: runs the saved regression tests, the state machine, the log store, the project's own scenarios and the
 //! built-in scenario suite as one campaign.
 
 mod budget;
+mod component;
 mod gaps;
 mod hooks;
 mod known_failures;
-mod machine;
 
-use crate::args::{GlobalArgs, TestArgs, TestedPart};
+use crate::args::{GlobalArgs, TestArgs};
 use crate::campaign::engine::{Campaign, build_jobs};
 use crate::campaign::retry::regressions::RegressionTarget;
 use crate::commands::test::budget::TestBudget;
+use crate::commands::test::component::{ComponentPlan, PlanSettings, plan_components};
 use crate::commands::test::hooks::TestHooks;
-use crate::commands::test::machine::MachinePlan;
+use crate::component::Components;
+use crate::component::store::CRASHED_FOLDERS;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::batches::{PreparedScenario, load_scenarios, prepare_scenarios, require_unique_names};
 use crate::input::load::LoadedScenario;
 use crate::input::overrides::{custom_default_system, uses_default_config};
 use crate::input::systems::select_system;
-use crate::machine::MachineTarget;
 use crate::output::eprint;
 use crate::project::Project;
 use crate::suite::{self, FeatureProbe, SUITE_SCENARIOS, SuiteScenario};
 use std::sync::atomic::AtomicBool;
+use whitewater_campaign::internal::{ClusterDisk, ComponentScenario};
 use whitewater_campaign::shard::Shard;
-use whitewater_machine::internal::ScriptKind;
 use whitewater_report::format::pluralize;
 use whitewater_report::internal::SuiteExt;
 use whitewater_report::subject::{shell_quote, start_message};
@@ -48,10 +49,15 @@ pub(crate) fn test(
         return Err(CliError::usage("--record-known-failures needs a project file")
             .with_help("create whitewater.toml, or pass --project"));
     }
-    let machine = MachineTarget::start(global_args)?;
-    let system = system_under_test(test_args, global_args, systems, machine.is_some())?;
+    let mut components = Components::start(global_args, stop_flag)?;
+    let system = system_under_test(test_args, global_args, systems, !components.is_empty())?;
     let budget = TestBudget::new(test_args, project, system.map_or(EXTERNAL_SYSTEM, |system| system.name))?;
-    let mut machine_plan = machine.as_ref().map(|machine| MachinePlan::new(machine, test_args, &budget));
+    if let Some(store) = &mut components.store {
+        store.crashed_folders = Some(test_args.folder.report_dir.join(CRASHED_FOLDERS));
+        store.cluster_disk = system.map(|_| cluster_disk(project));
+    }
+    let mut plans =
+        plan_components(&components, PlanSettings { test_args, global_args, budget: &budget, stop_flag });
     let mut probe = system.map(FeatureProbe::new);
     let (scenarios, suite_size) = match &mut probe {
         Some(probe) => load_cluster_scenarios(test_args, global_args, program, systems, probe)?,
@@ -72,7 +78,7 @@ pub(crate) fn test(
         rows.clear();
     } else {
         filter_scenarios(&mut rows, suite_size.unloaded_count, test_args, &budget, &mut suite);
-        check_selection(&rows, machine_plan.as_mut(), system.is_some(), &mut suite)?;
+        check_selection(&rows, &mut plans, system.is_some(), &mut suite)?;
         check_name_filters(test_args, &scenarios)?;
         print_test_plan(&rows, test_args, &budget, global_args);
     }
@@ -88,7 +94,7 @@ pub(crate) fn test(
     let target = RegressionTarget {
         command_options: &command_options,
         system,
-        machine: machine.as_ref(),
+        components: &components,
         global_args,
         overrides: &test_args.changes,
         jobs: &all_jobs,
@@ -96,7 +102,7 @@ pub(crate) fn test(
     };
     let suite = (!rows.is_empty()).then_some(suite);
     Campaign { args: &fuzz_args, scenario_rows: &rows, suite, global_args, program, systems, stop_flag }
-        .run(&mut TestHooks::new(test_args, target, machine_plan.as_ref(), stop_flag))
+        .run(&mut TestHooks::new(test_args, target, &plans, stop_flag))
 }
 
 /// The built-in scenarios that the system supports, including those that were not loaded.
@@ -140,23 +146,37 @@ fn load_cluster_scenarios(
     ))
 }
 
-/// Checks that something will run, and records it if the filters left out the cluster or the state machine.
+/// Checks that something will run, and records it if the filters left out the cluster or a whole component.
 fn check_selection(
     rows: &[PreparedScenario<'_>],
-    machine_plan: Option<&mut MachinePlan<'_>>,
+    plans: &mut [ComponentPlan<'_>],
     has_system: bool,
     suite: &mut Suite,
 ) -> Result<(), CliError> {
-    match machine_plan {
-        Some(plan) if plan.has_runs() => plan.empty_results.filtered |= has_system && rows.is_empty(),
-        Some(_) | None if rows.is_empty() => {
-            let message = "nothing ran: no scenario is selected; `test -v` lists them";
-            return Err(CliError::unprefixed(Exit::NothingRan, [message]));
+    if rows.is_empty() && !plans.iter().any(ComponentPlan::has_runs) {
+        let message = "nothing ran: no scenario is selected; `test -v` lists them";
+        return Err(CliError::unprefixed(Exit::NothingRan, [message]));
+    }
+    // Without a cluster's scenario there is no suite to list the gap, so the other component does.
+    let has_unlisted_gap = rows.is_empty() && (has_system || !plans.iter().all(ComponentPlan::has_runs));
+    for plan in plans {
+        plan.empty_results.filtered |= has_unlisted_gap;
+        if !plan.has_runs() {
+            suite.add_coverage_gap(
+                format!("the {}", plan.empty_results.kind().noun()),
+                "run without --only and `skip`",
+            );
         }
-        Some(_) => suite.add_coverage_gap("the state machine", "run without --only and `skip`"),
-        None => {}
     }
     Ok(())
+}
+
+/// The disk that the project's `[assume]` table gives its cluster.
+fn cluster_disk(project: Option<&Project>) -> ClusterDisk {
+    ClusterDisk {
+        partial_writes: false,
+        reordered_writes: project.is_none_or(|project| !project.assumes_ordered_writes),
+    }
 }
 
 /// Notes in the suite's report which faults were not tested because the project file's `[assume]`
@@ -183,24 +203,24 @@ fn record_unused_project(suite: &mut Suite, global_args: &GlobalArgs) {
     }
 }
 
-/// Returns the Raft to test, or `None` if only a state machine is tested.
+/// Returns the Raft to test, or `None` if only components are tested.
 fn system_under_test<'a>(
     test_args: &TestArgs,
     global_args: &GlobalArgs,
     systems: &'a [SystemEntry],
-    has_machine: bool,
+    has_components: bool,
 ) -> Result<Option<&'a SystemEntry>, CliError> {
     let chosen_system =
         test_args.changes.system.as_deref().or_else(|| global_args.project.as_ref()?.system_name());
     let chosen_system = chosen_system.or(custom_default_system(systems));
     let names_no_system = chosen_system.is_none() && test_args.changes.bugs.is_empty();
-    if has_machine && (names_no_system || global_args.only_part == Some(TestedPart::Machine)) {
+    if has_components && (names_no_system || !global_args.covers_cluster()) {
         let has_waivers = !test_args.changes.exemptions.effective_exemptions().waivers().is_empty();
         if !test_args.changes.settings.is_empty() || (has_waivers && names_no_system) {
-            return Err(CliError::usage(
-                "--set and waivers apply to clusters, but only a state machine is tested",
-            )
-            .with_help("to accept a failure of the state machine, list it as a known failure"));
+            return Err(CliError::usage("--set and waivers apply to clusters, but no Raft is tested")
+                .with_help(
+                    "to accept a failure of a state machine or a log store, list it as a known failure",
+                ));
         }
         return Ok(None);
     }
@@ -267,7 +287,7 @@ fn check_name_filters(test_args: &TestArgs, scenarios: &[LoadedScenario]) -> Res
             .iter()
             .map(|scenario| scenario.name.clone())
             .chain(SUITE_SCENARIOS.iter().map(SuiteScenario::qualified_name))
-            .chain(ScriptKind::ALL.map(|scenario| scenario.name().to_owned()))
+            .chain(ComponentScenario::all().map(|scenario| scenario.name().to_owned()))
     };
     match test_args.only.iter().find(|word| names().all(|name| !name.contains(*word))) {
         None => Ok(()),
@@ -301,7 +321,7 @@ fn check_skipped_names(project: &Project, scenarios: &[LoadedScenario]) -> Resul
             .iter()
             .map(|scenario| scenario.name.as_str())
             .chain(SUITE_SCENARIOS.iter().map(|suite_entry| suite_entry.name()))
-            .chain(ScriptKind::ALL.map(ScriptKind::name))
+            .chain(ComponentScenario::all().map(|scenario| scenario.name()))
     };
     for (profile, profile_settings) in &project.profiles {
         let is_unknown = |name: &&String| {

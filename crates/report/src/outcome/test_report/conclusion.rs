@@ -2,8 +2,8 @@
 //! counts, and notes on what was not checked.
 
 use crate::encoding::exemptions::WaiverJson;
+use crate::outcome::test_report::component::component_label;
 use crate::outcome::test_report::exemptions::KnownFailureResult;
-use crate::outcome::test_report::machine::machine_label;
 use crate::outcome::test_report::regressions::RegressionCounts;
 use crate::outcome::test_report::{Regressions, Status, TestReport};
 use crate::sections::failure_groups::RetryResult;
@@ -88,7 +88,7 @@ impl TestReport {
     pub(crate) fn conclusion(&self) -> Conclusion {
         let (status, run_counts, tested_systems) = (self.status(), self.run_counts(), self.tested_systems());
         let mut system_labels: Vec<String> = tested_systems.iter().map(SystemUnderTest::to_string).collect();
-        system_labels.extend(self.machine.iter().map(machine_label));
+        system_labels.extend(self.components.iter().map(component_label));
         system_labels
             .extend((self.assigned_shard != Shard::WHOLE).then(|| format!("shard {}", self.assigned_shard)));
         let regressions = self
@@ -101,7 +101,7 @@ impl TestReport {
         let mut text = format!("{} {}: {}", status.label(), system_labels.join(", "), count_texts.join("; "));
         self.result_line_details(&run_counts).for_each(|detail| text += &format!("; {detail}"));
         let systems = tested_systems.into_iter().map(|tested_system| tested_system.system);
-        let systems = systems.chain(self.machine.iter().map(machine_label)).collect();
+        let systems = systems.chain(self.components.iter().map(component_label)).collect();
         Conclusion {
             status: status.name(),
             systems,
@@ -117,7 +117,7 @@ impl TestReport {
     /// Returns the systems under test that had at least one run or, if nothing ran, all requested systems.
     fn tested_systems(&self) -> Vec<SystemUnderTest> {
         if self.has_only_regressions() {
-            // A project that has only a state machine names no system.
+            // A project that has only a state machine or a log store names no system.
             let systems = self.regressions.iter().map(Regressions::tested_system);
             return systems.filter(|tested_system| !tested_system.system.is_empty()).collect();
         }
@@ -136,22 +136,22 @@ impl TestReport {
         let hung_count = self.record.hung.len() as u64;
         let failed_or_undecided =
             self.sum_over_scenarios(|summary| summary.violated.saturating_add(summary.unmet));
-        let machine = self.machine_runs();
+        let components = self.component_runs();
         RunCounts {
             passed: self
                 .sum_over_scenarios(|summary| summary.held)
                 .saturating_sub(self.causes.known_runs)
-                .saturating_add(machine.passed),
-            known: Some(self.causes.known_runs.saturating_add(machine.known)).filter(|runs| *runs > 0),
+                .saturating_add(components.passed),
+            known: Some(self.causes.known_runs.saturating_add(components.known)).filter(|runs| *runs > 0),
             failed: failed_or_undecided
                 .saturating_add(hung_count)
                 .saturating_sub(undecided_count)
-                .saturating_add(machine.failed),
+                .saturating_add(components.failed),
             undecided: undecided_count,
-            skipped: saturating_sum(self.skipped_runs.iter().copied()).saturating_add(machine.skipped),
+            skipped: saturating_sum(self.skipped_runs.iter().copied()).saturating_add(components.skipped),
             interrupted: saturating_sum(self.unfinished_runs())
                 .saturating_sub(hung_count)
-                .saturating_add(machine.unfinished()),
+                .saturating_add(components.unfinished()),
             excused: self.sum_over_scenarios(|summary| summary.totals.impossible),
             unprobed: Some(self.sum_over_scenarios(Summary::omitted_probes)).filter(|runs| *runs > 0),
         }
@@ -204,7 +204,7 @@ impl TestReport {
             self.coverage_summary_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
         notes.extend(self.skipped_liveness_check_note(SILENT_LEADER_REASON));
         notes.extend(self.write_order_note());
-        notes.extend(self.machine_notes());
+        notes.extend(self.component_notes());
         notes.extend(self.exemption_notes());
         for ((subject, summary), &skipped_runs) in self.record.results().into_iter().zip(&self.skipped_runs) {
             let skip_reasons = summary.refused.iter().filter(|_| summary.status() != ScenarioStatus::Refused);
@@ -223,7 +223,7 @@ impl TestReport {
         );
         if self.record.subjects.iter().all(|subject| self.assigned_shard.count(subject.seeds) == 0)
             && self.regressions.iter().all(|regressions| regressions.results.is_empty())
-            && self.machine_runs().wanted == 0
+            && self.component_runs().wanted == 0
             && self.assigned_shard != Shard::WHOLE
         {
             notes.push("nothing was tested: this shard has no seeds".to_owned());

@@ -2,7 +2,7 @@
 //! known failures (failures that the project accepts until they are fixed).
 
 use crate::encoding::exemptions::KnownFailureJson;
-use crate::outcome::test_report::machine::{MachineReportExt, is_machine_cause};
+use crate::outcome::test_report::component::ComponentReportExt;
 use crate::outcome::test_report::{Suite, TestReport};
 use crate::sections::exemptions::{known_failure_note, known_failure_toml, waiver_note};
 use crate::text::format::{format_number, pluralize};
@@ -49,10 +49,10 @@ impl TestReport {
         {
             return output;
         }
-        // One bug in a state machine has a cause for each field that it affects, so its list is always long.
-        let has_machine_causes = causes.iter().any(|(cause, _)| is_machine_cause(cause));
-        let has_too_many = (causes.len() > MAX_SUGGESTED_KNOWN_FAILURES || has_machine_causes) && !verbose;
-        output.end_line().plain(match (has_too_many, self.suite.is_some() || self.machine.is_some()) {
+        // One bug in a component has a cause for each field or message that it affects, so its list is always long.
+        let has_component_causes = causes.iter().any(|(cause, _)| self.component_of(cause).is_some());
+        let has_too_many = (causes.len() > MAX_SUGGESTED_KNOWN_FAILURES || has_component_causes) && !verbose;
+        output.end_line().plain(match (has_too_many, self.suite.is_some() || !self.components.is_empty()) {
             (true, true) => format!("To accept these failures until they are fixed, run `{RECORD_KNOWN_FAILURES_COMMAND}`."),
             (true, false) => {
                 format!(
@@ -81,13 +81,13 @@ impl TestReport {
     }
 
     fn has_counted_all_runs(&self, cause: &Cause) -> bool {
-        match (is_machine_cause(cause), &self.machine) {
-            (true, Some(machine)) => {
+        match self.component_of(cause) {
+            Some(results) => {
                 self.assigned_shard == Shard::WHOLE
-                    && !machine.filtered
-                    && machine.total_runs().unfinished() == 0
+                    && !results.filtered
+                    && results.total_runs().unfinished() == 0
             }
-            (_, _) => self.is_whole_suite() && !self.suite.as_ref().is_some_and(Suite::is_filtered),
+            None => self.is_whole_suite() && !self.suite.as_ref().is_some_and(Suite::is_filtered),
         }
     }
 

@@ -5,8 +5,8 @@
 //! failing runs.
 
 use crate::outcome::failure_items::FailureItem;
+use crate::outcome::test_report::component::ComponentReportExt;
 use crate::outcome::test_report::exemptions::RECORD_KNOWN_FAILURES_COMMAND;
-use crate::outcome::test_report::machine::{MachineReportExt, is_machine_cause};
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
 use crate::text::format::{format_number, pluralize, printable};
@@ -75,8 +75,8 @@ impl TestReport {
                 "A new bug may have the same cause. If not, run `{RECORD_KNOWN_FAILURES_COMMAND}`."
             ));
             item.replay_command = occurrences.example.as_ref().and_then(|(seed, name)| {
-                if let Some(machine) = self.machine.as_ref().filter(|_| is_machine_cause(&known.cause)) {
-                    return Some(format!("{} why {} --seed {seed}", machine.command, printable(name)));
+                if let Some(results) = self.component_of(&known.cause) {
+                    return Some(format!("{} why {} --seed {seed}", results.command, printable(name)));
                 }
                 let subject = self.record.subjects.iter().find(|subject| subject.scenario.name() == name)?;
                 Some(subject.rerun_command(*seed, "--no-known-failures"))

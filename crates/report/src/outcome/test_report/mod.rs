@@ -2,10 +2,10 @@
 //!
 //! The exit code and every output format take the result from [`TestReport`], so they cannot disagree.
 
+pub(crate) mod component;
 pub(crate) mod conclusion;
 mod exemptions;
 mod frequency;
-pub(crate) mod machine;
 mod observed;
 mod problems;
 mod regressions;
@@ -23,7 +23,7 @@ use crate::sections::totals::Tally;
 use crate::subject::Subject;
 use std::collections::BTreeMap;
 use whitewater_campaign::fuzz::CauseCounts;
-use whitewater_campaign::internal::MachineResults;
+use whitewater_campaign::internal::ComponentResults;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
@@ -51,8 +51,8 @@ pub struct TestReport {
     pub capsule_seeds: BTreeMap<String, u64>,
     /// The profile, step budget and first seed of `whitewater test`. `None` for other commands.
     pub(crate) suite: Option<Suite>,
-    /// The results of the user's state machine, if `whitewater test` ran one.
-    pub(crate) machine: Option<MachineResults>,
+    /// The results of the user's state machine and log store, as far as `whitewater test` ran them.
+    pub(crate) components: Vec<ComponentResults>,
     /// The results of the regression tests. Only `whitewater test` has them.
     pub regressions: Option<Regressions>,
     /// The number of failing runs per failure cause, with known and new failures counted separately.
@@ -120,7 +120,7 @@ impl TestReport {
             identity: None,
             regressions: None,
             suite: None,
-            machine: None,
+            components: Vec::new(),
             evidence,
             skipped_runs,
             assigned_shard,
@@ -151,7 +151,7 @@ impl TestReport {
     }
 
     fn status_of_scenarios(&self) -> Status {
-        if self.has_only_regressions() || self.has_only_machine() {
+        if self.has_only_regressions() || self.has_only_components() {
             Status::Passed
         } else {
             Status::of_scenarios(&Tally::from_scenario_results(&self.record.results()))

@@ -1,8 +1,8 @@
 //! Problems that fail a command but appear in no scenario's summary: saved failures that still
-//! reproduce, the state machine's failures, hung runs and missing runs.
+//! reproduce, the components' failures, hung runs and missing runs.
 
 use crate::outcome::failure_items::FailureItem;
-use crate::outcome::test_report::machine::machine_failure_items;
+use crate::outcome::test_report::component::component_failure_items;
 use crate::outcome::test_report::{Regressions, Status, TestReport};
 use crate::sections::failure_groups::{HungRun, RetriedFailure, RetryResult};
 use crate::sections::headline::property_heading;
@@ -20,7 +20,7 @@ impl TestReport {
         reproduced_failures
             .map(|failure| self.saved_failure_item(failure))
             .chain(regression_items)
-            .chain(self.machine.iter().flat_map(machine_failure_items))
+            .chain(self.components.iter().flat_map(component_failure_items))
             .chain(hung_run_items)
             .chain(self.too_frequent_known_failures().map(|(_, item)| item))
             .chain(self.incomplete_testing_failure())
@@ -76,7 +76,7 @@ impl TestReport {
                     pluralize(shards.of, "shard")
                 ),
             )
-        } else if (unfinished_scenarios > 0 || self.machine_runs().unfinished() > 0) && self.failed_fast {
+        } else if (unfinished_scenarios > 0 || self.component_runs().unfinished() > 0) && self.failed_fast {
             (Status::Incomplete, "stopped at the first failure (--fail-fast)".to_owned())
         } else if unfinished_scenarios > 0 && self.record.timed && self.record.hung.is_empty() {
             (
@@ -97,7 +97,7 @@ impl TestReport {
         } else if self.status_of_scenarios() == Status::NothingRan {
             (Status::NothingRan, "every scenario was skipped".to_owned())
         } else {
-            (Status::Incomplete, self.insufficient_coverage_reason().or_else(|| self.machine_shortfall())?)
+            (Status::Incomplete, self.insufficient_coverage_reason().or_else(|| self.component_shortfall())?)
         };
         Some(FailureItem::new(status, "not everything was tested".to_owned(), message))
     }

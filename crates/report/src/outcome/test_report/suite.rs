@@ -176,7 +176,7 @@ impl TestReport {
     /// Returns the coverage summary at the end of a suite's output, as pairs of label (`tested`,
     /// `not reached` or `not tested`) and text.
     pub(super) fn coverage_summary_lines(&self) -> Vec<(&'static str, String)> {
-        let Some(suite) = &self.suite else { return self.machine_coverage_lines() };
+        let Some(suite) = &self.suite else { return self.component_coverage_lines() };
         let mut lines = vec![("tested", self.describe_totals(suite))];
         let mut add_line = |label, prefix: &str, items: Vec<String>, suffix: &str| {
             lines.extend(
@@ -200,7 +200,7 @@ impl TestReport {
         lines.extend(
             suite.not_tested.iter().map(|gap| ("not tested", format!("{}; {}", gap.what, gap.remedy))),
         );
-        lines.extend(self.machine_coverage_lines());
+        lines.extend(self.component_coverage_lines());
         lines
     }
 

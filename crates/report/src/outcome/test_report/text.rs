@@ -4,12 +4,12 @@ use crate::outcome::record::Record;
 use crate::outcome::test_report::conclusion::TestReportExt;
 use crate::outcome::test_report::{Regressions, TestReport};
 use crate::sections::admin_requests::admin_request_totals;
+use crate::sections::component;
 use crate::sections::failure::TraceMode;
 use crate::sections::failure_groups::{
     self, RetriedFailure, RetryResult, determinism_summary, failing_seeds, failure_sections, saved_failures,
 };
 use crate::sections::headline::{Severity, join_by_severity};
-use crate::sections::machine;
 use crate::sections::scenario::{Verbosity, scenario_result};
 use crate::sections::scenario_line::Columns;
 use crate::sections::totals::{sum_totals, totals_text};
@@ -50,7 +50,7 @@ impl TestReport {
                 output.append(failing_seeds(summary));
             }
         }
-        if verbose && !self.has_only_regressions() && !self.has_only_machine() {
+        if verbose && !self.has_only_regressions() && !self.has_only_components() {
             output
                 .append(totals_text(&sum_totals(summaries)))
                 .append(admin_request_totals(summaries))
@@ -65,7 +65,8 @@ impl TestReport {
                 .map(|hung_run| (Severity::Panic, failure_groups::hung_run_sections(program, hung_run))),
         );
         sections.extend(self.over_limit_failure_sections());
-        sections.extend(self.machine.iter().flat_map(|machine| machine::failure_sections(machine, verbose)));
+        sections
+            .extend(self.components.iter().flat_map(|results| component::failure_sections(results, verbose)));
         sections.splice(..0, self.regressions.iter().flat_map(Regressions::failure_sections));
         output.append(join_by_severity(sections)).append(self.closing_lines());
         output

@@ -1,15 +1,15 @@
 //! Reads the folder of regression tests.
 //!
 //! Each test is a scenario file `NAME.json`, usually a shrunk capsule (saved failing run). An
-//! optional `NAME.original.json` holds the same run before shrinking. A state machine's test is its capsule.
+//! optional `NAME.original.json` holds the same run before shrinking. A component's test is its capsule.
 
 use crate::args::GlobalArgs;
+use crate::component::read_if_capsule;
 use crate::files::{find_scenarios, read};
-use crate::machine::read_if_capsule;
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use whitewater_campaign::internal::MachineCapsule;
+use whitewater_campaign::internal::ComponentCapsule;
 use whitewater_scenario::scenario::Scenario;
 
 /// The folder for regression tests when there is no project file.
@@ -26,7 +26,7 @@ pub(super) struct StoredRegression {
 pub(super) enum RegressionContent {
     /// A cluster's failing run and its optional unshrunk original.
     Cluster(Box<(Scenario, Option<Scenario>)>),
-    Machine(MachineCapsule),
+    Component(ComponentCapsule),
 }
 
 pub(super) fn regressions_dir(global_args: &GlobalArgs) -> &Path {
@@ -60,8 +60,8 @@ pub(super) fn load_regressions(folder: &Path) -> Vec<StoredRegression> {
     let parse_test = |file: &Path| {
         if let Some(text) = read_if_capsule(file) {
             let capsule =
-                MachineCapsule::parse(&text).map_err(|reason| format!("{}: {reason}", file.display()));
-            return capsule.map(RegressionContent::Machine);
+                ComponentCapsule::parse(&text).map_err(|reason| format!("{}: {reason}", file.display()));
+            return capsule.map(RegressionContent::Component);
         }
         let original =
             files.get(&unshrunk_run_path(file)).map(|original_file| parse_scenario_file(original_file));

@@ -9,8 +9,9 @@ use crate::campaign::retry::regressions::folder::{
     DEFAULT_REGRESSIONS_DIR, RegressionContent, StoredRegression, load_regressions, regressions_dir,
 };
 use crate::campaign::retry::rerun::RerunResult;
-use crate::machine::regression::run_regression;
-use crate::machine::{MachineTarget, Worker};
+use crate::component::runs::Component;
+use crate::component::store::host::StoreHost;
+use crate::component::{Components, machine, store};
 use crate::output::eprint;
 use crate::output::report_folder::ReportFolder;
 use std::path::Path;
@@ -18,7 +19,7 @@ use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::capsule::resolved_scenario;
 use whitewater_campaign::fuzz::{FuzzOptions, Job};
-use whitewater_campaign::internal::MachineCapsule;
+use whitewater_campaign::internal::ComponentCapsule;
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_report::format::pluralize;
 use whitewater_report::subject::CommandOptions;
@@ -38,9 +39,9 @@ const RETRY_STRATEGIES: [RetryStrategy; 4] = [
 /// The system and settings that the regression tests run against.
 pub(crate) struct RegressionTarget<'a> {
     pub(crate) command_options: &'a CommandOptions,
-    /// `None` if only a state machine is tested.
+    /// `None` if only components are tested.
     pub(crate) system: Option<&'a SystemEntry>,
-    pub(crate) machine: Option<&'a MachineTarget>,
+    pub(crate) components: &'a Components<'a>,
     pub(crate) global_args: &'a GlobalArgs,
     pub(crate) overrides: &'a OverrideArgs,
     /// The jobs of the current scenarios. A regression test that has no saved unshrunk run is rebuilt
@@ -81,7 +82,9 @@ pub(crate) fn run_regressions(
     let mut tests = load_regressions(folder);
     tests.retain(|test| match (&test.content, target.global_args.only_part) {
         (Ok(RegressionContent::Cluster(_)), Some(part)) => part == TestedPart::Cluster,
-        (Ok(RegressionContent::Machine(_)), Some(part)) => part == TestedPart::Machine,
+        (Ok(RegressionContent::Component(capsule)), Some(part)) => {
+            part == TestedPart::Component(capsule.kind())
+        }
         (Ok(_) | Err(_), _) => true,
     });
     // A folder configured in the project file may not exist yet, or may be misspelt.
@@ -100,7 +103,8 @@ pub(crate) fn run_regressions(
         Regressions::new(system_name, target.global_args.program.as_deref(), target.command_options);
     (regressions.only, regressions.total) = (regressions_only, tests.len());
     let (mut causes, mut checksum) = (Vec::new(), crc32fast::Hasher::new());
-    let mut worker = target.machine.map(MachineTarget::worker);
+    let Components { machine, store } = target.components;
+    let mut workers = (machine.as_ref().map(Component::worker), store.as_ref().map(|store| store.worker()));
     for (index, StoredRegression { name, content }) in (0..).zip(tests) {
         checksum.update(name.as_bytes());
         let is_due =
@@ -116,9 +120,9 @@ pub(crate) fn run_regressions(
                     .then(|| target.run_regression(&name, &saved_failure, options, stop_flag, &mut causes))
                     .flatten()
             }
-            (Ok(RegressionContent::Machine(capsule)), _) => {
+            (Ok(RegressionContent::Component(capsule)), _) => {
                 checksum.update(capsule.to_text().as_bytes());
-                is_due.then(|| target.run_machine_regression(&name, &capsule, worker.as_mut(), &mut causes))
+                is_due.then(|| target.run_component_regression(&name, &capsule, &mut workers, &mut causes))
             }
             (Ok(RegressionContent::Cluster(_)), None) => {
                 is_due.then(|| unrunnable_regression(&name, "it tests a cluster, but no Raft is named"))
@@ -144,22 +148,35 @@ impl RegressionTarget<'_> {
         self.overrides.exemptions.effective_exemptions().union(&system_waivers.unwrap_or_default())
     }
 
-    fn run_machine_regression(
+    fn run_component_regression(
         &self,
         name: &str,
-        capsule: &MachineCapsule,
-        worker: Option<&mut Worker<'_>>,
+        capsule: &ComponentCapsule,
+        (machine_worker, store_host): &mut (Option<machine::Worker<'_>>, Option<StoreHost<'_>>),
         causes: &mut Vec<Cause>,
     ) -> Regression {
-        let Some((machine, worker)) = self.machine.zip(worker) else {
-            return unrunnable_regression(name, "it tests a state machine, but no `machine` is set");
-        };
-        // The test functions of one crate share the folder, and each may have another machine.
-        if self.global_args.only_part.is_some() && capsule.found.machine != machine.declarations().name {
-            let reason = format!("it belongs to the state machine {}", capsule.found.machine);
+        let (kind, Components { machine, store }) = (capsule.kind(), self.components);
+        let details = machine.iter().map(Component::details).chain(store.iter().map(Component::details));
+        let is_other = details
+            .into_iter()
+            .any(|details| details.kind() == kind && details.name() != capsule.component_name());
+        // The test functions of one crate share the folder, and each may have another machine or store.
+        if self.global_args.only_part.is_some() && is_other {
+            let reason = format!("it belongs to the {} {}", kind.noun(), capsule.component_name());
             return Regression::new(name, RegressionStatus::Skipped, reason);
         }
-        let mut run = run_regression(name, capsule, (machine, worker), &self.exemptions());
+        let run = match capsule {
+            ComponentCapsule::Machine(capsule) => (machine.as_ref().zip(machine_worker.as_mut()))
+                .map(|runner| machine::regression::run_regression(name, capsule, runner, &self.exemptions())),
+            ComponentCapsule::Store(capsule) => (store.as_ref().zip(store_host.as_mut()))
+                .map(|runner| store::regression::run_regression(name, capsule, runner, &self.exemptions())),
+        };
+        let Some(mut run) = run else {
+            return unrunnable_regression(
+                name,
+                &format!("it tests a {}, but no `{}` is set", kind.noun(), kind.key()),
+            );
+        };
         causes.append(&mut run.causes);
         run.result.file = run.capsule_text.and_then(|text| self.save_current_run(name, &text));
         run.result

@@ -7,9 +7,9 @@ use crate::args::GlobalArgs;
 use crate::atomic_file::{prepare_folder, write};
 use crate::campaign::retry::attempts::default_plan;
 use crate::campaign::retry::regressions::folder::{regressions_dir, unshrunk_run_path};
+use crate::component::read_if_capsule;
 use crate::error::CliError;
 use crate::files::{find_scenarios, read};
-use crate::machine::read_if_capsule;
 use crate::output::capsule_store::file_name;
 use crate::output::{eprint, write_error};
 use std::cmp::Reverse;
@@ -17,10 +17,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::internal::{MachineCapsule, MachineResults};
+use whitewater_campaign::internal::{ComponentCapsule, ComponentKind, ComponentResults};
 use whitewater_check::property::Property;
-use whitewater_machine::internal::Step;
-use whitewater_report::internal::MachineReportExt;
+use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::record::Record;
 use whitewater_report::test_report::{Regression, Suite, TestReport};
 use whitewater_scenario::plan::Plan;
@@ -44,7 +43,8 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
         let matches_property = |regression: &Regression| {
             regression.recorded.as_deref().or(regression.property.as_deref()) == property.map(Property::name)
         };
-        let mut cluster_tests = regressions.results.iter().filter(|regression| !is_machine_test(regression));
+        let mut cluster_tests =
+            regressions.results.iter().filter(|regression| !is_component_test(regression));
         cluster_tests.any(|regression| regression.has_failed() && matches_property(regression))
     };
     let groups = select_failures_to_save(campaign_record)
@@ -66,7 +66,7 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
         .filter_map(|group| NewRegression::from_failure_group(campaign_record, group))
         .chain(hung_run_test)
         .chain(
-            report.machine().into_iter().flat_map(|machine| new_machine_tests(machine, &regressions.results)),
+            report.components().iter().flat_map(|results| new_component_tests(results, &regressions.results)),
         )
     {
         let saved_path =
@@ -78,21 +78,21 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
     Ok(())
 }
 
-fn is_machine_test(regression: &Regression) -> bool {
-    file_name(&regression.name).starts_with(MachineCapsule::FILE_NAME_PREFIX)
+fn is_component_test(regression: &Regression) -> bool {
+    ComponentKind::ALL.iter().any(|kind| file_name(&regression.name).starts_with(&format!("{}-", kind.key())))
 }
 
-/// Selects one failure of the state machine for each likely cause that no failing test covers yet.
-fn new_machine_tests(machine: &MachineResults, regressions: &[Regression]) -> Vec<NewRegression> {
-    let mut capsules_by_cause: BTreeMap<&String, Vec<MachineCapsule>> = BTreeMap::new();
-    for failure in machine.failures.iter().filter(|failure| failure.reproduces) {
+/// Selects one failure of a component for each likely cause that no failing test covers yet.
+fn new_component_tests(results: &ComponentResults, regressions: &[Regression]) -> Vec<NewRegression> {
+    let mut capsules_by_cause: BTreeMap<&String, Vec<ComponentCapsule>> = BTreeMap::new();
+    for failure in results.failures.iter().filter(|failure| failure.reproduces) {
         let text = failure.capsule.as_ref().and_then(|path| read_if_capsule(path.as_ref()));
         let capsules = capsules_by_cause
             .entry(failure.explanation.cause.as_ref().unwrap_or(&failure.symptom))
             .or_default();
-        capsules.extend(text.and_then(|text| MachineCapsule::parse(&text).ok()));
+        capsules.extend(text.and_then(|text| ComponentCapsule::parse(&text).ok()));
     }
-    let is_covered = |capsule: &MachineCapsule| {
+    let is_covered = |capsule: &ComponentCapsule| {
         let is_same_symptom =
             |test: &Regression| file_name(&test.name).starts_with(&capsule.file_name_prefix());
         regressions.iter().any(|test| test.has_failed() && is_same_symptom(test))
@@ -100,19 +100,18 @@ fn new_machine_tests(machine: &MachineResults, regressions: &[Regression]) -> Ve
     let uncovered_causes =
         capsules_by_cause.into_values().filter(|capsules| !capsules.iter().any(is_covered));
     let smallest_capsules = uncovered_causes
-        .filter_map(|capsules| capsules.into_iter().min_by_key(|capsule| capsule.script.steps.len()));
-    // A run that fails before it has a command shows an error in the test's setup, which every run would show.
-    let has_commands = |capsule: &MachineCapsule| {
-        let mut commits = capsule.script.steps.iter().filter_map(Step::commit).peekable();
-        commits.peek().is_some() && commits.all(|commit| commit.command.is_some() || commit.voters.is_some())
-    };
-    let to_test = |capsule: MachineCapsule| NewRegression {
+        .filter_map(|capsules| capsules.into_iter().min_by_key(|capsule| capsule.step_count()));
+    let to_test = |capsule: ComponentCapsule| NewRegression {
         file_name_prefix: format!("{}-", capsule.file_name_prefix()),
         has_unique_prefix: false,
         text: capsule.to_text(),
         original_text: None,
     };
-    smallest_capsules.filter(has_commands).take(MAX_SAVED_REGRESSIONS).map(to_test).collect()
+    smallest_capsules
+        .filter_map(|capsule| capsule.to_regression())
+        .take(MAX_SAVED_REGRESSIONS)
+        .map(to_test)
+        .collect()
 }
 
 /// Selects the most severe failure, plus one failure for each of the most frequently violated
@@ -164,7 +163,7 @@ fn campaign_plan(campaign_record: &Record, file: &str, seed: u64) -> Option<Plan
 struct NewRegression {
     /// The start of the test's file name: the failure name and a hash of the unshrunk run.
     file_name_prefix: String,
-    /// Whether only tests of the same run have this prefix. A state machine's tests share theirs.
+    /// Whether only tests of the same run have this prefix. A component's tests share theirs.
     has_unique_prefix: bool,
     text: String,
     original_text: Option<String>,

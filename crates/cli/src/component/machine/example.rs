@@ -1,10 +1,10 @@
 //! One failing run of a state machine: shrinks it, explains it, and gives it a capsule.
 
-use crate::machine::Worker;
+use crate::component::machine::Worker;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::internal::{
-    MachineCapsule, MachineFailure, Origin, depends_on_generator, explain, property_of, shrink_script,
-    step_count, symptom_name,
+    ComponentCapsule, ComponentFailure, ComponentScenario, MachineCapsule, Origin, depends_on_generator,
+    explain, property_of, shrink_script, step_count, symptom_name,
 };
 use whitewater_check::exemptions::Exemptions;
 use whitewater_machine::internal::{Failure, Outcome, ScriptKind};
@@ -13,8 +13,8 @@ use whitewater_machine::internal::{Failure, Outcome, ScriptKind};
 pub(crate) struct Example {
     outcome: Outcome,
     failure: Failure,
-    pub(super) scenario: ScriptKind,
-    pub(super) seed: u64,
+    scenario: ScriptKind,
+    seed: u64,
     shrunk_from: Option<usize>,
     reproduces: bool,
     /// Whether it reproduces only if its commands are generated again.
@@ -66,7 +66,7 @@ impl Example {
         }
     }
 
-    pub(crate) fn capsule(&self, machine_name: &str) -> MachineCapsule {
+    pub(crate) fn capsule(&self, machine_name: &str) -> ComponentCapsule {
         let found = Origin {
             machine: machine_name.to_owned(),
             scenario: self.scenario,
@@ -76,11 +76,11 @@ impl Example {
             shrunk_from: self.shrunk_from,
             changes_state: self.outcome.evidence.runs_with_changes > 0,
         };
-        MachineCapsule { found, script: self.outcome.script.clone() }
+        ComponentCapsule::Machine(MachineCapsule { found, script: self.outcome.script.clone() })
     }
 
     /// Explains the run, as the example of a group with one run. `capsule` is the path of its file.
-    pub(crate) fn explain(&self, worker: &mut Worker<'_>, capsule: Option<String>) -> MachineFailure {
+    pub(crate) fn explain(&self, worker: &mut Worker<'_>, capsule: Option<String>) -> ComponentFailure {
         let mut hosts = self.shrunk_from.map(|_| worker.hosts());
         let mut explanation = explain(&self.outcome, &self.failure, hosts.as_mut());
         if self.depends_on_generator {
@@ -91,17 +91,21 @@ impl Example {
             explanation.remedy =
                 Some("It passed when it ran again: look for threads and the real clock.".to_owned());
         }
-        MachineFailure {
+        ComponentFailure {
             symptom: symptom_name(&self.failure),
             property: property_of(&self.failure).name().to_owned(),
             runs: 1,
-            scenario: self.scenario,
+            scenario: ComponentScenario::Machine(self.scenario),
             seed: self.seed,
             steps: step_count(&self.outcome),
             shrunk_from: self.shrunk_from,
             reproduces: self.reproduces,
             // The seed reproduces what the saved commands cannot.
             capsule: capsule.filter(|_| !self.depends_on_generator),
+            rank: 0,
+            model: None,
+            trace: Vec::new(),
+            crashed_folder: None,
             explanation,
         }
     }

@@ -1,15 +1,15 @@
 //! Keeps a durable replica's files in a temporary folder.
 
+use crate::component::scratch::ScratchFolder;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{env, fs, thread};
-use tempfile::TempDir;
+use std::{fs, thread};
 use whitewater_machine::internal::{Sandbox, copy_folder};
 
 /// The folders of one thread. They are created on first use, and deleted on drop.
 #[derive(Default)]
-pub(super) struct TempSandbox(Option<TempDir>);
+pub(super) struct TempSandbox(Option<ScratchFolder>);
 
 impl TempSandbox {
     fn path(&self, name: &str) -> PathBuf {
@@ -28,7 +28,7 @@ impl Sandbox for TempSandbox {
 
     fn reset(&mut self) -> io::Result<()> {
         if self.0.is_none() {
-            self.0 = Some(TempDir::with_prefix_in("whitewater-", std::path::absolute(temp_root())?)?);
+            self.0 = Some(ScratchFolder::new()?);
         }
         remove_folder(&self.image_dir())?;
         remove_folder(&self.replica_dir())?;
@@ -65,21 +65,4 @@ fn contains_file(folder: &Path) -> bool {
 fn remove_folder(folder: &Path) -> io::Result<()> {
     fs::remove_dir_all(folder)
         .or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
-}
-
-/// Prefers a file system in memory, because a durable machine would spend most of its time in fsync.
-fn temp_root() -> PathBuf {
-    #[cfg(target_os = "linux")]
-    {
-        const MEMORY_FILE_SYSTEM: &str = "/dev/shm";
-        // In a container it is often too small for a database that preallocates its files.
-        const MIN_FREE_BYTES: u128 = 1 << 30;
-        let free_bytes = nix::sys::statvfs::statvfs(MEMORY_FILE_SYSTEM)
-            .map_or(0, |stats| u128::from(stats.blocks_available()) * u128::from(stats.fragment_size()));
-        let is_writable = nix::unistd::access(MEMORY_FILE_SYSTEM, nix::unistd::AccessFlags::W_OK).is_ok();
-        if env::var_os("TMPDIR").is_none() && free_bytes >= MIN_FREE_BYTES && is_writable {
-            return MEMORY_FILE_SYSTEM.into();
-        }
-    }
-    env::temp_dir()
 }

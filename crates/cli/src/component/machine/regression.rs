@@ -1,22 +1,14 @@
 //! Runs a state machine's saved failure as a regression test.
 
-use crate::machine::example::Example;
-use crate::machine::{MachineTarget, Worker};
+use crate::component::machine::example::Example;
+use crate::component::machine::{MachineTarget, Worker};
+use crate::component::regression::RegressionRun;
 use whitewater_campaign::internal::{MachineCapsule, causes_of, reproduce, symptom_name};
-use whitewater_check::exemptions::{Cause, Exemptions};
+use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_machine::internal::{Conditions, Evidence, Verdict};
 use whitewater_report::format::pluralize;
-use whitewater_report::test_report::{Regression, RegressionStatus};
-
-/// The result of one regression test.
-pub(crate) struct RegressionRun {
-    pub(crate) result: Regression,
-    /// The causes of its failure, if it had one, even a known one.
-    pub(crate) causes: Vec<Cause>,
-    /// The text of a capsule that reproduces the failure.
-    pub(crate) capsule_text: Option<String>,
-}
+use whitewater_report::test_report::RegressionStatus;
 
 /// Runs the saved steps, with the saved and with other random numbers and map orders.
 pub(crate) fn run_regression(
@@ -25,11 +17,8 @@ pub(crate) fn run_regression(
     (target, worker): (&MachineTarget, &mut Worker<'_>),
     exemptions: &Exemptions,
 ) -> RegressionRun {
-    let without_failure = |status, evidence: String, runs: u32| {
-        let mut result = Regression::new(name, status, evidence);
-        (result.runs, result.recorded) = (runs.into(), Some(capsule.found.property.clone()));
-        RegressionRun { result, causes: Vec::new(), capsule_text: None }
-    };
+    let without_failure =
+        |status, evidence, runs| RegressionRun::new(name, &capsule.found.property, (status, evidence), runs);
     if capsule.script.needs_old_build() && !target.has_old_build() {
         return without_failure(
             RegressionStatus::Skipped,

@@ -1,16 +1,19 @@
-//! The results of a state machine's runs. They do not depend on threads or shards, and are stored in a
-//! campaign's JSON document as they are.
+//! The results of a component's runs. They do not depend on threads or shards, and are stored in a campaign's
+//! JSON document as they are.
 
-use crate::machine::explain::MachineExplanation;
+use crate::component::details::ComponentDetails;
+use crate::component::kind::{ComponentKind, ComponentScenario};
+use crate::machine::explain::ComponentExplanation;
 use serde::{Deserialize, Serialize};
-use whitewater_machine::internal::{Declarations, Evidence, ScriptKind, decimal};
+use whitewater_machine::internal::decimal;
 
-/// The results of testing one state machine.
+/// The results of testing one component.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MachineResults {
-    /// What the machine declares, including its name.
-    pub declared: Declarations,
-    /// The options that a command needs to test the same machine, such as `--machine`.
+pub struct ComponentResults {
+    /// What it declares, and what its runs exercised.
+    #[serde(flatten)]
+    pub details: ComponentDetails,
+    /// The options that a command needs to test the same component, such as `--machine`.
     pub flags: Vec<String>,
     /// The name of the profile.
     pub profile: String,
@@ -19,18 +22,12 @@ pub struct MachineResults {
     /// The first seed of every scenario.
     #[serde(with = "decimal")]
     pub first_seed: u64,
-    /// Whether `--only` left scenarios of the machine out.
+    /// Whether `--only` left scenarios of the component out.
     pub filtered: bool,
-    /// Whether an old build was given.
-    pub has_old_build: bool,
     /// The runs of each kind of script.
     pub scenarios: Vec<ScenarioResults>,
-    /// What the runs exercised.
-    pub evidence: Evidence,
     /// One example for each symptom, sorted by it.
-    pub failures: Vec<MachineFailure>,
-    /// How the old build failed in a run that was skipped for that reason.
-    pub old_build_failure: Option<String>,
+    pub failures: Vec<ComponentFailure>,
     /// Why the remaining runs were not started.
     pub stop_reason: Option<String>,
     /// The start of each command that reproduces a failure.
@@ -42,7 +39,7 @@ pub struct MachineResults {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScenarioResults {
     /// The kind of script.
-    pub scenario: ScriptKind,
+    pub scenario: ComponentScenario,
     /// The results of its runs.
     #[serde(flatten)]
     pub runs: RunCounts,
@@ -65,7 +62,7 @@ pub struct RunCounts {
 
 /// The failures with one symptom, and the example with the lowest seed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MachineFailure {
+pub struct ComponentFailure {
     /// How the failures show.
     pub symptom: String,
     /// The violated property.
@@ -73,7 +70,7 @@ pub struct MachineFailure {
     /// The number of failing runs.
     pub runs: u64,
     /// The example's kind of script.
-    pub scenario: ScriptKind,
+    pub scenario: ComponentScenario,
     /// The example's seed.
     #[serde(with = "decimal")]
     pub seed: u64,
@@ -85,9 +82,25 @@ pub struct MachineFailure {
     pub reproduces: bool,
     /// The example's file, if it could be written.
     pub capsule: Option<String>,
+    /// Of two examples, the one with the lower rank is kept. For a store, it is the position of the crash model.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub rank: u8,
+    /// For a store: the weakest crash model that fails, with its description.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub model: Option<String>,
+    /// For a store: the requests with all of their file operations.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trace: Vec<String>,
+    /// For a store: where this command has put the crashed folder.
+    #[serde(skip)]
+    pub crashed_folder: Option<String>,
     /// The explanation of the example.
     #[serde(flatten)]
-    pub explanation: MachineExplanation,
+    pub explanation: ComponentExplanation,
+}
+
+fn is_zero(number: &u8) -> bool {
+    *number == 0
 }
 
 impl RunCounts {
@@ -99,7 +112,9 @@ impl RunCounts {
             .fold(self.wanted, u64::saturating_sub)
     }
 
-    fn plus(self, other: Self) -> Self {
+    /// The sum of two counts.
+    #[must_use]
+    pub fn plus(self, other: Self) -> Self {
         Self {
             wanted: self.wanted.saturating_add(other.wanted),
             passed: self.passed.saturating_add(other.passed),
@@ -110,7 +125,19 @@ impl RunCounts {
     }
 }
 
-impl MachineResults {
+impl ComponentResults {
+    /// Which component this is.
+    #[must_use]
+    pub fn kind(&self) -> ComponentKind {
+        self.details.kind()
+    }
+
+    /// The run counts of a scenario, if it was selected.
+    #[must_use]
+    pub fn runs_of(&self, scenario: ComponentScenario) -> Option<RunCounts> {
+        self.scenarios.iter().find(|results| results.scenario == scenario).map(|results| results.runs)
+    }
+
     /// The run counts of all scenarios together.
     #[must_use]
     pub fn total_runs(&self) -> RunCounts {
@@ -122,9 +149,9 @@ impl MachineResults {
     pub fn is_same_campaign(&self, other: &Self) -> bool {
         let settings = |results: &Self| {
             let scenarios = Vec::from_iter(results.scenarios.iter().map(|results| results.scenario));
-            (results.declared.clone(), results.budget, results.first_seed, results.has_old_build, scenarios)
+            (results.budget, results.first_seed, scenarios)
         };
-        settings(self) == settings(other)
+        self.details.has_same_settings(&other.details) && settings(self) == settings(other)
     }
 
     /// Adds the results of another shard of the same campaign.
@@ -132,12 +159,11 @@ impl MachineResults {
         for (results, other_results) in self.scenarios.iter_mut().zip(other.scenarios) {
             results.runs = results.runs.plus(other_results.runs);
         }
-        self.evidence.merge(other.evidence);
-        self.old_build_failure =
-            self.old_build_failure.take().into_iter().chain(other.old_build_failure).min();
+        self.details.merge(other.details);
         self.stop_reason = self.stop_reason.take().into_iter().chain(other.stop_reason).min();
         self.failures.extend(other.failures);
-        self.failures.sort_by(|a, b| (&a.symptom, a.scenario, a.seed).cmp(&(&b.symptom, b.scenario, b.seed)));
+        self.failures
+            .sort_by_key(|failure| (failure.symptom.clone(), failure.rank, failure.scenario, failure.seed));
         self.failures.dedup_by(|later, first| {
             let is_same_symptom = later.symptom == first.symptom;
             first.runs = first.runs.saturating_add(if is_same_symptom { later.runs } else { 0 });

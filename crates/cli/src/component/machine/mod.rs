@@ -1,27 +1,24 @@
-//! Tests the user's state machine. `whitewater_machine` runs the scripts, and this module supplies the
-//! processes, folders and threads.
+//! Tests the user's state machine. `whitewater_machine` runs the scripts.
 //!
 //! | module | job |
 //! |---|---|
 //! | `program` | speaking the state machine protocol with a process |
 //! | `sandbox` | the folders of durable replicas |
-//! | `runs` | running the seeds of `test` on many threads |
+//! | `runs` | running the seeds of `test` |
 //! | `example` | shrinking, explaining and saving one failing run |
 //! | `regression` | running a saved failure as a regression test |
 
 pub(crate) mod example;
 mod program;
 pub(crate) mod regression;
-pub(crate) mod runs;
+mod runs;
 mod sandbox;
 
-use crate::args::{GlobalArgs, TestedPart};
+use crate::args::GlobalArgs;
+use crate::component::machine::program::{MachineProgram, ProgramHost};
+use crate::component::machine::sandbox::TempSandbox;
 use crate::error::CliError;
-use crate::files::read_generated_file;
-use crate::machine::program::{MachineProgram, ProgramHost};
-use crate::machine::sandbox::TempSandbox;
-use std::path::Path;
-use whitewater_campaign::internal::is_machine_capsule;
+use whitewater_campaign::internal::ComponentKind;
 use whitewater_machine::internal::{Declarations, Host, Hosts, Outcome, ScriptKind, run_seed};
 
 /// The state machine under test, and the old build that it upgrades.
@@ -37,9 +34,9 @@ impl MachineTarget {
     ///
     /// Returns an error if a program does not start or does not follow the protocol.
     pub(crate) fn start(global_args: &GlobalArgs) -> Result<Option<Self>, CliError> {
-        let [new, old] = global_args.machine_commands();
+        let [new, old, _] = global_args.component_commands();
         match (new, old) {
-            _ if global_args.only_part == Some(TestedPart::Cluster) => Ok(None),
+            _ if !global_args.covers(ComponentKind::Machine) => Ok(None),
             (None, None) => Ok(None),
             (None, Some(_)) => {
                 Err(CliError::usage("an old build is given, but no state machine to compare it with")
@@ -63,15 +60,6 @@ impl MachineTarget {
     pub(crate) fn has_old_build(&self) -> bool {
         self.old.is_some()
     }
-
-    /// Creates what one thread needs to run scripts. Processes start when they are first used.
-    pub(crate) fn worker(&self) -> Worker<'_> {
-        Worker {
-            new: ProgramHost::new(&self.new),
-            old: self.old.as_ref().map(ProgramHost::new),
-            sandbox: TempSandbox::default(),
-        }
-    }
 }
 
 /// The processes and the folders of one thread.
@@ -92,9 +80,4 @@ impl Worker<'_> {
         let remote_outcome = (scenario == ScriptKind::Replicas).then(|| self.new.run_remotely(seed));
         remote_outcome.flatten().unwrap_or_else(|| run_seed(&mut self.hosts(), scenario, seed))
     }
-}
-
-/// Returns the text of a file if it is a state machine's capsule.
-pub(crate) fn read_if_capsule(path: &Path) -> Option<String> {
-    path.is_file().then(|| read_generated_file(path).ok())?.filter(|text| is_machine_capsule(text))
 }

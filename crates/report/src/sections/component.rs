@@ -1,15 +1,14 @@
-//! Formats the failures of a state machine.
+//! Formats the failures of a state machine or a log store.
 
 use crate::encoding::tagged::{TaggedDocument, TaggedLine, json_document, json_line};
 use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
 use crate::subject::shell_quote;
 use crate::text::format::{pluralize, printable};
-use crate::text::styled::StyledText;
+use crate::text::styled::{Style, StyledText};
 use serde::Serialize;
 use std::cmp::Reverse;
 use unicode_width::UnicodeWidthChar;
-use whitewater_campaign::internal::{MachineFailure, MachineResults};
-use whitewater_machine::internal::ScriptKind;
+use whitewater_campaign::internal::{ComponentFailure, ComponentKind, ComponentResults};
 
 /// The columns of a small terminal, less the indentation of a failure's details.
 const TEXT_COLUMNS: usize = 78;
@@ -24,17 +23,14 @@ const MIN_FACT_ROWS: usize = 5;
 const MAX_ROWS_PER_STEP: usize = 3;
 const MAX_ROWS_PER_FACT: usize = 4;
 
-/// The value of `format` in the JSON of `why`, `replay` and `shrink`.
-const JSON_FORMAT_NAME: &str = "whitewater/machine-run";
-
 /// The failures of a campaign, worst last. Symptoms with the same likely cause count as one failure.
-pub(crate) fn distinct_failures(results: &MachineResults) -> Vec<MachineFailure> {
+pub(crate) fn distinct_failures(results: &ComponentResults) -> Vec<ComponentFailure> {
     let mut failures = results.failures.clone();
-    let identity = |failure: &MachineFailure| {
+    let identity = |failure: &ComponentFailure| {
         let cause = failure.explanation.cause.as_ref().unwrap_or(&failure.symptom);
         (failure.property.clone(), cause.clone())
     };
-    failures.sort_by_key(|failure| (identity(failure), failure.steps, Reverse(failure.runs)));
+    failures.sort_by_key(|failure| (identity(failure), failure.rank, failure.steps, Reverse(failure.runs)));
     failures.dedup_by(|later, first| {
         let is_same = identity(later) == identity(first);
         first.runs = first.runs.saturating_add(if is_same { later.runs } else { 0 });
@@ -44,16 +40,16 @@ pub(crate) fn distinct_failures(results: &MachineResults) -> Vec<MachineFailure>
     failures
 }
 
-fn severity(failure: &MachineFailure) -> Severity {
+fn severity(failure: &ComponentFailure) -> Severity {
     failure.property.parse().map_or(Severity::Panic, Severity::from_property)
 }
 
-fn title(failure: &MachineFailure) -> String {
+fn title(failure: &ComponentFailure) -> String {
     format!("{} ({})", failure.explanation.heading, failure.property)
 }
 
 /// The command that runs a failure's example with `subcommand`.
-pub(crate) fn rerun_command(prefix: &str, subcommand: &str, failure: &MachineFailure) -> String {
+pub(crate) fn rerun_command(prefix: &str, subcommand: &str, failure: &ComponentFailure) -> String {
     match &failure.capsule {
         Some(path) => format!("{prefix} {subcommand} {}", shell_quote(path)),
         None => format!("{prefix} {subcommand} {} --seed {}", failure.scenario.name(), failure.seed),
@@ -61,9 +57,9 @@ pub(crate) fn rerun_command(prefix: &str, subcommand: &str, failure: &MachineFai
 }
 
 /// One section for each failure. Only the worst is explained, unless `verbose` is set.
-pub(crate) fn failure_sections(results: &MachineResults, verbose: bool) -> Vec<(Severity, StyledText)> {
+pub(crate) fn failure_sections(results: &ComponentResults, verbose: bool) -> Vec<(Severity, StyledText)> {
     let failures = distinct_failures(results);
-    let section = |(position, failure): (usize, &MachineFailure)| {
+    let section = |(position, failure): (usize, &ComponentFailure)| {
         let mut text = fail_line(&title(failure), &pluralize(failure.runs, "run"));
         let (lines, subcommand) = match verbose || position + 1 == failures.len() {
             true => (detail_lines(failure, verbose), "replay"),
@@ -76,23 +72,22 @@ pub(crate) fn failure_sections(results: &MachineResults, verbose: bool) -> Vec<(
     failures.iter().enumerate().map(section).collect()
 }
 
-fn cause_line(failure: &MachineFailure) -> Option<String> {
+fn cause_line(failure: &ComponentFailure) -> Option<String> {
     failure.explanation.cause.as_ref().map(|cause| format!("Likely cause: {cause}."))
 }
 
-/// The cause, and the first line of the difference or of the machine's message.
-fn summary_lines(failure: &MachineFailure) -> Vec<String> {
+/// The cause, and the first line of the difference or of the component's message.
+fn summary_lines(failure: &ComponentFailure) -> Vec<String> {
     let first_fact =
         failure.explanation.facts.iter().skip(1).take(1).flat_map(|fact| wrap(&printable(fact), 1));
     cause_line(failure).into_iter().chain(first_fact).collect()
 }
 
 /// The cause, the steps and the difference. Unless `is_complete` is set, they are cut to fit 80x24.
-pub(crate) fn detail_lines(failure: &MachineFailure, is_complete: bool) -> Vec<String> {
+pub(crate) fn detail_lines(failure: &ComponentFailure, is_complete: bool) -> Vec<String> {
     let explanation = &failure.explanation;
     let mut lines = Vec::from_iter(cause_line(failure).into_iter().chain(explanation.remedy.clone()));
-    let scenario =
-        (failure.scenario != ScriptKind::Replicas).then(|| format!(" of {}", failure.scenario.name()));
+    let scenario = (!failure.scenario.is_main()).then(|| format!(" of {}", failure.scenario.name()));
     let size = match failure.shrunk_from {
         Some(original) if original > failure.steps => {
             format!(", shrunk from {original} steps to {}", failure.steps)
@@ -100,15 +95,19 @@ pub(crate) fn detail_lines(failure: &MachineFailure, is_complete: bool) -> Vec<S
         Some(_) => String::new(),
         None => format!(", not shrunk, {}", pluralize(failure.steps as u64, "step")),
     };
+    lines.extend(failure.model.iter().map(|model| format!("Weakest model that fails: {}", printable(model))));
     lines.push(format!("Seed {}{}{size}:", failure.seed, scenario.unwrap_or_default()));
-    let steps = explanation.why.iter().map(|step| format!("  {}", printable(step)));
+    let step_texts = if is_complete && !failure.trace.is_empty() { &failure.trace } else { &explanation.why };
+    let steps = step_texts.iter().map(|step| format!("  {}", printable(step)));
+    let folder_line =
+        Vec::from_iter(failure.crashed_folder.iter().map(|path| format!("Crashed folder: {path}")));
     if is_complete {
-        lines.extend(steps.chain(explanation.facts.iter().map(|fact| printable(fact))));
+        lines.extend(steps.chain(explanation.facts.iter().map(|fact| printable(fact))).chain(folder_line));
         return lines;
     }
     let mut facts: Vec<String> =
         explanation.facts.iter().flat_map(|fact| wrap(&printable(fact), MAX_ROWS_PER_FACT)).collect();
-    let free_rows = DETAIL_ROWS - lines.len();
+    let free_rows = DETAIL_ROWS - lines.len() - folder_line.len();
     // Long commands continue on further rows if the screen has room for all of them.
     let wrap_steps = |max_rows| Vec::from_iter(steps.clone().flat_map(|step| wrap(&step, max_rows)));
     let wrapped_steps =
@@ -125,7 +124,7 @@ pub(crate) fn detail_lines(failure: &MachineFailure, is_complete: bool) -> Vec<S
         let omitted = fact_rows - 1..facts.len();
         facts.splice(omitted.clone(), [format!("  … {} more lines; -v shows all", omitted.len())]);
     }
-    [lines, steps, facts].concat()
+    [lines, steps, facts, folder_line].concat()
 }
 
 /// Breaks a line into at most `max_rows` rows that fit the terminal, and cuts off the rest.
@@ -145,13 +144,20 @@ fn wrap(line: &str, max_rows: usize) -> Vec<String> {
     [vec![line[..end].to_owned()], rest].concat()
 }
 
-/// The result of running one script of a state machine, for `why`, `replay` and `shrink`.
+/// The result of running one script of a component, for `why`, `replay` and `shrink`.
 #[derive(Debug, Serialize)]
-pub struct MachineRunReport {
-    /// The name that the machine declares.
-    pub machine: String,
+pub struct ComponentRunReport {
+    /// Which component ran.
+    #[serde(skip)]
+    pub kind: ComponentKind,
+    /// The name that it declares.
+    #[serde(skip)]
+    pub name: String,
     /// The failure, if the run had one.
-    pub failure: Option<MachineFailure>,
+    pub failure: Option<ComponentFailure>,
+    /// Whether that failure is only a warning, which does not fail a test.
+    #[serde(rename = "warning", skip_serializing_if = "std::ops::Not::not")]
+    pub is_warning: bool,
     /// How often the script ran.
     pub attempts: u32,
     /// Every event with its effects. Only `replay` fills it.
@@ -161,7 +167,7 @@ pub struct MachineRunReport {
     pub exit: u8,
 }
 
-impl MachineRunReport {
+impl ComponentRunReport {
     /// Formats the run. `prefix` starts the command that ends a failure.
     #[must_use]
     pub fn render(&self, prefix: &str, verbose: bool) -> StyledText {
@@ -173,13 +179,17 @@ impl MachineRunReport {
         let Some(failure) = &self.failure else {
             let runs = pluralize(self.attempts, "run");
             text.plain(format!(
-                "state machine {}: no failure in {runs} of these steps",
-                printable(&self.machine)
+                "{} {}: no failure in {runs} of these steps",
+                self.kind.noun(),
+                printable(&self.name)
             ))
             .end_line();
             return text;
         };
-        text.append(fail_line(&title(failure), ""));
+        match self.is_warning {
+            true => text.add(Style::Notice, "WARN ").add(Style::Strong, title(failure)).end_line(),
+            false => text.append(fail_line(&title(failure), "")),
+        };
         detail_lines(failure, verbose).into_iter().for_each(|line| _ = text.append(detail_line(line)));
         text.append(replay_line(&rerun_command(prefix, "replay", failure)));
         text
@@ -188,12 +198,33 @@ impl MachineRunReport {
     /// The run as one JSON document.
     #[must_use]
     pub fn document(&self) -> String {
-        json_document(&TaggedDocument { format: JSON_FORMAT_NAME, version: 1, rest: self })
+        let (format, rest) = self.json_parts();
+        json_document(&TaggedDocument { format, version: 1, rest })
     }
 
     /// The run as one line of JSON.
     #[must_use]
     pub fn line(&self) -> String {
-        json_line(&TaggedLine { format: JSON_FORMAT_NAME, version: 1, line: "run", rest: self })
+        let (format, rest) = self.json_parts();
+        json_line(&TaggedLine { format, version: 1, line: "run", rest })
     }
+
+    /// The value of `format`, and the other fields.
+    fn json_parts(&self) -> (&'static str, RunJson<'_>) {
+        let (format, machine, store) = match self.kind {
+            ComponentKind::Machine => ("whitewater/machine-run", Some(&self.name[..]), None),
+            ComponentKind::Store => ("whitewater/store-run", None, Some(&self.name[..])),
+        };
+        (format, RunJson { machine, store, report: self })
+    }
+}
+
+#[derive(Serialize)]
+struct RunJson<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    machine: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    store: Option<&'a str>,
+    #[serde(flatten)]
+    report: &'a ComponentRunReport,
 }

@@ -1,0 +1,101 @@
+//! What the runs of a log store have shown, and what follows for the Raft on top of it.
+
+use crate::text::format::{pluralize, printable};
+use whitewater_campaign::internal::{ComponentResults, ComponentScenario, StoreDetails};
+use whitewater_store::Part;
+use whitewater_store::internal::{Scenario, Warning};
+
+pub(super) fn missing_evidence(details: &StoreDetails) -> Option<String> {
+    // Unlike a state machine's, a store's run goes on after a known failure, so it still counts.
+    (details.evidence.crash_states == 0).then(|| "no crash state of the log store was tried".to_owned())
+}
+
+pub(super) fn describe_evidence(StoreDetails { evidence, .. }: &StoreDetails) -> String {
+    let mut parts = vec![pluralize(evidence.crash_states, "crash state")];
+    for (count, noun) in [
+        (evidence.second_crashes, "restart"),
+        (evidence.failed_fsyncs, "failed fsync"),
+        (evidence.full_disks, "full disk"),
+        (evidence.flipped_bits, "flipped bit"),
+    ] {
+        parts.extend((count > 0).then(|| pluralize(count, noun)));
+    }
+    parts.join(", ")
+}
+
+pub(super) fn coverage_lines(
+    results: &ComponentResults,
+    details: &StoreDetails,
+    is_whole: bool,
+) -> Vec<(&'static str, String)> {
+    let StoreDetails { declared, evidence, .. } = details;
+    // An aborted test has too little evidence for any of these statements.
+    if results.total_runs().unfinished() > 0 {
+        return Vec::new();
+    }
+    let has_run = |scenario| results.runs_of(ComponentScenario::Store(scenario)).is_some();
+    let mut lines = Vec::new();
+    for (scenario, count, text) in [
+        (Scenario::SecondCrash, evidence.second_crashes, "a second crash"),
+        (Scenario::FailedFsync, evidence.failed_fsyncs, "a failed fsync; the store syncs no single file"),
+        (Scenario::FullDisk, evidence.full_disks, "a full disk; the store allocates no space"),
+    ] {
+        lines.extend((is_whole && has_run(scenario) && count == 0).then(|| ("not reached", text.to_owned())));
+    }
+    let parts = [(Part::Vote, "the vote"), (Part::Log, "the log"), (Part::Snapshot, "snapshots")];
+    let omitted =
+        Vec::from_iter(parts.into_iter().filter(|(part, _)| !declared.keeps(*part)).map(|(_, name)| name));
+    if !omitted.is_empty() {
+        lines.push(("not tested", format!("{}, which this store does not keep", omitted.join(" and "))));
+    }
+    if !declared.detects_corruption {
+        lines.push((
+            "not tested",
+            "flipped bits; if the store must notice them, declare `detects_corruption`".to_owned(),
+        ));
+    }
+    lines.extend(disk_mode_lines(details, is_whole));
+    lines.extend(evidence.warnings.iter().map(|(text, Warning { scenario, seed, .. })| {
+        (
+            "warning",
+            format!("{}; see `{} why {} --seed {seed}`", printable(text), results.command, scenario.name()),
+        )
+    }));
+    lines
+}
+
+/// Says with which simulated disk a Raft must pass to be safe on this store.
+fn disk_mode_lines(details: &StoreDetails, is_whole: bool) -> Vec<(&'static str, String)> {
+    let StoreDetails { evidence, cluster_disk, .. } = details;
+    let modes = [
+        (
+            evidence.partial_states,
+            "kept part of a write",
+            "with `atomic_writes = false` under [assume]",
+            cluster_disk.map(|disk| disk.partial_writes),
+        ),
+        (
+            evidence.reordered_states,
+            "kept a write without an earlier one",
+            "without `ordered_writes` under [assume]",
+            cluster_disk.map(|disk| disk.reordered_writes),
+        ),
+    ];
+    let lines =
+        modes.into_iter().filter(|(count, ..)| *count > 0).map(|(count, behaviour, setting, was_tested)| {
+            let fact = format!("the store {behaviour} in {}", pluralize(count, "crash state"));
+            match was_tested {
+                Some(true) => ("disk mode", format!("{fact}; the Raft ran {setting}, as it must")),
+                Some(false) => ("not tested", format!("the Raft on this store: {fact}, so test {setting}")),
+                None => ("disk mode", format!("{fact}, so your Raft must pass {setting}")),
+            }
+        });
+    let mut lines = Vec::from_iter(lines);
+    if lines.is_empty() && is_whole {
+        lines.push((
+            "disk mode",
+            "the store kept only whole writes, in order, so the default suits your Raft".to_owned(),
+        ));
+    }
+    lines
+}
