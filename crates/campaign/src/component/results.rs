@@ -82,7 +82,8 @@ pub struct ComponentFailure {
     pub reproduces: bool,
     /// The example's file, if it could be written.
     pub capsule: Option<String>,
-    /// Of two examples, the one with the lower rank is kept. For a store, it is the position of the crash model.
+    /// Of two examples, the one with the lower rank is kept. For a store, it grows with the crash model, and
+    /// is 0 if the failure needs no fault.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub rank: u8,
     /// For a store: the weakest crash model that fails, with its description.

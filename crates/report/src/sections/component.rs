@@ -26,17 +26,25 @@ const MAX_ROWS_PER_FACT: usize = 4;
 /// The failures of a campaign, worst last. Symptoms with the same likely cause count as one failure.
 pub(crate) fn distinct_failures(results: &ComponentResults) -> Vec<ComponentFailure> {
     let mut failures = results.failures.clone();
+    // One run of a store can show a bug in several ways, even with different properties.
+    let is_store = results.kind() == ComponentKind::Store;
     let identity = |failure: &ComponentFailure| {
         let cause = failure.explanation.cause.as_ref().unwrap_or(&failure.symptom);
-        (failure.property.clone(), cause.clone())
+        ((!is_store).then(|| failure.property.clone()), cause.clone())
     };
-    failures.sort_by_key(|failure| (identity(failure), failure.rank, failure.steps, Reverse(failure.runs)));
+    failures.sort_by_key(|failure| {
+        (identity(failure), Reverse(severity(failure)), failure.rank, failure.steps, Reverse(failure.runs))
+    });
     failures.dedup_by(|later, first| {
         let is_same = identity(later) == identity(first);
-        first.runs = first.runs.saturating_add(if is_same { later.runs } else { 0 });
+        if is_same {
+            first.runs =
+                if is_store { first.runs.max(later.runs) } else { first.runs.saturating_add(later.runs) };
+        }
         is_same
     });
-    failures.sort_by_key(|failure| (failure.reproduces, severity(failure), failure.runs));
+    // A store's failure without any fault must be fixed first, and may explain the others.
+    failures.sort_by_key(|failure| (failure.reproduces, failure.rank == 0, severity(failure), failure.runs));
     failures
 }
 
@@ -67,7 +75,8 @@ pub(crate) fn failure_sections(results: &ComponentResults, verbose: bool) -> Vec
         };
         lines.into_iter().for_each(|line| _ = text.append(detail_line(line)));
         text.append(replay_line(&rerun_command(&results.command, subcommand, failure)));
-        (severity(failure), text)
+        // The sections of all failures are sorted by severity, which must not move the explained one up.
+        (failures[..=position].iter().map(severity).max().unwrap_or(Severity::Panic), text)
     };
     failures.iter().enumerate().map(section).collect()
 }

@@ -2,15 +2,14 @@
 
 use std::sync::OnceLock;
 
-/// The last two show only on file systems that are weaker than ext4 and XFS, or after a kill.
-pub(crate) const BUGS: [&str; 20] = [
+/// The last two cause only warnings.
+pub(crate) const BUGS: [&str; 19] = [
     "no-fsync",
     "unflushed-buffer",
     "background-fsync",
     "no-checksum",
     "refuses-torn-tail",
     "keeps-torn-tail",
-    "recovery-not-synced",
     "truncation-not-synced",
     "truncation-in-memory",
     "vote-in-place",
@@ -22,7 +21,7 @@ pub(crate) const BUGS: [&str; 20] = [
     "retries-fsync",
     "ignores-short-write",
     "drops-corrupt-entries",
-    "no-folder-fsync-after-create",
+    "no-folder-fsync-after-compaction",
     "loaded-data-not-synced",
 ];
 

@@ -69,7 +69,8 @@ impl Wal {
             file.sync_data()?;
         }
         fs::rename(temporary, self.dir.join(name))?;
-        if !has_bug("no-folder-fsync-after-rename") {
+        let skips_fsync = name == "log" && has_bug("no-folder-fsync-after-compaction");
+        if !skips_fsync && !has_bug("no-folder-fsync-after-rename") {
             self.sync_folder()?;
         }
         Ok(file)
@@ -106,12 +107,12 @@ impl Store for Wal {
             sync_threads: Vec::new(),
         };
         if bytes.as_ref().is_some_and(|bytes| bytes.len() as u64 > wal.len()) && !has_bug("keeps-torn-tail") {
-            wal.cut_file(!has_bug("recovery-not-synced"))?;
+            wal.cut_file(true)?;
         } else if !has_bug("loaded-data-not-synced") {
             // After a kill, what was read may be only in the page cache.
             wal.file.get_ref().sync_data()?;
         }
-        if !has_bug(if bytes.is_some() { "loaded-data-not-synced" } else { "no-folder-fsync-after-create" }) {
+        if bytes.is_none() || !has_bug("loaded-data-not-synced") {
             wal.sync_folder()?;
         }
         Ok((wal, loaded))

@@ -84,15 +84,38 @@ impl<'a> CrashPoint<'a> {
         (image, real_loss)
     }
 
+    /// Returns true if a power failure at this point could lose something.
+    pub(crate) fn has_unsynced_changes(&self) -> bool {
+        self.changes.iter().any(|timed| timed.is_visible() && !timed.is_durable(self.point, Model::Order))
+    }
+
+    /// Returns true if a loss has a page, but not a page of the same file that was written after it.
+    pub(crate) fn keeps_later_page(&self, loss: &Loss) -> bool {
+        let Some((first, (inode, _))) =
+            loss.keys().find_map(|position| Some((*position, self.changes[*position].page_id()?)))
+        else {
+            return false;
+        };
+        let is_kept_page = |position: &usize| {
+            self.changes[*position].page_id().is_some_and(|(other, _)| other == inode)
+                && loss.get(position) != Some(&WHOLE)
+        };
+        (first..self.changes.len()).any(|position| is_kept_page(&position))
+    }
+
     /// Losses that need this model, the smallest first. Where there are many of a kind, draws `limit`.
     pub(crate) fn losses(&self, limit: usize, random: &mut Random) -> Vec<Loss> {
         match self.model {
             Model::Kill => vec![Loss::new()],
             _ if self.unsynced.is_empty() => Vec::new(),
             Model::Order => {
-                let starts =
-                    self.sample(limit, random, TimedChange::is_visible).into_iter().chain([self.unsynced[0]]);
-                starts.map(|start| self.lose(|position, _| position >= start)).collect()
+                let mut starts = self.sample(limit, random, TimedChange::is_visible);
+                starts.push(self.unsynced[0]);
+                // The loss of whole calls is the easiest to understand, so it comes first.
+                starts.sort_by_key(|start| {
+                    *start > 0 && self.changes[start - 1].event == self.changes[*start].event
+                });
+                starts.into_iter().map(|start| self.lose(|position, _| position >= start)).collect()
             }
             Model::Pages => {
                 let singles = self.sample(limit, random, |timed| {

@@ -2,7 +2,7 @@
 
 use crate::disk::Model;
 use crate::disk::image::Change;
-use crate::disk::timeline::{Flush, TimedChange};
+use crate::disk::timeline::TimedChange;
 use crate::engine::failure::{Failure, Symptom};
 use crate::engine::host::{Event, Fault};
 use crate::engine::session::{Crash, Session};
@@ -31,7 +31,7 @@ const BUFFERED_WRITE: Diagnosis = (
 );
 const INCOMPLETE_UPDATE: Diagnosis = (
     "recovery does not handle an update that is half done",
-    "Write a new file and rename it, or finish the update at startup.",
+    "Make the update atomic, or finish or undo it at startup.",
 );
 const INCOMPLETE_CREATION: Diagnosis = (
     "a crash during creation leaves an invalid file",
@@ -49,8 +49,8 @@ const UNSYNCED_SIZE: Diagnosis =
     ("later writes depend on a new size that is not durable", "Fsync the file after extending it.");
 const EARLY_RENAME: Diagnosis =
     ("a file is renamed before its data is durable", "Fsync the file before the rename.");
-const EARLY_RESPONSE: Diagnosis = ("`sync` returns before its fsync", "Wait for the thread that syncs.");
-const MISSING_SYNC: Diagnosis = ("a write is not fsynced", "Fsync the file before `sync` returns.");
+const MISSING_SYNC: Diagnosis =
+    ("a write is not fsynced before `sync` returns", "Fsync its file, and wait for the result.");
 const REJECTED_TORN_WRITE: Diagnosis = (
     "recovery rejects a write that was torn before its fsync",
     "Any of its pages can be missing; discard it.",
@@ -103,21 +103,11 @@ fn is_idle(session: &Session, point: usize) -> bool {
 
 fn diagnose_loss(failure: &Failure, lost: &TimedChange) -> Diagnosis {
     let Failure { session, crash, violation, .. } = failure;
-    let later_operations = |end| {
-        session.operations(end).filter(|(event, _)| *event > lost.event).map(|(_, operation)| operation)
-    };
     let requests_since =
         &session.history.requests[session.answered(lost.event)..session.answered(crash.point)];
     let was_promised = requests_since.contains(&Request::Sync);
-    let is_renamed =
-        later_operations(crash.point).any(|later| later.call == "rename" && later.inode == lost.file());
-    // An fsync before the next response belongs to the request that was already answered.
-    let next_response = session
-        .events(session.end())
-        .find(|(number, event)| *number >= crash.point && matches!(event, Event::Response));
-    let is_synced_late = later_operations(next_response.map_or(session.end(), |(number, _)| number))
-        .any(|later| matches!(later.flush, Some(Flush::One { inode, .. }) if Some(inode) == lost.file()))
-        && session.request_at(crash.point).is_some_and(|request| *request != Request::Close);
+    let is_renamed = (session.operations(crash.point))
+        .any(|(event, later)| event > lost.event && later.call == "rename" && later.inode == lost.file());
     match (&lost.change, violation.symptom) {
         (Change::Names(_), _) => UNSYNCED_NAME,
         (Change::Resize(inode, size), _) => {
@@ -125,7 +115,6 @@ fn diagnose_loss(failure: &Failure, lost: &TimedChange) -> Diagnosis {
             if *size < old_size { UNSYNCED_TRUNCATION } else { UNSYNCED_SIZE }
         }
         _ if is_renamed => EARLY_RENAME,
-        _ if was_promised && is_synced_late => EARLY_RESPONSE,
         _ if was_promised => MISSING_SYNC,
         (_, Symptom::LaterWritesLost | Symptom::RejectsWrites) => LEFTOVER_DATA,
         (_, Symptom::DoesNotOpen | Symptom::RequestFails) => REJECTED_TORN_WRITE,

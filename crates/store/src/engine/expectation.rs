@@ -10,17 +10,21 @@ use crate::protocol::{Declarations, Entry, Loaded, Part};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 
-/// An entry or a snapshot: its index, its term, and a hash of its data.
+/// An entry or a snapshot: its index, its term, and the length and a hash of its data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct EntryId(pub(crate) u64, pub(crate) u64, pub(crate) u32);
+pub(crate) struct EntryId(u64, u64, u32, u32);
 
 impl EntryId {
     pub(crate) fn of(entry: &Entry) -> Self {
-        Self(entry.index, entry.term, hash_bytes(entry.data.as_bytes()) as u32)
+        Self(entry.index, entry.term, entry.data.len() as u32, hash_bytes(entry.data.as_bytes()) as u32)
     }
 
     pub(crate) fn index(self) -> u64 {
         self.0
+    }
+
+    pub(crate) fn len(self) -> u32 {
+        self.2
     }
 
     pub(crate) fn term(self) -> u64 {
@@ -132,7 +136,7 @@ impl Expectation<'_> {
         Ok(irregularity)
     }
 
-    fn has_written(&self, entry: EntryId) -> bool {
+    pub(crate) fn has_written(&self, entry: EntryId) -> bool {
         self.states.iter().rev().any(|state| state.log.binary_search(&entry).is_ok())
     }
 
@@ -143,23 +147,12 @@ impl Expectation<'_> {
             (Part::Snapshot, _) => {
                 let is_lost = was_written || loaded.snapshot == EntryId::default();
                 let symptom = if is_lost { Symptom::SnapshotLost } else { Symptom::SnapshotCorrupt };
-                let mut violation = self.comparison(symptom, part, loaded, &snapshot_text);
-                violation
-                    .facts
-                    .extend((!is_lost).then(|| "this snapshot, or its data, was never written".to_owned()));
-                violation
+                self.comparison(symptom, part, loaded, &snapshot_text)
             }
             (Part::Log, _) => {
-                let unknown_entry = loaded.log.iter().find(|entry| !self.has_written(**entry));
-                let symptom =
-                    unknown_entry.map_or_else(|| self.log_symptom(loaded, floor), |_| Symptom::EntryCorrupt);
-                let mut violation =
-                    self.comparison(symptom, part, loaded, &|state| log_text(state.log_after(floor)));
-                let note = |entry: &EntryId| {
-                    format!("entry {}, or its data, was never written", log_text(&[*entry]))
-                };
-                violation.facts.extend(unknown_entry.map(note));
-                violation
+                let is_intact = loaded.log.iter().all(|entry| self.has_written(*entry));
+                let symptom = if is_intact { self.log_symptom(loaded, floor) } else { Symptom::EntryCorrupt };
+                self.comparison(symptom, part, loaded, &|state| log_text(state.log_after(floor)))
             }
         }
     }

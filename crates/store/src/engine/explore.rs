@@ -22,6 +22,20 @@ const MAX_LOST_PROCESSES: u32 = 20;
 /// The number of times that a saved script runs if its recordings differ, as they do with threads.
 const MAX_ATTEMPTS: u32 = 4;
 
+/// What a first crash leaves for the recovery to get wrong.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CrashClass {
+    /// Data is missing in front of newer data.
+    Hole,
+    /// The store can read data that is not durable.
+    UnsyncedKill,
+    Other,
+}
+
+/// The classes from which first crashes are drawn in turn.
+const CLASS_ROTATION: [CrashClass; 4] =
+    [CrashClass::Hole, CrashClass::UnsyncedKill, CrashClass::Other, CrashClass::Hole];
+
 /// How much of a script's crash states to try.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Effort {
@@ -215,6 +229,10 @@ impl<'a> Explorer<'a> {
                 violation,
                 false,
             )?;
+            // Without any fault, the crash states would mostly show the same error again.
+            if session.restart.is_none() && fault.is_none() {
+                return Err(Stop::Done);
+            }
             self.count_lost_process(Some(error.kind))?;
         }
         Ok(session)
@@ -276,15 +294,32 @@ impl<'a> Explorer<'a> {
                 let crash_point = CrashPoint::new(&session.timeline, point, model);
                 for loss in crash_point.losses(self.effort.losses, &mut self.random) {
                     let (image, loss) = crash_point.image(&loss);
-                    // A torn state leaves the most for a recovery to get wrong, so those are drawn more often.
-                    let priority = self.random.next_u64() / if model >= Model::Pages { 2 } else { 1 };
-                    candidates.entry(image.fingerprint()).or_insert((priority, Crash { point, model, loss }));
+                    let class = match model {
+                        Model::Kill if crash_point.has_unsynced_changes() => CrashClass::UnsyncedKill,
+                        Model::Pages | Model::Sectors if crash_point.keeps_later_page(&loss) => {
+                            CrashClass::Hole
+                        }
+                        Model::Kill | Model::Order | Model::Pages | Model::Sectors | Model::Posix => {
+                            CrashClass::Other
+                        }
+                    };
+                    // Equal files differ after a kill if some of them are not yet durable.
+                    let key = (image.fingerprint(), class == CrashClass::UnsyncedKill);
+                    candidates.entry(key).or_insert((
+                        self.random.next_u64(),
+                        class,
+                        Crash { point, model, loss },
+                    ));
                 }
             }
         }
         let mut candidates = Vec::from_iter(candidates.into_values());
-        candidates.sort_by_key(|(priority, _)| *priority);
-        for (_, crash) in candidates.into_iter().take(self.effort.restarts) {
+        candidates.sort_by_key(|(priority, ..)| *priority);
+        for wanted_class in
+            CLASS_ROTATION.into_iter().cycle().take(self.effort.restarts.min(candidates.len()))
+        {
+            let position = candidates.iter().position(|(_, class, _)| *class == wanted_class);
+            let (.., crash) = candidates.remove(position.unwrap_or(0));
             let (image, expectation) = (session.image(&crash), session.expectation(crash.point));
             // Compacting after a snapshot that is only in the page cache would be the workload's own fault.
             let synced_snapshot = expectation.states[expectation.oldest[Part::Snapshot as usize]].snapshot;

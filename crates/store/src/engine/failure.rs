@@ -174,8 +174,7 @@ impl Failure {
     /// Returns true if the store cannot even be created.
     #[must_use]
     pub fn is_at_first_open(&self) -> bool {
-        let is_plain = self.session.restart.is_none() && self.session.fault.is_none();
-        is_plain && self.violation.symptom == Symptom::RequestFails && self.is_during_creation()
+        self.needs_no_fault() && self.is_during_creation()
     }
 
     /// Returns true if the crash came before the store's first `open` was answered.
@@ -186,31 +185,52 @@ impl Failure {
     }
 
     fn trigger(&self) -> &'static str {
-        let is_crash_free = self.violation.symptom == Symptom::RequestFails && self.session.restart.is_none();
         match (self.session.fault, self.model()) {
             _ if self.flip.is_some() => "after a flipped bit",
             _ if self.loses_only_loaded_data => "after a kill and a power failure",
             (Some(Fault::FailedSync(_)), _) => "after a failed fsync",
             (Some(Fault::FullDisk(_)), _) => "after a full disk",
-            (None, _) if is_crash_free => "without any fault",
+            (None, _) if self.needs_no_fault() => "without any fault",
             (None, Model::Kill) => "after a kill",
             (None, Model::Order | Model::Pages | Model::Sectors) => "after a power failure",
             (None, Model::Posix) => "on a strict POSIX file system",
         }
     }
 
+    fn symptom_text(&self) -> String {
+        let name = self.violation.symptom.name();
+        if name.starts_with("store") && self.is_during_creation() {
+            format!("new {name}")
+        } else {
+            name.to_owned()
+        }
+    }
+
     /// What went wrong after which fault. Failures are grouped by it.
     #[must_use]
     pub fn heading(&self) -> String {
-        let is_new = self.violation.symptom != Symptom::RequestFails && self.is_during_creation();
-        let new = if is_new && self.violation.symptom.name().starts_with("store") { "new " } else { "" };
-        format!("{new}{} {}", self.violation.symptom.name(), self.trigger())
+        format!("{} {}", self.symptom_text(), self.trigger())
+    }
+
+    /// Orders failures by how little they need: no fault at all, and then each model.
+    #[must_use]
+    pub fn rank(&self) -> u8 {
+        if self.needs_no_fault() { 0 } else { 1 + self.model() as u8 }
+    }
+
+    fn needs_no_fault(&self) -> bool {
+        self.violation.symptom == Symptom::RequestFails
+            && self.session.restart.is_none()
+            && self.session.fault.is_none()
     }
 
     /// The text by which a known failure matches.
     #[must_use]
     pub fn cause(&self) -> String {
-        let error = self.violation.error_summary().map(|summary| format!(": {summary}"));
-        format!("{CAUSE_PREFIX}{}{}", self.heading(), error.unwrap_or_default())
+        match self.violation.error_summary().filter(|_| !self.is_warning()) {
+            // The message tells bugs apart better than the fault does.
+            Some(summary) => format!("{CAUSE_PREFIX}{}: {summary}", self.symptom_text()),
+            None => format!("{CAUSE_PREFIX}{}", self.heading()),
+        }
     }
 }

@@ -166,13 +166,13 @@ impl History {
                 if let Some(last) = entry_at(index).filter(|_| index > old_index) {
                     let kept_from = index.saturating_sub((*keep).into());
                     let compact_to = entry_at(kept_from).filter(|_| kept_from > old_index);
-                    self.snapshot(last.index(), last.term(), *size, compact_to.unwrap_or(last));
+                    self.snapshot(last.index(), last.term(), *size, compact_to);
                 }
             }
             Step::Install { size, ahead } => {
                 self.enter_term();
                 let (index, term) = (self.last_index() + 1 + u64::from(*ahead), self.state.vote.0);
-                self.snapshot(index, term, *size, EntryId(index, term, 0));
+                self.snapshot(index, term, *size, None);
             }
             Step::Sync => self.sync(),
         }
@@ -223,14 +223,15 @@ impl History {
         self.write(Part::Log, Request::Append { entries });
     }
 
-    fn snapshot(&mut self, index: u64, term: u64, size: u32, compact_to: EntryId) {
+    /// Compacts up to the snapshot, unless `compact_to` is an earlier entry.
+    fn snapshot(&mut self, index: u64, term: u64, size: u32, compact_to: Option<EntryId>) {
         self.sync();
         let snapshot = new_entry(!self.seed, index, term, size);
         self.state.snapshot = EntryId::of(&snapshot);
         self.note_state(false);
         self.write(Part::Snapshot, Request::Snapshot { snapshot });
         self.sync();
-        self.compact(compact_to);
+        self.compact(compact_to.unwrap_or(self.state.snapshot));
     }
 
     fn compact(&mut self, last: EntryId) {

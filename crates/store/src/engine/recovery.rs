@@ -1,16 +1,19 @@
 //! Has the store open one crashed folder, and checks that it can then be used.
 
 use crate::disk::image::Image;
-use crate::engine::expectation::{Expectation, Irregularity, State};
+use crate::engine::expectation::{EntryId, Expectation, Irregularity, State};
 use crate::engine::failure::{Symptom, Violation};
 use crate::engine::history::History;
 use crate::engine::host::{Aborted, ErrorKind, Host, StoreError};
-use crate::engine::script::Step;
-use crate::protocol::{Declarations, Part, Request};
+use crate::engine::script::{MAX_SIZE, Step};
+use crate::protocol::{Declarations, Entry, Loaded, Part, Request};
 use serde::{Deserialize, Serialize};
 
 /// The size of the entry and of the snapshot that are written after a recovery.
 const FOLLOW_UP_BYTES: u32 = 20;
+
+/// The max number of characters that are quoted from corrupt data.
+const MAX_QUOTED_CHARS: usize = 28;
 
 /// What is written after a recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +42,8 @@ pub(crate) struct Recovery {
     /// How the writes after the recovery failed.
     follow_up_violation: Option<Violation>,
     may_refuse: bool,
+    /// A description of the first loaded data that was never written.
+    corruption_note: Option<String>,
 }
 
 impl Recovery {
@@ -48,7 +53,12 @@ impl Recovery {
         expectation: &Expectation<'_>,
         follow_up: FollowUp,
     ) -> Result<Self, Aborted> {
-        let loaded = host.open(image)?.map(|loaded| State::of(&loaded));
+        let response = host.open(image)?;
+        let loaded = response.as_ref().map(State::of).map_err(StoreError::clone);
+        let corruption_note = response
+            .ok()
+            .zip(loaded.as_ref().ok())
+            .and_then(|(response, state)| describe_corruption(&response, state, expectation));
         let may_refuse = follow_up == FollowUp::Nothing;
         let follow_up_violation = match &loaded {
             Ok(state) if !may_refuse && expectation.judge(state, host.declarations()).is_ok() => {
@@ -57,7 +67,7 @@ impl Recovery {
             Ok(_) => host.send(&[Request::Close]).map(|_| None)?,
             Err(_) => None,
         };
-        Ok(Self { loaded, follow_up_violation, may_refuse })
+        Ok(Self { loaded, follow_up_violation, may_refuse, corruption_note })
     }
 
     /// Judges the recovery. One folder can be right after one crash, and wrong after a later one.
@@ -68,7 +78,12 @@ impl Recovery {
     ) -> Result<Irregularity, Violation> {
         match &self.loaded {
             Ok(state) => {
-                let irregularity = expectation.judge(state, declared)?;
+                let irregularity = expectation.judge(state, declared).map_err(|mut violation| {
+                    let is_corrupt =
+                        matches!(violation.symptom, Symptom::EntryCorrupt | Symptom::SnapshotCorrupt);
+                    violation.facts.extend(self.corruption_note.clone().filter(|_| is_corrupt));
+                    violation
+                })?;
                 self.follow_up_violation.clone().map_or(Ok(irregularity), Err)
             }
             Err(error) if self.may_refuse && matches!(error.kind, ErrorKind::Reported | ErrorKind::Exit) => {
@@ -87,6 +102,29 @@ impl Recovery {
     }
 }
 
+fn describe_corruption(loaded: &Loaded, state: &State, expectation: &Expectation<'_>) -> Option<String> {
+    let is_known_snapshot = expectation.states.iter().any(|written| written.snapshot == state.snapshot);
+    let (noun, Entry { index, term, data }) = match loaded.snapshot.as_ref().filter(|_| !is_known_snapshot) {
+        Some(snapshot) => ("snapshot", snapshot),
+        None => ("entry", &loaded.log[state.log.iter().position(|entry| !expectation.has_written(*entry))?]),
+    };
+    let versions = expectation.states.iter().flat_map(|state| match noun {
+        "snapshot" => std::slice::from_ref(&state.snapshot),
+        _ => &state.log,
+    });
+    let original = versions.copied().find(|id: &EntryId| (id.index(), id.term()) == (*index, *term));
+    let start = data.chars().take(MAX_QUOTED_CHARS).collect::<String>();
+    let problem = match (original.map(EntryId::len), data.find("\0\0\0\0")) {
+        (None, _) => "was never written".to_owned(),
+        (Some(len), _) if len as usize != data.len() => {
+            format!("has {} bytes instead of {len}: {start:?}", data.len())
+        }
+        (Some(_), Some(offset)) => format!("has other data, with zeros from byte {offset}"),
+        (Some(_), None) => format!("has other data: {start:?}"),
+    };
+    Some(format!("{noun} {index}:{term} {problem}"))
+}
+
 /// Writes to the recovered store, closes it, and checks what it loads next.
 fn write_again(
     host: &mut dyn Host,
@@ -95,13 +133,22 @@ fn write_again(
     follow_up: FollowUp,
 ) -> Result<Option<Violation>, Aborted> {
     let declared = host.declarations();
-    let mut steps =
-        vec![Step::Append { sizes: vec![FOLLOW_UP_BYTES; 1 + usize::from(follow_up == FollowUp::Snapshot)] }];
-    steps.extend((follow_up == FollowUp::Snapshot).then_some(Step::Snapshot {
-        size: FOLLOW_UP_BYTES,
-        back: 1,
-        keep: 0,
-    }));
+    // An entry with the size of the first lost one ends where the next lost one begins, if that is still there.
+    let next_index =
+        loaded.log.last().map_or(0, |entry| entry.index()).max(loaded.snapshot.index()).saturating_add(1);
+    let lost_entry = expectation
+        .states
+        .iter()
+        .rev()
+        .flat_map(|state| &state.log)
+        .find(|entry| entry.index() == next_index);
+    let mut steps = vec![Step::Append {
+        sizes: vec![lost_entry.map_or(FOLLOW_UP_BYTES, |entry| entry.len().min(MAX_SIZE))],
+    }];
+    if follow_up == FollowUp::Snapshot {
+        let size = FOLLOW_UP_BYTES;
+        steps.extend([Step::Append { sizes: vec![size] }, Step::Snapshot { size, back: 1, keep: 0 }]);
+    }
     steps.push(Step::Sync);
     // Only the newest state is needed, for its term. Copying all would cost more than the requests.
     let before =

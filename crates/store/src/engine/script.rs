@@ -8,18 +8,19 @@ use serde::{Deserialize, Serialize};
 use whitewater_machine::Random;
 use whitewater_machine::internal::{decimal, mix, seeded_random};
 
-/// The sizes of entries and snapshots: empty, and on each side of a sector and of a page.
-const SIZES: [u32; 7] = [0, 16, 100, 700, 1_500, 3_000, 6_000];
+/// The sizes of entries and snapshots: empty, and on each side of a sector and of a page. Large ones are
+/// more likely, because only a write of several pages can lose its middle.
+const SIZES: [u32; 9] = [0, 16, 100, 700, 1_500, 3_000, 3_000, 6_000, 6_000];
 
 /// With small entries, a flipped bit often hits a header or a checksum.
 const SMALL_SIZES: [u32; 2] = [4, 24];
 
 /// The limits for a capsule that was edited by hand.
-const MAX_SIZE: u32 = 1 << 20;
+pub(crate) const MAX_SIZE: u32 = 1 << 20;
 const MAX_STEPS: usize = 1_000;
 
 const MAX_BATCH_LEN: u64 = 4;
-const MAX_REPLACED_ENTRIES: u64 = 6;
+const MAX_REPLACED_ENTRIES: u64 = 8;
 
 /// The max distance of a snapshot from the end of the log, and of a compaction from its snapshot.
 const MAX_SNAPSHOT_DISTANCE: u64 = 3;
@@ -178,7 +179,10 @@ impl Generator<'_> {
                 1 | 2 => (Part::Vote, Step::Vote),
                 3..=5 => {
                     let count = 1 + self.random.below(MAX_REPLACED_ENTRIES) as u32;
-                    (Part::Log, Step::Replace { count, sizes: self.batch() })
+                    let mut sizes = self.batch();
+                    // A short replacement leaves most of the old records uncovered.
+                    sizes.truncate(self.random.pick(&[1, sizes.len()]));
+                    (Part::Log, Step::Replace { count, sizes })
                 }
                 6 | 7 => {
                     let (back, keep) = (self.distance(), self.random.pick(&[0, 0, 1, 2]));

@@ -239,10 +239,13 @@ fn simplifications(step: &Step) -> Vec<Step> {
             others.into_iter().chain(smaller).collect()
         }
         Step::Snapshot { size, back, keep } => vec![
+            Step::Sync,
             Step::Snapshot { size, back: 0, keep: 0 },
             Step::Snapshot { size: SMALL_SIZE.min(size), back, keep },
         ],
-        Step::Install { size, .. } => vec![Step::Install { size: SMALL_SIZE.min(size), ahead: 0 }],
+        Step::Install { size, .. } => {
+            vec![Step::Sync, Step::Install { size: SMALL_SIZE.min(size), ahead: 0 }]
+        }
         Step::Term | Step::Vote | Step::Sync => Vec::new(),
     }
 }

@@ -68,7 +68,7 @@ impl Component for StoreTarget<'_> {
             causes: vec![cause_of(&failure)],
             // One bug can have many error messages, so they are not part of the group's name.
             group: failure.heading(),
-            rank: failure.model() as u8,
+            rank: failure.rank(),
             example: Example::new(failure, scenario, seed, None),
         };
         RunOutcome {

@@ -70,27 +70,25 @@ fn disk_mode_lines(details: &StoreDetails, is_whole: bool) -> Vec<(&'static str,
     let modes = [
         (
             evidence.partial_states,
-            "kept part of a write",
+            "keep part of a write",
             "with `atomic_writes = false` under [assume]",
             cluster_disk.map(|disk| disk.partial_writes),
         ),
         (
             evidence.reordered_states,
-            "kept a write without an earlier one",
+            "reorder unsynced writes",
             "without `ordered_writes` under [assume]",
             cluster_disk.map(|disk| disk.reordered_writes),
         ),
     ];
-    let lines =
-        modes.into_iter().filter(|(count, ..)| *count > 0).map(|(count, behaviour, setting, was_tested)| {
-            let fact = format!("the store {behaviour} in {}", pluralize(count, "crash state"));
-            match was_tested {
-                Some(true) => ("disk mode", format!("{fact}; the Raft ran {setting}, as it must")),
-                Some(false) => ("not tested", format!("the Raft on this store: {fact}, so test {setting}")),
-                None => ("disk mode", format!("{fact}, so your Raft must pass {setting}")),
-            }
-        });
-    let mut lines = Vec::from_iter(lines);
+    let line = |(_, behaviour, setting, was_tested)| match was_tested {
+        Some(true) => ("disk mode", format!("the store can {behaviour}, and the Raft ran {setting}")),
+        Some(false) => {
+            ("not tested", format!("the Raft on this store, which can {behaviour}; test {setting}"))
+        }
+        None => ("disk mode", format!("the store can {behaviour}, so your Raft must pass {setting}")),
+    };
+    let mut lines = Vec::from_iter(modes.into_iter().filter(|(count, ..)| *count > 0).map(line));
     if lines.is_empty() && is_whole {
         lines.push((
             "disk mode",
