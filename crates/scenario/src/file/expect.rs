@@ -110,9 +110,7 @@ impl Expectation {
     pub(crate) fn to_timeline_entry(&self) -> Option<TimelineEntry> {
         let (quantifier, condition) = self.quantifier_and_condition().filter(|_| self.resolve().is_none())?;
         let expectation = Some((quantifier, condition.parsed_condition().clone()));
-        let action =
-            AnnotatedAction { action: Action::Nothing, id: None, trigger_condition: None, expectation }
-                .into_action();
+        let action = AnnotatedAction { expectation, ..AnnotatedAction::new(Action::Nothing) }.into_action();
         Some(TimelineEntry { due: Trigger::At(0), act: action, lasts: None, standing: false, note: None })
     }
 

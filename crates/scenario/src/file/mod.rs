@@ -212,6 +212,9 @@ pub(crate) struct DiskSpec {
     /// Which unsynced writes survive a crash. Default: `"some"`.
     #[serde(default)]
     pub(crate) crash_leaves: CrashMode,
+    /// Whether a crash may keep part of a write. Default: `false`.
+    #[serde(default)]
+    pub(crate) partial_writes: bool,
 }
 
 /// Which unsynced writes survive a crash.

@@ -14,6 +14,7 @@ use crate::file::{
     ChaosSpec, ClockSpec, CrashMode, FaultChoice, InitialStateSpec, LinkOverride, NetworkSpec, ScenarioFile,
     SeedMode, TimelineEntrySpec,
 };
+use crate::model::annotations::set_partial_writes;
 use crate::model::plan;
 use crate::model::plan::{
     AnnotatedAction, ChaosTrigger, ClockPlan, DiskPlan, InitialState, LinkPlan, NetworkPlan, Plan,
@@ -98,6 +99,7 @@ impl ScenarioFile {
         };
         plan.timeline.extend(self.expect.iter().filter_map(Expectation::to_timeline_entry));
         plan.drawn = std::mem::replace(sampler, Sampler::new(seed)).into_sampled_values();
+        set_partial_writes(&mut plan, self.disk.partial_writes);
         plan
     }
 
@@ -263,9 +265,12 @@ impl TimelineEntrySpec {
             .as_ref()
             .map_or(plan::Action::Nothing, |action| action.resolve(sampler, &path.field("do")));
         let condition = self.when.as_ref().and_then(ConditionSpec::extended_condition);
-        let action =
-            AnnotatedAction { action, id: self.id.clone(), trigger_condition: condition, expectation: None }
-                .into_action();
+        let action = AnnotatedAction {
+            id: self.id.clone(),
+            trigger_condition: condition,
+            ..AnnotatedAction::new(action)
+        }
+        .into_action();
         TimelineEntry {
             due: trigger,
             act: action,
@@ -298,10 +303,8 @@ impl ChaosSpec {
         if let Some(condition) = self.when.as_ref().and_then(ConditionSpec::extended_condition) {
             for plan::FaultChoice { act: action, .. } in &mut fault_choices {
                 *action = AnnotatedAction {
-                    action: action.clone(),
-                    id: None,
                     trigger_condition: Some(condition.clone()),
-                    expectation: None,
+                    ..AnnotatedAction::new(action.clone())
                 }
                 .into_action();
             }

@@ -1,16 +1,22 @@
-//! Reads and edits a plan's annotations: the trigger conditions, IDs and expectations that are
-//! attached to actions because the plan's own fields cannot represent them.
+//! Reads and edits a plan's annotations: the trigger conditions, IDs, expectations and settings that
+//! are attached to actions because the plan's own fields cannot represent them.
 
-use crate::model::plan::{Action, Chaos, ChaosTrigger, Expect, FaultChoice, Plan, Quantifier, TimelineEntry};
+use crate::model::plan::{
+    Action, AnnotatedAction, Chaos, ChaosTrigger, Expect, FaultChoice, Plan, Quantifier, TimelineEntry,
+    Trigger,
+};
 use crate::predicate::{Condition, StateDependencies};
 
-/// What a timeline entry holds: an action to run, or an expectation that is only stored there.
+/// What a timeline entry holds: an action to run, or an expectation or setting that is only stored there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DecodedEntry<'a> {
     /// A scripted action, such as a fault or a client request.
     Action(DecodedAction<'a>),
     /// An expectation that is stored in the timeline because [`Expect`] cannot represent its condition.
     Expectation(Quantifier, &'a Condition),
+    /// The setting `disk.partial_writes`, which is stored in the timeline because
+    /// [`DiskPlan`](crate::model::plan::DiskPlan) has no field for it.
+    PartialWrites,
 }
 
 /// A scripted action from a plan's timeline, separated from its annotations (ID and trigger
@@ -39,6 +45,7 @@ impl DecodedAction<'_> {
 pub fn timeline_entries(plan: &Plan) -> impl Iterator<Item = DecodedEntry<'_>> {
     plan.timeline.iter().enumerate().map(|(index, timeline_entry)| match timeline_entry.expectation() {
         Some((quantifier, condition)) => DecodedEntry::Expectation(*quantifier, condition),
+        None if timeline_entry.enables_partial_writes() => DecodedEntry::PartialWrites,
         None => DecodedEntry::Action(DecodedAction {
             index,
             action: timeline_entry.act.unannotated(),
@@ -52,7 +59,7 @@ pub fn timeline_entries(plan: &Plan) -> impl Iterator<Item = DecodedEntry<'_>> {
 pub fn timeline_actions(plan: &Plan) -> impl Iterator<Item = DecodedAction<'_>> {
     timeline_entries(plan).filter_map(|timeline_entry| match timeline_entry {
         DecodedEntry::Action(action) => Some(action),
-        DecodedEntry::Expectation(..) => None,
+        DecodedEntry::Expectation(..) | DecodedEntry::PartialWrites => None,
     })
 }
 
@@ -65,11 +72,29 @@ pub fn chaos_actions(plan: &Plan) -> impl Iterator<Item = (&FaultChoice, &Action
         .map(|fault_choice| (fault_choice, fault_choice.act.unannotated()))
 }
 
+/// Returns true if a crash may leave part of a disk record (`disk.partial_writes`).
+#[must_use]
+pub fn has_partial_writes(plan: &Plan) -> bool {
+    plan.timeline.iter().any(TimelineEntry::enables_partial_writes)
+}
+
+/// Turns `disk.partial_writes` on or off. Code that replaces a plan's timeline must set it again.
+pub fn set_partial_writes(plan: &mut Plan, is_enabled: bool) {
+    plan.timeline.retain(|timeline_entry| !timeline_entry.enables_partial_writes());
+    if is_enabled {
+        let setting =
+            AnnotatedAction { enables_partial_writes: true, ..AnnotatedAction::new(Action::Nothing) };
+        // The entry goes last, so that the actions keep their positions.
+        let (due, act) = (Trigger::At(0), setting.into_action());
+        plan.timeline.push(TimelineEntry { due, act, lasts: None, standing: false, note: None });
+    }
+}
+
 impl Plan {
     /// Iterates over the timeline entries that run an action, skipping those that only store an
-    /// expectation. Traces number the actions in this order.
+    /// expectation or a setting. Traces number the actions in this order.
     pub fn actions(&self) -> impl Iterator<Item = &TimelineEntry> {
-        self.timeline.iter().filter(|timeline_entry| timeline_entry.expectation().is_none())
+        self.timeline.iter().filter(|timeline_entry| timeline_entry.runs_action())
     }
 
     /// Iterates over the expectations that [`Expect`] cannot represent. A run's verdict lists their
@@ -106,11 +131,12 @@ impl Plan {
         self
     }
 
-    /// Removes all annotations (IDs, extended trigger conditions and expectations in the timeline). This
-    /// changes how the plan runs, so use it only after reading the annotations, or if the plan is not run.
+    /// Removes all annotations (IDs, extended trigger conditions, and expectations and settings in the
+    /// timeline). This changes how the plan runs, so use it only after reading the annotations, or if the
+    /// plan is not run.
     #[must_use]
     pub fn without_annotations(mut self) -> Self {
-        self.timeline.retain(|timeline_entry| timeline_entry.expectation().is_none());
+        self.timeline.retain(TimelineEntry::runs_action);
         self.actions_mut()
             .filter(|action| action.as_annotated_action().is_some())
             .for_each(|action| *action = action.unannotated().clone());
@@ -164,6 +190,14 @@ impl TimelineEntry {
     pub fn trigger(&self) -> Option<Condition> {
         let (predicate, _) = self.due.condition()?;
         attached_trigger_condition(&self.act).or_else(|| Some(predicate.clone().into()))
+    }
+
+    fn runs_action(&self) -> bool {
+        !self.act.as_annotated_action().is_some_and(AnnotatedAction::is_placeholder)
+    }
+
+    fn enables_partial_writes(&self) -> bool {
+        self.act.as_annotated_action().is_some_and(|annotated_action| annotated_action.enables_partial_writes)
     }
 
     fn expectation(&self) -> Option<&(Quantifier, Condition)> {
@@ -232,6 +266,22 @@ mod tests {
         };
         assert_eq!(condition.to_string(), "logs equal");
         assert_eq!(Vec::from_iter(timeline_actions(&plan).map(|action| action.index)), [1, 2, 3]);
+    }
+
+    #[test]
+    fn partial_writes_setting_is_not_an_action_and_survives_a_round_trip() {
+        let original_plan = plan_with_annotations();
+        let mut plan = original_plan.clone();
+        set_partial_writes(&mut plan, true);
+        assert!(has_partial_writes(&plan) && !has_partial_writes(&original_plan));
+        assert!(plan.actions().eq(original_plan.actions()));
+        assert!(timeline_actions(&plan).eq(timeline_actions(&original_plan)));
+        assert!(has_partial_writes(&plan.clone().without_expectations()));
+        let text = Scenario::format_plan(&plan, None, "A.");
+        assert!(text.contains(r#""disk": { "partial_writes": true }"#), "{text}");
+        assert_eq!(Scenario::parse("a.json", &text).expect("the scenario is valid").plan(1), plan);
+        set_partial_writes(&mut plan, false);
+        assert_eq!(plan, original_plan);
     }
 
     #[test]

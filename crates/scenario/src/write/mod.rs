@@ -11,7 +11,7 @@ use crate::file::exemptions::write_exemptions;
 use crate::file::to_json::{duration_to_json, json_list, json_object, nodes_to_json, number_to_json};
 use crate::file::write_resolved::system_to_json;
 use crate::measure::Measure;
-use crate::model::annotations::timeline_actions;
+use crate::model::annotations::{has_partial_writes, timeline_actions};
 use crate::model::plan::{Bound, Expect, InitialState, Plan, SystemConfig, Timing};
 use crate::syntax::json::Json;
 use crate::write::actions::{chaos_to_json, has_disk_wipe, timeline_entry_to_json};
@@ -60,7 +60,7 @@ pub(crate) fn format_plan(
     add_timing_fields(&mut file_json, &plan.timing);
     let sections = [
         ("network", network_to_json(&plan.network, all_nodes_mask(plan))),
-        ("disk", disk_to_json(&plan.disk)),
+        ("disk", disk_to_json(&plan.disk, has_partial_writes(plan))),
         ("clock", clock_to_json(&plan.clock)),
         ("start", json_list(plan.stored.iter().map(initial_state_to_json))),
         ("clients", json_list(plan.clients.iter().map(client_group_to_json))),

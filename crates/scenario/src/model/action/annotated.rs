@@ -1,14 +1,16 @@
-//! Attaches extra data ("annotations") to an action: the ID of its timeline entry, or a trigger
-//! condition or expectation that a `Predicate` cannot represent. `Plan` has no fields for this
-//! data, so it is stored in a wrapper that moves with the action when the plan is edited.
+//! Attaches extra data ("annotations") to an action: the ID of its timeline entry, a trigger
+//! condition or expectation that a `Predicate` cannot represent, or a disk setting. `Plan` has no
+//! fields for this data, so it is stored in a wrapper that moves with the action when the plan is
+//! edited.
 
 use crate::model::action::{Action, AdminRequest, Target};
 use crate::predicate::Condition;
+use std::fmt;
 
 /// An action together with its annotations: an ID, a trigger condition or an expectation. Use
 /// [`Action::unannotated`] to get the wrapped action, and the methods of `Plan` and `TimelineEntry`
 /// to read the annotations.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub struct AnnotatedAction {
     pub(crate) action: Action,
     /// The ID by which conditions refer to the action, as in `completed(ID)`.
@@ -19,6 +21,23 @@ pub struct AnnotatedAction {
     /// An expectation stored in the timeline. A timeline entry that holds one runs no action, and traces
     /// skip that entry when they number the actions.
     pub(crate) expectation: Option<(Quantifier, Condition)>,
+    /// The setting `disk.partial_writes`, which applies to the whole run. Like an expectation, it has a
+    /// timeline entry of its own that runs no action.
+    pub(crate) enables_partial_writes: bool,
+}
+
+// An `explore` checkpoint identifies its plan by this text, so the setting appears only if it is on.
+impl fmt::Debug for AnnotatedAction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { action, id, trigger_condition, expectation, enables_partial_writes } = self;
+        let mut fields = f.debug_struct("AnnotatedAction");
+        fields.field("action", action).field("id", id);
+        fields.field("trigger_condition", trigger_condition).field("expectation", expectation);
+        if *enables_partial_writes {
+            fields.field("enables_partial_writes", enables_partial_writes);
+        }
+        fields.finish()
+    }
 }
 
 /// When an expectation's condition is evaluated during a run, and what result is required.
@@ -49,10 +68,19 @@ impl Quantifier {
 }
 
 impl AnnotatedAction {
-    /// Wraps this value in an `Action`. Returns the inner action unwrapped if it has no ID, trigger
-    /// condition or expectation.
+    /// An action without annotations.
+    pub(crate) fn new(action: Action) -> Self {
+        Self { action, id: None, trigger_condition: None, expectation: None, enables_partial_writes: false }
+    }
+
+    /// Returns true if the timeline entry only stores an expectation or a setting.
+    pub(crate) fn is_placeholder(&self) -> bool {
+        self.expectation.is_some() || self.enables_partial_writes
+    }
+
+    /// Wraps this value in an `Action`. Returns the inner action unwrapped if it has no annotations.
     pub(crate) fn into_action(self) -> Action {
-        if self.id.is_none() && self.trigger_condition.is_none() && self.expectation.is_none() {
+        if self.id.is_none() && self.trigger_condition.is_none() && !self.is_placeholder() {
             return self.action;
         }
         Action::Administer(Target::All, AdminRequest::Annotated(Box::new(self)))
