@@ -4,14 +4,14 @@ const THICK = [0.2, 0.5, 1]; // of a leader's line
 const LANE_DASHES = { voter: [], learner: [6, 3], "non-member": [1, 4] };
 const DASHES = { plain: [], copy: [2, 3], late: [8, 3] };
 const TOP = 32;
-const SIGNS = { crashed: "†", halted: "†", did_not_start: "⚠", torn: "⚠", failed: "⚠", disk: "⚠", wrote_snapshot: "▣", committed: "◆" };
+const SIGNS = { crashed: "†", halted: "†", did_not_start: "⚠", torn: "⚠", partial_write: "⚠", failed: "⚠", disk: "⚠", wrote_snapshot: "▣", committed: "◆" };
 const MOST_ARROWS = 2500;
 const MOST_NAMED_ARROWS = 200;
 const MOST_NAMES = 30;
 const MOST_MARKS = 12000;
 const APART = 4; // pixels between faded arrows
 const NOTABLE = new Set(["crashed", "started", "halted", "did_not_start"]);
-const MARKED = new Set([...NOTABLE, "synced", "committed", "election_timeout", "requested", "torn", "failed", "disk", "wrote_snapshot"]);
+const MARKED = new Set([...NOTABLE, "synced", "committed", "election_timeout", "requested", "torn", "partial_write", "failed", "disk", "wrote_snapshot"]);
 
 const termHue = (term) => "--term-" + (term % 8);
 

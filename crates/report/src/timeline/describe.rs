@@ -122,6 +122,7 @@ pub(crate) fn describe_event(record: &Record) -> String {
                 format_entry_count(entry_total)
             )
         }
+        TraceEvent::PartialWrite { part } => format!("partial write: {part}"),
         TraceEvent::Failed => "disk write or fsync fails".to_owned(),
         TraceEvent::Halted => "shuts itself down".to_owned(),
         TraceEvent::DidNotStart => "cannot start: corrupt records on disk".to_owned(),

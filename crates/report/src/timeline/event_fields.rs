@@ -182,6 +182,13 @@ pub(crate) fn event_name_and_fields(record: &Record, links: &LinkState) -> (&'st
         TraceEvent::Torn { readable: readable_entries, entries: entry_count } => {
             ("torn", fields.with_number("entries", entry_count).with_number("readable", readable_entries))
         }
+        TraceEvent::PartialWrite { part } => {
+            let fields = fields.with_keyword("last_step", part.last_step.name());
+            (
+                "partial_write",
+                fields.with_number("position", part.position).with_number("lost", part.lost_entries),
+            )
+        }
         TraceEvent::Failed => ("failed", fields),
         TraceEvent::Halted => ("halted", fields),
         TraceEvent::DidNotStart => ("did_not_start", fields),

@@ -40,6 +40,7 @@ use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{KeyGenerator, KeyPurpose};
 use whitewater_scenario::family::Family;
+use whitewater_scenario::internal::has_partial_writes;
 use whitewater_scenario::plan::{CrashMode, Plan, Timing};
 use whitewater_scenario::predicate::StateDependencies;
 
@@ -107,6 +108,8 @@ pub(crate) struct Environment {
     /// takes 1,024 samples.
     mean_latency_cache: OnceLock<(Nanos, Nanos)>,
     pub crash_mode: CrashMode,
+    /// Whether a crash may leave part of a disk record.
+    pub has_partial_writes: bool,
     pub checks: Checks,
     pub checks_enabled: bool,
     pub trace: Trace,
@@ -158,6 +161,7 @@ impl Environment {
             sync_latency: Distribution::constant(0),
             mean_latency_cache: OnceLock::new(),
             crash_mode: CrashMode::Some,
+            has_partial_writes: false,
             checks: Checks::new(),
             checks_enabled: true,
             trace: Trace::default(),
@@ -212,6 +216,7 @@ impl Environment {
         self.sync_latency = plan.disk.sync.clone();
         self.mean_latency_cache.take();
         self.crash_mode = plan.disk.crash_leaves;
+        self.has_partial_writes = has_partial_writes(plan);
         self.checks.reset(u32::from(plan.nodes));
         self.configure_read_checks(plan);
         if let Some(initial_members) = plan.initial_members() {

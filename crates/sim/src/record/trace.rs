@@ -87,7 +87,8 @@ pub enum RecordKind {
     /// Fault injection ended and the recovery phase began. `a` permanent partitions remain active.
     Settling,
     /// A crash left a disk record of `b` entries incomplete. The first `a` entries are readable, the
-    /// last of them only in part.
+    /// last of them only in part. If `term` is not 0, the disk record is a partial write instead, which
+    /// [`Record::event`] decodes.
     Torn,
     /// A write or a sync returned an error.
     Failed,
@@ -278,7 +279,7 @@ pub(crate) struct RecordDetail {
     pub b: Index,
 }
 
-fn saturate_to_u32(value: u64) -> u32 {
+pub(super) fn saturate_to_u32(value: u64) -> u32 {
     value.min(u64::from(u32::MAX)) as u32
 }
 

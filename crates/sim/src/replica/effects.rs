@@ -67,7 +67,7 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// all entries at index `from` and above.
     ///
     /// A crash may lose the record until a sync has finished. Sync before sending any message that
-    /// depends on the record.
+    /// depends on the record. In a scenario with `disk.partial_writes`, a crash may also keep part of it.
     ///
     /// # Panics
     ///

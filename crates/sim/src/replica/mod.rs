@@ -7,7 +7,8 @@
 //!   step's last effect. A crash in mid-step discards the node's memory and remaining effects, but
 //!   not messages already sent.
 //! - **Writes.** A write is one atomic record with any of: hard state, a log suffix, a snapshot. It is not
-//!   durable until synced. By default, a crash keeps a random prefix of the unsynced records.
+//!   durable until synced. By default, a crash keeps a random prefix of the unsynced records. With
+//!   `disk.partial_writes`, records are not atomic: the first lost one may survive in part.
 //! - **Blocking sync.** `sync` makes earlier writes durable and blocks the node like a single-threaded
 //!   process: later effects and incoming events wait. Acknowledging too early is simply a wrong order of
 //!   effects.

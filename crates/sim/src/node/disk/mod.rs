@@ -1,10 +1,10 @@
 //! A node's disk: which records are durable, which are waiting for an fsync, and which faults can
 //! occur.
 //!
-//! A record (hard state, snapshot, replaced log suffix, or several of these) is atomic. Records
-//! become durable in write order. A sync makes all earlier records durable after a random latency,
-//! and the syncs of one disk run sequentially. A cluster of correct nodes survives every fault in
-//! this list except a wipe:
+//! A record (hard state, snapshot, replaced log suffix, or several of these) is atomic, unless the
+//! scenario enables [`partial`] writes. Records become durable in write order. A sync makes all
+//! earlier records durable after a random latency, and the syncs of one disk run sequentially. A
+//! cluster of correct nodes survives every fault in this list except a wipe:
 //!
 //! - **Power loss** keeps a random prefix of the unsynced records and loses the rest. No other node
 //!   knows of the lost records, because a correct node sends nothing that depends on a record until
@@ -25,6 +25,7 @@
 //!   sets `beyond_raft` can wipe a disk.
 
 pub(crate) mod metadata;
+mod partial;
 mod unsynced_log;
 
 use crate::contract_types::{HardState, Snapshot, TornRecord, raise_contract_violation};
@@ -35,7 +36,7 @@ use whitewater_check::types::{Entry, Index, Nanos, Term};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{Key, uniform_between};
 
-/// One atomic disk write. The write's entries, snapshot and metadata are stored in separate queues
+/// One disk write. The write's entries, snapshot and metadata are stored in separate queues
 /// of `Disk`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DiskRecord {
@@ -415,6 +416,20 @@ impl Disk {
     /// must call `persist_next_record` that many times.
     #[cold]
     pub(crate) fn drop_random_unsynced(&mut self, rng_key: Key) -> usize {
+        self.drop_random_unsynced_after(rng_key, 0)
+    }
+
+    /// The number of oldest records that `drop_random_unsynced` would keep before it first drops one.
+    #[cold]
+    pub(crate) fn count_survivors_in_order(&self, rng_key: Key) -> usize {
+        let crash_rng_key = rng_key.subkey(self.random_draw_count + 1);
+        (0..self.unsynced_records.len()).take_while(|&i| !is_record_dropped(crash_rng_key, i)).count()
+    }
+
+    /// Like `drop_random_unsynced`, with the same draws, after this crash has already persisted
+    /// `persisted_count` records.
+    #[cold]
+    pub(crate) fn drop_random_unsynced_after(&mut self, rng_key: Key, persisted_count: usize) -> usize {
         self.random_draw_count += 1;
         let crash_rng_key = rng_key.subkey(self.random_draw_count);
         let (mut snapshot_index, mut log_last_index) = (self.snapshot.last_index, self.last_index());
@@ -439,7 +454,7 @@ impl Disk {
             });
             // A record whose entries follow those of a lost record is lost too, because the log cannot have
             // gaps.
-            if crash_rng_key.draw(i as u64) & 1 == 1 || !is_contiguous {
+            if is_record_dropped(crash_rng_key, persisted_count + i) || !is_contiguous {
                 continue;
             }
             (snapshot_index, log_last_index) = (
@@ -504,6 +519,11 @@ impl Disk {
         (self.written_snapshot_index, self.written_last_index) =
             (self.snapshot.last_index, self.last_index());
     }
+}
+
+/// Returns true if a crash that reorders writes drops the unsynced record at this position.
+fn is_record_dropped(crash_rng_key: Key, position: usize) -> bool {
+    crash_rng_key.draw(position as u64) & 1 == 1
 }
 
 /// Fails the step because a log write starts at index `first_index`, which is outside the valid

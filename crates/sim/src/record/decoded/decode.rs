@@ -3,6 +3,7 @@
 use crate::record::admin_requests::AdminEvent;
 use crate::record::decoded::event::{RequestId, TraceEvent};
 use crate::record::decoded::message::{Payload, TracedMessage};
+use crate::record::decoded::partial_write::PartialWrite;
 use crate::record::decoded::partition::Partition;
 use crate::record::trace::{Record, RecordKind};
 use whitewater_check::observe::Kind;
@@ -50,7 +51,10 @@ impl Record {
             RecordKind::Committed => TraceEvent::Committed { term, from: a, commit_index: b },
             RecordKind::Truncated => TraceEvent::Truncated { last_index: a, from: b },
             RecordKind::Crashed => TraceEvent::Crashed { survived: a, lost: b },
-            RecordKind::Torn => TraceEvent::Torn { readable: a, entries: b },
+            RecordKind::Torn => PartialWrite::decode(self)
+                .map_or(TraceEvent::Torn { readable: a, entries: b }, |part| TraceEvent::PartialWrite {
+                    part,
+                }),
             RecordKind::Paused => TraceEvent::Paused,
             RecordKind::Resumed => TraceEvent::Resumed,
             RecordKind::Failed => TraceEvent::Failed,

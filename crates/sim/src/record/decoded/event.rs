@@ -2,6 +2,7 @@
 
 use crate::contract_types::Transferred;
 use crate::record::decoded::message::{Payload, TracedMessage};
+use crate::record::decoded::partial_write::PartialWrite;
 use crate::record::decoded::partition::Partition;
 use crate::record::trace::DiskState;
 use std::fmt;
@@ -125,6 +126,9 @@ pub enum TraceEvent {
     ChangeRefused,
     /// An administrator asked the node to take a snapshot.
     SnapshotAsked,
+    /// A crash interrupted a disk write, of which the `part` is durable. The `Crashed` event that follows
+    /// counts the write as lost.
+    PartialWrite { part: PartialWrite },
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "each method selects the events that have a field")]

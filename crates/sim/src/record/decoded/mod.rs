@@ -9,9 +9,11 @@ mod decode;
 mod event;
 mod link_state;
 mod message;
+mod partial_write;
 mod partition;
 
 pub use event::{RequestId, TraceEvent};
 pub use link_state::LinkState;
 pub use message::{Payload, TracedMessage};
+pub use partial_write::{PartialWrite, WriteStep};
 pub use partition::Partition;

@@ -37,17 +37,7 @@ impl<S: System> World<S> {
             return;
         }
         let unsynced_count = process.disk.unsynced_record_count();
-        let surviving_count = match environment.crash_mode {
-            CrashMode::Some => process.disk.draw_surviving_record_count(process.disk_rng_key),
-            CrashMode::Nothing => 0,
-            CrashMode::All => unsynced_count,
-            CrashMode::Any => process.disk.drop_random_unsynced(process.disk_rng_key),
-        };
-        // Persist the surviving records first, because only the record that follows them can be torn.
-        environment.make_durable(node, surviving_count);
-        if environment.crash_mode == CrashMode::Some {
-            environment.maybe_inject_torn_write(node);
-        }
+        let surviving_count = environment.persist_crash_survivors(node);
         environment.processes[node.slot()].disk.discard_unsynced();
         // Read the node's role now, because discarding the volatile state resets it.
         let (at, observation) = (environment.current_step_of(node), environment.observations[node.slot()]);
@@ -373,6 +363,49 @@ impl<S: System> World<S> {
 }
 
 impl Environment {
+    /// Makes durable what survives a crash of `node`. Returns the number of records that survive whole.
+    fn persist_crash_survivors(&mut self, node: NodeId) -> usize {
+        let process = &mut self.processes[node.slot()];
+        let rng_key = process.disk_rng_key;
+        let surviving_count = match self.crash_mode {
+            CrashMode::Some => process.disk.draw_surviving_record_count(rng_key),
+            CrashMode::Nothing => 0,
+            CrashMode::All => process.disk.unsynced_record_count(),
+            // Stop at the first lost record, because its part decides which later records leave a gap.
+            CrashMode::Any if self.has_partial_writes => process.disk.count_survivors_in_order(rng_key),
+            CrashMode::Any => process.disk.drop_random_unsynced(rng_key),
+        };
+        // Persist the surviving records first, because only the record that follows them can be partial or
+        // torn.
+        self.make_durable(node, surviving_count);
+        let is_partial = self.has_partial_writes && self.maybe_inject_partial_write(node);
+        match self.crash_mode {
+            CrashMode::Some if !is_partial => self.maybe_inject_torn_write(node),
+            CrashMode::Any if self.has_partial_writes => {
+                let (disk, persisted_count) =
+                    (&mut self.processes[node.slot()].disk, surviving_count + usize::from(is_partial));
+                let later_count = disk.drop_random_unsynced_after(rng_key, persisted_count);
+                self.make_durable(node, later_count);
+                return surviving_count + later_count;
+            }
+            CrashMode::Some | CrashMode::Nothing | CrashMode::All | CrashMode::Any => {}
+        }
+        surviving_count
+    }
+
+    /// Decides at random whether a crash leaves part of the first lost record. If so, makes that part
+    /// durable, like a record of its own, and returns true.
+    fn maybe_inject_partial_write(&mut self, node: NodeId) -> bool {
+        let process = &mut self.processes[node.slot()];
+        let Some(part) = process.disk.draw_partial_write(process.disk_rng_key, process.incarnation) else {
+            return false;
+        };
+        self.make_durable(node, 1);
+        self.digest.add_words(u64::from(part.position) << 8 | u64::from(node.0), part.last_step as u64);
+        self.trace_node_event(node, RecordKind::Torn, part.encode());
+        true
+    }
+
     /// Decides at random whether a crash leaves the first lost record partially written (a torn write).
     fn maybe_inject_torn_write(&mut self, node: NodeId) {
         let process = &mut self.processes[node.slot()];
