@@ -15,6 +15,7 @@ use whitewater_check::finding::Finding;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::internal::set_partial_writes;
 use whitewater_scenario::plan::{Action, ClockPlan, CrashMode, InitialState, Plan, TimelineEntry};
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::TraceRetention;
@@ -49,6 +50,9 @@ pub(super) struct TargetFailure {
     pub cause_labels: Option<Vec<&'static str>>,
     /// The cause of the panic. `None` if the failure is not a panic, or if the runner reports no causes.
     pub panic_cause: Option<Cause>,
+    /// Whether candidates run with `disk.partial_writes`. A plan stores that setting in its timeline,
+    /// which the passes rebuild, so candidates do not carry it themselves.
+    pub has_partial_writes: bool,
 }
 
 /// The point in a candidate's run at which the failure is detected.
@@ -169,6 +173,13 @@ pub(super) fn randomness_cost(plan: &Plan) -> u64 {
 }
 
 impl TargetFailure {
+    /// Returns a candidate plan with the settings that candidates do not carry.
+    pub(super) fn complete_plan(&self, plan: &Plan) -> Plan {
+        let mut plan = plan.clone();
+        set_partial_writes(&mut plan, self.has_partial_writes);
+        plan
+    }
+
     /// The settings for running a candidate for at most `max_events` events.
     pub(super) fn run_settings(&self, max_events: u64) -> Settings {
         // A protocol invariant violation does not end a run by default, so stop at it explicitly.
@@ -195,7 +206,8 @@ impl TargetFailure {
         }
         // A generated plan may cause a panic outside the system under test. Such a panic does not
         // reproduce the failure.
-        let run_plan = AssertUnwindSafe(|| runner.run(plan.clone(), &self.run_settings(max_events)));
+        let run_plan =
+            AssertUnwindSafe(|| runner.run(self.complete_plan(plan), &self.run_settings(max_events)));
         match catch_unwind(run_plan) {
             Ok(Ok(verdict)) => {
                 let budget_used = budget_used_by_run(plan, Some(&verdict));

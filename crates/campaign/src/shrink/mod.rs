@@ -43,9 +43,11 @@ use std::sync::atomic::AtomicBool;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::internal::set_partial_writes;
 use whitewater_scenario::plan::{Action, Plan};
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::run::Settings;
-use whitewater_sim::trace::TraceRetention;
+use whitewater_sim::trace::{Record, TraceRetention};
 use whitewater_sim::verdict::Verdict;
 
 #[doc(hidden)]
@@ -148,6 +150,9 @@ pub fn shrink_with(
         property: failing_case.property,
         cause_labels: Some(trail(&verdict.trace, finding)),
         panic_cause,
+        // A run without a partial record is the same without the mode, and must not shrink into a
+        // failure that needs one.
+        has_partial_writes: verdict.trace.iter().any(is_partial_write),
     };
     let failure_point = FailurePoint::new(finding, &verdict);
     let fault_count = verdict.story.as_ref().map_or(0, |action_log| {
@@ -162,8 +167,7 @@ pub fn shrink_with(
     let action_templates = random_plans::action_templates(verdict.story.as_deref());
     let original_size =
         FailingRunSize { steps: failure_point.step, faults: fault_count, nodes: failing_case.plan.nodes };
-    let plan = failing_case.plan.clone().without_expectations();
-    let plan = Plan { measures: Vec::new(), free: false, drawn: Vec::new(), ..plan };
+    let plan = first_candidate_plan(&failing_case.plan);
     let current = Candidate { cost: plan_cost(&plan, failure_point), plan, failure_point };
     let mut shrinker = Shrinker {
         runner_pool,
@@ -199,6 +203,17 @@ pub fn shrink_with(
         spent: work_spent,
         plan: best.plan,
     })
+}
+
+/// The failing plan without the parts that candidates do not carry.
+fn first_candidate_plan(failing_plan: &Plan) -> Plan {
+    let mut plan = failing_plan.clone().without_expectations();
+    set_partial_writes(&mut plan, false);
+    Plan { measures: Vec::new(), free: false, drawn: Vec::new(), ..plan }
+}
+
+fn is_partial_write(record: &Record) -> bool {
+    matches!(record.event(), TraceEvent::PartialWrite { .. })
 }
 
 /// A plan that reproduces the failure.
@@ -357,7 +372,7 @@ impl Shrinker<'_> {
     /// requests and messages, listed as actions that a plan can repeat.
     fn run_with_action_log(&mut self) -> Option<Verdict> {
         let settings = self.target_failure.run_settings(self.current.failure_point.event_count * 2 + 1_000);
-        let plan = self.current.plan.clone();
+        let plan = self.target_failure.complete_plan(&self.current.plan);
         self.runner_pool.run(&plan, &Settings { story: true, ..settings })
     }
 }
@@ -373,6 +388,7 @@ impl RunnerPool<'_> {
 impl TargetFailure {
     /// The settings for a run that looks for any violation of this property.
     fn settings_for_property(property: Property) -> Settings {
-        Self { property, cause_labels: None, panic_cause: None }.run_settings(Settings::default().max_events)
+        Self { property, cause_labels: None, panic_cause: None, has_partial_writes: false }
+            .run_settings(Settings::default().max_events)
     }
 }

@@ -6,6 +6,7 @@ use crate::shrink::pool::new_runner;
 use crate::shrink::simplify::default_setting_restorers;
 use crate::shrink::{Candidate, FailingCase, Shrinker};
 use whitewater_check::exemptions::Exemptions;
+use whitewater_scenario::internal::set_partial_writes;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::run::Settings;
@@ -92,7 +93,7 @@ impl Shrinker<'_> {
         if self.best_fault_checked.as_ref().is_none_or(|best_fault_checked| {
             checked_candidate.candidate.cost < best_fault_checked.candidate.cost
         }) {
-            (self.on_smaller_plan)(&checked_candidate.candidate.plan);
+            (self.on_smaller_plan)(&self.target_failure.complete_plan(&checked_candidate.candidate.plan));
             self.best_fault_checked = Some(checked_candidate);
         }
     }
@@ -110,33 +111,50 @@ impl Shrinker<'_> {
         for restore_default in
             default_setting_restorers(self.original_plan.seed, self.target_failure.is_stall())
         {
-            let FaultCheckedCandidate { candidate: previous, needed_faults } = &best_fault_checked;
-            let plan = restore_default(&previous.plan);
-            // With an unlimited budget, `is_out_of_work` only reports an abort.
-            if plan == previous.plan || self.runner_pool.is_out_of_work(u64::MAX) {
-                continue;
-            }
-            let failure_point = self
-                .target_failure
-                .run_candidate(self.runner_pool.runner(), &plan, previous.failure_point.event_count * 2 + 100)
-                .failure_point;
-            let candidate = failure_point
-                .map(|failure_point| Candidate::new(plan, failure_point))
-                .filter(|candidate| candidate.cost == previous.cost);
-            let Some(candidate) = candidate else { continue };
-            // Changed settings can make a fault unnecessary. If the faults were proven to be needed
-            // before, prove that again.
-            let checked_candidate = self.remove_unneeded_faults(
-                candidate,
-                if needed_faults.is_empty() { 0 } else { BASE_FAULT_CHECK_WORK },
-            );
-            if (checked_candidate.candidate.cost, &checked_candidate.needed_faults)
-                == (previous.cost, needed_faults)
+            let plan = restore_default(&best_fault_checked.candidate.plan);
+            if plan != best_fault_checked.candidate.plan
+                && let Some(checked_candidate) = self.check_equivalent_plan(&best_fault_checked, plan)
             {
                 best_fault_checked = checked_candidate;
             }
         }
+        // Keep partial writes only if the failure needs them, so that the capsule shows whether it does.
+        if std::mem::take(&mut self.target_failure.has_partial_writes) {
+            match self.check_equivalent_plan(&best_fault_checked, best_fault_checked.candidate.plan.clone()) {
+                Some(checked_candidate) => best_fault_checked = checked_candidate,
+                None => set_partial_writes(&mut best_fault_checked.candidate.plan, true),
+            }
+        }
         best_fault_checked
+    }
+
+    /// Returns `plan` as a checked candidate if it reproduces the failure at the same cost as `best`, and
+    /// needs the same faults.
+    fn check_equivalent_plan(
+        &mut self,
+        best: &FaultCheckedCandidate,
+        plan: Plan,
+    ) -> Option<FaultCheckedCandidate> {
+        let FaultCheckedCandidate { candidate: previous, needed_faults } = best;
+        // With an unlimited budget, `is_out_of_work` only reports an abort.
+        if self.runner_pool.is_out_of_work(u64::MAX) {
+            return None;
+        }
+        let failure_point = self
+            .target_failure
+            .run_candidate(self.runner_pool.runner(), &plan, previous.failure_point.event_count * 2 + 100)
+            .failure_point?;
+        let candidate =
+            Some(Candidate::new(plan, failure_point)).filter(|candidate| candidate.cost == previous.cost)?;
+        // Changed settings can make a fault unnecessary. If the faults were proven to be needed before,
+        // prove that again.
+        let checked_candidate = self.remove_unneeded_faults(
+            candidate,
+            if needed_faults.is_empty() { 0 } else { BASE_FAULT_CHECK_WORK },
+        );
+        ((checked_candidate.candidate.cost, &checked_candidate.needed_faults)
+            == (previous.cost, needed_faults))
+            .then_some(checked_candidate)
     }
 
     /// Removes every fault that is not needed to violate the property, even if the run gets longer or fails

@@ -235,9 +235,10 @@ impl Explainer<'_> {
             }
             (false, _) => format!("{node} crashes"),
         };
+        let partial_write_clause = self.describe_partial_write(pos);
         let data_loss_clause = match lost_state_text {
-            Some(lost_text) => format!(" and loses {lost_text}"),
-            None if step_has_record(RecordKind::Torn) => {
+            Some(lost_text) => format!(" and loses {lost_text}{}", partial_write_clause.unwrap_or_default()),
+            None if partial_write_clause.is_none() && step_has_record(RecordKind::Torn) => {
                 " during a write, leaving a torn record on disk".to_owned()
             }
             None => self.describe_lost_writes(pos),
@@ -248,6 +249,9 @@ impl Explainer<'_> {
     /// Returns a clause such as ` and loses 2 unsynced writes` for the crash at trace position `crash_pos`.
     /// Returns an empty string if the crash lost no write.
     pub(super) fn describe_lost_writes(&self, crash_pos: usize) -> String {
+        if let Some(partial_write_clause) = self.describe_partial_write(crash_pos) {
+            return partial_write_clause;
+        }
         let record = self.record_at(crash_pos);
         let TraceEvent::Crashed { survived: kept_write_count, lost: lost_write_count @ 1.. } = record.event()
         else {

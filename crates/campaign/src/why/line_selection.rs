@@ -15,6 +15,7 @@ impl Explainer<'_> {
         self.keep_top_lines(MAX_LINES - LINES_RESERVED_FOR_FAULTS);
         let step_lines = self.lines.clone();
         self.add_node_fault_lines(&step_lines);
+        self.add_partial_write_line(&step_lines);
         self.add_network_fault_lines(&step_lines);
         self.keep_top_lines(MAX_LINES);
         self.lines.into_iter().map(|ranked_line| ranked_line.line).collect()

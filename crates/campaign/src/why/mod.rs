@@ -44,6 +44,7 @@ mod line_selection;
 mod liveness;
 mod membership;
 mod network;
+mod partial_writes;
 mod persistence;
 mod pre_vote;
 mod priority;

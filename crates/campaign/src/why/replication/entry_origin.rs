@@ -9,6 +9,7 @@ use crate::why::replication::append_entries::ReceivedAppend;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, NodeId};
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::RecordKind;
 
 /// The number of trace records before a crash that are searched for a torn write caused by the
@@ -95,7 +96,7 @@ impl Explainer<'_> {
         );
         let has_torn_write = records_around_crash
             .into_iter()
-            .any(|(_, record)| record.node == node && record.what == RecordKind::Torn);
+            .any(|(_, record)| record.node == node && matches!(record.event(), TraceEvent::Torn { .. }));
         if recording.stored_entry(node, index, moment) != Some(entry) {
             let reason =
                 if has_torn_write { "recovered from the torn record" } else { "which is not on its disk" };
