@@ -74,6 +74,11 @@ impl ProjectAdaptation<'_> {
         if self.project.assumes_ordered_writes && self.is_built_in && reorders_writes() {
             settings.push("disk.crash_leaves=some".to_owned());
         }
+        // Even a scenario without a crash action has crashes, in its recovery check or when a node halts.
+        // A run in which no crash interrupts a write is the same with the setting.
+        if !self.project.assumes_atomic_writes {
+            settings.push("disk.partial_writes=true".to_owned());
+        }
         settings
     }
 

@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_check::exemptions::Exemptions;
+use whitewater_scenario::internal::set_partial_writes;
 use whitewater_scenario::plan::{CrashMode, EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::Diagnostic;
 
@@ -24,7 +25,7 @@ pub(crate) const FILE_NAME: &str = "whitewater.toml";
 
 /// A parsed `whitewater.toml`. Paths in the file have been converted to be valid from the current
 /// directory.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct Project {
     pub(crate) file: PathBuf,
     /// The folder that contains the project file. Empty for the current directory.
@@ -44,6 +45,8 @@ pub(crate) struct Project {
     pub(crate) allowed_options: BTreeMap<String, AllowedValues>,
     pub(crate) assumes_ordered_links: bool,
     pub(crate) assumes_ordered_writes: bool,
+    /// False if a crash may leave part of a disk record, which turns on `disk.partial_writes`.
+    pub(crate) assumes_atomic_writes: bool,
     pub(crate) exemptions: Exemptions,
     pub(crate) profiles: BTreeMap<String, TestProfile>,
     text: String,
@@ -109,6 +112,9 @@ impl Project {
         }
         if self.assumes_ordered_writes && plan.disk.crash_leaves == CrashMode::Any {
             plan.disk.crash_leaves = CrashMode::Some;
+        }
+        if !self.assumes_atomic_writes {
+            set_partial_writes(plan, true);
         }
     }
 }

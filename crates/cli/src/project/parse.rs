@@ -15,6 +15,9 @@ use whitewater_check::exemptions::{
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Diagnostic;
 
+/// The keys of the `[assume]` table.
+const ASSUME_KEYS: [&str; 3] = ["ordered_links", "ordered_writes", "atomic_writes"];
+
 const TOP_LEVEL_KEYS: [&str; 15] = [
     "program",
     "system",
@@ -74,7 +77,7 @@ impl<'a> TomlReader<'a> {
             self.read_list(table.get("known_failure"), expected_syntax, Self::read_known_failure);
         let mut spans = BTreeMap::new();
         collect_spans(&document, "", &mut spans);
-        let [ordered_links, ordered_writes] =
+        let [ordered_links, ordered_writes, atomic_writes] =
             table.get("assume").and_then(|item| self.read_assumptions(item)).unwrap_or_default();
         Some(Project {
             file: file.to_owned(),
@@ -91,8 +94,9 @@ impl<'a> TomlReader<'a> {
                 .get("options")
                 .and_then(|item| self.read_options(item))
                 .unwrap_or_default(),
-            assumes_ordered_links: ordered_links,
-            assumes_ordered_writes: ordered_writes,
+            assumes_ordered_links: ordered_links.unwrap_or(false),
+            assumes_ordered_writes: ordered_writes.unwrap_or(false),
+            assumes_atomic_writes: atomic_writes.unwrap_or(true),
             exemptions: Exemptions::new(waivers, known_failures),
             profiles: table.get("profile").and_then(|item| self.read_profiles(item)).unwrap_or_default(),
             folder,
@@ -139,7 +143,9 @@ impl<'a> TomlReader<'a> {
                 && name.starts_with(|c: char| c.is_ascii_alphabetic());
             let help = match name.as_str() {
                 "bug" => Some("plant a bug with `--bug`".to_owned()),
-                "ordered_links" | "ordered_writes" => Some("move it to the table `[assume]`".to_owned()),
+                _ if ASSUME_KEYS.contains(&name.as_str()) => {
+                    Some("move it to the table `[assume]`".to_owned())
+                }
                 _ if !is_valid_name => {
                     Some("use letters, digits, `_` and `-`, beginning with a letter".to_owned())
                 }
@@ -183,15 +189,13 @@ impl<'a> TomlReader<'a> {
         item.get_ref().as_bool().map(u64::from).or_else(|| self.read_number(item, 0))
     }
 
-    /// Reads the `[assume]` table. Returns whether network links and disk writes are assumed to be
-    /// ordered.
-    fn read_assumptions(&mut self, assume_table: &TomlItem<'a>) -> Option<[bool; 2]> {
-        const ASSUME_KEYS: [&str; 2] = ["ordered_links", "ordered_writes"];
+    /// Reads the `[assume]` table. Returns the value of each of [`ASSUME_KEYS`] that it sets.
+    fn read_assumptions(&mut self, assume_table: &TomlItem<'a>) -> Option<[Option<bool>; 3]> {
         let table = self.read_table(assume_table, &ASSUME_KEYS)?;
         let mut read_bool = |item: &TomlItem<'a>| {
             item.get_ref().as_bool().or_else(|| self.record_type_error(item, "`true` or `false`"))
         };
-        Some(ASSUME_KEYS.map(|key| table.get(key).and_then(&mut read_bool).unwrap_or(false)))
+        Some(ASSUME_KEYS.map(|key| table.get(key).and_then(&mut read_bool)))
     }
 
     fn read_waiver(&mut self, item: &TomlItem<'a>) -> Option<Waiver> {

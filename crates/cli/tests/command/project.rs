@@ -217,6 +217,60 @@ fn assuming_ordered_writes_disables_reordering_of_unsynced_writes() {
     assert!(!failure_output("").contains("ordered_writes"));
 }
 
+/// A fake node program that writes two entries in one record, and panics if it finds only one.
+const BATCH_SCRIPT: &str = r#"while read -r line; do case "$line" in
+    '{"hello"'*) echo '{"name":"batch"}' ;;
+    *'"log":[]'*) echo '{"effects":[{"write":{"term":1,"from":1,"entries":[{"term":1},{"term":1}]}},"sync"],'\
+        '"state":{"role":"follower","term":1,"commit_index":0,"last_applied":0}}' ;;
+    *'"log":[{"term":1}]'*) echo '{"panic":"half a batch"}' ;;
+    *) echo '{}' ;;
+esac; done"#;
+
+const CRASH_SCENARIO: &str = r#"{ "version": 1, "name": "crash", "about": "A crash during an fsync.", "nodes": 1,
+    "run_for": "50ms", "settle": false, "disk": { "sync": "10ms" },
+    "timeline": [{ "at": "5ms", "do": { "crash": { "node": "n1" } }, "for": "5ms" }] }"#;
+
+#[test]
+fn denying_atomic_writes_is_equivalent_to_partial_writes() {
+    let folder = create_project("partial-writes", "assume.atomic_writes = false");
+    let export_trace =
+        |flags: &str| assert_exit(&folder, &format!("export ndjson suite/disorder --seed 6 -q {flags}"), 0);
+    let (partial_trace, atomic_trace) = (export_trace(""), export_trace("--no-project"));
+    assert!(partial_trace.contains(r#""what":"partial_write""#) && !atomic_trace.contains("partial_write"));
+    assert!(partial_trace == export_trace("--no-project --set disk.partial_writes=true"));
+    assert!(atomic_trace == export_trace("--set disk.partial_writes=false"));
+    fs::write(folder.join("whitewater.toml"), "assume.atomic_writes = true").unwrap();
+    assert!(atomic_trace == export_trace(""));
+}
+
+#[test]
+fn program_that_relies_on_atomic_writes_fails_only_without_that_assumption() {
+    let files =
+        [("whitewater.toml", PROGRAM_SETTING), ("raft.sh", BATCH_SCRIPT), ("crash.json", CRASH_SCENARIO)];
+    let folder = temp_dir_with("project-atomic-writes", &files);
+    assert_exit(&folder, "fuzz crash.json --seeds 20", 0);
+    fs::write(folder.join("whitewater.toml"), format!("{PROGRAM_SETTING}assume.atomic_writes = false"))
+        .unwrap();
+    let text = assert_exit(&folder, "fuzz crash.json --seeds 20", 1);
+    assert_contains_all(
+        &text,
+        &["half a batch", "shrunk", "n1    crashes: a partial write stops after entry 1"],
+    );
+    // The shrunk capsule records the setting, so it fails without the project's assumption.
+    fs::write(folder.join("whitewater.toml"), PROGRAM_SETTING).unwrap();
+    let trace = assert_exit(&folder, &format!("{} --trace full", suggested_args(&text)), 1);
+    assert_contains_all(&trace, &["partial write: stops after entry 1, with 1 entry unwritten"]);
+}
+
+#[test]
+fn shrinking_turns_off_partial_writes_that_the_failure_does_not_need() {
+    let folder = create_project("unneeded-partial-writes", "assume.atomic_writes = false");
+    let text = assert_exit(&folder, "fuzz suite/disorder --bug forgets-vote --seeds 200 --fail-fast", 1);
+    let capsule_path = suggested_args(&text).rsplit(' ').next().unwrap();
+    let capsule = fs::read_to_string(folder.join(capsule_path)).unwrap();
+    assert!(capsule.contains("shrunk_from") && !capsule.contains("partial_writes"), "{capsule}");
+}
+
 #[test]
 fn saved_failure_keeps_its_options_after_the_project_file_changes() {
     let folder = create_project("capsule", &format!("{PROGRAM_SETTING}options.patience = 7"));
