@@ -4,6 +4,7 @@
 //! time. The model aims to interleave terms, votes, appends, commits and crashes in every order
 //! that Raft allows.
 
+mod partial_writes;
 mod snapshots;
 
 use crate::cluster::snapshots::Snapshot;
@@ -97,6 +98,8 @@ pub(crate) struct ModelCluster {
     bug: Option<InjectedBug>,
     /// Whether the nodes compact their logs into snapshots.
     takes_snapshots: bool,
+    /// Whether a follower may crash in the middle of a log write.
+    pub(crate) has_partial_writes: bool,
     /// Whether the injected bug is enabled during the current random operation.
     is_bug_enabled: bool,
     last_serial: u64,
@@ -138,6 +141,7 @@ impl ModelCluster {
             nodes: vec![node; node_count],
             bug,
             takes_snapshots,
+            has_partial_writes: false,
             is_bug_enabled: false,
             last_serial: 0,
         }
@@ -358,6 +362,9 @@ impl ModelCluster {
         match sent_snapshot {
             Some(snapshot) => self.install_snapshot(follower, &leader_log[..last_sent_index], snapshot),
             None => self.append_entries(follower, &leader_log[..last_sent_index]),
+        }
+        if self.maybe_interrupt_log_write(follower, length_choice) {
+            return;
         }
         let commit_limit = if self.bug_triggers(InjectedBug::CommitsPastLastNewEntry) {
             self.nodes[follower].state.log.len()

@@ -47,6 +47,22 @@ proptest! {
     }
 
     #[test]
+    fn production_and_reference_checkers_agree_on_histories_with_partial_writes(
+        node_count in 2..6usize,
+        takes_snapshots: bool,
+        bug in prop::option::of(prop::sample::select(&InjectedBug::ALL[..])),
+        ops in operations_strategy(120),
+    ) {
+        let mut cluster = ModelCluster::new(node_count, takes_snapshots, bug);
+        cluster.has_partial_writes = true;
+        ops.iter().for_each(|&op| cluster.run_operation(op));
+        let history = truncate_at_ambiguous_snapshot(node_count, &cluster.history);
+        let violations = reference_verdict(node_count, history);
+        prop_assert!(bug.is_some() || violations == FirstViolations::default(), "{:?}", violations);
+        prop_assert_eq!(violations, replay_history(node_count, history));
+    }
+
+    #[test]
     fn production_and_reference_checkers_agree_on_faulty_histories(
         node_count in 1..6usize,
         takes_snapshots: bool,

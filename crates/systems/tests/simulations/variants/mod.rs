@@ -15,12 +15,15 @@ mod node;
 mod replication;
 mod storage;
 
+use crate::partial_writes::{last_steps, with_partial_writes};
 use crate::runs::load_scenario;
 use catalog::{ALL, EXERCISED_VARIANTS, Variant};
 use node::VariantSystem;
-use whitewater_scenario::plan::Plan;
+use whitewater_check::property::Property;
+use whitewater_scenario::plan::{Action, CrashMode, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
+use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::Outcome;
 
 const CAMPAIGN_NAMES: [&str; 5] = ["combined", "small", "snapshots", "membership", "production"];
@@ -131,6 +134,53 @@ fn correct_variants_of_raft_pass_liveness_despite_permanent_faults() {
         }
     }
     assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
+}
+
+#[test]
+fn correct_variants_of_raft_survive_partial_writes() {
+    // This campaign has the most crashes with unsynced writes. The variants rely on write order and on
+    // continuous clocks, so they run without its reordering and its clock jumps.
+    let disorder = load_scenario("campaign/disorder.json");
+    let campaigns = CAMPAIGN_NAMES.map(|name| load_scenario(&format!("campaign/{name}.json")));
+    let mut failures = vec![];
+    for (variant_number, variants) in (0..).zip(ALL.chunks(1).chain(VARIANT_COMBINATIONS)) {
+        let requested_campaigns = campaigns.iter().cycle().take(requested_seed_count() as usize);
+        let runs =
+            [&disorder; 4].into_iter().chain(requested_campaigns.flat_map(|campaign| [campaign, &disorder]));
+        for (seed, campaign) in (variant_number * 1_000_000..).zip(runs) {
+            let crash_mode = if seed % 3 == 0 { CrashMode::Nothing } else { CrashMode::Some };
+            let mut plan = with_partial_writes(plan_with_variants(campaign, seed, variants), crash_mode);
+            for chaos in &mut plan.chaos {
+                chaos.pick.retain(|fault_choice| !matches!(fault_choice.act, Action::Jump(..)));
+            }
+            failures.extend(run_and_describe_failure(plan, variants));
+        }
+    }
+    assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
+}
+
+#[test]
+fn rewriting_the_log_with_each_snapshot_is_safe_only_with_atomic_writes() {
+    // With two nodes, every acknowledged entry that a disk loses is a violation.
+    let scenario_json = r#"{ "version": 1, "name": "a", "about": "A test.", "nodes": 2, "run_for": "5s",
+        "system": { "whitewater": { "snapshot_every": 1, "rewrites_log": 1 } }, "disk": { "sync": "10ms" },
+        "clients": [{ "count": 3, "every": "60ms" }],
+        "chaos": [{ "every": "500ms", "pick": [{ "do": { "crash": { "node": "random" } }, "for": "10ms" }] }] }"#;
+    let campaign = Scenario::parse("a.json", scenario_json).unwrap();
+    let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
+    let mut violations = vec![];
+    for seed in 1..=20 {
+        let plan = plan_with_variants(&campaign, seed, &[]);
+        assert_eq!(run_and_describe_failure(plan.clone(), &[]), None);
+        let verdict = Simulation::<VariantSystem>::new()
+            .run(with_partial_writes(plan, CrashMode::Some), &settings)
+            .unwrap();
+        if let Some(violation) = verdict.violations().next() {
+            assert!(last_steps(&verdict).next().is_some(), "seed {seed}: {violation:?}");
+            violations.push(violation.property);
+        }
+    }
+    assert!(violations.contains(&Property::CommitDurability), "{violations:?}");
 }
 
 /// The liveness check is skipped when permanent faults leave no quorum. A scenario that skipped the check

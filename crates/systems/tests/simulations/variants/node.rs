@@ -20,6 +20,9 @@ pub(super) struct VariantSystem {
     enabled_variants_mask: u64,
     initial_voter_count: u32,
     pub(super) snapshot_every: u64,
+    /// Whether a snapshot's record writes the rest of the log again, which is safe only if records are
+    /// atomic.
+    pub(super) rewrites_log: bool,
     pub(super) pre_vote: bool,
     pub(super) check_quorum: bool,
     pub(super) single_server_changes: bool,
@@ -112,6 +115,7 @@ impl System for VariantSystem {
             enabled_variants_mask: option_value("variants"),
             initial_voter_count: option_value("members") as u32,
             snapshot_every: option_value("snapshot_every"),
+            rewrites_log: option_value("rewrites_log") != 0,
             pre_vote: option_value("pre_vote") != 0,
             check_quorum: option_value("check_quorum") + option_value("lease_reads") != 0,
             single_server_changes: option_value("single_changes") != 0,

@@ -87,7 +87,8 @@ impl Node {
             return;
         }
         self.snapshot = self.capture_snapshot(io);
-        io.write_snapshot(None, self.snapshot, None);
+        let suffix = (self.applied_index + 1, self.log.entries_after(self.applied_index));
+        io.write_snapshot(None, self.snapshot, self.options.rewrites_log.then_some(suffix));
         self.storage.has_unsynced_writes = true;
         self.sync(io);
         let trailing_entry_count = if self.has_variant(Variant::TrailingLog) { 5 } else { 0 };
