@@ -85,6 +85,10 @@ pub const GO_HASHICORP_PROJECT: &str = include_str!("../go/hashicorp/whitewater.
 
 /// The Go client for state machines.
 pub const GO_MACHINE_CLIENT: &[(&str, &str)] = embed! { "go/":
+    "whitewater/internal/program/program.go",
+    "whitewater/internal/program/stack.go",
+    "whitewater/internal/program/stdout_other.go",
+    "whitewater/internal/program/stdout_unix.go",
     "whitewater/machine/copy.go",
     "whitewater/machine/crash.go",
     "whitewater/machine/internal/dump/codec.go",
@@ -104,8 +108,6 @@ pub const GO_MACHINE_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/machine/scheduler_sim.go",
     "whitewater/machine/server.go",
     "whitewater/machine/stack.go",
-    "whitewater/machine/stdout_other.go",
-    "whitewater/machine/stdout_unix.go",
 };
 
 /// The adapter for the state machines of hashicorp/raft. Its source is outside the Go module, which must

@@ -10,10 +10,11 @@ package machine
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"time"
+
+	"whitewater/internal/program"
 )
 
 // Spec describes a state machine of type M. Only New and Command are required.
@@ -111,29 +112,18 @@ type T interface {
 // In a main package, pass nil for t.
 func Serve[M any](t T, spec Spec[M], calls Calls[M]) {
 	if t == nil {
-		t = mainProgram{}
+		t = program.Main{}
 	}
 	t.Helper()
 	if os.Getenv("WHITEWATER_MACHINE") == "" {
 		t.Skip("Whitewater drives this state machine test; run `whitewater test`")
 		return
 	}
-	responses, err := takeStdout()
+	responses, err := program.TakeStdout()
 	if err == nil {
 		err = newServer(spec, calls).serve(os.Stdin, responses)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// mainProgram is the T of a program that is not a test.
-type mainProgram struct{}
-
-func (mainProgram) Helper()            {}
-func (p mainProgram) Skip(args ...any) { p.Fatal(args...) }
-
-func (mainProgram) Fatal(args ...any) {
-	fmt.Fprintln(os.Stderr, "error:", fmt.Sprint(args...))
-	os.Exit(2)
 }

@@ -4,8 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"sync/atomic"
+
+	"whitewater/internal/program"
 )
 
 // scheduler runs the machine's goroutines, on the deterministic runtime or on the ordinary one.
@@ -51,19 +52,14 @@ func (t *task) run() {
 	returned := false
 	defer func() {
 		if value := recover(); value != nil {
-			t.err = panicError(value)
+			t.err = program.PanicError(value)
 		} else if !returned {
-			t.err = errors.New("the call ended its goroutine, as t.Fatal does" + userFrames(string(debug.Stack())))
+			t.err = program.GoexitError()
 		}
 		t.done.Store(true)
 	}()
 	t.call()
 	returned = true
-}
-
-// panicError must be called on the panicking goroutine.
-func panicError(value any) error {
-	return fmt.Errorf("panic: %v%s", value, userFrames(string(debug.Stack())))
 }
 
 // process runs the calls of one replica, and owns its pending snapshot, on which they may block.
@@ -124,7 +120,7 @@ func (p *process) finish(name string, t *task) error {
 		return s.early.err
 	case !done:
 		trace := p.scheduler.trace(t)
-		return fmt.Errorf("%s blocks forever (%s)%s", name, waitReason(trace), userFrames(trace))
+		return fmt.Errorf("%s blocks forever (%s)%s", name, waitReason(trace), program.UserFrames(trace))
 	}
 	return t.err
 }

@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 	"time"
+
+	"whitewater/internal/program"
 )
 
 // simScheduler uses the type Sim that simbuild adds to package runtime.
@@ -35,7 +37,7 @@ func newScheduler() scheduler {
 	s.sim = runtime.NewSim(0, func(value any) {
 		// The first panic would have ended a real process.
 		if s.panicked == nil {
-			s.panicked = panicError(value)
+			s.panicked = program.PanicError(value)
 		}
 	})
 	// Each call has a new goroutine. With a small stack, growing it takes a fifth of a small machine's time.

@@ -1,11 +1,11 @@
 //go:build !unix
 
-package machine
+package program
 
 import "os"
 
-// takeStdout reserves standard output for responses. Whatever else Go code prints goes to standard error.
-func takeStdout() (*os.File, error) {
+// TakeStdout reserves standard output for responses. Whatever else Go code prints goes to standard error.
+func TakeStdout() (*os.File, error) {
 	// Loggers may hold the pointer os.Stdout already, so the file behind it must change.
 	responses := *os.Stdout
 	*os.Stdout = *os.Stderr

@@ -1,6 +1,6 @@
 //go:build unix
 
-package machine
+package program
 
 import (
 	"fmt"
@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// takeStdout reserves standard output for responses. Whatever else is printed, even by C code, goes to standard error.
-func takeStdout() (*os.File, error) {
+// TakeStdout reserves standard output for responses. Whatever else is printed, even by C code, goes to standard error.
+func TakeStdout() (*os.File, error) {
 	responses, err := syscall.Dup(syscall.Stdout)
 	if err == nil {
 		syscall.CloseOnExec(responses)
