@@ -1,0 +1,44 @@
+"""The test of the log store. Run it with `whitewater test`."""
+
+from __future__ import annotations
+
+from whitewater_store import Entry, Snapshot, State, Store, serve
+
+from wal import Wal
+
+
+class WalCheck(Store):
+    """Omit the methods of any part that your store does not keep: the vote, the log or the snapshot."""
+
+    name = "wal"
+    atomic = True
+
+    def open(self, folder: str) -> State:
+        self.wal = wal = Wal(folder)
+        snapshot = Snapshot(*wal.snapshot[:2], wal.snapshot[2].encode()) if wal.snapshot else None
+        log = [Entry(index, term, data.encode()) for index, term, data in wal.entries]
+        return State(wal.term, wal.vote, snapshot, log)
+
+    def vote(self, term: int, vote: int | None) -> None:
+        self.wal.write(term=term, vote=vote)
+
+    def append(self, entries: list[Entry]) -> None:
+        self.wal.write(entries=[(index, term, data.decode()) for index, term, data in entries])
+
+    def truncate(self, index: int) -> None:
+        """Does nothing, because the `append` that follows replaces the entries."""
+
+    def snapshot(self, snapshot: Snapshot) -> None:
+        self.wal.write(snapshot=(snapshot.index, snapshot.term, snapshot.data.decode()))
+
+    def compact(self, index: int, term: int) -> None:
+        self.wal.compact(index)
+
+    def sync(self) -> None:
+        self.wal.sync()
+
+    def close(self) -> None:
+        self.wal.close()
+
+
+serve(WalCheck)
