@@ -155,3 +155,50 @@ pub const PYTHON_MACHINE_STARTER: &[(&str, &str)] = embed! { "python/machine/sta
     "bank.py",
     "machine_check.py",
 };
+
+/// The Go client for log stores.
+pub const GO_STORE_CLIENT: &[(&str, &str)] = embed! { "go/":
+    "whitewater/internal/program/program.go",
+    "whitewater/internal/program/stack.go",
+    "whitewater/internal/program/stdout_other.go",
+    "whitewater/internal/program/stdout_unix.go",
+    "whitewater/store/parts.go",
+    "whitewater/store/protocol.go",
+    "whitewater/store/server.go",
+    "whitewater/store/store.go",
+};
+
+/// The adapter for the stores of hashicorp/raft. Its source is outside the Go module, which must build
+/// without that library.
+pub const GO_STORE_HASHICORP: &[(&str, &str)] = &[
+    ("whitewater/store/hashicorp/hashicorp.go", include_str!("../go/store/hashicorp/hashicorp.go")),
+    ("whitewater/store/hashicorp/log.go", include_str!("../go/store/hashicorp/log.go")),
+    ("whitewater/store/hashicorp/node.go", include_str!("../go/store/hashicorp/node.go")),
+    ("whitewater/store/hashicorp/snapshot.go", include_str!("../go/store/hashicorp/snapshot.go")),
+    ("whitewater/store/hashicorp/stable.go", include_str!("../go/store/hashicorp/stable.go")),
+];
+
+/// A small log store in Go, and its test.
+pub const GO_STORE_STARTER: &[(&str, &str)] = embed! { "go/store/starter/":
+    "go.mod" + ".txt",
+    "store_test.go",
+    "wal.go",
+};
+
+/// The lines of `whitewater.toml` for [`GO_STORE_STARTER`].
+pub const GO_STORE_PROJECT: &str = include_str!("../go/store/starter/whitewater.toml.txt");
+
+/// The Python client for log stores.
+pub const PYTHON_STORE_CLIENT: &[(&str, &str)] = embed! { "python/store/":
+    "whitewater_store/__init__.py",
+    "whitewater_store/errors.py",
+    "whitewater_store/host.py",
+    "whitewater_store/server.py",
+    "whitewater_store/store.py",
+};
+
+/// A small log store in Python, and its test.
+pub const PYTHON_STORE_STARTER: &[(&str, &str)] = embed! { "python/store/starter/":
+    "store_check.py",
+    "wal.py",
+};

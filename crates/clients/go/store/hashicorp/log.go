@@ -1,0 +1,189 @@
+package hashicorp
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"whitewater/store"
+)
+
+// maxGap is far more than any snapshot skips. It ends the scan of a log whose bounds are damaged.
+const maxGap = 10_000
+
+// monotonic is raft.MonotonicLogStore, which old versions of the library lack.
+type monotonic interface{ IsMonotonic() bool }
+
+// appendedAtField is found by reflection, because old versions of the library lack it.
+var appendedAtField, hasAppendedAt = reflect.TypeOf(raft.Log{}).FieldByName("AppendedAt")
+
+func appendedAt(log *raft.Log) *time.Time {
+	if !hasAppendedAt {
+		return new(time.Time)
+	}
+	return reflect.ValueOf(log).Elem().FieldByIndex(appendedAtField.Index).Addr().Interface().(*time.Time)
+}
+
+// newLog derives the other fields from the entry, so that they can be checked after a restart.
+func (n *node) newLog(entry store.Entry) *raft.Log {
+	log := &raft.Log{Index: entry.Index, Term: entry.Term, Type: raft.LogCommand, Data: entry.Data}
+	*appendedAt(log) = time.Unix(1_700_000_000+int64(3600*entry.Term+entry.Index), 123_456_789).UTC()
+	switch {
+	case len(entry.Data) == 0 && entry.Index%2 == 0:
+		log.Type, log.Data = raft.LogBarrier, nil
+	case len(entry.Data) == 0:
+		log.Type, log.Data = raft.LogNoop, nil
+	case n.extensions && entry.Index%3 == 0:
+		log.Extensions = []byte(fmt.Sprintf("extensions of %d@%d", entry.Index, entry.Term))
+	}
+	return log
+}
+
+// changedField describes a field other than Index, Term and Data that differs from what was stored, or returns "".
+func (n *node) changedField(got *raft.Log) string {
+	want := n.newLog(store.Entry{Index: got.Index, Term: got.Term, Data: got.Data})
+	switch at, wantAt := *appendedAt(got), *appendedAt(want); {
+	case got.Type != want.Type:
+		return fmt.Sprintf("Type %d instead of %d", got.Type, want.Type)
+	case !bytes.Equal(got.Extensions, want.Extensions):
+		return fmt.Sprintf("Extensions %q instead of %q", got.Extensions, want.Extensions)
+	// The library uses the time only for metrics, so a store may drop it or round it.
+	case !at.IsZero() && at.Sub(wantAt).Abs() >= time.Second:
+		return fmt.Sprintf("AppendedAt %v instead of %v", at.UTC(), wantAt)
+	}
+	return ""
+}
+
+func (n *node) getLog(index uint64) (*raft.Log, error) {
+	log := new(raft.Log)
+	return log, n.logs.GetLog(index, log)
+}
+
+func getLogError(index uint64, err error) error {
+	return callError(fmt.Sprintf("GetLog(%d)", index), err)
+}
+
+func (n *node) loadLastIndex() (err error) {
+	if n.lastIndex, err = n.logs.LastIndex(); err != nil || n.lastIndex == 0 {
+		return callError("LastIndex", err)
+	}
+	_, err = n.getLog(n.lastIndex)
+	return getLogError(n.lastIndex, err)
+}
+
+func (n *node) loadLog(snapshot *store.Snapshot) (entries []store.Entry, err error) {
+	first, err := n.logs.FirstIndex()
+	if err != nil {
+		return nil, callError("FirstIndex", err)
+	}
+	// The library refuses to start unless it can read every entry after the snapshot. If snapshots are not tested,
+	// only Whitewater knows where that is.
+	covered := n.lastIndex
+	if snapshot != nil {
+		covered = snapshot.Index
+	} else if n.snapshots != nil {
+		covered = 0
+	}
+	if first > covered {
+		first = covered + 1
+	} else if first == 0 {
+		first = 1
+	}
+	for index, gap := first, 0; index <= n.lastIndex; index++ {
+		log, err := n.getLog(index)
+		switch {
+		// Installing a snapshot leaves a gap after the trailing entries.
+		case err == raft.ErrLogNotFound && index <= covered && gap < maxGap:
+			gap++
+		case err != nil:
+			return nil, getLogError(index, err)
+		default:
+			entries, gap = append(entries, n.newEntry(log)), 0
+		}
+	}
+	return entries, nil
+}
+
+// newEntry reports a changed field as wrong data. An error would count as a store that has noticed the damage.
+func (n *node) newEntry(log *raft.Log) store.Entry {
+	return store.Entry{Index: log.Index, Term: log.Term, Data: markChanged(log.Data, n.changedField(log))}
+}
+
+func markChanged(data []byte, change string) []byte {
+	if change == "" {
+		return data
+	}
+	return append([]byte("("+change+") "), data...)
+}
+
+func (n *node) storeLogs(entries []store.Entry) error {
+	attempt := func() error {
+		logs := make([]*raft.Log, len(entries))
+		for i, entry := range entries {
+			logs[i] = n.newLog(entry)
+		}
+		return n.logs.StoreLogs(logs)
+	}
+	// A follower survives an error and its leader sends the entries again, so a retry that succeeds is acknowledged.
+	if err := attempt(); err != nil && attempt() != nil {
+		return callError("StoreLogs", err)
+	}
+	for _, entry := range entries {
+		n.lastIndex = entry.Index
+		if err := n.readBack(entry); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readBack reads a new entry, as the library does to replicate it and to apply it.
+func (n *node) readBack(entry store.Entry) error {
+	log, err := n.getLog(entry.Index)
+	if err != nil {
+		return getLogError(entry.Index, err)
+	}
+	change := n.changedField(log)
+	switch {
+	case log.Index != entry.Index || log.Term != entry.Term:
+		change = fmt.Sprintf("entry %d of term %d instead of term %d", log.Index, log.Term, entry.Term)
+	case !bytes.Equal(log.Data, entry.Data):
+		change = "other data"
+	case change == "":
+		return nil
+	case len(log.Extensions) == 0 && len(n.newLog(entry).Extensions) > 0:
+		change = "no Extensions; if your application never uses them, set Spec.NoExtensions"
+	}
+	return fmt.Errorf("after StoreLogs, GetLog(%d) returns %s", entry.Index, change)
+}
+
+func (n *node) deleteRange(min, max uint64) error {
+	return callError(fmt.Sprintf("DeleteRange(%d, %d)", min, max), n.logs.DeleteRange(min, max))
+}
+
+// compactLogs follows the library's compactLogs and removeOldLogs.
+func (n *node) compactLogs(index uint64) (err error) {
+	// Config.TrailingLogs can change while a node runs. Varying it covers both an empty log and a gap.
+	last, trailing := n.lastIndex, index%3
+	if logs, ok := n.logs.(monotonic); ok && logs.IsMonotonic() && index > last {
+		// The next entry would leave a gap, which this store forbids, so the whole log is deleted.
+		if last, err = n.logs.LastIndex(); err != nil {
+			return callError("LastIndex", err)
+		}
+		trailing = 0
+	}
+	first, err := n.logs.FirstIndex()
+	if err != nil || last <= trailing {
+		return callError("FirstIndex", err)
+	}
+	if index > last-trailing {
+		index = last - trailing
+	}
+	if first > index {
+		return nil
+	}
+	return n.deleteRange(first, index)
+}

@@ -1,0 +1,110 @@
+package hashicorp
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/hashicorp/raft"
+
+	"whitewater/store"
+)
+
+// node stands in for a raft.Raft. The stores that are not tested are nil.
+type node struct {
+	construct  func() error
+	extensions bool
+
+	logs      raft.LogStore
+	stable    raft.StableStore
+	snapshots raft.SnapshotStore
+	closers   []io.Closer
+
+	currentTerm uint64
+	// lastIndex is the last index that was stored. As in the library, compaction does not change it.
+	lastIndex uint64
+	// failure is the first error of a write. Sync does nothing, so without this it would acknowledge that write.
+	failure error
+}
+
+// Load reads the stores in the order of raft.NewRaft.
+func (n *node) Load() (state store.State, err error) {
+	if err = n.construct(); err != nil {
+		return state, err
+	}
+	if n.stable != nil {
+		if n.currentTerm, err = n.stable.GetUint64(keyCurrentTerm); isFailure(err) {
+			return state, callError("GetUint64(CurrentTerm)", err)
+		}
+	}
+	if n.logs != nil {
+		if err = n.loadLastIndex(); err != nil {
+			return state, err
+		}
+	}
+	if n.stable != nil {
+		// The library stores the term again at every start.
+		if err = n.setCurrentTerm(n.currentTerm); err != nil {
+			return state, err
+		}
+		state.Term = n.currentTerm
+		if state.Vote, err = n.loadVote(); err != nil {
+			return state, err
+		}
+	}
+	if n.snapshots != nil {
+		if state.Snapshot, err = n.loadSnapshot(); err != nil {
+			return state, err
+		}
+	}
+	if n.logs != nil {
+		state.Log, err = n.loadLog(state.Snapshot)
+	}
+	return state, err
+}
+
+func (n *node) Vote(term, vote uint64) error {
+	return n.write(func() error { return n.storeVote(term, vote) })
+}
+
+func (n *node) Append(entries []store.Entry) error {
+	return n.write(func() error { return n.storeLogs(entries) })
+}
+
+func (n *node) Truncate(index uint64) error {
+	return n.write(func() error { return n.deleteRange(index, n.lastIndex) })
+}
+
+func (n *node) Compact(index, _ uint64) error {
+	return n.write(func() error { return n.compactLogs(index) })
+}
+
+func (n *node) Snapshot(snapshot store.Snapshot) error {
+	return n.write(func() error { return n.storeSnapshot(snapshot) })
+}
+
+// Sync calls no store, because the library expects each write to be durable when it returns.
+func (n *node) Sync() error { return n.failure }
+
+func (n *node) Close() (err error) {
+	for i := len(n.closers) - 1; i >= 0; i-- {
+		if closeErr := n.closers[i].Close(); err == nil {
+			err = callError("Close", closeErr)
+		}
+	}
+	return err
+}
+
+func (n *node) write(call func() error) error {
+	if n.failure == nil {
+		n.failure = call()
+	}
+	return n.failure
+}
+
+// callError names the store's method in its error. It returns nil for nil.
+func callError(call string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", call, err)
+}

@@ -1,0 +1,120 @@
+package hashicorp
+
+import (
+	"fmt"
+	"io"
+	"reflect"
+
+	"github.com/hashicorp/raft"
+
+	"whitewater/store"
+)
+
+const snapshotVersion = 1
+
+// transport encodes the addresses in SnapshotMeta.Peers. It opens no socket.
+var _, transport = raft.NewInmemTransport("n1.invalid:7000")
+
+// configuration derives a snapshot's configuration and its index, so that they can be checked after a restart.
+func configuration(snapshotIndex uint64) (c raft.Configuration, index uint64) {
+	for node := uint64(1); node <= maxNode; node++ {
+		c.Servers = append(c.Servers, raft.Server{
+			Suffrage: raft.Voter,
+			ID:       raft.ServerID(fmt.Sprint("n", node)),
+			Address:  raft.ServerAddress(fmt.Sprintf("n%d.invalid:7000", node)),
+		})
+	}
+	c.Servers[snapshotIndex%maxNode].Suffrage = raft.Nonvoter
+	return c, (snapshotIndex + 1) / 2
+}
+
+func (n *node) storeSnapshot(snapshot store.Snapshot) error {
+	c, configurationIndex := configuration(snapshot.Index)
+	sink, err := n.snapshots.Create(snapshotVersion, snapshot.Index, snapshot.Term, c, configurationIndex, transport)
+	if err != nil {
+		return callError("Create", err)
+	}
+	installed := n.logs != nil && snapshot.Index > n.lastIndex
+	err = writeAll(sink, snapshot.Data)
+	// For a local snapshot, FSMSnapshot.Persist closes the sink, and then the library closes it again.
+	if err == nil && !installed {
+		err = callError("SnapshotSink.Close", sink.Close())
+	}
+	if err != nil {
+		_ = sink.Cancel()
+		return err
+	}
+	return callError("SnapshotSink.Close", sink.Close())
+}
+
+func writeAll(sink raft.SnapshotSink, data []byte) error {
+	// Real snapshots arrive in several writes.
+	for _, chunk := range [][]byte{data[:len(data)/2], data[len(data)/2:]} {
+		if len(chunk) == 0 {
+			continue
+		}
+		written, err := sink.Write(chunk)
+		if err == nil && written < len(chunk) {
+			err = io.ErrShortWrite
+		}
+		if err != nil {
+			return callError("SnapshotSink.Write", err)
+		}
+	}
+	return nil
+}
+
+// loadSnapshot returns the first listed snapshot that can be read, or nil if none is listed.
+func (n *node) loadSnapshot() (*store.Snapshot, error) {
+	listed, err := n.snapshots.List()
+	if err != nil || len(listed) == 0 {
+		return nil, callError("List", err)
+	}
+	var firstErr error
+	for _, meta := range listed {
+		snapshot, err := n.readSnapshot(meta)
+		if err == nil {
+			return snapshot, nil
+		}
+		if firstErr == nil {
+			firstErr = err
+		}
+	}
+	return nil, fmt.Errorf("failed to load any existing snapshots: %w", firstErr)
+}
+
+func (n *node) readSnapshot(listed *raft.SnapshotMeta) (*store.Snapshot, error) {
+	opened, source, err := n.snapshots.Open(listed.ID)
+	if err != nil {
+		return nil, callError("Open", err)
+	}
+	defer source.Close()
+	data, err := io.ReadAll(source)
+	if err != nil {
+		return nil, callError("Read", err)
+	}
+	// The library starts from what List returns, and sends followers what Open returns.
+	change := changedMeta(listed, listed)
+	if change == "" {
+		change = changedMeta(opened, listed)
+	}
+	if change == "" && opened.Size != int64(len(data)) {
+		change = fmt.Sprintf("Size %d instead of %d", opened.Size, len(data))
+	}
+	return &store.Snapshot{Index: listed.Index, Term: listed.Term, Data: markChanged(data, change)}, nil
+}
+
+// changedMeta describes a field that differs from what was stored with the listed snapshot, or returns "".
+func changedMeta(got, listed *raft.SnapshotMeta) string {
+	switch want, wantIndex := configuration(listed.Index); {
+	case got.Index != listed.Index || got.Term != listed.Term:
+		return fmt.Sprintf("Open returns index %d of term %d", got.Index, got.Term)
+	case got.Version != snapshotVersion:
+		return fmt.Sprintf("Version %d instead of %d", got.Version, snapshotVersion)
+	case !reflect.DeepEqual(got.Configuration, want):
+		return fmt.Sprintf("Configuration %v instead of %v", got.Configuration.Servers, want.Servers)
+	case got.ConfigurationIndex != wantIndex:
+		return fmt.Sprintf("ConfigurationIndex %d instead of %d", got.ConfigurationIndex, wantIndex)
+	}
+	return ""
+}
