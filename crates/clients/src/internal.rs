@@ -161,10 +161,6 @@ pub const PYTHON_MACHINE_STARTER: &[(&str, &str)] = embed! { "python/machine/sta
 
 /// The Go client for log stores.
 pub const GO_STORE_CLIENT: &[(&str, &str)] = embed! { "go/":
-    "whitewater/internal/program/program.go",
-    "whitewater/internal/program/stack.go",
-    "whitewater/internal/program/stdout_other.go",
-    "whitewater/internal/program/stdout_unix.go",
     "whitewater/store/parts.go",
     "whitewater/store/protocol.go",
     "whitewater/store/server.go",

@@ -17,6 +17,11 @@ pub(crate) fn machine_project_text(machine_config: &str) -> String {
     include_str!("../../templates/machine-project.toml").replace("SUBJECT", machine_config.trim_end())
 }
 
+/// The project file for a log store, with the lines `store_config` that build and start it.
+pub(crate) fn store_project_text(store_config: &str) -> String {
+    include_str!("../../templates/store-project.toml").replace("SUBJECT", store_config.trim_end())
+}
+
 /// Formats a key and a string value for `Cargo.toml`.
 pub(crate) fn toml_field(key: &str, value: &str) -> String {
     format!("{key} = {}", serde_json::Value::from(value))

@@ -22,6 +22,8 @@ mod replay;
 mod samples;
 mod scenario_discovery;
 mod shrink;
+#[cfg(all(test, target_os = "linux"))]
+mod store;
 mod terminal;
 mod usability;
 mod utility_commands;

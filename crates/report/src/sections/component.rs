@@ -89,7 +89,9 @@ fn cause_line(failure: &ComponentFailure) -> Option<String> {
 fn summary_lines(failure: &ComponentFailure) -> Vec<String> {
     let first_fact =
         failure.explanation.facts.iter().skip(1).take(1).flat_map(|fact| wrap(&printable(fact), 1));
-    cause_line(failure).into_iter().chain(first_fact).collect()
+    // One line of a store's comparison means nothing without the others.
+    let is_comparison = failure.scenario.kind() == ComponentKind::Store && severity(failure) > Severity::Panic;
+    cause_line(failure).into_iter().chain(first_fact.filter(|_| !is_comparison)).collect()
 }
 
 /// The cause, the steps and the difference. Unless `is_complete` is set, they are cut to fit 80x24.

@@ -16,7 +16,7 @@ const CONFIGURATION_PERIOD: u64 = 2;
 /// Describes a [`Storage`] to the adapter [`Service`].
 pub trait ServiceSpec {
     /// The commands in the log.
-    type Command: PartialEq;
+    type Command;
 
     /// The storage under test.
     type Storage: Storage<Self::Command>;
@@ -74,14 +74,13 @@ impl<S: ServiceSpec> Service<S> {
     }
 
     fn to_entry((index, entry): &(u64, LogEntry<S::Command>)) -> Entry {
-        let text = if let Some(Payload::Command(command)) = &entry.command {
-            S::text(command)
-        } else {
-            String::new()
+        let text = match (&entry.command, Self::payload(*index, "")) {
+            (Some(Payload::Command(command)), _) => S::text(command),
+            (Some(Payload::Members(loaded)), Some(Payload::Members(written))) if *loaded == written => String::new(),
+            (None, None) => String::new(),
+            (_, _) => "(a configuration or a no-op that was not written)".to_owned(),
         };
-        // The text alone would not show a damaged configuration, or damage to another field of the command.
-        let is_intact = entry.command == Self::payload(*index, &text);
-        Entry::new(*index, entry.term, if is_intact { text } else { format!("damaged payload: {text}") })
+        Entry::new(*index, entry.term, text)
     }
 }
 

@@ -85,7 +85,7 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
         (None, Some(_)) if crash.loss.is_empty() => LEFTOVER_DATA,
         (None, _) => match first_loss(session, crash) {
             Some(lost) => diagnose_loss(failure, lost),
-            None if violation.symptom == Symptom::LaterWritesLost => LEFTOVER_DATA,
+            None if violation.symptom == Symptom::WrongAfterWrites => LEFTOVER_DATA,
             None if is_idle(session, crash.point) && violation.error.is_none() => BUFFERED_WRITE,
             None => INCOMPLETE_UPDATE,
         },
@@ -116,7 +116,7 @@ fn diagnose_loss(failure: &Failure, lost: &TimedChange) -> Diagnosis {
         }
         _ if is_renamed => EARLY_RENAME,
         _ if was_promised => MISSING_SYNC,
-        (_, Symptom::LaterWritesLost | Symptom::RejectsWrites) => LEFTOVER_DATA,
+        (_, Symptom::WrongAfterWrites | Symptom::RejectsWrites) => LEFTOVER_DATA,
         (_, Symptom::DoesNotOpen | Symptom::RequestFails) => REJECTED_TORN_WRITE,
         (_, Symptom::EntriesLost | Symptom::VoteLost | Symptom::SnapshotLost) => DAMAGED_SYNCED_DATA,
         (

@@ -262,7 +262,7 @@ fn lost_parts(lost: &[(&Change, u8)]) -> String {
         if let Change::Page(_, number, _) = change { Some((*number, *mask)) } else { None }
     };
     match Vec::from_iter(lost.iter().filter_map(page))[..] {
-        [] => "the size of the file".to_owned(),
+        [] => "its new size".to_owned(),
         [(number, WHOLE)] => format!("page {number}"),
         [(number, mask)] if mask.count_ones() == 1 => {
             format!("sector {} of page {number}", mask.trailing_zeros())

@@ -29,7 +29,7 @@ pub(crate) enum Symptom {
     EntryCorrupt,
     SnapshotCorrupt,
     VoteCorrupt,
-    LaterWritesLost,
+    WrongAfterWrites,
     SnapshotLost,
     VoteLost,
     EntriesLost,
@@ -47,7 +47,7 @@ impl Symptom {
             Self::EntryCorrupt => "entry is corrupt",
             Self::SnapshotCorrupt => "snapshot is corrupt",
             Self::VoteCorrupt => "vote is corrupt",
-            Self::LaterWritesLost => "later writes are lost",
+            Self::WrongAfterWrites => "later restart loads wrong data",
             Self::SnapshotLost => "synced snapshot is lost",
             Self::VoteLost => "synced vote is lost",
             Self::EntriesLost => "synced entries are lost",
@@ -65,7 +65,7 @@ impl Symptom {
             }
             Self::SnapshotCorrupt => "state_machine_safety",
             Self::VoteCorrupt | Self::VoteLost => "election_safety",
-            Self::LaterWritesLost | Self::SnapshotLost | Self::EntriesLost => "acknowledged_means_kept",
+            Self::WrongAfterWrites | Self::SnapshotLost | Self::EntriesLost => "acknowledged_means_kept",
         }
     }
 }

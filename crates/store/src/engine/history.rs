@@ -263,3 +263,91 @@ fn new_entry(seed: u64, index: u64, term: u64, size: u32) -> Entry {
     data.truncate(size as usize);
     Entry::new(index, term, data)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::expectation::Irregularity;
+    use crate::engine::failure::Symptom;
+    use crate::engine::script::{Scenario, Script};
+
+    /// Syncs entries 1 to 3 in term 1, and then replaces two of them with two of term 2.
+    fn replacement(declared: &Declarations) -> History {
+        let steps = [Step::Append { sizes: vec![5; 3] }, Step::Sync, Step::Replace { count: 2, sizes: vec![5; 2] }];
+        History::new(declared, 1).run(&steps)
+    }
+
+    fn loaded(vote: (u64, u64), log: &[(u64, u64)]) -> State {
+        let log = log.iter().map(|(index, term)| EntryId::of(&new_entry(1, *index, *term, 5))).collect();
+        State { vote, log, ..State::default() }
+    }
+
+    #[test]
+    fn store_may_load_any_state_since_the_last_sync_and_no_other() {
+        let declared = Declarations::default();
+        let history = replacement(&declared);
+        let allowed = |is_partial, is_reordered| Ok(Irregularity { is_partial, is_reordered });
+        let cases = [
+            (loaded((1, 2), &[(1, 1), (2, 1), (3, 1)]), allowed(false, false)),
+            (loaded((2, 0), &[(1, 1), (2, 2), (3, 2)]), allowed(false, false)),
+            (loaded((2, 0), &[(1, 1)]), allowed(true, false)),
+            (loaded((2, 0), &[(1, 1), (2, 2)]), allowed(true, false)),
+            (loaded((1, 2), &[(1, 1), (2, 2), (3, 2)]), allowed(false, true)),
+            (loaded((1, 0), &[(1, 1)]), Err(Symptom::VoteLost)),
+            (loaded((2, 3), &[(1, 1)]), Err(Symptom::VoteCorrupt)),
+            (loaded((2, 0), &[]), Err(Symptom::EntriesLost)),
+            (loaded((2, 0), &[(1, 1), (2, 2), (3, 1)]), Err(Symptom::DeletedEntriesReturn)),
+            (loaded((2, 0), &[(1, 1), (3, 2)]), Err(Symptom::LogGap)),
+            (loaded((2, 0), &[(1, 1), (2, 3)]), Err(Symptom::EntryCorrupt)),
+            (State { snapshot: EntryId::of(&new_entry(1, 1, 1, 5)), ..loaded((2, 0), &[]) }, Err(Symptom::SnapshotCorrupt)),
+        ];
+        let expectation = history.expectation(history.requests.len(), false);
+        for (state, expected) in cases {
+            assert_eq!(expectation.judge(&state, &declared).map_err(|violation| violation.symptom), expected, "{state:?}");
+        }
+    }
+
+    #[test]
+    fn sync_promises_nothing_until_it_is_answered() {
+        let declared = Declarations::default();
+        let history = replacement(&declared);
+        let sync_position = history.requests.iter().position(|request| *request == Request::Sync).unwrap();
+        let is_allowed = |answered| history.expectation(answered, false).judge(&State::default(), &declared).is_ok();
+        assert_eq!([is_allowed(sync_position), is_allowed(sync_position + 1)], [true, false]);
+    }
+
+    #[test]
+    fn requests_are_those_of_a_correct_node() {
+        let declared = Declarations::default();
+        for seed in 1..=300 {
+            let history = History::new(&declared, seed).run(&Script::generate(Scenario::Crash, seed, &declared).steps);
+            let (mut vote, mut last_index, mut snapshot_index, mut synced_snapshot_index) = ((0, 0), 0, 0, 0);
+            for (request, next) in history.requests.iter().zip(&history.requests[1..]) {
+                match request {
+                    Request::Vote { term, vote: candidate } => {
+                        assert!(*term > vote.0 || (*term == vote.0 && vote.1 == 0), "{seed}");
+                        vote = (*term, *candidate);
+                    }
+                    Request::Append { entries } => {
+                        assert_eq!((entries[0].index, entries[0].term), (last_index + 1, vote.0), "{seed}");
+                        last_index += entries.len() as u64;
+                    }
+                    Request::Truncate { index } => {
+                        assert!((snapshot_index + 1..=last_index).contains(index) && next.name() == "append", "{seed}");
+                        last_index = index - 1;
+                    }
+                    Request::Snapshot { snapshot } => {
+                        assert!(snapshot.index > snapshot_index, "{seed}");
+                        snapshot_index = snapshot.index;
+                    }
+                    Request::Compact { index, .. } => {
+                        assert!(*index <= synced_snapshot_index, "{seed}");
+                        last_index = last_index.max(*index);
+                    }
+                    Request::Sync => synced_snapshot_index = snapshot_index,
+                    Request::Hello { .. } | Request::Open { .. } | Request::Close => {}
+                }
+            }
+        }
+    }
+}

@@ -179,7 +179,7 @@ fn write_again(
     Ok(verdict.err().map(|violation| {
         let caption = "it recovers, but then a synced append and a clean restart give:".to_owned();
         Violation {
-            symptom: Symptom::LaterWritesLost,
+            symptom: Symptom::WrongAfterWrites,
             facts: [vec![caption], violation.facts].concat(),
             error: None,
         }

@@ -117,11 +117,8 @@ impl Shrinker<'_> {
         self.remove_second_crash()?;
         // The short script may have crash states of a weaker model than the sample of the long one had.
         self.explorer.effort = Effort { last_steps: None, losses: Effort::THOROUGH.losses, ..SEARCH };
-        if self.best.session.restart.is_none()
-            && self.best.session.fault.is_none()
-            && self.best.flip.is_none()
-        {
-            self.attempt(self.best.script.clone(), Phase::First)?;
+        if self.best.flip.is_none() {
+            self.attempt(self.best.script.clone(), Phase::Later)?;
         }
         self.reduce_loss()
     }

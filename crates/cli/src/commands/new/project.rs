@@ -1,4 +1,4 @@
-//! `new --language`: writes a project that tests a Raft or a state machine.
+//! `new --language`: writes a project that tests a Raft, a state machine or a log store.
 
 use crate::args::NewArgs;
 use crate::args::choices::Language;
@@ -7,15 +7,16 @@ use crate::error::CliError;
 use crate::output::write_error;
 use crate::project::FILE_NAME;
 use crate::project::scaffold::{
-    default_dependency_source, machine_project_text, raft_project_text, write_project_files,
+    default_dependency_source, machine_project_text, raft_project_text, store_project_text, write_project_files,
 };
 use std::fs;
 use std::path::Path;
 use whitewater_clients::internal as clients;
 use whitewater_systems::{go_files, program};
 
-/// The value of `--kit` for a state machine.
+/// The values of `--kit` for a state machine and for a log store.
 const MACHINE_KIT: &str = "machine";
+const STORE_KIT: &str = "store";
 
 /// The files and settings of a project created by `new --language`.
 struct ProjectTemplate {
@@ -68,12 +69,15 @@ const PYTHON_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
     next_step_hint: "to run it",
 };
 
+// Both Go kits have both clients, so that one copy of the folder `whitewater` serves a whole service.
 const GO_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
     files: &[
         clients::GO_MACHINE_STARTER,
         go_files::CLIENT,
         clients::GO_MACHINE_CLIENT,
         clients::GO_MACHINE_HASHICORP,
+        clients::GO_STORE_CLIENT,
+        clients::GO_STORE_HASHICORP,
     ],
     project_config: clients::GO_MACHINE_PROJECT,
     gitignore_lines: &["/machine.test", "/.gopath"],
@@ -90,6 +94,28 @@ const RUST_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
     next_step_hint: "to run it",
 };
 
+const PYTHON_STORE_TEMPLATE: ProjectTemplate = ProjectTemplate {
+    files: &[clients::PYTHON_STORE_STARTER, clients::PYTHON_STORE_CLIENT],
+    project_config: "store = \"python3 store_check.py\"",
+    ..PYTHON_MACHINE_TEMPLATE
+};
+
+const GO_STORE_TEMPLATE: ProjectTemplate = ProjectTemplate {
+    files: &[clients::GO_STORE_STARTER, go_files::CLIENT, clients::GO_MACHINE_CLIENT, clients::GO_MACHINE_HASHICORP, clients::GO_STORE_CLIENT, clients::GO_STORE_HASHICORP],
+    project_config: clients::GO_STORE_PROJECT,
+    gitignore_lines: &["/store.test"],
+    next_step_hint: "to run it",
+};
+
+const RUST_STORE_TEMPLATE: ProjectTemplate = ProjectTemplate {
+    files: &[&[
+        ("Cargo.toml", include_str!("../../../templates/store-manifest.toml")),
+        ("src/main.rs", include_str!("../../../templates/store.rs")),
+    ]],
+    project_config: "build = \"cargo build\"\nstore = \"cargo run --quiet\"",
+    ..RUST_MACHINE_TEMPLATE
+};
+
 fn select_template(
     language: Language,
     kit: Option<&str>,
@@ -98,11 +124,14 @@ fn select_template(
     match (language, kit) {
         (Language::Python, None) => Ok(PYTHON_TEMPLATE),
         (Language::Go, None) => Ok(GO_TEMPLATE),
-        (Language::Rust, None) => Err(CliError::usage("a project in Rust needs `--kit machine`")
+        (Language::Rust, None) => Err(CliError::usage("a project in Rust needs `--kit machine` or `--kit store`")
             .with_help(format!("to test a Raft in Rust, run `{program} init NAME`"))),
         (Language::Python, Some(MACHINE_KIT)) => Ok(PYTHON_MACHINE_TEMPLATE),
         (Language::Go, Some(MACHINE_KIT)) => Ok(GO_MACHINE_TEMPLATE),
         (Language::Rust, Some(MACHINE_KIT)) => Ok(RUST_MACHINE_TEMPLATE),
+        (Language::Python, Some(STORE_KIT)) => Ok(PYTHON_STORE_TEMPLATE),
+        (Language::Go, Some(STORE_KIT)) => Ok(GO_STORE_TEMPLATE),
+        (Language::Rust, Some(STORE_KIT)) => Ok(RUST_STORE_TEMPLATE),
         (Language::Go, Some("hashicorp")) => Ok(HASHICORP_TEMPLATE),
         (Language::Go, Some(_)) => Ok(MIT_LAB_TEMPLATE),
         (Language::Python | Language::Rust, Some(kit)) => {
@@ -112,17 +141,17 @@ fn select_template(
 }
 
 /// Fills in the package name and the source of Whitewater in a Cargo manifest.
-fn complete_manifest(text: &str, name: &str) -> String {
+fn complete_manifest(text: &str, name: &str, kit: &str) -> String {
     // Cargo does not allow a package name to start with a digit.
-    let package = if name.starts_with(|c: char| c.is_ascii_digit()) { "machine" } else { name };
-    text.replace("my-machine", package).replace("SOURCE", &default_dependency_source("machine"))
+    let package = if name.starts_with(|c: char| c.is_ascii_digit()) { kit } else { name };
+    text.replace(&format!("my-{kit}"), package).replace("SOURCE", &default_dependency_source(kit))
 }
 
 /// Creates a project from a language template. An existing folder is accepted only if it contains
 /// none of the files and subfolders to be created.
 pub(super) fn create_project(args: &NewArgs, language: Language, program: &str) -> Result<(), CliError> {
     let template = select_template(language, args.kit.as_deref(), program)?;
-    let (name, files) = (&args.name, template.files.concat());
+    let (name, kit, files) = (&args.name, args.kit.as_deref().unwrap_or_default(), template.files.concat());
     let folder = Path::new(name);
     let mut top_level_names: Vec<&str> =
         files.iter().filter_map(|(file, _)| file.split('/').next()).chain([FILE_NAME]).collect();
@@ -135,12 +164,13 @@ pub(super) fn create_project(args: &NewArgs, language: Language, program: &str) 
         fs::create_dir_all(path.parent().unwrap_or(folder)).map_err(|error| write_error(name, &error))?;
         create_file(
             &path,
-            &if file == "Cargo.toml" { complete_manifest(text, name) } else { text.to_owned() },
+            &if file == "Cargo.toml" { complete_manifest(text, name, kit) } else { text.to_owned() },
         )?;
     }
-    let (project_text, commands) = match args.kit.as_deref() == Some(MACHINE_KIT) {
-        true => (machine_project_text(template.project_config), format!("{program} test")),
-        false => (
+    let (project_text, commands) = match kit {
+        MACHINE_KIT => (machine_project_text(template.project_config), format!("{program} test")),
+        STORE_KIT => (store_project_text(template.project_config), format!("{program} test")),
+        _ => (
             raft_project_text(template.project_config),
             format!(
                 "{program} run election/first-leader   # the first goal\n  {program} test                        # everything"

@@ -174,7 +174,7 @@ fn check_selection(
 /// The disk that the project's `[assume]` table gives its cluster.
 fn cluster_disk(project: Option<&Project>) -> ClusterDisk {
     ClusterDisk {
-        partial_writes: false,
+        partial_writes: project.is_some_and(|project| !project.assumes_atomic_writes),
         reordered_writes: project.is_none_or(|project| !project.assumes_ordered_writes),
     }
 }

@@ -1,7 +1,7 @@
 //! Tests the state machine of the `raft` crate's key-value example.
 
 #[path = "../../../../raft/examples/kv/store.rs"]
-mod store;
+pub(crate) mod store;
 
 use std::fmt::Debug;
 use store::{Put, Store};

@@ -1,23 +1,21 @@
 //! Tests of `whitewater test` on a state machine.
 
 mod detection;
-mod kv;
+pub(crate) mod kv;
 mod protocol;
 mod queue;
 mod workflow;
 
-use crate::common::{cli_command, stderr, stdout, temp_dir};
-use serde_json::Value;
-use std::fs;
-use std::path::PathBuf;
+use crate::common::{ComponentProject, assert_contains};
+use std::ops::Deref;
 
 /// A folder whose project file names a state machine.
-struct Project(PathBuf);
+struct Project(ComponentProject);
 
 impl Project {
     /// Creates a project for the queue with these variants. `name` must be unique to the test.
     fn new(name: &str, variants: &str) -> Self {
-        let project = Self(temp_dir(&format!("machine-{name}")));
+        let project = Self(ComponentProject::new(&format!("machine-{name}")));
         project.set_machine(variants, "");
         project
     }
@@ -35,35 +33,12 @@ impl Project {
     fn set_upgrade(&self, old_variants: &str, new_variants: &str) {
         self.set_machine(new_variants, &format!("old_machine = '{}'", queue::program(old_variants)));
     }
-
-    fn write(&self, file: &str, text: &str) {
-        fs::write(self.0.join(file), text).unwrap();
-    }
-
-    fn read(&self, file: &str) -> String {
-        fs::read_to_string(self.0.join(file)).unwrap()
-    }
-
-    /// Runs the command, and returns its standard error followed by its standard output.
-    #[track_caller]
-    fn run(&self, args: &[&str], expected_exit: i32) -> String {
-        let output = cli_command(args).current_dir(&self.0).output().unwrap();
-        let text = stderr(&output) + &stdout(&output);
-        assert_eq!(output.status.code(), Some(expected_exit), "{args:?}\n{text}");
-        text
-    }
-
-    fn summary(&self) -> Value {
-        serde_json::from_str(&self.read("reports/latest/summary.json")).unwrap()
-    }
-
-    fn regressions(&self) -> Vec<String> {
-        let files = fs::read_dir(self.0.join("whitewater-regressions")).into_iter().flatten();
-        files.map(|file| format!("whitewater-regressions/{}", file.unwrap().file_name().display())).collect()
-    }
 }
 
-#[track_caller]
-fn assert_contains(text: &str, expected: &str) {
-    assert!(text.contains(expected), "expected `{expected}` in:\n{text}");
+impl Deref for Project {
+    type Target = ComponentProject;
+
+    fn deref(&self) -> &ComponentProject {
+        &self.0
+    }
 }

@@ -43,7 +43,7 @@ fn protocol_violations_name_the_call_and_the_problem() {
         assert_contains(&text, "FAIL invalid response to apply");
         assert_contains(&text, problem);
         assert_contains(&run_with(reply, &["check"], 2), problem);
-        _ = fs::remove_dir_all(project.0.join("whitewater-regressions"));
+        _ = fs::remove_dir_all(project.path().join("whitewater-regressions"));
     }
     let text = run_with("yes", &["test", "--no-shrink", "--step-timeout", "500ms"], 1);
     assert_contains(&text, "without responding");
@@ -99,17 +99,22 @@ fn new_project_has_every_file_of_its_client() {
     for language in ["go", "python", "rust"] {
         project.run(&["new", language, "--language", language, "--kit", "machine"], 0);
         assert_contains(&project.read(&format!("{language}/whitewater.toml")), "\nmachine = ");
+        project.run(&["new", &format!("{language}-store"), "--language", language, "--kit", "store"], 0);
+        assert_contains(&project.read(&format!("{language}-store/whitewater.toml")), "\nstore = ");
     }
     assert_contains(&project.read("rust/Cargo.toml"), "name = \"rust\"");
     let mut go_files = source_files(&clients.join("go/whitewater"));
-    go_files.extend(
-        source_files(&clients.join("go/machine/hashicorp"))
-            .iter()
-            .map(|file| format!("machine/hashicorp/{file}")),
-    );
+    for kit in ["machine", "store"] {
+        let adapter_files = source_files(&clients.join(format!("go/{kit}/hashicorp")));
+        go_files.extend(adapter_files.iter().map(|file| format!("{kit}/hashicorp/{file}")));
+    }
     go_files.sort();
-    assert_eq!(source_files(&project.0.join("go/whitewater")), go_files);
+    assert_eq!(source_files(&project.path().join("go/whitewater")), go_files);
+    assert_eq!(source_files(&project.path().join("go-store/whitewater")), go_files);
+    assert_contains(&project.read("rust-store/Cargo.toml"), "whitewater-store = { path");
+    let store_files = source_files(&clients.join("python/store/whitewater_store"));
+    assert_eq!(source_files(&project.path().join("python-store/whitewater_store")), store_files);
     let python_files = source_files(&clients.join("python/machine/whitewater_machine"));
-    assert_eq!(source_files(&project.0.join("python/whitewater_machine")), python_files);
+    assert_eq!(source_files(&project.path().join("python/whitewater_machine")), python_files);
     assert_contains(&project.run(&["new", "raft", "--language", "rust"], 2), "whitewater init");
 }

@@ -74,7 +74,7 @@ fn known_failure_passes_but_hides_no_other_field() {
     assert!(project.regressions().is_empty());
     project.write("whitewater.toml", &project_file.replace("omits-field", "omits-field+omits-sessions"));
     assert_contains(&project.run(&["test"], 1), "sessions[");
-    std::fs::remove_file(project.0.join(&project.regressions()[0])).unwrap();
+    std::fs::remove_file(project.path().join(&project.regressions()[0])).unwrap();
 
     let runs_line = project_file.lines().find(|line| line.starts_with("runs = ")).unwrap();
     project.write("whitewater.toml", &project_file.replace(&format!("\n{runs_line}\n"), "\nruns = 1\n"));
@@ -99,7 +99,7 @@ fn report_is_the_same_for_any_threads_and_shards() {
         project.run(&["merge", "1", "2", "3"], exit);
         let merged = project.read("reports/latest/summary.json");
         for threads in ["1", "4"] {
-            _ = std::fs::remove_dir_all(project.0.join("whitewater-regressions"));
+            _ = std::fs::remove_dir_all(project.path().join("whitewater-regressions"));
             project.run(&["test", "-j", threads], exit);
             assert_eq!(project.read("reports/latest/summary.json"), merged, "{variants}");
         }
@@ -110,7 +110,7 @@ fn report_is_the_same_for_any_threads_and_shards() {
 fn fail_fast_stops_at_the_same_seed_for_any_threads() {
     let project = Project::new("fail-fast", "shallow-copy");
     let run = |threads| {
-        _ = std::fs::remove_dir_all(project.0.join("whitewater-regressions"));
+        _ = std::fs::remove_dir_all(project.path().join("whitewater-regressions"));
         project.run(&["test", "--fail-fast", "--progress", "none", "-j", threads], 1)
     };
     let text = run("1");
@@ -209,7 +209,7 @@ fn cargo_test_fails_saves_a_regression_and_replays() {
     let run_test = |variants: &str, args: &[&str]| {
         let mut command = std::process::Command::new(std::env::current_exe().unwrap());
         command.args([TEST_NAME, "--exact", "--ignored"]).args(args).env(queue::VARIANTS_ENV_VAR, variants);
-        let output = command.current_dir(&project.0).env_remove("GITHUB_STEP_SUMMARY").output().unwrap();
+        let output = command.current_dir(project.path()).env_remove("GITHUB_STEP_SUMMARY").output().unwrap();
         (output.status.success(), String::from_utf8(output.stdout).unwrap())
     };
     let (has_passed, text) = run_test("omits-field", &[]);

@@ -16,6 +16,7 @@ use std::collections::BTreeSet;
 use whitewater_campaign::internal::undecided_runs;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
+use whitewater_scenario::internal::has_partial_writes;
 use whitewater_scenario::plan::CrashMode;
 use whitewater_sim::internal::SILENT_LEADER_REASON;
 
@@ -254,7 +255,9 @@ impl TestReport {
         let mut failed_scenarios = self.record.results();
         failed_scenarios.retain(|(_, summary)| summary.violated > 0);
         let reorders_writes = |(subject, _): &(&Subject, &Summary)| {
-            subject.scenario.plan(subject.seeds.first()).disk.crash_leaves == CrashMode::Any
+            let plan = subject.scenario.plan(subject.seeds.first());
+            // With partial writes, those may be the cause instead.
+            plan.disk.crash_leaves == CrashMode::Any && !has_partial_writes(&plan)
         };
         (!failed_scenarios.is_empty() && failed_scenarios.iter().all(reorders_writes)).then(|| {
             "every violation is in a scenario whose disks reorder unsynced writes; if your storage keeps their \

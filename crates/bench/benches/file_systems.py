@@ -1,0 +1,139 @@
+"""Shows what ext4 and XFS leave after a power failure, and prints the report in Markdown.
+
+Each experiment runs on a new file system in an image file, which is then shut down without flushing its journal.
+This needs root, loop devices, mkfs.ext4 and mkfs.xfs.
+"""
+
+import ctypes
+import fcntl
+import itertools
+import os
+import platform
+import shutil
+import struct
+import subprocess
+import tempfile
+from pathlib import Path
+
+SHUTDOWN_IOCTL = 0x8004587D  # the same for both file systems
+WITHOUT_JOURNAL_FLUSH = 2
+WRITE_AND_WAIT = 7  # the flags of sync_file_range
+PAGE_BYTES = 4096
+IMAGE_BYTES = 320 << 20
+REPETITIONS = 3
+FILE_SYSTEMS = {"ext4": ["mkfs.ext4", "-q", "-b", "4096"], "XFS": ["mkfs.xfs", "-q"]}
+SETUP = "create f; write f 0 1000 a; create g; write g 0 8192 a; sync"
+
+# The rule of the crash model, and the calls that test it.
+EXPERIMENTS = [
+    ("unsynced data is lost", "write f 1000 1000"),
+    ("pages persist in any order", "write g 0 8192; writeback g 4096"),
+    ("pages persist in any order", "write f 1000 12288; writeback f 12288; commit"),
+    ("a size persists without its data", "write f 1000 1000; commit"),
+    ("a name persists without its data", "create h; write h 0 1000; rename h i; commit"),
+    ("a name persists without its data", "create h; write h 0 1000; rename h f; commit"),
+    ("a truncation persists without the next write", "truncate f 0; write f 0 1000; commit"),
+    ("an unsynced name is lost", "create h; write h 0 1000; fsync h; rename h f"),
+    ("an overwrite overtakes a name", "remove f; write g 0 1000; fdatasync g"),
+    ("an overwrite overtakes a truncation", "truncate g 1000; write g 1000 1000; writeback g 0"),
+    ("an overwrite overtakes a new size", "truncate f 100000; write f 0 1000; writeback f 0"),
+    ("syncing a new file commits its name", "create h; write h 0 1000; fdatasync h"),
+    ("syncing an append commits earlier names", "rename f h; write g 8192 1000; fdatasync g"),
+    ("syncing a file commits its rename", "rename f h; fsync h"),
+    ("syncing a folder commits its names", "remove f; create h; fsync ."),
+]
+
+LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+def run_call(folder: Path, call: str, descriptors: list[int]) -> None:
+    """Runs one call. Its files stay open, because closing one can start its writeback."""
+
+    def opened(name: str, flags: int = os.O_RDWR) -> int:
+        descriptors.append(os.open(folder / name, os.O_RDONLY if name == "." else flags))
+        return descriptors[-1]
+
+    match call.split():
+        case ["create", name]:
+            opened(name, os.O_RDWR | os.O_CREAT)
+        case ["write", name, offset, length, *fill]:
+            # One large write would get one large folio, which the kernel writes back as a whole.
+            descriptor, end = opened(name), int(offset) + int(length)
+            for start in range(int(offset), end, PAGE_BYTES):
+                os.pwrite(descriptor, (fill or ["b"])[0].encode() * min(PAGE_BYTES, end - start), start)
+        case ["truncate", name, size]:
+            os.ftruncate(opened(name), int(size))
+        case ["rename", old, new]:
+            os.rename(folder / old, folder / new)
+        case ["remove", name]:
+            os.unlink(folder / name)
+        case ["fsync", name]:
+            os.fsync(opened(name))
+        case ["fdatasync", name]:
+            os.fdatasync(opened(name))
+        case ["writeback", name, offset]:
+            LIBC.sync_file_range(opened(name), ctypes.c_int64(int(offset)), ctypes.c_int64(PAGE_BYTES), WRITE_AND_WAIT)
+        case ["commit"]:
+            os.fsync(opened("../other", os.O_RDWR | os.O_CREAT))
+        case ["sync"]:
+            LIBC.syncfs(opened("."))
+        case _:
+            raise ValueError(call)
+
+
+def describe(path: Path) -> str:
+    runs = (f"{len(list(run))}{chr(byte) if byte else 'z'}" for byte, run in itertools.groupby(path.read_bytes()))
+    return f"{path.name}={'+'.join(runs) or 'empty'}"
+
+
+def crash_after(calls: str, template: Path, scratch: Path) -> str:
+    image, mount_point = scratch / "image", scratch / "mount"
+    subprocess.run(["cp", "--sparse=always", template, image], check=True)
+    subprocess.run(["mount", "-o", "loop", image, mount_point], check=True)
+    folder, descriptors = mount_point / "data", list[int]()
+    try:
+        folder.mkdir()
+        for call in f"{SETUP}; {calls}".split("; "):
+            run_call(folder, call, descriptors)
+        fcntl.ioctl(descriptors[0], SHUTDOWN_IOCTL, struct.pack("I", WITHOUT_JOURNAL_FLUSH))
+    finally:
+        for descriptor in descriptors:
+            os.close(descriptor)
+        subprocess.run(["umount", mount_point], check=True)
+    subprocess.run(["mount", "-o", "loop", image, mount_point], check=True)
+    try:
+        return " ".join(describe(path) for path in sorted(folder.iterdir()))
+    finally:
+        subprocess.run(["umount", mount_point], check=True)
+
+
+def main() -> None:
+    if os.geteuid() != 0 or not all(shutil.which(mkfs[0]) for mkfs in FILE_SYSTEMS.values()):
+        raise SystemExit("error: run this as root, with e2fsprogs and xfsprogs installed")
+    version = ".".join(platform.release().split(".")[:2])
+    print(f"""# What ext4 and XFS leave after a power failure
+
+This is the evidence for the [crash models](../crates/whitewater/docs/reference/log-stores.md#crash-models). `make bench-file-systems`
+ran each experiment {REPETITIONS} times on Linux {version}, on a loop device with default mount options, and then shut the file system down without flushing
+its journal. A test checks that the model allows every state below.
+
+At the start, `f` has 1,000 bytes `a` and `g` has 8,192. `write FILE OFFSET LENGTH` writes bytes `b`, and `z` is a zero byte. Two steps stand for what
+the kernel can do at any time: `writeback` writes one page, and `commit` commits the journal, by an fsync in another folder.
+
+| rule | calls | {" | ".join(FILE_SYSTEMS)} |
+|---|---|---|---|""")
+    with tempfile.TemporaryDirectory() as name:
+        scratch = Path(name)
+        (scratch / "mount").mkdir()
+        for file_system, mkfs in FILE_SYSTEMS.items():
+            with open(scratch / file_system, "wb") as template:
+                template.truncate(IMAGE_BYTES)
+            subprocess.run([*mkfs, scratch / file_system], check=True)
+        for rule, calls in EXPERIMENTS:
+            outcomes = ({crash_after(calls, scratch / name, scratch) for _ in range(REPETITIONS)} for name in FILE_SYSTEMS)
+            cells = (" or ".join(f"`{state}`" for state in sorted(states)) for states in outcomes)
+            print(f"| {rule} | `{calls}` | {' | '.join(cells)} |")
+
+
+if __name__ == "__main__":
+    main()

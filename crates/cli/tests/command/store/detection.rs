@@ -1,0 +1,80 @@
+//! Each planted bug is found, shrunk and diagnosed, and the correct log passes.
+
+use super::Project;
+use super::stores::bugs::BUGS;
+use crate::common::assert_contains;
+
+/// For each bug: a scenario and one of its default seeds, then the heading, the model and the likely cause.
+#[rustfmt::skip]
+const DETECTIONS: [(&str, &str, u64, &str, &str, &str); 19] = [
+    ("no-fsync", "crash", 1, "FAIL synced entries are lost after a power failure", "order", "a write is not fsynced"),
+    ("unflushed-buffer", "crash", 1, "FAIL synced entries are lost after a kill", "kill", "the data is not in the files"),
+    ("background-fsync", "crash", 1, "FAIL synced entries are lost after a power failure", "order", "a write is not fsynced"),
+    ("no-checksum", "crash", 2, "FAIL entry is corrupt after a power failure", "pages", "recovery accepts a write"),
+    ("refuses-torn-tail", "crash", 2, "FAIL store does not open after a power failure", "order", "recovery rejects a write"),
+    ("keeps-torn-tail", "crash", 4, "FAIL later restart loads wrong data after a power failure", "pages", "recovery leaves the remains"),
+    ("truncation-not-synced", "crash", 6, "FAIL store does not open after a power failure", "pages", "a truncation is not durable"),
+    ("truncation-in-memory", "crash", 6, "after a kill", "kill", "recovery"),
+    ("vote-in-place", "crash", 1, "FAIL store does not open after a kill", "kill", "recovery does not handle an update"),
+    ("compacts-in-place", "crash", 6, "FAIL synced entries are lost after a kill", "kill", "recovery does not handle an update"),
+    ("rename-without-fsync", "crash", 1, "after a power failure", "order", "a file is renamed before"),
+    ("no-folder-fsync-after-rename", "crash", 1, "is lost after a power failure", "order", "a creation, rename or removal"),
+    ("trips-over-temporary-file", "crash", 1, "FAIL store is unusable after a kill", "kill", "recovery does not handle an update"),
+    ("ignores-fsync-error", "failed-fsync", 1, "FAIL synced entries are lost after a failed fsync", "order", "a failed fsync is ignored"),
+    ("retries-fsync", "failed-fsync", 1, "FAIL synced entries are lost after a failed fsync", "order", "a failed fsync is ignored"),
+    ("ignores-short-write", "full-disk", 2, "FAIL synced entries are lost after a full disk", "kill", "a failed or short write"),
+    ("drops-corrupt-entries", "flipped-bit", 1, "FAIL synced entries are lost after a flipped bit", "", "corruption is not detected"),
+    ("no-folder-fsync-after-compaction", "crash", 1, "WARN synced entries are lost on a strict POSIX", "posix", "a creation, rename"),
+    ("loaded-data-not-synced", "second-crash", 8, "WARN synced vote is lost after a kill and a power", "order", "what is loaded after a kill"),
+];
+
+#[test]
+fn every_planted_bug_is_found_and_explained_on_one_screen() {
+    assert_eq!(DETECTIONS.map(|(bug, ..)| bug), BUGS);
+    let mut mismatches = Vec::new();
+    for (bug, scenario, seed, heading, model, cause) in DETECTIONS {
+        let project = Project::new(bug, &format!("wal+{bug}"), 1);
+        let (exit, output) = project.try_run(&["why", "-q", &format!("store/{scenario}"), "--seed", &seed.to_string()]);
+        let model = if model.is_empty() { String::new() } else { format!("Weakest model that fails: {model}") };
+        let is_expected = exit == i32::from(!heading.starts_with("WARN"))
+            && [heading, &model, &format!("Likely cause: {cause}"), "shrunk from"].iter().all(|text| output.contains(text))
+            && output.lines().count() <= 22
+            && output.lines().all(|line| line.chars().count() <= 80 || line.contains("Crashed folder"));
+        mismatches.extend((!is_expected).then(|| format!("{bug}:\n{output}")));
+    }
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
+}
+
+#[test]
+fn correct_log_passes_every_scenario() {
+    let project = Project::new("correct", "wal", 12);
+    let output = project.run(&["test"], 0);
+    assert_contains(&output, "PASSED log store Wal: 14 runs passed");
+    assert!(!output.contains("warning") && !output.contains("not reached"), "{output}");
+    let evidence = &project.summary()["store"]["evidence"];
+    for count in ["crash_states", "second_crashes", "failed_fsyncs", "full_disks", "flipped_bits", "partial_states"] {
+        assert!(evidence[count].as_u64().unwrap() > 0, "{count}");
+    }
+}
+
+#[test]
+fn store_that_is_declared_atomic_must_keep_whole_writes() {
+    let project = Project::new("atomic", "atomic-wal", 6);
+    assert_contains(&project.run(&["test", "--only", "store/crash"], 1), "FAIL write is not atomic");
+}
+
+#[test]
+fn weakness_beyond_ext4_and_xfs_passes_with_a_warning() {
+    let project = Project::new("warning", "wal+no-folder-fsync-after-compaction", 1);
+    let output = project.run(&["test", "--only", "store/crash"], 0);
+    assert_contains(&output, "warning: synced entries are lost on a strict POSIX file system");
+    assert_contains(&output, "why store/crash --seed 1");
+}
+
+#[test]
+fn lost_data_is_reported_last_although_a_refusal_is_more_frequent() {
+    let project = Project::new("ranking", "wal+vote-in-place+no-fsync", 3);
+    let output = project.run(&["test", "--only", "store/crash"], 1);
+    let position = |heading| output.rfind(heading).unwrap_or_else(|| panic!("{output}"));
+    assert!(position("FAIL store does not open after a kill") < position("FAIL synced entries are lost"));
+}
