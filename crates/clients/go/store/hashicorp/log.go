@@ -2,6 +2,7 @@ package hashicorp
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"reflect"
 	"time"
@@ -155,7 +156,7 @@ func (n *node) readBack(entry store.Entry) error {
 	case change == "":
 		return nil
 	case len(log.Extensions) == 0 && len(n.newLog(entry).Extensions) > 0:
-		change = "no Extensions; if your application never uses them, set Spec.NoExtensions"
+		return errors.New("GetLog drops Extensions; keep them, or set Spec.NoExtensions")
 	}
 	return fmt.Errorf("after StoreLogs, GetLog(%d) returns %s", entry.Index, change)
 }

@@ -1,0 +1,55 @@
+"""Checks that the command passes the starter, and fails it after each edit that plants a bug.
+
+The variable WHITEWATER holds the path of the command.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+CLIENT = Path(__file__).resolve().parent.parent
+RUNS = 4
+
+
+@unittest.skipUnless(sys.platform == "linux", "recording file operations needs Linux")
+class StarterTest(unittest.TestCase):
+    def check(self, code: int, *flags: str, old: str = "", new: str = "") -> str:
+        """Replaces `old` in wal.py, expects the exit code, and returns the report."""
+        with tempfile.TemporaryDirectory() as folder:
+            project = create_project(folder)
+            source = project / "wal.py"
+            self.assertIn(old, source.read_text())
+            source.write_text(source.read_text().replace(old, new))
+            with (project / "whitewater.toml").open("a") as config:
+                config.write(f"\n[profile.short]\nstore_runs = {RUNS}\n")
+            command = [os.environ["WHITEWATER"], "test", "--profile", "short", *flags]
+            done = subprocess.run(command, cwd=project, capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout
+
+    def test_starter_passes(self) -> None:
+        self.check(0)
+
+    def test_starter_fails_as_its_comment_says(self) -> None:
+        self.check(1, "--only", "store/crash", old="os.fsync(file.fileno())")
+
+    def test_missing_flush_is_found(self) -> None:
+        self.check(1, "--only", "store/crash", old="self._file.flush()")
+
+    def test_refusal_names_the_line(self) -> None:
+        report = self.check(1, "--only", "store/crash", old="line[:8] != _checksum(line[9:])", new="not line")
+        self.assertRegex(report, r"at wal.py:\d+ in __init__")
+
+
+def create_project(folder: str) -> Path:
+    project = Path(folder, "wal")
+    shutil.copytree(CLIENT / "starter", project)
+    shutil.copytree(CLIENT / "whitewater_store", project / "whitewater_store")
+    (project / "whitewater.toml").write_text('store = "python3 store_check.py"\n')
+    return project
