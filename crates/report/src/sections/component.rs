@@ -90,7 +90,8 @@ fn summary_lines(failure: &ComponentFailure) -> Vec<String> {
     let first_fact =
         failure.explanation.facts.iter().skip(1).take(1).flat_map(|fact| wrap(&printable(fact), 1));
     // One line of a store's comparison means nothing without the others.
-    let is_comparison = failure.scenario.kind() == ComponentKind::Store && severity(failure) > Severity::Panic;
+    let is_comparison =
+        failure.scenario.kind() == ComponentKind::Store && severity(failure) > Severity::Panic;
     cause_line(failure).into_iter().chain(first_fact.filter(|_| !is_comparison)).collect()
 }
 

@@ -76,7 +76,9 @@ impl<S: ServiceSpec> Service<S> {
     fn to_entry((index, entry): &(u64, LogEntry<S::Command>)) -> Entry {
         let text = match (&entry.command, Self::payload(*index, "")) {
             (Some(Payload::Command(command)), _) => S::text(command),
-            (Some(Payload::Members(loaded)), Some(Payload::Members(written))) if *loaded == written => String::new(),
+            (Some(Payload::Members(loaded)), Some(Payload::Members(written))) if *loaded == written => {
+                String::new()
+            }
             (None, None) => String::new(),
             (_, _) => "(a configuration or a no-op that was not written)".to_owned(),
         };

@@ -18,7 +18,8 @@ struct Folder {
 
 impl Folder {
     fn new(calls: &str) -> Self {
-        let mut folder = Self { timeline: Timeline::new(Image::default()), current: Image::default(), event_count: 0 };
+        let mut folder =
+            Self { timeline: Timeline::new(Image::default()), current: Image::default(), event_count: 0 };
         let setup = "create f; write f 0 1000 a; create g; write g 0 8192 a; sync";
         setup.split("; ").chain(calls.split("; ")).for_each(|call| folder.run(call));
         folder
@@ -36,11 +37,16 @@ impl Folder {
         let inode = words.get(1).and_then(|_| self.current.names.get(&name(1)).copied()).unwrap_or(ROOT);
         let flush = |is_data_only| Flush::One { inode, pages: 0..u64::MAX, is_data_only };
         match words[0] {
-            "create" => self.change(Change::Names(vec![(name(1), Some(Inode::File(self.current.last_inode_number + 1)))])),
+            "create" => self.change(Change::Names(vec![(
+                name(1),
+                Some(Inode::File(self.current.last_inode_number + 1)),
+            )])),
             "rename" => self.change(Change::Names(vec![(name(1), None), (name(2), Some(inode))])),
             "remove" => self.change(Change::Names(vec![(name(1), None)])),
             "truncate" => self.change(Change::Resize(inode, number(2))),
-            "write" => self.write(inode, number(2), number(3), words.get(4).map_or(b'b', |fill| fill.as_bytes()[0])),
+            "write" => {
+                self.write(inode, number(2), number(3), words.get(4).map_or(b'b', |fill| fill.as_bytes()[0]))
+            }
             "fsync" => self.timeline.flush(&flush(false), self.event_count),
             "fdatasync" => self.timeline.flush(&flush(true), self.event_count),
             "failed-fsync" => self.timeline.flush(&Flush::Failed(inode, 0..u64::MAX), self.event_count),
@@ -68,9 +74,19 @@ impl Folder {
     fn all_states(&self, model: Model) -> BTreeSet<String> {
         let point = CrashPoint::new(&self.timeline, self.event_count, model);
         let changes = self.timeline.changes.iter().enumerate();
-        let unsynced = Vec::from_iter(changes.filter(|(_, timed)| !timed.is_durable(self.event_count, model)).map(|(position, _)| position));
+        let unsynced = Vec::from_iter(
+            changes
+                .filter(|(_, timed)| !timed.is_durable(self.event_count, model))
+                .map(|(position, _)| position),
+        );
         let loss = |subset: u32| {
-            Loss::from_iter(unsynced.iter().enumerate().filter(|(bit, _)| subset >> bit & 1 == 1).map(|(_, position)| (*position, WHOLE)))
+            Loss::from_iter(
+                unsynced
+                    .iter()
+                    .enumerate()
+                    .filter(|(bit, _)| subset >> bit & 1 == 1)
+                    .map(|(_, position)| (*position, WHOLE)),
+            )
         };
         (0..1 << unsynced.len()).map(|subset| describe(&point.image(&loss(subset)).0)).collect()
     }
@@ -106,7 +122,9 @@ fn model_allows_every_state_that_ext4_and_xfs_have_left() {
     for row in rows {
         let cells = Vec::from_iter(row.split('`').skip(1).step_by(2));
         // The model does not need to be told when the kernel writes a page back.
-        let calls = Vec::from_iter(cells[0].split("; ").filter(|call| !call.starts_with("writeback") && *call != "commit"));
+        let calls = Vec::from_iter(
+            cells[0].split("; ").filter(|call| !call.starts_with("writeback") && *call != "commit"),
+        );
         let allowed = Folder::new(&calls.join("; ")).all_states(Model::Pages);
         for state in &cells[1..] {
             assert!(allowed.contains(*state), "{}: {state} is not in {allowed:?}", cells[0]);
@@ -150,7 +168,8 @@ fn page_is_torn_only_at_sector_boundaries() {
 }
 
 fn any_call() -> impl Strategy<Value = String> {
-    let (file, size) = (prop::sample::select(&["f", "g"][..]), || prop::sample::select(&[1, 1000, 4096, 5000][..]));
+    let (file, size) =
+        (prop::sample::select(&["f", "g"][..]), || prop::sample::select(&[1, 1000, 4096, 5000][..]));
     (0..5, file, size(), size()).prop_map(|(kind, file, offset, len)| match kind {
         0 => format!("truncate {file} {offset}"),
         1 => format!("fdatasync {file}"),

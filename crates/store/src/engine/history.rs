@@ -3,8 +3,8 @@
 //! The requests are those of a correct node: it enters a term before it stores that term's entries, never
 //! reuses an index and term for other data, and compacts only what a durable snapshot covers.
 
-use crate::engine::expectation::{EntryId, Expectation, State};
-use crate::engine::script::Step;
+use crate::engine::expectation::{EntryId, Expectation, State, log_text};
+use crate::engine::script::{MAX_SIZE, Step};
 use crate::protocol::{Declarations, Entry, Part, Request};
 use std::borrow::Cow;
 use whitewater_machine::internal::{mix, seeded_random};
@@ -60,13 +60,17 @@ impl History {
         (declared, seed): (&Declarations, u64),
         is_durable: bool,
     ) -> Self {
+        let newest_snapshot = before.newest().snapshot;
         let mut history = Self::open(before, state, declared, seed, is_durable);
         if !is_durable {
             history.sync();
         }
         let snapshot = history.state.snapshot;
-        // The crash came between an installed snapshot and its compaction, or the log is empty.
-        if history.state.log.last().map_or(0, |entry| entry.index()) < snapshot.index() {
+        if newest_snapshot.index() > snapshot.index() {
+            // The crash has lost this snapshot, but its entries are committed, so no others can take their place.
+            history.snapshot(newest_snapshot.index(), newest_snapshot.term(), newest_snapshot.len().min(MAX_SIZE), None);
+        } else if history.state.log.last().map_or(0, |entry| entry.index()) < snapshot.index() {
+            // The crash came between an installed snapshot and its compaction, or the log is empty.
             history.compact(snapshot);
         }
         history
@@ -273,7 +277,8 @@ mod tests {
 
     /// Syncs entries 1 to 3 in term 1, and then replaces two of them with two of term 2.
     fn replacement(declared: &Declarations) -> History {
-        let steps = [Step::Append { sizes: vec![5; 3] }, Step::Sync, Step::Replace { count: 2, sizes: vec![5; 2] }];
+        let steps =
+            [Step::Append { sizes: vec![5; 3] }, Step::Sync, Step::Replace { count: 2, sizes: vec![5; 2] }];
         History::new(declared, 1).run(&steps)
     }
 
@@ -299,11 +304,18 @@ mod tests {
             (loaded((2, 0), &[(1, 1), (2, 2), (3, 1)]), Err(Symptom::DeletedEntriesReturn)),
             (loaded((2, 0), &[(1, 1), (3, 2)]), Err(Symptom::LogGap)),
             (loaded((2, 0), &[(1, 1), (2, 3)]), Err(Symptom::EntryCorrupt)),
-            (State { snapshot: EntryId::of(&new_entry(1, 1, 1, 5)), ..loaded((2, 0), &[]) }, Err(Symptom::SnapshotCorrupt)),
+            (
+                State { snapshot: EntryId::of(&new_entry(1, 1, 1, 5)), ..loaded((2, 0), &[]) },
+                Err(Symptom::SnapshotCorrupt),
+            ),
         ];
         let expectation = history.expectation(history.requests.len(), false);
         for (state, expected) in cases {
-            assert_eq!(expectation.judge(&state, &declared).map_err(|violation| violation.symptom), expected, "{state:?}");
+            assert_eq!(
+                expectation.judge(&state, &declared).map_err(|violation| violation.symptom),
+                expected,
+                "{state:?}"
+            );
         }
     }
 
@@ -312,7 +324,8 @@ mod tests {
         let declared = Declarations::default();
         let history = replacement(&declared);
         let sync_position = history.requests.iter().position(|request| *request == Request::Sync).unwrap();
-        let is_allowed = |answered| history.expectation(answered, false).judge(&State::default(), &declared).is_ok();
+        let is_allowed =
+            |answered| history.expectation(answered, false).judge(&State::default(), &declared).is_ok();
         assert_eq!([is_allowed(sync_position), is_allowed(sync_position + 1)], [true, false]);
     }
 
@@ -320,7 +333,8 @@ mod tests {
     fn requests_are_those_of_a_correct_node() {
         let declared = Declarations::default();
         for seed in 1..=300 {
-            let history = History::new(&declared, seed).run(&Script::generate(Scenario::Crash, seed, &declared).steps);
+            let history =
+                History::new(&declared, seed).run(&Script::generate(Scenario::Crash, seed, &declared).steps);
             let (mut vote, mut last_index, mut snapshot_index, mut synced_snapshot_index) = ((0, 0), 0, 0, 0);
             for (request, next) in history.requests.iter().zip(&history.requests[1..]) {
                 match request {
@@ -333,7 +347,10 @@ mod tests {
                         last_index += entries.len() as u64;
                     }
                     Request::Truncate { index } => {
-                        assert!((snapshot_index + 1..=last_index).contains(index) && next.name() == "append", "{seed}");
+                        assert!(
+                            (snapshot_index + 1..=last_index).contains(index) && next.name() == "append",
+                            "{seed}"
+                        );
                         last_index = index - 1;
                     }
                     Request::Snapshot { snapshot } => {

@@ -7,7 +7,8 @@ use crate::error::CliError;
 use crate::output::write_error;
 use crate::project::FILE_NAME;
 use crate::project::scaffold::{
-    default_dependency_source, machine_project_text, raft_project_text, store_project_text, write_project_files,
+    default_dependency_source, machine_project_text, raft_project_text, store_project_text,
+    write_project_files,
 };
 use std::fs;
 use std::path::Path;
@@ -101,7 +102,14 @@ const PYTHON_STORE_TEMPLATE: ProjectTemplate = ProjectTemplate {
 };
 
 const GO_STORE_TEMPLATE: ProjectTemplate = ProjectTemplate {
-    files: &[clients::GO_STORE_STARTER, go_files::CLIENT, clients::GO_MACHINE_CLIENT, clients::GO_MACHINE_HASHICORP, clients::GO_STORE_CLIENT, clients::GO_STORE_HASHICORP],
+    files: &[
+        clients::GO_STORE_STARTER,
+        go_files::CLIENT,
+        clients::GO_MACHINE_CLIENT,
+        clients::GO_MACHINE_HASHICORP,
+        clients::GO_STORE_CLIENT,
+        clients::GO_STORE_HASHICORP,
+    ],
     project_config: clients::GO_STORE_PROJECT,
     gitignore_lines: &["/store.test"],
     next_step_hint: "to run it",
@@ -124,8 +132,10 @@ fn select_template(
     match (language, kit) {
         (Language::Python, None) => Ok(PYTHON_TEMPLATE),
         (Language::Go, None) => Ok(GO_TEMPLATE),
-        (Language::Rust, None) => Err(CliError::usage("a project in Rust needs `--kit machine` or `--kit store`")
-            .with_help(format!("to test a Raft in Rust, run `{program} init NAME`"))),
+        (Language::Rust, None) => {
+            Err(CliError::usage("a project in Rust needs `--kit machine` or `--kit store`")
+                .with_help(format!("to test a Raft in Rust, run `{program} init NAME`")))
+        }
         (Language::Python, Some(MACHINE_KIT)) => Ok(PYTHON_MACHINE_TEMPLATE),
         (Language::Go, Some(MACHINE_KIT)) => Ok(GO_MACHINE_TEMPLATE),
         (Language::Rust, Some(MACHINE_KIT)) => Ok(RUST_MACHINE_TEMPLATE),

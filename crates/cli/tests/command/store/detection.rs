@@ -34,10 +34,14 @@ fn every_planted_bug_is_found_and_explained_on_one_screen() {
     let mut mismatches = Vec::new();
     for (bug, scenario, seed, heading, model, cause) in DETECTIONS {
         let project = Project::new(bug, &format!("wal+{bug}"), 1);
-        let (exit, output) = project.try_run(&["why", "-q", &format!("store/{scenario}"), "--seed", &seed.to_string()]);
-        let model = if model.is_empty() { String::new() } else { format!("Weakest model that fails: {model}") };
+        let (exit, output) =
+            project.try_run(&["why", "-q", &format!("store/{scenario}"), "--seed", &seed.to_string()]);
+        let model =
+            if model.is_empty() { String::new() } else { format!("Weakest model that fails: {model}") };
         let is_expected = exit == i32::from(!heading.starts_with("WARN"))
-            && [heading, &model, &format!("Likely cause: {cause}"), "shrunk from"].iter().all(|text| output.contains(text))
+            && [heading, &model, &format!("Likely cause: {cause}"), "shrunk from"]
+                .iter()
+                .all(|text| output.contains(text))
             && output.lines().count() <= 22
             && output.lines().all(|line| line.chars().count() <= 80 || line.contains("Crashed folder"));
         mismatches.extend((!is_expected).then(|| format!("{bug}:\n{output}")));
@@ -52,7 +56,9 @@ fn correct_log_passes_every_scenario() {
     assert_contains(&output, "PASSED log store Wal: 14 runs passed");
     assert!(!output.contains("warning") && !output.contains("not reached"), "{output}");
     let evidence = &project.summary()["store"]["evidence"];
-    for count in ["crash_states", "second_crashes", "failed_fsyncs", "full_disks", "flipped_bits", "partial_states"] {
+    for count in
+        ["crash_states", "second_crashes", "failed_fsyncs", "full_disks", "flipped_bits", "partial_states"]
+    {
         assert!(evidence[count].as_u64().unwrap() > 0, "{count}");
     }
 }

@@ -33,6 +33,7 @@ impl ServiceSpec for KvExample {
 #[test]
 fn kv_example_passes() {
     let report_dir = concat!(env!("CARGO_TARGET_TMPDIR"), "/store-kv");
-    let (flag, value) = std::env::var("STORE_PROFILE").map_or(("--budget", "1".to_owned()), |name| ("--profile", name));
+    let (flag, value) =
+        std::env::var("STORE_PROFILE").map_or(("--budget", "1".to_owned()), |name| ("--profile", name));
     whitewater_cli::assert_store::<Service<KvExample>>(&["--report-dir", report_dir, flag, &value]);
 }

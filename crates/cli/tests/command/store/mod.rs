@@ -22,7 +22,10 @@ impl Project {
 
     /// Rewrites the project file. `extra` goes below the line `store`.
     fn set_store(&self, store: &str, runs: u32, extra: &str) {
-        let text = format!("store = '{}'\n{extra}\n[profile.default]\nstore_runs = {runs}\n", stores::program(store));
+        let text = format!(
+            "store = '{}'\n{extra}\n[profile.default]\nstore_runs = {runs}\n",
+            stores::program(store)
+        );
         self.write("whitewater.toml", &text);
     }
 }

@@ -70,7 +70,10 @@ fn exit_hang_and_error_in_open_are_failures() {
     assert_contains(&output, "FAIL store does not open after a power failure");
     assert_contains(&output, "fatal error: torn vote");
     let project = Project::new("hangs", "vote+write+hangs", 1);
-    assert_contains(&project.run(&["test", "--only", "store/crash", "--step-timeout", "2s"], 1), "open hangs");
+    assert_contains(
+        &project.run(&["test", "--only", "store/crash", "--step-timeout", "2s"], 1),
+        "open hangs",
+    );
     let project = Project::new("cannot-open", "vote+write+cannot-open", 6);
     let output = project.run(&["test"], 1);
     assert_contains(&output, "FAIL request fails without any fault");
@@ -89,7 +92,11 @@ fn temporary_folder_is_removed_after_any_signal() {
         command.args(["test", "-j", "1"]).current_dir(project.path()).env("TMPDIR", &temp_dir);
         let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
         let scratch_folders = || Vec::from_iter(fs::read_dir(&temp_dir).unwrap().flatten());
-        wait_until(|| scratch_folders().iter().any(|entry| fs::read_dir(entry.path()).is_ok_and(|files| files.count() > 0)));
+        wait_until(|| {
+            scratch_folders()
+                .iter()
+                .any(|entry| fs::read_dir(entry.path()).is_ok_and(|files| files.count() > 0))
+        });
         kill(Pid::from_raw(child.id() as i32), signal).unwrap();
         assert!(!child.wait().unwrap().success());
         // Only after SIGKILL does another process remove the folder.

@@ -87,12 +87,21 @@ impl VoteFile {
         let mut file = File::options().append(true).custom_flags(synchronous).open(&path)?;
         match words().get(1).map_or("", String::as_str) {
             "in-memory" => {}
-            "writev" => _ = file.write_vectored(&bytes.each_ref().map(|byte| IoSlice::new(std::slice::from_ref(byte))))?,
+            "writev" => {
+                _ = file
+                    .write_vectored(&bytes.each_ref().map(|byte| IoSlice::new(std::slice::from_ref(byte))))?
+            }
             "pwrite-append" => file.write_all_at(&bytes, 0)?,
             "thread" => thread::scope(|scope| scope.spawn(|| file.write_all(&bytes)).join().unwrap())?,
             "child" => {
                 let script = format!("printf '\\{:o}\\{:o}' >> \"$0\"", bytes[0], bytes[1]);
-                Command::new("sh").args(["-c", &script]).arg(&path).status()?.success().then_some(()).ok_or("no space")?;
+                Command::new("sh")
+                    .args(["-c", &script])
+                    .arg(&path)
+                    .status()?
+                    .success()
+                    .then_some(())
+                    .ok_or("no space")?;
             }
             "copy" => {
                 fs::write(&temporary, bytes)?;
@@ -105,7 +114,9 @@ impl VoteFile {
                 fs::hard_link(&path, &temporary)?;
                 File::options().append(true).open(&temporary)?.write_all(&bytes)?;
             }
-            "symlink" => std::os::unix::fs::symlink("votes", self.0.join(format!("link-{}-{}", bytes[0], bytes[1])))?,
+            "symlink" => {
+                std::os::unix::fs::symlink("votes", self.0.join(format!("link-{}-{}", bytes[0], bytes[1])))?
+            }
             "outside" => File::create("elsewhere")?.sync_all()?,
             "daemon" => {
                 let mut daemon = UnixStream::connect("daemon.socket")?;

@@ -21,7 +21,10 @@ fn failure_is_saved_and_stays_tested_after_its_fix() {
     assert_contains(&output, "Saved regression whitewater-regressions/store-entries-lost-power-");
     let (capsule, regressions) = (capsule_path(&project), project.regressions());
     assert_contains(&output, &format!("whitewater replay {capsule}\n"));
-    assert_contains(&project.read("reports/latest/junit.xml"), "log store: synced entries are lost after a power failure");
+    assert_contains(
+        &project.read("reports/latest/junit.xml"),
+        "log store: synced entries are lost after a power failure",
+    );
     assert!(!project.read(&regressions[0]).contains("crashed"));
     assert_contains(&project.run(&["test", "--regressions"], 1), "the saved steps still fail");
     project.run(&CRASH_ONLY, 1);
@@ -33,7 +36,10 @@ fn failure_is_saved_and_stays_tested_after_its_fix() {
     // The fix changes what is written, so it cannot repair the folder that the bug has left.
     assert_contains(&project.run(&["replay", &capsule], 1), "Only the saved folder fails");
     project.write("whitewater.toml", "system = 'whitewater'");
-    assert_contains(&project.run(&["test", "--regressions"], 3), "it tests a log store, but no `store` is set");
+    assert_contains(
+        &project.run(&["test", "--regressions"], 3),
+        "it tests a log store, but no `store` is set",
+    );
 }
 
 #[test]
@@ -42,14 +48,25 @@ fn replay_lists_every_operation_and_restores_the_crashed_folder() {
     project.run(&CRASH_ONLY, 1);
     fs::remove_dir_all(project.path().join("reports/crashed")).unwrap();
     let output = project.run(&["replay", &capsule_path(&project)], 1);
-    for line in ["    open\n      create log\n", "      rename vote.new to vote\n", " LOST\n", "    -- the power fails --\n"] {
+    for line in [
+        "    open\n      create log\n",
+        "      rename vote.new to vote\n",
+        " LOST\n",
+        "    -- the power fails --\n",
+    ] {
         assert_contains(&output, line);
     }
-    let folder = project.path().join(output.lines().find_map(|line| line.strip_prefix("  Crashed folder: ")).unwrap());
+    let folder =
+        project.path().join(output.lines().find_map(|line| line.strip_prefix("  Crashed folder: ")).unwrap());
     assert_eq!(["log", "vote"].map(|name| fs::read(folder.join(name)).unwrap().len()), [0, 40]);
-    let json: Value = serde_json::from_str(&project.run(&["why", "-q", &capsule_path(&project), "--format", "json"], 1)).unwrap();
+    let json: Value =
+        serde_json::from_str(&project.run(&["why", "-q", &capsule_path(&project), "--format", "json"], 1))
+            .unwrap();
     assert_eq!((&json["format"], &json["store"]), (&"whitewater/store-run".into(), &"Wal".into()));
-    assert_contains(&project.run(&["shrink", "store/crash", "--seed", "1"], 0), "wrote reports/shrunk/store-");
+    assert_contains(
+        &project.run(&["shrink", "store/crash", "--seed", "1"], 0),
+        "wrote reports/shrunk/store-",
+    );
     assert_contains(&project.run(&["fuzz", "store/crash"], 2), "not a log store's");
 }
 
@@ -76,7 +93,17 @@ fn results_are_equal_for_any_threads_and_shards() {
     let whole = results(&["test", "--only", "store/crash", "-j", "1"], 1);
     fs::remove_dir_all(project.path().join("whitewater-regressions")).unwrap();
     for shard in ["1", "2"] {
-        project.try_run(&["test", "--only", "store/crash", "-j", "3", "--shard", &format!("{shard}/2"), "--report-dir", shard]);
+        project.try_run(&[
+            "test",
+            "--only",
+            "store/crash",
+            "-j",
+            "3",
+            "--shard",
+            &format!("{shard}/2"),
+            "--report-dir",
+            shard,
+        ]);
     }
     assert_eq!(results(&["merge", "1", "2"], 1), whole);
 }
@@ -88,7 +115,10 @@ fn report_names_the_disk_mode_for_the_raft() {
     assert_contains(&project.run(&CRASH_ONLY, 0), needed);
     let both = ["test", "--only", "store/crash", "--only", "first-leader", "--budget", "900000"];
     project.set_store("wal", 200, "system = 'whitewater'");
-    assert_contains(&project.run(&both, 0), "not tested: the Raft on this store, which can keep part of a write");
+    assert_contains(
+        &project.run(&both, 0),
+        "not tested: the Raft on this store, which can keep part of a write",
+    );
     project.set_store("wal", 200, "system = 'whitewater'\nassume.atomic_writes = false");
     assert_contains(&project.run(&both, 0), "and the Raft ran with `atomic_writes = false`");
     project.set_store("vote+write", 1, "");
@@ -98,7 +128,10 @@ fn report_names_the_disk_mode_for_the_raft() {
 #[test]
 fn check_reports_declarations_and_errors_without_a_fault() {
     let project = Project::new("check", "wal", 1);
-    assert_contains(&project.run(&["check"], 0), "log store Wal follows the protocol, and declares vote, log, snapshot, detects_corruption");
+    assert_contains(
+        &project.run(&["check"], 0),
+        "log store Wal follows the protocol, and declares vote, log, snapshot, detects_corruption",
+    );
     project.set_store("vote+write+cannot-open", 1, "");
     assert_contains(&project.run(&["check"], 2), "open fails: no licence");
     project.write("whitewater.toml", "store = 'true'");
