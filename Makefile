@@ -72,7 +72,7 @@ test-noraft: ## every scenario on another Raft
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds 50 --system noraft --report-dir $(TARGET)/ci/reports
 test-libraries: ## the adapters for other Rust libraries, and what was found in them
 	$(STEP) 'protoc for sailing' $(call with,protoc,sailing) true
-	$(STEP) libraries cargo test --profile quick --package whitewater-systems --package whitewater-machine --package whitewater-cli $(LIBRARIES) \
+	$(STEP) libraries cargo test --profile quick --package whitewater-systems --package whitewater-machine --package whitewater-store --package whitewater-cli $(LIBRARIES) \
 		--test raftbare --test raft_rs --test published --test openraft --test nondeterminism
 test-browser: ## the web pages in Chromium
 	$(STEP) browser $(call with,chromedriver,browser) $(CARGO_TEST) --test browser -- --test-threads 1

@@ -45,6 +45,8 @@ mod engine;
 pub mod internal;
 mod protocol;
 
+#[cfg(feature = "openraft")]
+pub use crate::adapters::openraft::{Openraft, OpenraftSpec};
 pub use crate::adapters::service::{Service, ServiceSpec};
 pub use crate::client::serve::serve;
 pub use crate::client::store::{BoxError, Store};

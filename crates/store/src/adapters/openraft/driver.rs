@@ -1,0 +1,190 @@
+//! Calls a log store as openraft does, and checks what openraft relies on.
+
+use super::convert::{self, LogIdOf};
+use super::spec::OpenraftSpec;
+use crate::client::store::BoxError;
+use crate::protocol::{Entry, Loaded};
+use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
+use openraft::{LogIdOptionExt, RaftLogReader};
+use std::fmt::Display;
+use std::ops::Range;
+use std::path::Path;
+
+pub(super) struct Driver<S: OpenraftSpec> {
+    pub(super) storage: S::Storage,
+    /// The last purged log ID that `get_log_state` must return.
+    purged: Option<LogIdOf<S>>,
+    /// The IDs of the entries after it.
+    log_ids: Vec<LogIdOf<S>>,
+}
+
+impl<S: OpenraftSpec> Driver<S> {
+    pub(super) async fn open(dir: &Path) -> Result<(Self, Loaded), BoxError> {
+        let mut driver = Self { storage: S::open(dir).await?, purged: None, log_ids: Vec::new() };
+        match driver.load().await {
+            Ok(loaded) => Ok((driver, loaded)),
+            Err(error) => {
+                // The store's threads must stop before the next folder is opened. The first error says more.
+                let _ = S::close(driver.storage).await;
+                Err(error)
+            }
+        }
+    }
+
+    /// Reads in the order of openraft's `get_initial_state`.
+    async fn load(&mut self) -> Result<Loaded, BoxError> {
+        let vote = self.storage.read_vote().await.map_err(failed("read_vote"))?;
+        let (term, vote) = convert::term_and_vote::<S>(vote)?;
+        self.storage.read_committed().await.map_err(failed("read_committed"))?;
+        let state = self.storage.get_log_state().await.map_err(failed("get_log_state"))?;
+        let (purged, last) = (state.last_purged_log_id, state.last_log_id);
+        let range = purged.next_index()..last.next_index();
+        // Openraft never reads a purged entry, so a store may keep those in any state.
+        let entries = match range.is_empty() {
+            true => Vec::new(),
+            false => {
+                let entries = self.storage.try_get_log_entries(range.clone()).await;
+                entries.map_err(failed("try_get_log_entries"))?
+            }
+        };
+        self.purged = purged;
+        self.log_ids = entries.iter().map(|entry| entry.log_id.clone()).collect();
+        let mut log = Vec::from_iter(entries.iter().map(convert::from_openraft::<S>));
+        if !log.iter().map(|entry| entry.index).eq(range.clone()) || self.last() != last {
+            return Err(format!(
+                "`get_log_state` returns {}, but `try_get_log_entries({range:?})` returns {}",
+                Self::state_text(&self.purged, &last),
+                entries_text(&log)
+            )
+            .into());
+        }
+        self.check_loaded_purge()?;
+        // Whitewater's log begins at index 1. If entry 0 is damaged, it stays, and is reported as corrupt.
+        log.retain(|entry| *entry != initial_entry());
+        Ok(Loaded { term, vote, snapshot: None, log })
+    }
+
+    /// Whitewater does not see the purged ID, but openraft sends it to followers as `prev_log_id`.
+    fn check_loaded_purge(&self) -> Result<(), BoxError> {
+        let Some(purged) = &self.purged else { return Ok(()) };
+        let is_ahead = self.log_ids.first().is_some_and(|first| first.leader_id.term < purged.leader_id.term);
+        if is_ahead || !convert::is_possible::<S>(purged) {
+            return Err(
+                format!("`get_log_state` returns the purged log ID {purged}, which no entry had").into()
+            );
+        }
+        Ok(())
+    }
+
+    pub(super) async fn vote(&mut self, term: u64, vote: u64) -> Result<(), BoxError> {
+        let vote = convert::vote::<S>(term, vote)?;
+        self.storage.save_vote(&vote).await.map_err(failed("save_vote"))
+    }
+
+    pub(super) async fn append(&mut self, entries: &[Entry]) -> Result<(), BoxError> {
+        let next_index = self.last().next_index();
+        // A new follower receives the initial membership with its first entries.
+        let initial = (next_index == 0).then(initial_entry);
+        let entries = Vec::from_iter(initial.into_iter().chain(entries.iter().cloned()));
+        let Some(first) = entries.first() else { return Ok(()) };
+        // Whitewater has checked the loaded entries, so only the purged ID can be wrong.
+        if first.index != next_index {
+            return Err(format!(
+                "the log must continue at index {}, but `get_log_state` returned {}",
+                first.index,
+                Self::state_text(&self.purged, &self.last())
+            )
+            .into());
+        }
+        let batch = Vec::from_iter(entries.iter().map(convert::to_openraft::<S>));
+        self.log_ids.extend(batch.iter().map(|entry| entry.log_id.clone()));
+        // Like openraft 0.9, this waits for the flush callback before it makes any other call.
+        self.storage.blocking_append(batch).await.map_err(failed("append"))?;
+        self.check_readable(next_index..self.last().next_index(), &entries).await?;
+        self.check_log_state("append").await
+    }
+
+    pub(super) async fn truncate(&mut self, index: u64) -> Result<(), BoxError> {
+        let position = self.log_ids.iter().position(|id| id.index == index);
+        let position =
+            position.ok_or_else(|| format!("cannot truncate at {index}, which is not in the log"))?;
+        self.storage.truncate(self.log_ids[position].clone()).await.map_err(failed("truncate"))?;
+        self.log_ids.truncate(position);
+        self.check_log_state("truncate").await
+    }
+
+    pub(super) async fn purge(&mut self, index: u64, term: u64) -> Result<(), BoxError> {
+        let id = convert::log_id::<S>(term, index);
+        match &self.purged {
+            Some(purged) if purged.index == index && *purged != id => {
+                return Err(
+                    format!("`get_log_state` returned the purged log ID {purged} instead of {id}").into()
+                );
+            }
+            // Openraft never repeats a purge.
+            Some(purged) if purged.index >= index => return Ok(()),
+            _ => {}
+        }
+        // A node commits entries before it takes a snapshot of them, but not before it installs one.
+        if self.log_ids.contains(&id) {
+            self.storage.save_committed(Some(id.clone())).await.map_err(failed("save_committed"))?;
+        }
+        self.storage.purge(id.clone()).await.map_err(failed("purge"))?;
+        self.log_ids.retain(|id| id.index > index);
+        self.purged = Some(id);
+        self.check_log_state("purge").await
+    }
+
+    fn last(&self) -> Option<LogIdOf<S>> {
+        self.log_ids.last().or(self.purged.as_ref()).cloned()
+    }
+
+    /// Reads new entries as a leader does to replicate them.
+    async fn check_readable(&mut self, range: Range<u64>, written: &[Entry]) -> Result<(), BoxError> {
+        let mut reader = self.storage.get_log_reader().await;
+        let read = reader.try_get_log_entries(range.clone()).await.map_err(failed("try_get_log_entries"))?;
+        let read = Vec::from_iter(read.iter().map(convert::from_openraft::<S>));
+        if read == written {
+            return Ok(());
+        }
+        let (found, expected) = (entries_text(&read), entries_text(written));
+        let difference = match found == expected {
+            true => "other data; check that `text` reverses `command`".to_owned(),
+            false => format!("{found} instead of {expected}"),
+        };
+        Err(format!("after `append`, `try_get_log_entries({range:?})` returns {difference}").into())
+    }
+
+    async fn check_log_state(&mut self, call: &str) -> Result<(), BoxError> {
+        let state = self.storage.get_log_state().await.map_err(failed("get_log_state"))?;
+        if (&state.last_purged_log_id, &state.last_log_id) == (&self.purged, &self.last()) {
+            return Ok(());
+        }
+        Err(format!(
+            "after `{call}`, `get_log_state` returns {} instead of {}",
+            Self::state_text(&state.last_purged_log_id, &state.last_log_id),
+            Self::state_text(&self.purged, &self.last())
+        )
+        .into())
+    }
+
+    fn state_text(purged: &Option<LogIdOf<S>>, last: &Option<LogIdOf<S>>) -> String {
+        let text = |id: &Option<LogIdOf<S>>| id.as_ref().map_or("None".to_owned(), ToString::to_string);
+        format!("(purged {}, last {})", text(purged), text(last))
+    }
+}
+
+/// The membership that begins every log of openraft.
+fn initial_entry() -> Entry {
+    Entry::new(0, 0, "")
+}
+
+/// Formats entries as `index:term`.
+fn entries_text(entries: &[Entry]) -> String {
+    let ids = Vec::from_iter(entries.iter().map(|entry| format!("{}:{}", entry.index, entry.term)));
+    if ids.is_empty() { "no entries".to_owned() } else { ids.join(" ") }
+}
+
+fn failed<E: Display>(call: &'static str) -> impl FnOnce(E) -> BoxError {
+    move |error| format!("`{call}` failed: {error}").into()
+}
