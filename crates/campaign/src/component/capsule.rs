@@ -9,7 +9,7 @@ const MAX_SYMPTOM_CHARS_IN_NAME: usize = 21;
 
 /// The words of a symptom that its file name does without.
 const OMITTED_WORDS: [&str; 13] =
-    ["a", "after", "are", "differs", "has", "high", "in", "is", "store", "synced", "the", "to", "too"];
+    ["a", "after", "are", "differs", "has", "high", "in", "is", "store", "the", "to", "too", "under"];
 
 /// A saved failing run of a component.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -23,13 +23,17 @@ const MIN_FACT_ROWS: usize = 5;
 const MAX_ROWS_PER_STEP: usize = 3;
 const MAX_ROWS_PER_FACT: usize = 4;
 
-/// The failures of a campaign, worst last. Symptoms with the same likely cause count as one failure.
-pub(crate) fn distinct_failures(results: &ComponentResults) -> Vec<ComponentFailure> {
+/// The failures of a campaign, worst last. Symptoms with the same likely cause count as one failure. One cause
+/// can also cover several bugs of a store, so `is_complete` keeps its symptoms apart.
+pub(crate) fn distinct_failures(results: &ComponentResults, is_complete: bool) -> Vec<ComponentFailure> {
     let mut failures = results.failures.clone();
     // One run of a store can show a bug in several ways, even with different properties.
     let is_store = results.kind() == ComponentKind::Store;
     let identity = |failure: &ComponentFailure| {
-        let cause = failure.explanation.cause.as_ref().unwrap_or(&failure.symptom);
+        // Shrinking may have given several groups of a store the same heading.
+        let symptom = if is_store { &failure.explanation.heading } else { &failure.symptom };
+        let cause =
+            failure.explanation.cause.as_ref().filter(|_| !(is_store && is_complete)).unwrap_or(symptom);
         ((!is_store).then(|| failure.property.clone()), cause.clone())
     };
     failures.sort_by_key(|failure| {
@@ -66,7 +70,7 @@ pub(crate) fn rerun_command(prefix: &str, subcommand: &str, failure: &ComponentF
 
 /// One section for each failure. Only the worst is explained, unless `verbose` is set.
 pub(crate) fn failure_sections(results: &ComponentResults, verbose: bool) -> Vec<(Severity, StyledText)> {
-    let failures = distinct_failures(results);
+    let failures = distinct_failures(results, verbose);
     let section = |(position, failure): (usize, &ComponentFailure)| {
         let mut text = fail_line(&title(failure), &pluralize(failure.runs, "run"));
         let (lines, subcommand) = match verbose || position + 1 == failures.len() {
@@ -78,7 +82,14 @@ pub(crate) fn failure_sections(results: &ComponentResults, verbose: bool) -> Vec
         // The sections of all failures are sorted by severity, which must not move the explained one up.
         (failures[..=position].iter().map(severity).max().unwrap_or(Severity::Panic), text)
     };
-    failures.iter().enumerate().map(section).collect()
+    let hidden_count = distinct_failures(results, true).len().saturating_sub(failures.len());
+    let hidden_note = (hidden_count > 0).then(|| {
+        let mut text = StyledText::new();
+        let symptoms = pluralize(hidden_count as u64, "more symptom");
+        text.plain(format!("-v also lists {symptoms} of the likely causes below.")).end_line();
+        (Severity::Expectation, text)
+    });
+    hidden_note.into_iter().chain(failures.iter().enumerate().map(section)).collect()
 }
 
 fn cause_line(failure: &ComponentFailure) -> Option<String> {

@@ -25,10 +25,10 @@ const PARTIAL_WRITE: Diagnosis = (
 );
 const UNSYNCED_LOAD: Diagnosis =
     ("what is loaded after a kill is not synced", "Fsync the files and the folder when the store opens.");
-const BUFFERED_WRITE: Diagnosis = (
-    "the data is not in the files, or recovery does not read it back",
-    "Flush every buffer before `sync` returns.",
-);
+const WRONG_RECOVERY: Diagnosis =
+    ("the store does not read back what it wrote", "It fails even after a clean close.");
+const BUFFERED_WRITE: Diagnosis =
+    ("the data is not yet in the files", "Flush every buffer before `sync` returns.");
 const INCOMPLETE_UPDATE: Diagnosis = (
     "recovery does not handle an update that is half done",
     "Make the update atomic, or finish or undo it at startup.",
@@ -37,6 +37,8 @@ const INCOMPLETE_CREATION: Diagnosis = (
     "a crash during creation leaves an invalid file",
     "Create it under another name, fsync it, and rename it.",
 );
+const INTERRUPTED_RECOVERY: Diagnosis =
+    ("a crash during recovery damages the store", "Mark a repair as done only after it is durable.");
 const LEFTOVER_DATA: Diagnosis = (
     "recovery leaves the remains of an interrupted write",
     "Remove them, and fsync, before the store writes again.",
@@ -72,10 +74,12 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
         _ if failure.flip.is_some() => UNDETECTED_CORRUPTION,
         _ if failure.loses_only_loaded_data => UNSYNCED_LOAD,
         (Some(_), _) | (None, None) if violation.symptom == Symptom::RequestFails => return None,
+        _ if failure.needs_no_fault() => WRONG_RECOVERY,
         (Some((Fault::FailedSync(_), event)), _) if has_continued(event) => IGNORED_SYNC_ERROR,
         (Some((Fault::FullDisk(_), event)), _) if has_continued(event) => IGNORED_WRITE_ERROR,
         (Some(_), _) => PARTIAL_WRITE,
         (None, _) if failure.is_during_creation() => INCOMPLETE_CREATION,
+        (None, Some(_)) if session.answered(crash.point) == 0 => INTERRUPTED_RECOVERY,
         (None, Some(restart)) if restart.crash.model != Model::Kill => LEFTOVER_DATA,
         (None, Some(restart))
             if first_loss(session, crash).is_some_and(|lost| lost.event < restart.crash.point) =>

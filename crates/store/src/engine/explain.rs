@@ -4,24 +4,26 @@ use crate::disk::Model;
 use crate::disk::crash_point::WHOLE;
 use crate::disk::image::Change;
 use crate::engine::diagnose::diagnose;
-use crate::engine::expectation::{EntryId, log_text};
 use crate::engine::failure::{Failure, Flip, Symptom};
-use crate::engine::host::{Event, Operation};
+use crate::engine::history::request_text;
+use crate::engine::host::{Event, Operation, WRITEBACK_CALL};
 use crate::engine::session::{Crash, Session};
-use crate::protocol::Request;
 use serde::{Deserialize, Serialize};
 
 /// The rows that a small terminal has for the requests.
 const MAX_ROWS: usize = 10;
 
+/// A request with more operations shows only its last ones, unless earlier ones are lost.
+const MAX_ROWS_PER_REQUEST: usize = 5;
+
 /// The columns that it has for one of them.
 const MAX_COLUMNS: usize = 74;
 
 /// The marks of file operations start at this column, unless the operation is longer.
-const MARK_COLUMN: usize = 46;
+const MARK_COLUMN: usize = 44;
 
 /// A longer path loses its middle.
-const MAX_PATH_CHARS: usize = 24;
+const MAX_PATH_CHARS: usize = 19;
 
 const MAX_MESSAGE_LINES: usize = 12;
 
@@ -73,7 +75,8 @@ pub fn explain(failure: &Failure, is_shrunk: bool) -> Explanation {
         trace: blocks.iter().flat_map(Block::full_lines).collect(),
         why: abridge(&blocks),
         facts: fact_lines(&violation.facts, violation.symptom != Symptom::RequestFails),
-        model: (needs_crash || session.restart.is_some()).then(|| failure.model().description().to_owned()),
+        model: ((needs_crash && !failure.needs_no_fault()) || session.restart.is_some())
+            .then(|| failure.model().description().to_owned()),
     }
 }
 
@@ -110,8 +113,19 @@ struct OperationLine {
 }
 
 impl OperationLine {
-    fn text(&self, path: &str) -> String {
-        let operation = format!("  {} {path}{}", self.call, self.details);
+    fn text(&self, is_abridged: bool) -> String {
+        let path = if is_abridged { shorten(&self.path, MAX_PATH_CHARS) } else { self.path.clone() };
+        let mut operation = format!("  {} {path}{}", self.call, self.details);
+        // The terminal must not cut off the mark.
+        if is_abridged && !self.mark.is_empty() {
+            let without_details = format!("  {} {path}", self.call);
+            let is_too_long = operation.chars().count() > MARK_COLUMN;
+            operation = if is_too_long && self.call != "rename" {
+                without_details
+            } else {
+                shorten(&operation, MARK_COLUMN)
+            };
+        }
         format!("{operation:<MARK_COLUMN$}  {}", self.mark).trim_end().to_owned()
     }
 }
@@ -122,7 +136,7 @@ impl Block {
     }
 
     fn full_lines(&self) -> Vec<String> {
-        let operations = self.operations.iter().map(|operation| operation.text(&operation.path));
+        let operations = self.operations.iter().map(|operation| operation.text(false));
         [self.title.clone()].into_iter().chain(operations).collect()
     }
 
@@ -133,22 +147,30 @@ impl Block {
         let run_text = |run: &[OperationLine]| {
             let details =
                 if run.len() > 1 { format!(", {} times", run.len()) } else { run[0].details.clone() };
-            OperationLine { details, ..run[0].clone() }.text(&short_path(&run[0].path))
+            OperationLine { details, ..run[0].clone() }.text(true)
         };
-        self.operations.chunk_by(is_similar).map(run_text).collect()
+        let runs = Vec::from_iter(self.operations.chunk_by(is_similar));
+        // What matters is the first loss, or else the last operations.
+        let first_loss = runs.iter().position(|run| run[0].is_essential).unwrap_or(usize::MAX);
+        let hidden_runs = first_loss.saturating_sub(1).min(runs.len().saturating_sub(MAX_ROWS_PER_REQUEST));
+        let (hidden, shown) = runs.split_at(if hidden_runs > 1 { hidden_runs } else { 0 });
+        let hidden_line =
+            (!hidden.is_empty()).then(|| format!("  … {} earlier operations", hidden.concat().len()));
+        hidden_line.into_iter().chain(shown.iter().copied().map(run_text)).collect()
     }
 }
 
-fn short_path(path: &str) -> String {
-    let characters = Vec::from_iter(path.chars());
-    let kept_count = MAX_PATH_CHARS / 2;
-    match characters.len() > MAX_PATH_CHARS {
-        true => characters[..kept_count / 2]
+/// Replaces the middle of a long text with an ellipsis.
+fn shorten(text: &str, max_chars: usize) -> String {
+    let characters = Vec::from_iter(text.chars());
+    let (start_len, end_len) = (max_chars / 2, (max_chars - 1) / 2);
+    match characters.len() > max_chars {
+        true => characters[..start_len]
             .iter()
             .chain(&['…'])
-            .chain(&characters[characters.len() - kept_count..])
+            .chain(&characters[characters.len() - end_len..])
             .collect(),
-        false => path.to_owned(),
+        false => text.to_owned(),
     }
 }
 
@@ -208,22 +230,6 @@ fn request_blocks(session: &Session, point: usize, marks: (&Session, &Crash)) ->
     blocks
 }
 
-fn request_text(request: &Request) -> String {
-    match request {
-        Request::Vote { term, vote: 0 } => format!("term {term}"),
-        Request::Vote { term, vote } => format!("vote for n{vote} in term {term}"),
-        Request::Append { entries } => {
-            format!("append {}", log_text(&Vec::from_iter(entries.iter().map(EntryId::of))))
-        }
-        Request::Truncate { index } => format!("truncate from {index}"),
-        Request::Snapshot { snapshot } => format!("snapshot {}:{}", snapshot.index, snapshot.term),
-        Request::Compact { index, .. } => format!("compact up to {index}"),
-        Request::Hello { .. } | Request::Open { .. } | Request::Sync | Request::Close => {
-            request.name().to_owned()
-        }
-    }
-}
-
 fn operation_line(
     operation: &Operation,
     event: usize,
@@ -240,12 +246,13 @@ fn operation_line(
     let mark = match (operation.injected, &lost[..]) {
         (Some(error), _) => error.to_owned(),
         (None, []) if is_unsynced && crash.model != Model::Kill => "not synced, kept".to_owned(),
+        (None, []) if operation.call == WRITEBACK_CALL => "makes nothing durable".to_owned(),
         (None, []) => String::new(),
         (None, _) if loses_all_data && lost.iter().all(|(_, mask)| *mask == WHOLE) => {
             let keeps_size = lost.len() < operation.changes.len();
-            if keeps_size { "LOST, but not its size" } else { "LOST" }.to_owned()
+            if keeps_size { "LOST, but not the size" } else { "LOST" }.to_owned()
         }
-        (None, _) => format!("LOST: {}", lost_parts(&lost)),
+        (None, _) => format!("LOST: {}", lost_parts(&lost, &operation.changes)),
     };
     let Operation { call, path, details, .. } = operation.clone();
     OperationLine {
@@ -257,12 +264,18 @@ fn operation_line(
     }
 }
 
-fn lost_parts(lost: &[(&Change, u8)]) -> String {
+fn lost_parts(lost: &[(&Change, u8)], changes: &[Change]) -> String {
+    let is_growth = |change: &Change| matches!(change, Change::Grow(..));
+    let grows = changes.iter().any(is_growth);
+    let loses_size =
+        lost.iter().any(|(change, _)| Some(*change) == changes.iter().rfind(|change| is_growth(change)));
     let page = |(change, mask): &(&Change, u8)| {
         if let Change::Page(_, number, _) = change { Some((*number, *mask)) } else { None }
     };
     match Vec::from_iter(lost.iter().filter_map(page))[..] {
         [] => "its new size".to_owned(),
+        // The file has grown past a lost page, which then reads as zeros or as its old content.
+        [(number, WHOLE)] if !loses_size && grows => format!("page {number}, not the size"),
         [(number, WHOLE)] => format!("page {number}"),
         [(number, mask)] if mask.count_ones() == 1 => {
             format!("sector {} of page {number}", mask.trailing_zeros())

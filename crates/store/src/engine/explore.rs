@@ -41,6 +41,8 @@ const CLASS_ROTATION: [CrashClass; 4] =
 pub(crate) struct Effort {
     /// The max number of losses of each kind at one point.
     pub(crate) losses: usize,
+    /// About how many points of one session get a power failure. Every point gets a kill.
+    pub(crate) points: u64,
     /// The max number of first crashes that a second session follows.
     pub(crate) restarts: usize,
     /// The max number of calls that fail, each in a session of its own.
@@ -55,6 +57,7 @@ impl Effort {
     /// For a seed. Many workloads find more than many states of one.
     const SAMPLE: Self = Self {
         losses: 3,
+        points: 100,
         restarts: 4,
         faults: 6,
         flips: 100,
@@ -65,6 +68,7 @@ impl Effort {
     /// For a saved script, which is short.
     pub(crate) const THOROUGH: Self = Self {
         losses: 16,
+        points: u64::MAX,
         restarts: 48,
         faults: 64,
         flips: 600,
@@ -193,6 +197,10 @@ impl<'a> Explorer<'a> {
             return self.flip_bits();
         }
         let session = self.record(&self.script.steps.clone(), None, None)?;
+        // If even a clean restart fails, the crashes would only get the blame for that.
+        if !self.check_end(&session)? {
+            return Ok(());
+        }
         match self.script.scenario {
             Scenario::Crash | Scenario::FlippedBit => {
                 self.crash_everywhere(&session, self.effort.strongest_model)
@@ -262,6 +270,11 @@ impl<'a> Explorer<'a> {
         // The weakest model comes first, so that it gets the blame for a state that several allow.
         for model in Model::ALL.into_iter().filter(|model| *model <= strongest) {
             for &point in &points {
+                // Some stores make dozens of calls for each request, and their neighbouring states are much alike.
+                let is_sampled = model != Model::Kill && points.len() as u64 > self.effort.points;
+                if is_sampled && self.random.below(points.len() as u64) >= self.effort.points {
+                    continue;
+                }
                 // Every stronger model would repeat the failure.
                 if failed_points.contains(&point) && self.goal.is_none() {
                     continue;

@@ -47,10 +47,10 @@ impl Symptom {
             Self::EntryCorrupt => "entry is corrupt",
             Self::SnapshotCorrupt => "snapshot is corrupt",
             Self::VoteCorrupt => "vote is corrupt",
-            Self::WrongAfterWrites => "later restart loads wrong data",
-            Self::SnapshotLost => "synced snapshot is lost",
-            Self::VoteLost => "synced vote is lost",
-            Self::EntriesLost => "synced entries are lost",
+            Self::WrongAfterWrites => "next restart loads wrong data",
+            Self::SnapshotLost => "snapshot is lost",
+            Self::VoteLost => "vote is lost",
+            Self::EntriesLost => "entries are lost",
         }
     }
 
@@ -60,12 +60,14 @@ impl Symptom {
         match self {
             Self::RejectsWrites | Self::DoesNotOpen => "progress",
             Self::RequestFails => "panicked",
-            Self::NotAtomic | Self::LogGap | Self::DeletedEntriesReturn | Self::EntryCorrupt => {
-                "log_matching"
-            }
+            Self::WrongAfterWrites
+            | Self::NotAtomic
+            | Self::LogGap
+            | Self::DeletedEntriesReturn
+            | Self::EntryCorrupt => "log_matching",
             Self::SnapshotCorrupt => "state_machine_safety",
             Self::VoteCorrupt | Self::VoteLost => "election_safety",
-            Self::WrongAfterWrites | Self::SnapshotLost | Self::EntriesLost => "acknowledged_means_kept",
+            Self::SnapshotLost | Self::EntriesLost => "acknowledged_means_kept",
         }
     }
 }
@@ -193,7 +195,7 @@ impl Failure {
             (None, _) if self.needs_no_fault() => "without any fault",
             (None, Model::Kill) => "after a kill",
             (None, Model::Order | Model::Pages | Model::Sectors) => "after a power failure",
-            (None, Model::Posix) => "on a strict POSIX file system",
+            (None, Model::Posix) => "under strict POSIX rules",
         }
     }
 
@@ -218,10 +220,12 @@ impl Failure {
         if self.needs_no_fault() { 0 } else { 1 + self.model() as u8 }
     }
 
-    fn needs_no_fault(&self) -> bool {
-        self.violation.symptom == Symptom::RequestFails
-            && self.session.restart.is_none()
-            && self.session.fault.is_none()
+    /// Returns true if a request fails, or the store fails after it has closed, with no fault before that.
+    pub(crate) fn needs_no_fault(&self) -> bool {
+        let has_closed =
+            self.crash.model == Model::Kill && self.session.request_at(self.crash.point).is_none();
+        let has_fault = self.session.restart.is_some() || self.session.fault.is_some() || self.flip.is_some();
+        !has_fault && (has_closed || self.violation.symptom == Symptom::RequestFails)
     }
 
     /// The text by which a known failure matches.

@@ -68,7 +68,12 @@ impl History {
         let snapshot = history.state.snapshot;
         if newest_snapshot.index() > snapshot.index() {
             // The crash has lost this snapshot, but its entries are committed, so no others can take their place.
-            history.snapshot(newest_snapshot.index(), newest_snapshot.term(), newest_snapshot.len().min(MAX_SIZE), None);
+            history.snapshot(
+                newest_snapshot.index(),
+                newest_snapshot.term(),
+                newest_snapshot.len().min(MAX_SIZE),
+                None,
+            );
         } else if history.state.log.last().map_or(0, |entry| entry.index()) < snapshot.index() {
             // The crash came between an installed snapshot and its compaction, or the log is empty.
             history.compact(snapshot);
@@ -247,6 +252,22 @@ impl History {
     fn sync(&mut self) {
         if self.requests.last() != Some(&Request::Sync) {
             self.push(Request::Sync, true);
+        }
+    }
+}
+
+pub(crate) fn request_text(request: &Request) -> String {
+    match request {
+        Request::Vote { term, vote: 0 } => format!("term {term}"),
+        Request::Vote { term, vote } => format!("vote for n{vote} in term {term}"),
+        Request::Append { entries } => {
+            format!("append {}", log_text(&Vec::from_iter(entries.iter().map(EntryId::of))))
+        }
+        Request::Truncate { index } => format!("truncate from {index}"),
+        Request::Snapshot { snapshot } => format!("snapshot {}:{}", snapshot.index, snapshot.term),
+        Request::Compact { index, .. } => format!("compact up to {index}"),
+        Request::Hello { .. } | Request::Open { .. } | Request::Sync | Request::Close => {
+            request.name().to_owned()
         }
     }
 }

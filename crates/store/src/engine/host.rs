@@ -4,6 +4,9 @@ use crate::disk::image::{Change, Image, Inode};
 use crate::disk::timeline::Flush;
 use crate::protocol::{Declarations, Loaded, Request};
 
+/// The call that only starts writeback. It is recorded because stores mistake it for a sync.
+pub const WRITEBACK_CALL: &str = "sync_file_range";
+
 /// Runs the store under test.
 #[allow(clippy::missing_errors_doc, reason = "see `Aborted`")]
 pub trait Host {

@@ -3,7 +3,7 @@
 use crate::disk::image::Image;
 use crate::engine::expectation::{EntryId, Expectation, Irregularity, State};
 use crate::engine::failure::{Symptom, Violation};
-use crate::engine::history::History;
+use crate::engine::history::{History, request_text};
 use crate::engine::host::{Aborted, ErrorKind, Host, StoreError};
 use crate::engine::script::{MAX_SIZE, Step};
 use crate::protocol::{Declarations, Entry, Loaded, Part, Request};
@@ -125,6 +125,10 @@ fn describe_corruption(loaded: &Loaded, state: &State, expectation: &Expectation
     Some(format!("{noun} {index}:{term} {problem}"))
 }
 
+fn preamble(requests: &[Request]) -> String {
+    format!("it recovers, but after \"{}\",", Vec::from_iter(requests.iter().map(request_text)).join("; "))
+}
+
 /// Writes to the recovered store, closes it, and checks what it loads next.
 fn write_again(
     host: &mut dyn Host,
@@ -160,13 +164,11 @@ fn write_again(
     let reloaded = match host.send(&requests)? {
         Ok(reloaded) => State::of(&reloaded),
         Err((position, error)) => {
-            let is_reopening = position + 2 == requests.len();
-            let call = if is_reopening {
-                "after an append and a clean close, open"
-            } else {
-                requests[position].name()
+            let call = match position {
+                0 => format!("it recovers, but {}", request_text(&requests[0])),
+                _ => format!("{} {}", preamble(&requests[..position]), request_text(&requests[position])),
             };
-            return Ok(Some(Violation::from_error(Symptom::RejectsWrites, call, &error)));
+            return Ok(Some(Violation::from_error(Symptom::RejectsWrites, &call, &error)));
         }
     };
     // A store may show compacted entries again that it had hidden, and only the full history knows those.
@@ -177,7 +179,7 @@ fn write_again(
         after.judge(&reloaded, host.declarations())
     });
     Ok(verdict.err().map(|violation| {
-        let caption = "it recovers, but then a synced append and a clean restart give:".to_owned();
+        let caption = format!("{} open gives:", preamble(&history.requests[1..]));
         Violation {
             symptom: Symptom::WrongAfterWrites,
             facts: [vec![caption], violation.facts].concat(),

@@ -7,25 +7,25 @@ use crate::common::assert_contains;
 /// For each bug: a scenario and one of its default seeds, then the heading, the model and the likely cause.
 #[rustfmt::skip]
 const DETECTIONS: [(&str, &str, u64, &str, &str, &str); 19] = [
-    ("no-fsync", "crash", 1, "FAIL synced entries are lost after a power failure", "order", "a write is not fsynced"),
-    ("unflushed-buffer", "crash", 1, "FAIL synced entries are lost after a kill", "kill", "the data is not in the files"),
-    ("background-fsync", "crash", 1, "FAIL synced entries are lost after a power failure", "order", "a write is not fsynced"),
+    ("no-fsync", "crash", 1, "FAIL entries are lost after a power failure", "order", "a write is not fsynced"),
+    ("unflushed-buffer", "crash", 1, "FAIL entries are lost after a kill", "kill", "the data is not yet in the files"),
+    ("background-fsync", "crash", 1, "FAIL entries are lost after a power failure", "order", "a write is not fsynced"),
     ("no-checksum", "crash", 2, "FAIL entry is corrupt after a power failure", "pages", "recovery accepts a write"),
     ("refuses-torn-tail", "crash", 2, "FAIL store does not open after a power failure", "order", "recovery rejects a write"),
-    ("keeps-torn-tail", "crash", 4, "FAIL later restart loads wrong data after a power failure", "pages", "recovery leaves the remains"),
+    ("keeps-torn-tail", "crash", 4, "FAIL next restart loads wrong data after a power failure", "pages", "recovery leaves the remains"),
     ("truncation-not-synced", "crash", 6, "FAIL store does not open after a power failure", "pages", "a truncation is not durable"),
-    ("truncation-in-memory", "crash", 6, "after a kill", "kill", "recovery"),
+    ("truncation-in-memory", "crash", 6, "without any fault", "", "the store does not read back"),
     ("vote-in-place", "crash", 1, "FAIL store does not open after a kill", "kill", "recovery does not handle an update"),
-    ("compacts-in-place", "crash", 6, "FAIL synced entries are lost after a kill", "kill", "recovery does not handle an update"),
+    ("compacts-in-place", "crash", 6, "FAIL entries are lost after a kill", "kill", "recovery does not handle an update"),
     ("rename-without-fsync", "crash", 1, "after a power failure", "order", "a file is renamed before"),
     ("no-folder-fsync-after-rename", "crash", 1, "is lost after a power failure", "order", "a creation, rename or removal"),
     ("trips-over-temporary-file", "crash", 1, "FAIL store is unusable after a kill", "kill", "recovery does not handle an update"),
-    ("ignores-fsync-error", "failed-fsync", 1, "FAIL synced entries are lost after a failed fsync", "order", "a failed fsync is ignored"),
-    ("retries-fsync", "failed-fsync", 1, "FAIL synced entries are lost after a failed fsync", "order", "a failed fsync is ignored"),
-    ("ignores-short-write", "full-disk", 2, "FAIL synced entries are lost after a full disk", "kill", "a failed or short write"),
-    ("drops-corrupt-entries", "flipped-bit", 1, "FAIL synced entries are lost after a flipped bit", "", "corruption is not detected"),
-    ("no-folder-fsync-after-compaction", "crash", 1, "WARN synced entries are lost on a strict POSIX", "posix", "a creation, rename"),
-    ("loaded-data-not-synced", "second-crash", 8, "WARN synced vote is lost after a kill and a power", "order", "what is loaded after a kill"),
+    ("ignores-fsync-error", "failed-fsync", 1, "FAIL entries are lost after a failed fsync", "order", "a failed fsync is ignored"),
+    ("retries-fsync", "failed-fsync", 1, "FAIL entries are lost after a failed fsync", "order", "a failed fsync is ignored"),
+    ("ignores-short-write", "full-disk", 2, "FAIL entries are lost after a full disk", "kill", "a failed or short write"),
+    ("drops-corrupt-entries", "flipped-bit", 1, "FAIL entries are lost after a flipped bit", "", "corruption is not detected"),
+    ("no-folder-fsync-after-compaction", "crash", 1, "WARN entries are lost under strict POSIX", "posix", "a creation, rename"),
+    ("loaded-data-not-synced", "second-crash", 8, "WARN vote is lost after a kill and a power", "order", "what is loaded after a kill"),
 ];
 
 #[test]
@@ -73,7 +73,7 @@ fn store_that_is_declared_atomic_must_keep_whole_writes() {
 fn weakness_beyond_ext4_and_xfs_passes_with_a_warning() {
     let project = Project::new("warning", "wal+no-folder-fsync-after-compaction", 1);
     let output = project.run(&["test", "--only", "store/crash"], 0);
-    assert_contains(&output, "warning: synced entries are lost on a strict POSIX file system");
+    assert_contains(&output, "warning: entries are lost under strict POSIX rules");
     assert_contains(&output, "why store/crash --seed 1");
 }
 
@@ -82,5 +82,5 @@ fn lost_data_is_reported_last_although_a_refusal_is_more_frequent() {
     let project = Project::new("ranking", "wal+vote-in-place+no-fsync", 3);
     let output = project.run(&["test", "--only", "store/crash"], 1);
     let position = |heading| output.rfind(heading).unwrap_or_else(|| panic!("{output}"));
-    assert!(position("FAIL store does not open after a kill") < position("FAIL synced entries are lost"));
+    assert!(position("FAIL store does not open after a kill") < position("FAIL entries are lost"));
 }

@@ -29,11 +29,12 @@ impl ServiceSpec for KvExample {
     }
 }
 
-/// `make test-stores` sets `STORE_PROFILE`. Without it, only a few seeds run, because redb is slow in this build.
+/// The crate's regressions folder has the failures that the example's workarounds for redb prevent.
 #[test]
+#[ignore = "redb's files have several megabytes, so this is slow; `make test-stores` runs it"]
 fn kv_example_passes() {
     let report_dir = concat!(env!("CARGO_TARGET_TMPDIR"), "/store-kv");
     let (flag, value) =
-        std::env::var("STORE_PROFILE").map_or(("--budget", "1".to_owned()), |name| ("--profile", name));
+        std::env::var("STORE_PROFILE").map_or(("--budget", "225000".to_owned()), |name| ("--profile", name));
     whitewater_cli::assert_store::<Service<KvExample>>(&["--report-dir", report_dir, flag, &value]);
 }

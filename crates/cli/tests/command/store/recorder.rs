@@ -20,7 +20,7 @@ fn every_way_of_writing_passes_with_its_sync_and_fails_without() {
         assert_contains(&output, "not tested: the log and snapshots, which this store does not keep");
         project.set_store(&format!("vote+{variant}+unsynced"), 1, "");
         let output = project.run(&["test", "--only", "store/crash", "--no-shrink"], 1);
-        assert_contains(&output, "FAIL synced vote is lost after a power failure");
+        assert_contains(&output, "FAIL vote is lost after a power failure");
     }
 }
 

@@ -35,7 +35,9 @@ fn is(variant: &str) -> bool {
 #[test]
 #[ignore = "the other tests start it as their program"]
 fn host() {
-    if is("already-traced") {
+    // Only the recorded process runs below a shell, which then becomes its tracer.
+    let parent = fs::read_to_string(format!("/proc/{}/comm", std::os::unix::process::parent_id())).unwrap();
+    if is("already-traced") && parent == "sh\n" {
         nix::sys::ptrace::traceme().unwrap();
     }
     match words().split_first() {

@@ -23,7 +23,7 @@ fn failure_is_saved_and_stays_tested_after_its_fix() {
     assert_contains(&output, &format!("whitewater replay {capsule}\n"));
     assert_contains(
         &project.read("reports/latest/junit.xml"),
-        "log store: synced entries are lost after a power failure",
+        "log store: entries are lost after a power failure",
     );
     assert!(!project.read(&regressions[0]).contains("crashed"));
     assert_contains(&project.run(&["test", "--regressions"], 1), "the saved steps still fail");
@@ -73,13 +73,12 @@ fn replay_lists_every_operation_and_restores_the_crashed_folder() {
 #[test]
 fn known_failure_passes_but_hides_no_other_bug() {
     let project = Project::new("known", "wal+vote-in-place", 1);
-    project.run(&["test", "--record-known-failures"], 1);
+    project.run(&["test", "--record-known-failures"], 0);
     let text = project.read("whitewater.toml");
     assert_contains(&text, "store: store does not open: vote is damaged");
-    fs::remove_dir_all(project.path().join("whitewater-regressions")).unwrap();
     assert_contains(&project.run(&CRASH_ONLY, 0), "known");
     project.write("whitewater.toml", &text.replace("vote-in-place", "vote-in-place+no-fsync"));
-    assert_contains(&project.run(&CRASH_ONLY, 1), "FAIL synced entries are lost");
+    assert_contains(&project.run(&CRASH_ONLY, 1), "FAIL entries are lost");
 }
 
 #[test]
@@ -144,7 +143,7 @@ fn format_1_capsule_opens_and_damage_is_explained() {
     let project = Project::new("format", "wal+keeps-torn-tail", 1);
     let text = include_str!("format-1.json");
     project.write("saved.json", text);
-    assert_contains(&project.run(&["why", "saved.json"], 1), "FAIL later restart loads wrong data");
+    assert_contains(&project.run(&["why", "saved.json"], 1), "FAIL next restart loads wrong data");
     project.set_store("wal", 1, "");
     project.run(&["why", "saved.json"], 5);
     for (old, new, message) in [

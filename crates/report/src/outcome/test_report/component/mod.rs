@@ -79,7 +79,7 @@ pub(super) fn component_failure_items(results: &ComponentResults) -> Vec<Failure
         replay_command: Some(rerun_command(&results.command, "replay", &failure)),
         capsule_path: failure.capsule,
     };
-    distinct_failures(results).into_iter().map(item).collect()
+    distinct_failures(results, false).into_iter().map(item).collect()
 }
 
 /// The profile and the seeds, for the end of the line `tested`.

@@ -43,6 +43,8 @@ pub(super) enum Call {
         len: u64,
     },
     SyncAll,
+    /// `sync_file_range`, which neither commits the journal nor flushes the disk's cache.
+    Writeback(Descriptor),
     /// A shared mapping that can be written.
     Map(Descriptor),
     /// `mprotect` makes memory writable.
@@ -100,6 +102,7 @@ pub(super) fn decode(number: i64, arguments: [u64; 6]) -> Option<Call> {
         libc::SYS_msync if has_flag(2, libc::MS_SYNC) => {
             Call::SyncMapping { address: arguments[0], len: arguments[1] }
         }
+        SYS_SYNC_FILE_RANGE => Call::Writeback(descriptor(0)),
         libc::SYS_sync | libc::SYS_syncfs => Call::SyncAll,
         libc::SYS_mmap if has_flag(2, libc::PROT_WRITE) && has_flag(3, libc::MAP_SHARED) => {
             Call::Map(descriptor(4))
@@ -127,4 +130,5 @@ pub(super) fn decode(number: i64, arguments: [u64; 6]) -> Option<Call> {
 
 // Not every version of `libc` has these for arm64.
 const SYS_SENDFILE: i64 = if cfg!(target_arch = "x86_64") { 40 } else { 71 };
+const SYS_SYNC_FILE_RANGE: i64 = if cfg!(target_arch = "x86_64") { 277 } else { 84 };
 const SYS_RENAMEAT: i64 = if cfg!(target_arch = "x86_64") { 264 } else { 38 };

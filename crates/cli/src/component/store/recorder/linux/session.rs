@@ -11,11 +11,11 @@ use std::fs;
 use std::ops::Range;
 use std::path::Path;
 use whitewater_store::internal::{
-    Change, Event, Fault, Flush, Image, Inode, Operation, PAGE_BYTES, Recording,
+    Change, Event, Fault, Flush, Image, Inode, Operation, PAGE_BYTES, Recording, WRITEBACK_CALL,
 };
 
 /// A full disk gets space again after this many errors, for a store that waits for that.
-const MAX_FULL_DISK_ERRORS: usize = 20;
+const MAX_FULL_DISK_ERRORS: usize = 3;
 
 const ALL_PAGES: Range<u64> = 0..u64::MAX;
 
@@ -45,6 +45,7 @@ enum Effect {
         is_data_only: bool,
     },
     SyncAll,
+    Writeback(Inode),
     /// The call was prevented, and returns `ENOSPC`.
     NoSpace(Inode, &'static str),
 }
@@ -167,6 +168,7 @@ impl Session {
                 })
             }
             Call::SyncAll => Some(Effect::SyncAll),
+            Call::Writeback(file) => self.find_file(thread, file, call)?.map(Effect::Writeback),
             Call::Map(file) => {
                 let inode = self.find_file(thread, file, call)?;
                 self.mapped_files.extend(inode);
@@ -260,6 +262,9 @@ impl Session {
                 if is_synchronous && !self.record_sync("O_DSYNC", inode, pages, true) {
                     result = (-libc::EIO).into();
                 }
+            }
+            Effect::Writeback(inode) => {
+                self.recording.events.push(Event::Operation(operation(WRITEBACK_CALL, inode)))
             }
             Effect::Resize(inode, call) => self.record_resize(call, inode)?,
             Effect::Path(call) => self.record_names(call)?,
