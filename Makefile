@@ -17,7 +17,7 @@ FAST := $(CURDIR)/target/fast
 
 .NOTPARALLEL:
 .PHONY: help run test test-all test-campaigns test-variants test-noraft test-libraries test-browser test-languages
-.PHONY: playground test-playground lint-javascript test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-machines bench-instructions
+.PHONY: playground test-playground lint-javascript test-kv-store test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-machines bench-stores bench-file-systems bench-instructions
 # A line that starts with "##@" names a group, and "##" after a target describes it.
 help:
 	@awk -F ':.*## ' '/^##@ / { print gap substr($$0, 5); gap = "\n" } /^[a-z-]+:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -57,7 +57,7 @@ playground: ## the static site in target/playground; needs the Rust target wasm3
 ##@ CI
 # `packages` comes last, because it replaces the tested command with an unoptimised one.
 test-all: test lint api test-variants test-noraft ## everything that CI runs
-	@.ci/beside 'bench-instructions test-libraries' $(MAKE) test-browser test-playground test-languages test-machines packages
+	@.ci/beside 'bench-instructions test-libraries' $(MAKE) test-browser test-playground test-languages test-kv-store test-machines packages
 	@.ci/summary
 lint-javascript: ## ESLint and TypeScript on the scripts of the web pages
 	$(STEP) JavaScript $(call with,npm,javascript) sh -c 'cd .ci/javascript && npm ci --silent && npm run --silent lint'
@@ -86,6 +86,8 @@ else
 endif
 test-languages: ## the clients for other languages, and the Raft libraries written in them
 	$(STEP) languages $(TEST_BUILD) crates/clients/test $(abspath $(TESTED))
+test-kv-store: ## the kv example's storage under crashes; STORE_PROFILE=ci tries far more
+	$(STEP) 'storage of the kv example' $(CARGO_TEST) --test command -- --ignored store::kv::
 test-machines: ## a campaign on Slurm, and the example for Kubernetes
 	$(STEP) 'Slurm and Kubernetes' .ci/machines $(TESTED)
 packages: ## the command and a new crate as users get them: from the packages, and from a Git repository
@@ -115,3 +117,8 @@ bench-commands: ## measure shrinking and external programs, and write the report
 bench-machines: ## measure the speed of state machine tests, and write the report; needs Python and Go 1.25 or 1.26
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/machines.py $(TARGET)/release/whitewater >reports/state-machines.md
+bench-stores: ## measure log store tests on the example's log, and write the report
+	cargo build --release --package whitewater-cli --package whitewater-store --bin whitewater --example wal
+	python3 crates/bench/benches/stores.py $(TARGET)/release/whitewater $(TARGET)/release/examples/wal >reports/log-stores.md
+bench-file-systems: ## see what ext4 and XFS leave after a power failure, and write the report; needs root
+	python3 crates/bench/benches/file_systems.py >reports/file-systems.md

@@ -9,7 +9,8 @@ pub use crate::engine::explain::{Explanation, explain};
 pub use crate::engine::explore::{Outcome, run_script, run_seed, run_without_faults};
 pub use crate::engine::failure::{CAUSE_PREFIX, Failure};
 pub use crate::engine::host::{
-    Aborted, ErrorKind, Event, Fault, Host, Operation, Recording, StoreError, WRITEBACK_CALL,
+    Aborted, ErrorKind, Event, Fault, Host, Operation, Recording, SYNCHRONOUS_WRITE_CALL, StoreError,
+    WRITEBACK_CALL,
 };
 pub use crate::engine::script::{Scenario, Script};
 pub use crate::engine::shrink::{is_reproducible, shrink};

@@ -22,6 +22,9 @@ const MAX_LOST_PROCESSES: u32 = 20;
 /// The number of times that a saved script runs if its recordings differ, as they do with threads.
 const MAX_ATTEMPTS: u32 = 4;
 
+/// It does not run again once this many crash states have passed.
+const ENOUGH_STATES: u64 = 300;
+
 /// What a first crash leaves for the recovery to get wrong.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum CrashClass {
@@ -49,6 +52,8 @@ pub(crate) struct Effort {
     pub(crate) faults: usize,
     pub(crate) flips: usize,
     pub(crate) strongest_model: Model,
+    /// Whether the first of two crashes is known to be in the last step before it.
+    pub(crate) is_script_cut: bool,
     /// If set, only crashes in this many last steps are tried, and the latest come first.
     pub(crate) last_steps: Option<usize>,
 }
@@ -62,6 +67,7 @@ impl Effort {
         faults: 6,
         flips: 100,
         strongest_model: Model::Posix,
+        is_script_cut: false,
         last_steps: None,
     };
 
@@ -69,10 +75,11 @@ impl Effort {
     pub(crate) const THOROUGH: Self = Self {
         losses: 16,
         points: u64::MAX,
-        restarts: 48,
+        restarts: 32,
         faults: 64,
         flips: 600,
         strongest_model: Model::Sectors,
+        is_script_cut: true,
         last_steps: None,
     };
 }
@@ -112,7 +119,8 @@ pub fn run_script(host: &mut dyn Host, script: &Script) -> (Outcome, u32) {
     for attempt in 1.. {
         let known_states = explorer.evidence.crash_states;
         let result = explorer.run();
-        let has_seen_all = explorer.evidence.crash_states == known_states;
+        let crash_states = explorer.evidence.crash_states;
+        let has_seen_all = crash_states == known_states || crash_states >= ENOUGH_STATES;
         let has_failed = explorer.failures.values().any(|failure| !failure.is_warning());
         if result.is_err() || has_failed || has_seen_all || attempt == MAX_ATTEMPTS {
             return (explorer.into_outcome(result), attempt);
@@ -299,11 +307,18 @@ impl<'a> Explorer<'a> {
 
     /// Runs the later steps after some of the crashes of the first session.
     fn crash_twice(&mut self, session: &Arc<Session>) -> Result<(), Stop> {
-        let mut candidates = BTreeMap::new();
+        let (mut candidates, mut points) = (BTreeMap::new(), self.crash_points(session));
+        if self.effort.is_script_cut {
+            points.retain(|point| session.steps_at(*point) == self.script.steps.len());
+        }
         for model in
             Model::ALL.into_iter().filter(|model| *model <= self.effort.strongest_model.min(Model::Sectors))
         {
-            for point in self.crash_points(session) {
+            for &point in &points {
+                // A kill cannot end a synchronous write before its sync.
+                if model == Model::Kill && session.is_inside_call(point) {
+                    continue;
+                }
                 let crash_point = CrashPoint::new(&session.timeline, point, model);
                 for loss in crash_point.losses(self.effort.losses, &mut self.random) {
                     let (image, loss) = crash_point.image(&loss);
@@ -425,6 +440,14 @@ impl<'a> Explorer<'a> {
         let follow_up = self.follow_up(session, &state);
         let CrashState { crash, image, flip, expectation } = state;
         let mut script = self.script.clone();
+        // Steps that had not begun at a crash do not matter.
+        match &session.restart {
+            Some(restart) => {
+                script.steps.truncate(restart.session.steps_at(restart.crash.point));
+                script.later_steps.truncate(session.steps_at(crash.point));
+            }
+            None => script.steps.truncate(session.steps_at(crash.point)),
+        }
         // The failure may have come before the scenario's own fault.
         if session.restart.is_none() && session.fault.is_none() && flip.is_none() {
             (script.scenario, script.later_steps) = (Scenario::Crash, Vec::new());

@@ -7,6 +7,9 @@ use crate::protocol::{Declarations, Loaded, Request};
 /// The call that only starts writeback. It is recorded because stores mistake it for a sync.
 pub const WRITEBACK_CALL: &str = "sync_file_range";
 
+/// The second half of a write to a descriptor with `O_DSYNC` or `O_SYNC`.
+pub const SYNCHRONOUS_WRITE_CALL: &str = "O_DSYNC";
+
 /// Runs the store under test.
 #[allow(clippy::missing_errors_doc, reason = "see `Aborted`")]
 pub trait Host {

@@ -6,7 +6,7 @@ use crate::disk::image::{Change, Image};
 use crate::disk::timeline::Timeline;
 use crate::engine::expectation::{Expectation, State};
 use crate::engine::history::History;
-use crate::engine::host::{Aborted, Event, Fault, Host, Operation, Recording};
+use crate::engine::host::{Aborted, Event, Fault, Host, Operation, Recording, SYNCHRONOUS_WRITE_CALL};
 use crate::engine::script::Step;
 use crate::protocol::Request;
 use std::ops::RangeInclusive;
@@ -94,6 +94,12 @@ impl Session {
             Event::Operation(operation) => Some((number, operation)),
             Event::Response => None,
         })
+    }
+
+    /// Returns true between the two events of a synchronous write.
+    pub(crate) fn is_inside_call(&self, point: usize) -> bool {
+        let next_event = self.recording.events.get(point - self.first_event);
+        matches!(next_event, Some(Event::Operation(Operation { call: SYNCHRONOUS_WRITE_CALL, .. })))
     }
 
     /// The number of responses before a point.

@@ -27,8 +27,15 @@ const SMALL_SIZE: u32 = 16;
 /// The number of new processes in which a failure must pass to count as not reproducible.
 const CONFIRMATION_ATTEMPTS: usize = 3;
 
-const SEARCH: Effort =
-    Effort { losses: 6, restarts: 16, faults: 10, flips: 120, last_steps: Some(2), ..Effort::THOROUGH };
+const SEARCH: Effort = Effort {
+    losses: 6,
+    restarts: 16,
+    faults: 10,
+    flips: 120,
+    last_steps: Some(2),
+    is_script_cut: false,
+    ..Effort::THOROUGH
+};
 
 /// Returns true if a new process of the store also fails on the failure's folder.
 ///
@@ -68,25 +75,12 @@ pub fn shrink(
     };
     let mut explorer = Explorer::new(host, failure.script.clone(), SEARCH);
     explorer.goal = Some(&goal);
-    let mut shrinker = Shrinker { explorer, best: without_later_steps(failure.clone()) };
+    let mut shrinker = Shrinker { explorer, best: failure.clone() };
     // Every attempt that still hangs would cost a timeout.
     if failure.error_kind() != Some(ErrorKind::Hang) {
         shrinker.run()?;
     }
     Ok(shrinker.best)
-}
-
-/// Removes the steps that had not begun at each crash.
-fn without_later_steps(mut failure: Failure) -> Failure {
-    let step_count = failure.session.steps_at(failure.crash.point);
-    match &failure.session.restart {
-        Some(restart) => {
-            failure.script.steps.truncate(restart.session.steps_at(restart.crash.point));
-            failure.script.later_steps.truncate(step_count);
-        }
-        None => failure.script.steps.truncate(step_count),
-    }
-    failure
 }
 
 /// The steps before or after the first of two crashes.
@@ -143,7 +137,7 @@ impl Shrinker<'_> {
             return Err(Aborted(reason));
         }
         let failure = self.explorer.failures.pop_first();
-        Ok(failure.map(|(_, failure)| self.best = without_later_steps(failure)).is_some())
+        Ok(failure.map(|(_, failure)| self.best = failure).is_some())
     }
 
     fn remove_second_crash(&mut self) -> Result<(), Aborted> {

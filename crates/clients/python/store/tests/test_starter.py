@@ -6,14 +6,12 @@ The variable WHITEWATER holds the path of the command.
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-CLIENT = Path(__file__).resolve().parent.parent
 RUNS = 4
 
 
@@ -48,8 +46,6 @@ class StarterTest(unittest.TestCase):
 
 
 def create_project(folder: str) -> Path:
-    project = Path(folder, "wal")
-    shutil.copytree(CLIENT / "starter", project)
-    shutil.copytree(CLIENT / "whitewater_store", project / "whitewater_store")
-    (project / "whitewater.toml").write_text('store = "python3 store_check.py"\n')
-    return project
+    new = [os.environ["WHITEWATER"], "new", "wal", "--language", "python", "--kit", "store"]
+    subprocess.run(new, cwd=folder, check=True, capture_output=True)
+    return Path(folder, "wal")

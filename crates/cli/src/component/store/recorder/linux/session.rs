@@ -11,7 +11,8 @@ use std::fs;
 use std::ops::Range;
 use std::path::Path;
 use whitewater_store::internal::{
-    Change, Event, Fault, Flush, Image, Inode, Operation, PAGE_BYTES, Recording, WRITEBACK_CALL,
+    Change, Event, Fault, Flush, Image, Inode, Operation, PAGE_BYTES, Recording, SYNCHRONOUS_WRITE_CALL,
+    WRITEBACK_CALL,
 };
 
 /// A full disk gets space again after this many errors, for a store that waits for that.
@@ -259,7 +260,7 @@ impl Session {
                     ..operation("write", inode)
                 };
                 let pages = self.record_write(write, inode, offset, result as u64)?;
-                if is_synchronous && !self.record_sync("O_DSYNC", inode, pages, true) {
+                if is_synchronous && !self.record_sync(SYNCHRONOUS_WRITE_CALL, inode, pages, true) {
                     result = (-libc::EIO).into();
                 }
             }

@@ -1,6 +1,6 @@
 //! Tests the storage of the `raft` crate's key-value example.
 
-#[path = "../../../../raft/examples/kv/disk.rs"]
+#[path = "../../../../../raft/examples/kv/disk.rs"]
 mod disk;
 
 use crate::machine::kv::store;
@@ -29,12 +29,14 @@ impl ServiceSpec for KvExample {
     }
 }
 
-/// The crate's regressions folder has the failures that the example's workarounds for redb prevent.
+/// The regressions in this folder are the failures that the example's workarounds for redb prevent. Set
+/// `STORE_PROFILE` to run another profile.
 #[test]
-#[ignore = "redb's files have several megabytes, so this is slow; `make test-stores` runs it"]
+#[ignore = "it is slow; `make test-kv-store` runs it"]
 fn kv_example_passes() {
     let report_dir = concat!(env!("CARGO_TARGET_TMPDIR"), "/store-kv");
-    let (flag, value) =
-        std::env::var("STORE_PROFILE").map_or(("--budget", "225000".to_owned()), |name| ("--profile", name));
-    whitewater_cli::assert_store::<Service<KvExample>>(&["--report-dir", report_dir, flag, &value]);
+    let project = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/command/store/kv");
+    let profile = std::env::var("STORE_PROFILE").unwrap_or("quick".to_owned());
+    let args = ["--report-dir", report_dir, "--project", project, "--profile", &profile];
+    whitewater_cli::assert_store::<Service<KvExample>>(&args);
 }
