@@ -23,6 +23,7 @@ const DROPS_CALLBACK: u8 = 2;
 const TRUNCATES_TOO_LITTLE: u8 = 3;
 const FORGETS_PURGE: u8 = 4;
 const READS_TOO_LITTLE: u8 = 5;
+const EMPTY_LOG_HAS_NO_LAST_ID: u8 = 6;
 
 /// A log ID as its term, leader and index. Openraft's own types implement serde only with a feature.
 type Id = (u64, u64, u64);
@@ -46,6 +47,7 @@ enum Payload {
 struct Contents {
     vote: Option<(u64, u64, bool)>,
     purged: Option<Id>,
+    purge_count: u32,
     log: BTreeMap<u64, (Id, Payload)>,
 }
 
@@ -100,7 +102,8 @@ impl<const BUG: u8> RaftLogStorage<Config> for FileStore<BUG> {
 
     async fn get_log_state(&mut self) -> Outcome<LogState<Config>> {
         let Contents { purged, log, .. } = &self.contents;
-        let last = log.values().last().map(|(id, _)| *id).or(*purged);
+        let last =
+            log.values().last().map(|(id, _)| *id).or(purged.filter(|_| BUG != EMPTY_LOG_HAS_NO_LAST_ID));
         Ok(LogState { last_purged_log_id: purged.map(decode_id), last_log_id: last.map(decode_id) })
     }
 
@@ -150,7 +153,7 @@ impl<const BUG: u8> RaftLogStorage<Config> for FileStore<BUG> {
     }
 
     async fn purge(&mut self, upto: LogId<u64>) -> Outcome<()> {
-        assert!(self.contents.purged < Some(encode_id(upto)), "{upto} is already purged");
+        self.contents.purge_count += 1;
         self.contents.log.retain(|index, _| *index > upto.index);
         self.contents.purged = (BUG != FORGETS_PURGE).then(|| encode_id(upto));
         self.save();
@@ -243,6 +246,17 @@ fn purge_past_the_end_is_checked_but_not_repeated_after_a_restart() -> Result<()
     store.compact(7, 2)?;
     store.append(&[Entry::new(8, 2, "a")])?;
     assert_eq!(Correct::open(dir.path())?.1.log, [Entry::new(8, 2, "a")]);
+    assert_eq!(Contents::read(dir.path())?.purge_count, 1);
+    Ok(())
+}
+
+#[test]
+fn purge_is_repeated_if_the_empty_log_has_no_last_id() -> Result<(), BoxError> {
+    let dir = tempfile::tempdir()?;
+    for _ in 0..2 {
+        Openraft::<FileStore<EMPTY_LOG_HAS_NO_LAST_ID>>::open(dir.path())?.0.compact(7, 2)?;
+    }
+    assert_eq!(Contents::read(dir.path())?.purge_count, 2);
     Ok(())
 }
 

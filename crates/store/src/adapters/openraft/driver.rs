@@ -16,11 +16,14 @@ pub(super) struct Driver<S: OpenraftSpec> {
     purged: Option<LogIdOf<S>>,
     /// The IDs of the entries after it.
     log_ids: Vec<LogIdOf<S>>,
+    /// True if the store has loaded a last log ID before its purged one. Openraft then repeats the purge.
+    must_repeat_purge: bool,
 }
 
 impl<S: OpenraftSpec> Driver<S> {
     pub(super) async fn open(dir: &Path) -> Result<(Self, Loaded), BoxError> {
-        let mut driver = Self { storage: S::open(dir).await?, purged: None, log_ids: Vec::new() };
+        let storage = S::open(dir).await?;
+        let mut driver = Self { storage, purged: None, log_ids: Vec::new(), must_repeat_purge: false };
         match driver.load().await {
             Ok(loaded) => Ok((driver, loaded)),
             Err(error) => {
@@ -47,10 +50,11 @@ impl<S: OpenraftSpec> Driver<S> {
                 entries.map_err(failed("try_get_log_entries"))?
             }
         };
+        self.must_repeat_purge = last < purged;
         self.purged = purged;
         self.log_ids = entries.iter().map(|entry| entry.log_id.clone()).collect();
         let mut log = Vec::from_iter(entries.iter().map(convert::from_openraft::<S>));
-        if !log.iter().map(|entry| entry.index).eq(range.clone()) || self.last() != last {
+        if !log.iter().map(|entry| entry.index).eq(range.clone()) || !self.is_last(&last) {
             return Err(format!(
                 "`get_log_state` returns {}, but `try_get_log_entries({range:?})` returns {}",
                 Self::state_text(&self.purged, &last),
@@ -121,8 +125,8 @@ impl<S: OpenraftSpec> Driver<S> {
                     format!("`get_log_state` returned the purged log ID {purged} instead of {id}").into()
                 );
             }
-            // Openraft never repeats a purge.
-            Some(purged) if purged.index >= index => return Ok(()),
+            // Openraft purges only beyond the purged ID that it knows.
+            Some(purged) if purged.index >= index && !self.must_repeat_purge => return Ok(()),
             _ => {}
         }
         // A node commits entries before it takes a snapshot of them, but not before it installs one.
@@ -131,12 +135,18 @@ impl<S: OpenraftSpec> Driver<S> {
         }
         self.storage.purge(id.clone()).await.map_err(failed("purge"))?;
         self.log_ids.retain(|id| id.index > index);
-        self.purged = Some(id);
+        (self.purged, self.must_repeat_purge) = (Some(id), false);
         self.check_log_state("purge").await
     }
 
     fn last(&self) -> Option<LogIdOf<S>> {
         self.log_ids.last().or(self.purged.as_ref()).cloned()
+    }
+
+    /// An empty log should end at its purged ID. An earlier ID is accepted, because openraft repairs that at
+    /// startup, and a failure here would hide every bug that follows a purge.
+    fn is_last(&self, last: &Option<LogIdOf<S>>) -> bool {
+        *last == self.last() || (self.log_ids.is_empty() && last.next_index() < self.purged.next_index())
     }
 
     /// Reads new entries as a leader does to replicate them.
@@ -157,7 +167,7 @@ impl<S: OpenraftSpec> Driver<S> {
 
     async fn check_log_state(&mut self, call: &str) -> Result<(), BoxError> {
         let state = self.storage.get_log_state().await.map_err(failed("get_log_state"))?;
-        if (&state.last_purged_log_id, &state.last_log_id) == (&self.purged, &self.last()) {
+        if state.last_purged_log_id == self.purged && self.is_last(&state.last_log_id) {
             return Ok(());
         }
         Err(format!(
