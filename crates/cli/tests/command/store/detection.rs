@@ -39,9 +39,7 @@ fn every_planted_bug_is_found_and_explained_on_one_screen() {
         let model =
             if model.is_empty() { String::new() } else { format!("Weakest model that fails: {model}") };
         let is_expected = exit == i32::from(!heading.starts_with("WARN"))
-            && [heading, &model, &format!("Likely cause: {cause}")]
-                .iter()
-                .all(|text| output.contains(text))
+            && [heading, &model, &format!("Likely cause: {cause}")].iter().all(|text| output.contains(text))
             && !output.contains("not shrunk")
             && output.lines().count() <= 22
             && output.lines().all(|line| line.chars().count() <= 80 || line.contains("Crashed folder"));

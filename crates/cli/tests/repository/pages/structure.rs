@@ -8,11 +8,12 @@ use super::links::link_targets;
 use super::{MANUAL_DIR, manual_pages, read_page};
 use crate::REPO_ROOT;
 
-const GUIDE_NAMES: [&str; 8] = [
+const GUIDE_NAMES: [&str; 9] = [
     "ci",
     "debugging",
     "getting-started",
     "limits",
+    "log-stores",
     "other-languages",
     "scenarios",
     "state-machines",
@@ -22,8 +23,10 @@ const GUIDE_NAMES: [&str; 8] = [
 const MAX_GUIDE_WORDS: usize = 10_000;
 const MAX_MANUAL_WORDS: usize = 38_000;
 
-/// The pages about state machines have a limit of their own, because most readers need either them or the rest.
-const MAX_STATE_MACHINE_WORDS: usize = 2_500;
+/// The guide and the reference of each of these have a limit of their own, because most readers need only one of
+/// them, or only the rest.
+const COMPONENT_PAGES: [&str; 2] = ["/state-machines.md", "/log-stores.md"];
+const MAX_COMPONENT_WORDS: usize = 2_500;
 
 fn guide_pages() -> impl Iterator<Item = String> {
     GUIDE_NAMES.into_iter().map(|name| format!("{MANUAL_DIR}/{name}.md"))
@@ -82,15 +85,16 @@ fn the_guides_are_within_their_word_limit() {
 
 #[test]
 fn the_manual_is_within_its_word_limit() {
-    let pages = manual_pages().filter(|name| name.starts_with(MANUAL_DIR));
-    let (machine_pages, other_pages): (Vec<_>, Vec<_>) =
-        pages.partition(|name| name.ends_with("/state-machines.md"));
-    let (machine_words, total_words) =
-        (word_count(machine_pages.into_iter()), word_count(other_pages.into_iter()));
-    assert!(
-        machine_words <= MAX_STATE_MACHINE_WORDS,
-        "the pages about state machines have {machine_words} words; the limit is {MAX_STATE_MACHINE_WORDS}"
-    );
+    let pages = || manual_pages().filter(|name| name.starts_with(MANUAL_DIR));
+    for page in COMPONENT_PAGES {
+        let words = word_count(pages().filter(|name| name.ends_with(page)));
+        assert!(
+            words <= MAX_COMPONENT_WORDS,
+            "the pages {page} have {words} words; the limit is {MAX_COMPONENT_WORDS}"
+        );
+    }
+    let total_words =
+        word_count(pages().filter(|name| !COMPONENT_PAGES.iter().any(|page| name.ends_with(page))));
     assert!(
         total_words <= MAX_MANUAL_WORDS,
         "the manual has {total_words} words; the limit is {MAX_MANUAL_WORDS}"
