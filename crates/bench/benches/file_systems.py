@@ -18,6 +18,8 @@ from pathlib import Path
 SHUTDOWN_IOCTL = 0x8004587D  # the same for both file systems
 WITHOUT_JOURNAL_FLUSH = 2
 WRITE_AND_WAIT = 7  # the flags of sync_file_range
+LOOP_SET_STATUS, LOOP_GET_STATUS = 0x4C04, 0x4C05
+LOOP_STATUS_BYTES, LOOP_SIZE_LIMIT_OFFSET = 232, 32
 PAGE_BYTES = 4096
 IMAGE_BYTES = 320 << 20
 REPETITIONS = 3
@@ -41,9 +43,29 @@ EXPERIMENTS = [
     ("syncing an append commits earlier names", "rename f h; write g 8192 1000; fdatasync g"),
     ("syncing a file commits its rename", "rename f h; fsync h"),
     ("syncing a folder commits its names", "remove f; create h; fsync ."),
+    ("a second fsync does not write failed pages", "write f 0 1000; failed-fsync f; fsync f"),
 ]
 
 LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+def fail_fdatasync(descriptor: int) -> None:
+    """Shrinks the loop device to one sector during the call, so that the file's writes fail."""
+    device_number = os.fstat(descriptor).st_dev
+    device_name = Path(f"/sys/dev/block/{os.major(device_number)}:{os.minor(device_number)}").resolve().name
+    with open(f"/dev/{device_name}", "rb") as device:
+        status = bytearray(LOOP_STATUS_BYTES)
+        fcntl.ioctl(device, LOOP_GET_STATUS, status)
+        shrunk = bytearray(status)
+        struct.pack_into("Q", shrunk, LOOP_SIZE_LIMIT_OFFSET, 512)
+        fcntl.ioctl(device, LOOP_SET_STATUS, bytes(shrunk))
+        try:
+            os.fdatasync(descriptor)
+        except OSError:
+            return
+        finally:
+            fcntl.ioctl(device, LOOP_SET_STATUS, bytes(status))
+    raise SystemExit("error: the fdatasync did not fail")
 
 
 def run_call(folder: Path, call: str, descriptors: list[int]) -> None:
@@ -71,6 +93,8 @@ def run_call(folder: Path, call: str, descriptors: list[int]) -> None:
             os.fsync(opened(name))
         case ["fdatasync", name]:
             os.fdatasync(opened(name))
+        case ["failed-fsync", name]:
+            fail_fdatasync(opened(name))
         case ["writeback", name, offset]:
             LIBC.sync_file_range(opened(name), ctypes.c_int64(int(offset)), ctypes.c_int64(PAGE_BYTES), WRITE_AND_WAIT)
         case ["commit"]:
@@ -118,7 +142,7 @@ ran each experiment {REPETITIONS} times on Linux {version}, on a loop device wit
 its journal. A test checks that the model allows every state below.
 
 At the start, `f` has 1,000 bytes `a` and `g` has 8,192. `write FILE OFFSET LENGTH` writes bytes `b`, and `z` is a zero byte. Two steps stand for what
-the kernel can do at any time: `writeback` writes one page, and `commit` commits the journal, by an fsync in another folder.
+the kernel can do at any time: `writeback` writes one page, and `commit` commits the journal, by an fsync in another folder. During `failed-fsync`, the device rejects all writes.
 
 | rule | calls | {" | ".join(FILE_SYSTEMS)} |
 |---|---|---|---|""")

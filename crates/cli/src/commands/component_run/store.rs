@@ -10,7 +10,6 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::internal::{ComponentFailure, ComponentKind};
-use whitewater_check::exemptions::Exemptions;
 use whitewater_report::internal::ComponentRunReport;
 use whitewater_store::internal::{Aborted, Outcome, Scenario, StoreCapsule, run_script, run_seed};
 
@@ -44,11 +43,13 @@ pub(super) fn run(
     let failure = match (failure, capsule.and_then(|capsule| Some((capsule, capsule.crashed.as_ref()?)))) {
         (Some(failure), _) => {
             let (scenario, seed) = found.map_or((scenario, seed), |found| (found.scenario, found.seed));
+            let heading = failure.heading();
             let mut example =
                 Example::new(failure, scenario, seed, found.and_then(|found| found.shrunk_from));
             // Even a shrunk script has crash states that lose more than the failure needs.
-            if request.shrink_to.is_some() || found.is_none_or(|found| found.shrunk_from.is_some()) {
-                target.shrink(&mut host, &mut example, &Exemptions::default(), stop_flag);
+            if !request.is_traced || found.is_none_or(|found| found.shrunk_from.is_some()) {
+                // A capsule is about one failure, which must not give way to another bug that needs less.
+                example.shrink(&mut host, &|other| capsule.is_none() || other.heading() == heading);
             }
             if request.shrink_to.is_some() && !is_warning {
                 capsule_path =

@@ -7,7 +7,7 @@ use std::{fs, io};
 use whitewater_campaign::internal::{
     ComponentCapsule, ComponentExplanation, ComponentFailure, ComponentScenario,
 };
-use whitewater_check::exemptions::{Cause, Exemptions};
+use whitewater_check::exemptions::Cause;
 use whitewater_check::property::Property;
 use whitewater_store::internal::{
     CrashedFolder, DATA_FOLDER, Explanation, Failure, Origin, Scenario, StoreCapsule, explain,
@@ -32,11 +32,11 @@ impl Example {
         Self { failure, scenario, seed, shrunk_from, reproduces: true }
     }
 
-    pub(super) fn shrink(&mut self, host: &mut StoreHost<'_>, exemptions: &Exemptions) {
+    /// Shrinks to a failure that `is_acceptable` accepts.
+    pub(crate) fn shrink(&mut self, host: &mut StoreHost<'_>, is_acceptable: &dyn Fn(&Failure) -> bool) {
         // An aborted search has not shown that the failure is gone.
         self.reproduces = is_reproducible(host, &self.failure).unwrap_or(true);
-        let is_new = |failure: &Failure| !exemptions.is_known(&cause_of(failure));
-        let shrunk = self.reproduces.then(|| shrink(host, &self.failure, &is_new).ok()).flatten();
+        let shrunk = self.reproduces.then(|| shrink(host, &self.failure, is_acceptable).ok()).flatten();
         if let Some(shrunk) = shrunk.filter(|shrunk| is_reproducible(host, shrunk) == Ok(true)) {
             self.shrunk_from = self.shrunk_from.or(Some(self.failure.script.step_count()));
             self.failure = shrunk;

@@ -115,6 +115,36 @@ impl<'a> StoreHost<'a> {
             Aborted(format!("cannot write a temporary folder: {error}; set TMPDIR to another"))
         })
     }
+
+    fn start_plain_process(&mut self) -> Result<(), Aborted> {
+        if self.plain.is_none() {
+            self.plain = Some((spawn(&self.program.launcher).map_err(restart_error)?.0, 0));
+        }
+        Ok(())
+    }
+
+    fn send_once(&mut self, requests: &[Request]) -> Result<Result<Loaded, (usize, StoreError)>, Aborted> {
+        let Some(((mut connection, folder_count), root)) =
+            self.plain.take().zip(self.current_root.as_deref())
+        else {
+            return Err(Aborted("no store is open".to_owned()));
+        };
+        // The requests are short, so they fit the pipe, and one write saves a round trip for each.
+        let (mut lines, mut result) = (encode(requests, root), Ok(Loaded::default()));
+        for (position, request) in requests.iter().enumerate() {
+            match ask(&mut connection, &std::mem::take(&mut lines), (request, root))? {
+                Ok(loaded) if matches!(request, Request::Open { .. }) => result = result.and(Ok(loaded)),
+                Ok(_) => {}
+                Err(error) if error.kind == ErrorKind::Reported => {
+                    result = result.and(Err((position, error)))
+                }
+                // The process is gone, and the first error is still the one to report.
+                Err(error) => return Ok(result.and(Err((position, error)))),
+            }
+        }
+        self.plain = Some((connection, folder_count));
+        Ok(result)
+    }
 }
 
 fn restart_error(reason: String) -> Aborted {
@@ -209,9 +239,7 @@ impl Host for StoreHost<'_> {
         // What cannot be removed now is removed with the scratch folder.
         self.current_root.take().into_iter().for_each(|root| _ = fs::remove_dir_all(root));
         self.current_root = Some(self.create_folder("", image)?);
-        if self.plain.is_none() {
-            self.plain = Some((spawn(&self.program.launcher).map_err(restart_error)?.0, 0));
-        }
+        self.start_plain_process()?;
         if let Some((connection, folder_count)) = &mut self.plain {
             connection.process.discard_stderr();
             *folder_count += 1;
@@ -220,26 +248,21 @@ impl Host for StoreHost<'_> {
     }
 
     fn send(&mut self, requests: &[Request]) -> Result<Result<Loaded, (usize, StoreError)>, Aborted> {
-        let Some(((mut connection, folder_count), root)) =
-            self.plain.take().zip(self.current_root.as_deref())
-        else {
-            return Err(Aborted("no store is open".to_owned()));
-        };
-        // The requests are short, so they fit the pipe, and one write saves a round trip for each.
-        let (mut lines, mut result) = (encode(requests, root), Ok(Loaded::default()));
-        for (position, request) in requests.iter().enumerate() {
-            match ask(&mut connection, &std::mem::take(&mut lines), (request, root))? {
-                Ok(loaded) if matches!(request, Request::Open { .. }) => result = result.and(Ok(loaded)),
-                Ok(_) => {}
-                Err(error) if error.kind == ErrorKind::Reported => {
-                    result = result.and(Err((position, error)))
-                }
-                // The process is gone, and the first error is still the one to report.
-                Err(error) => return Ok(result.and(Err((position, error)))),
-            }
+        let result = self.send_once(requests)?;
+        let Err((position, error)) = &result else { return Ok(result) };
+        // Some stores release their lock in the background, which a restart of the process would not wait for.
+        let is_locked = error.kind == ErrorKind::Reported
+            && error
+                .message
+                .to_lowercase()
+                .split(|c: char| !c.is_alphabetic())
+                .any(|word| word.starts_with("lock"));
+        if *position == 0 || !is_locked || !matches!(requests[*position], Request::Open { .. }) {
+            return Ok(result);
         }
-        self.plain = Some((connection, folder_count));
-        Ok(result)
+        self.restart();
+        self.start_plain_process()?;
+        Ok(self.send_once(&requests[*position..])?.map_err(|(offset, error)| (position + offset, error)))
     }
 
     fn restart(&mut self) {

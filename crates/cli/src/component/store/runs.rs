@@ -90,7 +90,7 @@ impl Component for StoreTarget<'_> {
         exemptions: &Exemptions,
         _: &AtomicBool,
     ) {
-        example.shrink(host, exemptions);
+        example.shrink(host, &|failure| !exemptions.is_known(&cause_of(failure)));
     }
 
     fn capsule(&self, example: &Example) -> ComponentCapsule {

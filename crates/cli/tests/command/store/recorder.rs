@@ -57,6 +57,11 @@ fn write_by_an_untraced_process_is_noticed() {
 }
 
 #[test]
+fn lock_that_is_released_late_is_no_failure() {
+    Project::new("lock", "vote+write+keeps-lock", 1).run(&["test", "--only", "store/crash"], 0);
+}
+
+#[test]
 fn forbidden_tracing_exits_with_2_and_says_what_to_do() {
     let output = Project::new("traced", "vote+write+already-traced", 1).run(&["test"], 2);
     assert_contains(&output, "cannot record the log store: ptrace is not allowed");

@@ -89,6 +89,7 @@ impl VoteFile {
         let mut file = File::options().append(true).custom_flags(synchronous).open(&path)?;
         match words().get(1).map_or("", String::as_str) {
             "in-memory" => {}
+            _ if is("cannot-vote") => return Err("voting is disabled".into()),
             "writev" => {
                 _ = file
                     .write_vectored(&bytes.each_ref().map(|byte| IoSlice::new(std::slice::from_ref(byte))))?
@@ -137,6 +138,14 @@ impl Store for VoteFile {
     fn open(dir: &Path) -> Result<(Self, Loaded), BoxError> {
         if is("cannot-open") {
             return Err(format!("no licence in {}/licence", dir.display()).into());
+        }
+        // The lock outlives the store, but not its process.
+        if is("keeps-lock") {
+            static LOCKED: std::sync::Mutex<Vec<PathBuf>> = std::sync::Mutex::new(Vec::new());
+            let mut locked = LOCKED.lock().unwrap();
+            (!locked.iter().any(|other| other == dir))
+                .then(|| locked.push(dir.to_owned()))
+                .ok_or("cannot lock")?;
         }
         let file = File::options().append(true).create(true).open(dir.join("votes"))?;
         let bytes = fs::read(dir.join("votes"))?;

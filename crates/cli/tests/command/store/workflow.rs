@@ -82,6 +82,13 @@ fn known_failure_passes_but_hides_no_other_bug() {
 }
 
 #[test]
+fn known_failure_that_ends_every_run_is_incomplete() {
+    let project = Project::new("all-known", "vote+write+cannot-vote", 1);
+    project.run(&["test", "--record-known-failures"], 3);
+    assert_contains(&project.run(&["test"], 3), "a known failure ended every run of the log store");
+}
+
+#[test]
 fn results_are_equal_for_any_threads_and_shards() {
     let project = Project::new("shards", "wal+no-checksum", 12);
     let results = |args: &[&str], exit| {

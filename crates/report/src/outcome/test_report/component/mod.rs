@@ -122,7 +122,7 @@ impl TestReport {
             // One shard may lack evidence that another has, so `merge` decides.
             (runs.failed == 0 && self.assigned_shard == Shard::WHOLE).then(|| match &results.details {
                 ComponentDetails::Machine(details) => machine::missing_evidence(results, details),
-                ComponentDetails::Store(details) => store::missing_evidence(details),
+                ComponentDetails::Store(details) => store::missing_evidence(results, details),
             })?
         })
     }

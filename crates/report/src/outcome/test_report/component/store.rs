@@ -5,9 +5,11 @@ use whitewater_campaign::internal::{ComponentResults, ComponentScenario, StoreDe
 use whitewater_store::Part;
 use whitewater_store::internal::{Scenario, Warning};
 
-pub(super) fn missing_evidence(details: &StoreDetails) -> Option<String> {
-    // Unlike a state machine's, a store's run goes on after a known failure, so it still counts.
-    (details.evidence.crash_states == 0).then(|| "no crash state of the log store was tried".to_owned())
+pub(super) fn missing_evidence(results: &ComponentResults, details: &StoreDetails) -> Option<String> {
+    // A run goes on after a known failure, unless that needs no fault. It has then opened one folder at most.
+    let has_no_crashes = details.evidence.crash_states <= results.total_runs().known;
+    has_no_crashes
+        .then(|| "a known failure ended every run of the log store before its first crash".to_owned())
 }
 
 pub(super) fn describe_evidence(StoreDetails { evidence, .. }: &StoreDetails) -> String {
