@@ -74,11 +74,19 @@ pub struct Declarations {
     pub atomic: bool,
     /// Whether the store is tested with flipped bits.
     pub detects_corruption: bool,
+    /// Whether a request is repeated after an error, because the node does not stop at one.
+    pub retries: bool,
 }
 
 impl Default for Declarations {
     fn default() -> Self {
-        Self { name: String::new(), parts: Part::ALL.into(), atomic: false, detects_corruption: false }
+        Self {
+            name: String::new(),
+            parts: Part::ALL.into(),
+            atomic: false,
+            detects_corruption: false,
+            retries: false,
+        }
     }
 }
 
@@ -162,6 +170,7 @@ impl Response {
     pub fn into_result(self) -> Result<Loaded, String> {
         let Self { error, term, vote, snapshot, log, .. } = self;
         let (term, vote, log) = (term.unwrap_or(0), vote.unwrap_or(0), log.unwrap_or_default());
-        error.map_or(Ok(Loaded { term, vote, snapshot, log }), Err)
+        // Go writes an empty string for no error, unless the field is `omitempty`.
+        error.filter(|message| !message.is_empty()).map_or(Ok(Loaded { term, vote, snapshot, log }), Err)
     }
 }

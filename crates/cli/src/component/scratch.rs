@@ -59,8 +59,9 @@ impl Drop for Owner {
 fn start_cleaner(folder: &Path) -> Option<Child> {
     use std::os::unix::process::CommandExt;
     use std::process::{Command, Stdio};
-    // The user's program may still be writing during the first attempt.
-    const SCRIPT: &str = r#"read -r line; rm -rf -- "$0" || { sleep 1; rm -rf -- "$0"; }"#;
+    // The user's program may still be writing during the first attempt, or have made a folder read-only.
+    const SCRIPT: &str =
+        r#"read -r line; rm -rf -- "$0" || { chmod -R u+rwx -- "$0"; sleep 1; rm -rf -- "$0"; }"#;
     let mut command = Command::new("sh");
     command.args(["-c", SCRIPT]).arg(folder).process_group(0);
     command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().ok()

@@ -4,6 +4,8 @@ mod bad_input;
 mod basics;
 mod campaigns;
 mod common;
+#[cfg(test)]
+mod component;
 mod debugger;
 mod events_and_history;
 mod exit_codes;
@@ -22,7 +24,8 @@ mod replay;
 mod samples;
 mod scenario_discovery;
 mod shrink;
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
+#[cfg(target_os = "linux")]
 mod store;
 mod terminal;
 mod usability;

@@ -36,12 +36,17 @@ fn respond<S: Store>(store: &mut Option<S>, request: Request) -> serde_json::Res
             parts: S::PARTS.into(),
             atomic: S::ATOMIC,
             detects_corruption: S::DETECTS_CORRUPTION,
+            retries: S::RETRIES,
         })?;
         // Whitewater finds a response behind a test harness's output by its first field.
         return Ok(format!("{{\"reply\":\"hello\",{}", &fields[1..]).into_bytes());
     }
     let result = catch_panic(|| execute(store, &request).map_err(|error| describe(error.as_ref())));
-    serde_json::to_vec(&Response::new(request.name(), result.and_then(|result| result)))
+    // An empty message would count as no error.
+    let result = result
+        .and_then(|result| result)
+        .map_err(|text| if text.is_empty() { "no message".to_owned() } else { text });
+    serde_json::to_vec(&Response::new(request.name(), result))
 }
 
 fn execute<S: Store>(slot: &mut Option<S>, request: &Request) -> Result<Option<Loaded>, BoxError> {

@@ -8,7 +8,8 @@ pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A store under test. Implement the methods for the [`PARTS`](Self::PARTS) that it keeps.
 ///
-/// Nothing has to be durable until [`sync`](Self::sync) returns. An error or a panic ends the workload.
+/// Nothing has to be durable until [`sync`](Self::sync) returns. By default, an error or a panic ends the
+/// workload.
 #[allow(clippy::missing_errors_doc, reason = "each method returns the store's own errors")]
 pub trait Store: Sized {
     /// What the store keeps.
@@ -20,6 +21,10 @@ pub trait Store: Sized {
 
     /// Whether the store must refuse to open, or load correctly, after a bit of its files is flipped.
     const DETECTS_CORRUPTION: bool = false;
+
+    /// Whether your node goes on after an error. A request that fails is then repeated a few times, and if that succeeds,
+    /// the workload continues.
+    const RETRIES: bool = false;
 
     /// The store's name in reports. The default is the name of the type.
     #[must_use]

@@ -4,7 +4,7 @@
 use crate::disk::image::Image;
 use crate::engine::expectation::Expectation;
 use crate::engine::explain::{Explanation, fact_lines};
-use crate::engine::failure::{Failure, Symptom};
+use crate::engine::failure::Failure;
 use crate::engine::host::{Aborted, Host};
 use crate::engine::recovery::{FollowUp, Recovery};
 use crate::engine::saved_folder::{self, SavedFile};
@@ -57,7 +57,7 @@ impl CrashedFolder {
     /// Returns `None` if the failure is a request that fails before any recovery.
     #[must_use]
     pub fn new(failure: &Failure, explanation: Explanation) -> Option<Self> {
-        (failure.violation.symptom != Symptom::RequestFails).then(|| Self {
+        (!failure.violation.symptom.needs_no_folder()).then(|| Self {
             explanation,
             allowed: failure.expectation.clone(),
             follow_up: failure.follow_up,
@@ -90,7 +90,7 @@ impl CrashedFolder {
         saved_folder::load(&self.files)?;
         let Expectation { states, oldest } = &self.allowed;
         // Leave room for the terms and the entries that are written after the recovery.
-        let is_small = |number: u64| number <= u64::from(u32::MAX);
+        let is_small = |number: u64| number <= u64::MAX / 2;
         let has_small_numbers = states.iter().all(|state| {
             let entries = state.log.iter().chain([&state.snapshot]);
             is_small(state.vote.0)
@@ -132,14 +132,14 @@ impl StoreCapsule {
     /// Formats the capsule with one step on each line.
     #[must_use]
     pub fn to_text(&self) -> String {
-        let Script { scenario, seed, steps, later_steps } = &self.script;
+        let Script { scenario, seed, steps, restarts, later_steps } = &self.script;
         let step_lines = |steps: &[Step]| {
             Vec::from_iter(steps.iter().map(|step| format!("\n    {}", to_json(step)))).join(",")
         };
         let crashed = self.crashed.as_ref().map(|crashed| format!(",\n  \"crashed\": {}", to_json(crashed)));
         format!(
             "{{\n  \"format\": \"{CAPSULE_FORMAT}\",\n  \"version\": {FORMAT_VERSION},\n  \"found\": {},\n  \
-             \"script\": {{ \"scenario\": {}, \"seed\": \"{seed}\", \"steps\": [{}\n  ], \"later_steps\": [{}\n  ] }}{}\n}}\n",
+             \"script\": {{ \"scenario\": {}, \"seed\": \"{seed}\", \"steps\": [{}\n  ], \"restarts\": {restarts}, \"later_steps\": [{}\n  ] }}{}\n}}\n",
             to_json(&self.found),
             to_json(scenario),
             step_lines(steps),

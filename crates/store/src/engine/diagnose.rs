@@ -4,7 +4,7 @@ use crate::disk::Model;
 use crate::disk::image::Change;
 use crate::disk::timeline::TimedChange;
 use crate::engine::failure::{Failure, Symptom};
-use crate::engine::host::{Event, Fault};
+use crate::engine::host::Fault;
 use crate::engine::session::{Crash, Session};
 use crate::protocol::Request;
 
@@ -16,9 +16,13 @@ const UNDETECTED_CORRUPTION: Diagnosis = (
     "Checksum everything, and refuse to open if synced data is damaged.",
 );
 const IGNORED_SYNC_ERROR: Diagnosis =
-    ("a failed fsync is ignored or retried", "Return the error: after it, no fsync writes those pages.");
+    ("a failed fsync is ignored or retried", "Return the error: no later fsync makes up for it.");
 const IGNORED_WRITE_ERROR: Diagnosis =
     ("a failed or short write is ignored", "Check the result of every write, flush and close.");
+const UNSAFE_RETRY: Diagnosis = (
+    "the store goes on after an error, without repairing its files",
+    "Undo the failed write, or fail every later request.",
+);
 const PARTIAL_WRITE: Diagnosis = (
     "recovery does not handle what a failed write leaves",
     "Treat it like a crash in the middle of that write.",
@@ -74,7 +78,9 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
         _ if failure.flip.is_some() => UNDETECTED_CORRUPTION,
         _ if failure.loses_only_loaded_data => UNSYNCED_LOAD,
         (Some(_), _) | (None, None) if violation.symptom == Symptom::RequestFails => return None,
+        (None, _) if violation.symptom == Symptom::WrongOpen => return None,
         _ if failure.needs_no_fault() => WRONG_RECOVERY,
+        (Some(_), _) if !session.recording.retried.is_empty() => UNSAFE_RETRY,
         (Some((Fault::FailedSync(_), event)), _) if has_continued(event) => IGNORED_SYNC_ERROR,
         (Some((Fault::FullDisk(_), event)), _) if has_continued(event) => IGNORED_WRITE_ERROR,
         (Some(_), _) => PARTIAL_WRITE,
@@ -90,7 +96,7 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
         (None, _) => match first_loss(session, crash) {
             Some(lost) => diagnose_loss(failure, lost),
             None if violation.symptom == Symptom::WrongAfterWrites => LEFTOVER_DATA,
-            None if is_idle(session, crash.point) && violation.error.is_none() => BUFFERED_WRITE,
+            None if session.is_after_response(crash.point) && violation.error.is_none() => BUFFERED_WRITE,
             None => INCOMPLETE_UPDATE,
         },
     })
@@ -98,11 +104,6 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
 
 fn first_loss<'a>(session: &'a Session, crash: &Crash) -> Option<&'a TimedChange> {
     crash.loss.keys().next().map(|position| &session.timeline.changes[*position])
-}
-
-/// Returns true if the last event before a point is a response.
-fn is_idle(session: &Session, point: usize) -> bool {
-    session.events(point).next_back().is_none_or(|(_, event)| matches!(event, Event::Response))
 }
 
 fn diagnose_loss(failure: &Failure, lost: &TimedChange) -> Diagnosis {
@@ -121,7 +122,7 @@ fn diagnose_loss(failure: &Failure, lost: &TimedChange) -> Diagnosis {
         _ if is_renamed => EARLY_RENAME,
         _ if was_promised => MISSING_SYNC,
         (_, Symptom::WrongAfterWrites | Symptom::RejectsWrites) => LEFTOVER_DATA,
-        (_, Symptom::DoesNotOpen | Symptom::RequestFails) => REJECTED_TORN_WRITE,
+        (_, Symptom::DoesNotOpen | Symptom::RequestFails | Symptom::WrongOpen) => REJECTED_TORN_WRITE,
         (_, Symptom::EntriesLost | Symptom::VoteLost | Symptom::SnapshotLost) => DAMAGED_SYNCED_DATA,
         (
             _,

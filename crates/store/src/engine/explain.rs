@@ -4,11 +4,12 @@ use crate::disk::Model;
 use crate::disk::crash_point::WHOLE;
 use crate::disk::image::Change;
 use crate::engine::diagnose::diagnose;
-use crate::engine::failure::{Failure, Flip, Symptom};
+use crate::engine::failure::{Failure, Flip};
 use crate::engine::history::request_text;
 use crate::engine::host::{Event, Operation, WRITEBACK_CALL};
 use crate::engine::session::{Crash, Session};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The rows that a small terminal has for the requests.
 const MAX_ROWS: usize = 10;
@@ -46,11 +47,11 @@ pub struct Explanation {
     pub model: Option<String>,
 }
 
-/// Explains a failure. The cause is reliable only if it is shrunk.
+/// Explains a failure. Unless it is shrunk or simple, it gets no likely cause.
 #[must_use]
 pub fn explain(failure: &Failure, is_shrunk: bool) -> Explanation {
     let Failure { session, crash, violation, .. } = failure;
-    let needs_crash = violation.symptom != Symptom::RequestFails && failure.flip.is_none();
+    let needs_crash = !violation.symptom.needs_no_folder() && failure.flip.is_none();
     let mut blocks = Vec::new();
     if let Some(restart) = &session.restart {
         // After a kill, the second crash decides which changes of the first session are lost.
@@ -67,14 +68,18 @@ pub fn explain(failure: &Failure, is_shrunk: bool) -> Explanation {
     blocks.extend(failure.flip.iter().map(|Flip { path, offset, bit }| {
         Block::marker(&format!("bit {bit} of byte {offset} of {path} is flipped"))
     }));
-    let diagnosis = diagnose(failure).filter(|_| is_shrunk);
+    // Without shrinking, any of several lost operations may be the one that matters.
+    let lost_events =
+        BTreeSet::from_iter(crash.loss.keys().map(|position| session.timeline.changes[*position].event));
+    let diagnosis =
+        diagnose(failure).filter(|_| is_shrunk || (lost_events.len() <= 1 && session.restart.is_none()));
     Explanation {
         heading: failure.heading(),
         cause: diagnosis.map(|(cause, _)| cause.to_owned()),
         remedy: diagnosis.map(|(_, remedy)| remedy.to_owned()),
         trace: blocks.iter().flat_map(Block::full_lines).collect(),
         why: abridge(&blocks),
-        facts: fact_lines(&violation.facts, violation.symptom != Symptom::RequestFails),
+        facts: fact_lines(&violation.facts, !violation.symptom.needs_no_folder()),
         model: ((needs_crash && !failure.needs_no_fault()) || session.restart.is_some())
             .then(|| failure.model().description().to_owned()),
     }
@@ -217,6 +222,9 @@ fn request_blocks(session: &Session, point: usize, marks: (&Session, &Crash)) ->
                 blocks[position].operations.push(operation_line(operation, number, marks));
             }
         }
+    }
+    for position in session.recording.retried.iter().filter(|position| **position <= answered) {
+        blocks[*position].title += " (fails, and is sent again)";
     }
     if let Some(block) = blocks.get_mut(answered) {
         let has_failed = session.recording.error.is_some() && point == session.end();

@@ -209,12 +209,18 @@ impl<'a> Explorer<'a> {
         if !self.check_end(&session)? {
             return Ok(());
         }
+        match self.script.restarts {
+            true => self.restart_after_crashes(&session),
+            false => self.apply_faults(&session, self.effort.strongest_model),
+        }
+    }
+
+    fn apply_faults(&mut self, session: &Arc<Session>, strongest: Model) -> Result<(), Stop> {
         match self.script.scenario {
-            Scenario::Crash | Scenario::FlippedBit => {
-                self.crash_everywhere(&session, self.effort.strongest_model)
+            Scenario::Crash | Scenario::SecondCrash | Scenario::FlippedBit => {
+                self.crash_everywhere(session, strongest)
             }
-            Scenario::SecondCrash => self.crash_twice(&session),
-            Scenario::FailedFsync | Scenario::FullDisk => self.inject_errors(&session),
+            Scenario::FailedFsync | Scenario::FullDisk => self.inject_errors(session),
         }
     }
 
@@ -231,10 +237,30 @@ impl<'a> Explorer<'a> {
             let reason = "the store wrote no data to the folder that `open` gave it; keep its files there";
             return Err(Stop::Aborted(reason.to_owned()));
         }
+        // The folder was recovered correctly before, so this is due to an injected error or to timing.
+        if let Some(loaded) = session.recording.loaded.as_ref().filter(|_| session.restart.is_some()) {
+            let point = session.points().find(|point| session.answered(*point) > 0).unwrap_or(session.end());
+            let expectation = session.expectation(session.first_event);
+            if let Err(violation) = expectation.judge(&State::of(loaded), self.host.declarations()) {
+                let crash = Crash { point, model: Model::Kill, loss: Loss::new() };
+                let state = CrashState { image: session.image(&crash), crash, flip: None, expectation };
+                self.add_failure(
+                    &session,
+                    state,
+                    Violation { symptom: Symptom::WrongOpen, ..violation },
+                    false,
+                )?;
+            }
+        }
         // After an injected error, a store may report it or exit, but it must not hang.
         let is_excused =
             |kind| session.fault_event().is_some() && matches!(kind, ErrorKind::Reported | ErrorKind::Exit);
-        if let Some(error) = session.recording.error.as_ref().filter(|error| !is_excused(error.kind)) {
+        if let Some(error) = session
+            .recording
+            .error
+            .as_ref()
+            .filter(|error| !is_excused(error.kind) && session.has_expected_start())
+        {
             let crash = Crash { point: session.end(), model: Model::Kill, loss: Loss::new() };
             let call = session.request_at(crash.point).map_or("close", |request| request.name());
             let violation = Violation::from_error(Symptom::RequestFails, call, error);
@@ -288,7 +314,7 @@ impl<'a> Explorer<'a> {
                     continue;
                 }
                 let crash_point = CrashPoint::new(&session.timeline, point, model);
-                let strict = session.history.expectation(session.answered(point), true);
+                let strict = session.strict_expectation(point);
                 for loss in crash_point.losses(self.effort.losses, &mut self.random) {
                     let (image, loss) = crash_point.image(&loss);
                     // A state that is allowed stays so until the next sync is answered.
@@ -306,7 +332,7 @@ impl<'a> Explorer<'a> {
     }
 
     /// Runs the later steps after some of the crashes of the first session.
-    fn crash_twice(&mut self, session: &Arc<Session>) -> Result<(), Stop> {
+    fn restart_after_crashes(&mut self, session: &Arc<Session>) -> Result<(), Stop> {
         let (mut candidates, mut points) = (BTreeMap::new(), self.crash_points(session));
         if self.effort.is_script_cut {
             points.retain(|point| session.steps_at(*point) == self.script.steps.len());
@@ -331,8 +357,12 @@ impl<'a> Explorer<'a> {
                             CrashClass::Other
                         }
                     };
-                    // Equal files differ after a kill if some of them are not yet durable.
-                    let key = (image.fingerprint(), class == CrashClass::UnsyncedKill);
+                    // Equal files still differ in what is durable, and in what the store has promised.
+                    let key = (
+                        image.fingerprint(),
+                        class == CrashClass::UnsyncedKill,
+                        session.expectation(point).oldest,
+                    );
                     candidates.entry(key).or_insert((
                         self.random.next_u64(),
                         class,
@@ -343,9 +373,10 @@ impl<'a> Explorer<'a> {
         }
         let mut candidates = Vec::from_iter(candidates.into_values());
         candidates.sort_by_key(|(priority, ..)| *priority);
-        for wanted_class in
-            CLASS_ROTATION.into_iter().cycle().take(self.effort.restarts.min(candidates.len()))
-        {
+        // Injected errors need several sessions for each restart.
+        let restart_count =
+            self.effort.restarts / if self.script.scenario == Scenario::SecondCrash { 1 } else { 2 };
+        for wanted_class in CLASS_ROTATION.into_iter().cycle().take(restart_count.min(candidates.len())) {
             let position = candidates.iter().position(|(_, class, _)| *class == wanted_class);
             let (.., crash) = candidates.remove(position.unwrap_or(0));
             let (image, expectation) = (session.image(&crash), session.expectation(crash.point));
@@ -364,12 +395,12 @@ impl<'a> Explorer<'a> {
 
     pub(crate) fn run_after(&mut self, restart: Restart) -> Result<(), Stop> {
         self.evidence.second_crashes += 1;
-        let session = self.record(&self.script.later_steps.clone(), Some(restart.clone()), None)?;
+        let session = self.record(&self.script.later_steps.clone(), Some(restart), None)?;
         // A recovery that is not deterministic may have loaded another state, for which the requests are wrong.
-        if session.recording.loaded.as_ref().is_some_and(|loaded| State::of(loaded) != restart.loaded) {
+        if !session.has_expected_start() {
             return Ok(());
         }
-        self.crash_everywhere(&session, self.effort.strongest_model.min(Model::Sectors))
+        self.apply_faults(&session, self.effort.strongest_model.min(Model::Sectors))
     }
 
     /// Has the store recover from one state. Returns what it loaded, or `None` if that is a failure.
@@ -393,7 +424,7 @@ impl<'a> Explorer<'a> {
             Ok(irregularity) if model != Model::Posix && !is_flipped => {
                 self.evidence.partial_states += u64::from(irregularity.is_partial);
                 self.evidence.reordered_states += u64::from(irregularity.is_reordered);
-                let strict = session.history.expectation(session.answered(state.crash.point), true);
+                let strict = session.strict_expectation(state.crash.point);
                 if strict.oldest != state.expectation.oldest
                     && let Err(violation) = recovery.judge(&strict, self.host.declarations())
                 {
@@ -446,11 +477,15 @@ impl<'a> Explorer<'a> {
                 script.steps.truncate(restart.session.steps_at(restart.crash.point));
                 script.later_steps.truncate(session.steps_at(crash.point));
             }
-            None => script.steps.truncate(session.steps_at(crash.point)),
+            None => {
+                script.steps.truncate(session.steps_at(crash.point));
+                script.later_steps.clear();
+            }
         }
         // The failure may have come before the scenario's own fault.
-        if session.restart.is_none() && session.fault.is_none() && flip.is_none() {
-            (script.scenario, script.later_steps) = (Scenario::Crash, Vec::new());
+        script.restarts = session.restart.is_some();
+        if session.fault.is_none() && flip.is_none() {
+            script.scenario = if script.restarts { Scenario::SecondCrash } else { Scenario::Crash };
         }
         let (session, expectation) = (Arc::clone(session), expectation.into_owned());
         let failure = Failure {

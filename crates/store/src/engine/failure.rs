@@ -23,6 +23,7 @@ pub(crate) enum Symptom {
     RejectsWrites,
     DoesNotOpen,
     RequestFails,
+    WrongOpen,
     NotAtomic,
     LogGap,
     DeletedEntriesReturn,
@@ -41,6 +42,7 @@ impl Symptom {
             Self::RejectsWrites => "store is unusable",
             Self::DoesNotOpen => "store does not open",
             Self::RequestFails => "request fails",
+            Self::WrongOpen => "open returns wrong data",
             Self::NotAtomic => "write is not atomic",
             Self::LogGap => "log has a gap",
             Self::DeletedEntriesReturn => "deleted entries return",
@@ -52,6 +54,11 @@ impl Symptom {
             Self::VoteLost => "vote is lost",
             Self::EntriesLost => "entries are lost",
         }
+    }
+
+    /// Returns true if it shows while the store is recorded, so that no crashed folder reproduces it.
+    pub(crate) fn needs_no_folder(self) -> bool {
+        matches!(self, Self::RequestFails | Self::WrongOpen)
     }
 
     /// The name of the property that a cluster on this store can violate. Reports rank failures by it, so lost
@@ -67,7 +74,7 @@ impl Symptom {
             | Self::EntryCorrupt => "log_matching",
             Self::SnapshotCorrupt => "state_machine_safety",
             Self::VoteCorrupt | Self::VoteLost => "election_safety",
-            Self::SnapshotLost | Self::EntriesLost => "acknowledged_means_kept",
+            Self::WrongOpen | Self::SnapshotLost | Self::EntriesLost => "acknowledged_means_kept",
         }
     }
 }

@@ -25,16 +25,20 @@ impl Explorer<'_> {
                 false => (plain_session.recording.allocation_count, Fault::FullDisk),
             };
         let mut calls = Vec::from_iter((0..call_count).rev());
-        while calls.len() > self.effort.faults {
+        let (steps, max_calls) = match plain_session.restart {
+            Some(_) => (self.script.later_steps.clone(), self.effort.faults.div_ceil(2)),
+            None => (self.script.steps.clone(), self.effort.faults),
+        };
+        while calls.len() > max_calls {
             // A script that is being shrunk ends soon after its fault, so the last calls are kept.
             let drawn =
                 self.effort.last_steps.is_none().then(|| self.random.below(calls.len() as u64) as usize);
             calls.remove(drawn.unwrap_or(calls.len() - 1));
         }
         for fault in calls.into_iter().map(fault_at) {
-            let session = self.record(&self.script.steps.clone(), None, Some(fault))?;
+            let session = self.record(&steps, plain_session.restart.clone(), Some(fault))?;
             // With threads, this recording may have fewer calls than the first.
-            if session.fault_event().is_some() {
+            if session.fault_event().is_some() && session.has_expected_start() {
                 *match fault {
                     Fault::FailedSync(_) => &mut self.evidence.failed_fsyncs,
                     Fault::FullDisk(_) => &mut self.evidence.full_disks,
@@ -50,10 +54,11 @@ impl Explorer<'_> {
     /// Damage to the last write looks like a crash during it, so the store may drop that write. The workload
     /// therefore ends with an extra one, and only a flip in the bytes that it changed may lose it.
     pub(crate) fn flip_bits(&mut self) -> Result<(), Stop> {
-        let last_write = [Step::Sync, Step::Term, Step::Append { sizes: vec![LAST_ENTRY_BYTES] }, Step::Sync];
+        let last_write =
+            [Step::Sync, Step::Term { skip: 0 }, Step::Append { sizes: vec![LAST_ENTRY_BYTES] }, Step::Sync];
         let session = self.record(&[&self.script.steps[..], &last_write].concat(), None, None)?;
         let synced_steps = self.script.steps.len() + 1;
-        let before_last_write = session.points().find(|point| session.steps_at(*point) > synced_steps);
+        let before_last_write = session.points().rfind(|point| session.steps_at(*point) <= synced_steps);
         let kill_at = |point| Crash { point, model: Model::Kill, loss: Loss::new() };
         let (crash, earlier_crash) =
             (kill_at(session.end()), kill_at(before_last_write.unwrap_or(session.end())));

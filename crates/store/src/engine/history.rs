@@ -119,11 +119,11 @@ impl History {
         self
     }
 
-    /// What the store may load if it crashes after `answered` responses. If `is_strict` is set, a `sync` also
-    /// covers what was loaded after a kill.
-    pub(crate) fn expectation(&self, answered: usize, is_strict: bool) -> Expectation<'_> {
+    /// What the store may load if it crashes after `answered` responses to `sent` requests. If `is_strict` is set,
+    /// a `sync` also covers what was loaded after a kill.
+    pub(crate) fn expectation(&self, (answered, sent): (usize, usize), is_strict: bool) -> Expectation<'_> {
         let Bounds { oldest, strictly_oldest, .. } = self.bounds[answered];
-        let in_progress = self.bounds[(answered + 1).min(self.requests.len())];
+        let in_progress = self.bounds[sent];
         let oldest = oldest.map(|oldest| if is_strict { oldest.max(strictly_oldest) } else { oldest });
         Expectation { states: Cow::Borrowed(&self.states[..in_progress.state_count]), oldest }
     }
@@ -157,7 +157,7 @@ impl History {
 
     fn step(&mut self, step: &Step) {
         match step {
-            Step::Term => self.vote(self.highest_term + 1, false),
+            Step::Term { skip } => self.vote(self.highest_term + 1 + u64::from(*skip), false),
             Step::Vote if self.has_entered_term && self.state.vote.1 == 0 => {
                 self.vote(self.state.vote.0, true)
             }
@@ -330,7 +330,7 @@ mod tests {
                 Err(Symptom::SnapshotCorrupt),
             ),
         ];
-        let expectation = history.expectation(history.requests.len(), false);
+        let expectation = history.expectation((history.requests.len(), history.requests.len()), false);
         for (state, expected) in cases {
             assert_eq!(
                 expectation.judge(&state, &declared).map_err(|violation| violation.symptom),
@@ -345,8 +345,12 @@ mod tests {
         let declared = Declarations::default();
         let history = replacement(&declared);
         let sync_position = history.requests.iter().position(|request| *request == Request::Sync).unwrap();
-        let is_allowed =
-            |answered| history.expectation(answered, false).judge(&State::default(), &declared).is_ok();
+        let is_allowed = |answered| {
+            history
+                .expectation((answered, sync_position + 1), false)
+                .judge(&State::default(), &declared)
+                .is_ok()
+        };
         assert_eq!([is_allowed(sync_position), is_allowed(sync_position + 1)], [true, false]);
     }
 

@@ -64,7 +64,7 @@ pub enum ErrorKind {
 /// A failure of one system call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The sync of a file with this number, from 0, returns `EIO`.
+    /// The sync with this number, from 0, returns `EIO`. If it is a folder's, so do all later ones.
     FailedSync(usize),
     /// From the call with this number among those that need space, they return `ENOSPC`. If the first is a
     /// write that crosses a page boundary, it is cut short there.
@@ -78,6 +78,8 @@ pub struct Recording {
     pub events: Vec<Event>,
     /// What `open` has loaded.
     pub loaded: Option<Loaded>,
+    /// The positions of the requests that were repeated after an injected error.
+    pub retried: Vec<usize>,
     /// How the request after the last response failed.
     pub error: Option<StoreError>,
     /// The number of calls that [`Fault::FailedSync`] can hit.

@@ -172,7 +172,7 @@ fn write_again(
         }
     };
     // A store may show compacted entries again that it had hidden, and only the full history knows those.
-    let mut after = history.expectation(history.requests.len(), false).into_owned();
+    let mut after = history.expectation((history.requests.len(), history.requests.len()), false).into_owned();
     let verdict = after.judge(&reloaded, host.declarations()).or_else(|_| {
         after.oldest = after.oldest.map(|oldest| oldest + expectation.states.len());
         after.states.to_mut().splice(..0, expectation.states.iter().cloned());

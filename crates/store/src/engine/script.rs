@@ -19,6 +19,14 @@ const SMALL_SIZES: [u32; 2] = [4, 24];
 pub(crate) const MAX_SIZE: u32 = 1 << 20;
 const MAX_STEPS: usize = 1_000;
 
+/// For one seed in this many, injected errors come during or soon after a recovery.
+const RESTART_PERIOD: u64 = 3;
+
+/// One seed in this many starts just below the limit of an 8-, 16- or 32-bit number.
+const HIGH_START_PERIOD: u64 = 5;
+const HIGH_TERMS: [u32; 2] = [(1 << 8) - 3, (1 << 16) - 3];
+const HIGH_INDEXES: [u32; 3] = [(1 << 8) - 4, (1 << 16) - 4, u32::MAX - 3];
+
 const MAX_BATCH_LEN: u64 = 4;
 const MAX_REPLACED_ENTRIES: u64 = 8;
 
@@ -63,8 +71,11 @@ impl Scenario {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum Step {
-    /// Enters a new term without voting.
-    Term,
+    /// Enters a new term without voting, after `skip` terms that it has missed.
+    Term {
+        #[serde(default)]
+        skip: u32,
+    },
     /// Votes, in a new term if it has voted already.
     Vote,
     /// Appends a batch of entries with these sizes.
@@ -99,7 +110,10 @@ pub struct Script {
     #[serde(with = "decimal")]
     pub seed: u64,
     pub(crate) steps: Vec<Step>,
-    /// For a second crash: the steps after the first recovery.
+    /// Whether the store first crashes and recovers, so that the scenario's fault comes in its second life.
+    #[serde(default)]
+    pub(crate) restarts: bool,
+    /// The steps after that recovery.
     #[serde(default)]
     pub(crate) later_steps: Vec<Step>,
 }
@@ -113,18 +127,24 @@ impl Script {
         let choices = if scenario == Scenario::FlippedBit { &SMALL_SIZES[..] } else { &SIZES };
         let sizes = Vec::from_iter((0..=random.below(3)).map(|_| random.pick(choices)));
         let mut generator = Generator { random, sizes, declared };
+        let is_error = matches!(scenario, Scenario::FailedFsync | Scenario::FullDisk);
+        let restarts = scenario == Scenario::SecondCrash || (is_error && seed.is_multiple_of(RESTART_PERIOD));
         let (write_count, later_write_count) = match scenario {
             // Some workloads are long enough to fill several segments, and to replace a snapshot twice.
             Scenario::Crash => (generator.random.pick(&[6, 10, 10, 20]), 0),
             Scenario::SecondCrash => (generator.random.pick(&[3, 6, 10]), 3),
+            Scenario::FailedFsync | Scenario::FullDisk if restarts => (4, 1),
             Scenario::FailedFsync | Scenario::FullDisk | Scenario::FlippedBit => (8, 0),
         };
-        Self {
-            scenario,
-            seed,
-            steps: generator.steps(write_count),
-            later_steps: generator.steps(later_write_count),
+        let (mut steps, later_steps) = (generator.steps(write_count), generator.steps(later_write_count));
+        if seed.is_multiple_of(HIGH_START_PERIOD) {
+            let turn = (seed / HIGH_START_PERIOD) as usize;
+            let (skip, ahead) =
+                (HIGH_TERMS[turn % HIGH_TERMS.len()], HIGH_INDEXES[turn % HIGH_INDEXES.len()]);
+            steps
+                .splice(..0, [Step::Term { skip }, Step::Install { size: generator.snapshot_size(), ahead }]);
         }
+        Self { scenario, seed, steps, restarts, later_steps }
     }
 
     /// The number of steps.
@@ -142,7 +162,7 @@ impl Script {
                 (1..=MAX_STEPS).contains(&sizes.len()) && sizes.iter().all(|size| *size <= MAX_SIZE)
             }
             Step::Snapshot { size, .. } | Step::Install { size, .. } => *size <= MAX_SIZE,
-            Step::Term | Step::Vote | Step::Sync => true,
+            Step::Term { .. } | Step::Vote | Step::Sync => true,
         };
         match self.steps.iter().chain(&self.later_steps).position(|step| !is_valid(step)) {
             Some(position) => {
@@ -175,7 +195,7 @@ impl Generator<'_> {
     fn write(&mut self) -> Step {
         loop {
             let (part, step) = match self.random.below(16) {
-                0 => (Part::Vote, Step::Term),
+                0 => (Part::Vote, Step::Term { skip: 0 }),
                 1 | 2 => (Part::Vote, Step::Vote),
                 3..=5 => {
                     let count = 1 + self.random.below(MAX_REPLACED_ENTRIES) as u32;

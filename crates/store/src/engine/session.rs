@@ -96,6 +96,12 @@ impl Session {
         })
     }
 
+    /// Returns false if `open` has loaded another state than the one for which the requests were made.
+    pub(crate) fn has_expected_start(&self) -> bool {
+        let states = self.recording.loaded.as_ref().zip(self.restart.as_ref());
+        states.is_none_or(|(loaded, restart)| State::of(loaded) == restart.loaded)
+    }
+
     /// Returns true between the two events of a synchronous write.
     pub(crate) fn is_inside_call(&self, point: usize) -> bool {
         let next_event = self.recording.events.get(point - self.first_event);
@@ -107,18 +113,34 @@ impl Session {
         self.events(point).filter(|(_, event)| matches!(event, Event::Response)).count()
     }
 
-    /// The request in progress at a point. `None` after the store has closed.
+    /// The number of requests that have been sent at a point. Right after a response, the next one has not.
+    fn sent(&self, point: usize) -> usize {
+        let has_failed = self.recording.error.is_some() && point == self.end();
+        let is_idle = self.is_after_response(point) && !has_failed;
+        (self.answered(point) + usize::from(!is_idle)).min(self.history.requests.len())
+    }
+
+    pub(crate) fn is_after_response(&self, point: usize) -> bool {
+        matches!(self.events(point).next_back(), Some((_, Event::Response)))
+    }
+
+    /// The request in progress at a point, or the next one. `None` after the store has closed.
     pub(crate) fn request_at(&self, point: usize) -> Option<&Request> {
         self.history.requests.get(self.answered(point))
     }
 
     /// The number of steps that have begun at a point.
     pub(crate) fn steps_at(&self, point: usize) -> usize {
-        self.history.request_steps[self.answered(point).min(self.history.requests.len() - 1)]
+        self.history.request_steps[self.sent(point) - 1]
     }
 
     pub(crate) fn expectation(&self, point: usize) -> Expectation<'_> {
-        self.history.expectation(self.answered(point), false)
+        self.history.expectation((self.answered(point), self.sent(point)), false)
+    }
+
+    /// The expectation if `sync` also covers what was only loaded after a kill.
+    pub(crate) fn strict_expectation(&self, point: usize) -> Expectation<'_> {
+        self.history.expectation((self.answered(point), self.sent(point)), true)
     }
 
     pub(crate) fn image(&self, crash: &Crash) -> Image {

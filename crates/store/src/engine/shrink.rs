@@ -6,7 +6,7 @@
 use crate::disk::Model;
 use crate::disk::crash_point::CrashPoint;
 use crate::engine::explore::{CrashState, Effort, Explorer, Stop};
-use crate::engine::failure::{Failure, Symptom};
+use crate::engine::failure::Failure;
 use crate::engine::host::{Aborted, ErrorKind, Host};
 use crate::engine::recovery::Recovery;
 use crate::engine::script::{Scenario, Script, Step};
@@ -44,7 +44,7 @@ const SEARCH: Effort = Effort {
 /// If the store cannot run.
 pub fn is_reproducible(host: &mut dyn Host, failure: &Failure) -> Result<bool, Aborted> {
     // The first has no crashed folder, and a hang would cost another timeout.
-    if failure.violation.symptom == Symptom::RequestFails || failure.error_kind() == Some(ErrorKind::Hang) {
+    if failure.violation.symptom.needs_no_folder() || failure.error_kind() == Some(ErrorKind::Hang) {
         return Ok(true);
     }
     for _ in 0..CONFIRMATION_ATTEMPTS {
@@ -101,14 +101,14 @@ struct Shrinker<'a> {
 
 impl Shrinker<'_> {
     fn run(&mut self) -> Result<(), Aborted> {
-        self.remove_second_crash()?;
+        self.remove_restart()?;
         // The later steps come first, because they are cheap to try from the same crashed folder.
         for phase in [Phase::Later, Phase::First] {
             self.remove_steps(phase)?;
             self.simplify_steps(phase)?;
             self.remove_steps(phase)?;
         }
-        self.remove_second_crash()?;
+        self.remove_restart()?;
         // The short script may have crash states of a weaker model than the sample of the long one had.
         self.explorer.effort = Effort { last_steps: None, losses: Effort::THOROUGH.losses, ..SEARCH };
         if self.best.flip.is_none() {
@@ -140,16 +140,15 @@ impl Shrinker<'_> {
         Ok(failure.map(|(_, failure)| self.best = failure).is_some())
     }
 
-    fn remove_second_crash(&mut self) -> Result<(), Aborted> {
-        let Script { scenario, seed, steps, later_steps } = self.best.script.clone();
-        let joined = Script {
-            scenario: Scenario::Crash,
-            seed,
-            steps: [steps, later_steps].concat(),
-            later_steps: Vec::new(),
-        };
-        if scenario == Scenario::SecondCrash {
-            self.attempt(joined, Phase::First)?;
+    fn remove_restart(&mut self) -> Result<(), Aborted> {
+        let Script { scenario, seed, steps, restarts, later_steps } = self.best.script.clone();
+        if restarts {
+            let scenario = if scenario == Scenario::SecondCrash { Scenario::Crash } else { scenario };
+            let steps = [steps, later_steps].concat();
+            self.attempt(
+                Script { scenario, seed, steps, restarts: false, later_steps: Vec::new() },
+                Phase::First,
+            )?;
         }
         Ok(())
     }
@@ -237,6 +236,7 @@ fn simplifications(step: &Step) -> Vec<Step> {
         Step::Install { size, .. } => {
             vec![Step::Sync, Step::Install { size: SMALL_SIZE.min(size), ahead: 0 }]
         }
-        Step::Term | Step::Vote | Step::Sync => Vec::new(),
+        Step::Term { .. } => vec![Step::Term { skip: 0 }],
+        Step::Vote | Step::Sync => Vec::new(),
     }
 }

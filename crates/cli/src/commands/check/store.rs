@@ -28,15 +28,15 @@ pub(super) fn check_store(target: &StoreTarget<'_>) -> Result<String, CliError> 
         }
     }
     // Unknown fields in `hello` are ignored, so a misspelt declaration shows only by its absence here.
-    let Declarations { name, parts, atomic, detects_corruption } = target.declarations();
+    let Declarations { name, parts, atomic, detects_corruption, retries } = target.declarations();
     let parts = parts.iter().map(|part| format!("{part:?}").to_lowercase());
-    let flags = [("atomic", atomic), ("detects_corruption", detects_corruption)];
+    let flags = [("atomic", atomic), ("detects_corruption", detects_corruption), ("retries", retries)];
     let names = Vec::from_iter(
         parts.chain(flags.into_iter().filter(|(_, is_set)| **is_set).map(|(name, _)| name.to_owned())),
     );
     Ok(format!(
-        "  ok   log store {} follows the protocol, and declares {}\n",
-        printable(name),
+        "  ok   {} follows the protocol, and declares {}\n",
+        format!("log store {}", printable(name)).trim_end(),
         names.join(", ")
     ))
 }

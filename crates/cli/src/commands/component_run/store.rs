@@ -14,7 +14,7 @@ use whitewater_report::internal::ComponentRunReport;
 use whitewater_store::internal::{Aborted, Outcome, Scenario, StoreCapsule, run_script, run_seed};
 
 /// The remedy for a failure that only its saved folder shows.
-const FOLDER_ONLY_NOTE: &str = "Only the saved folder fails: the steps now leave other files.";
+const FOLDER_ONLY_NOTE: &str = "The steps pass now, but the store still fails on the folder of this old run.";
 
 pub(super) fn run(
     request: &RunRequest<'_>,
@@ -60,7 +60,7 @@ pub(super) fn run(
         // With threads, the same steps need not lead to the same files. The saved folder does not depend on that.
         (None, Some((capsule, crashed))) => {
             crashed.check(&mut host).map_err(|Aborted(reason)| abort_error(reason))?.map(|mut explanation| {
-                explanation.remedy = Some(FOLDER_ONLY_NOTE.to_owned());
+                (explanation.cause, explanation.remedy) = (None, Some(FOLDER_ONLY_NOTE.to_owned()));
                 ComponentFailure {
                     capsule: capsule_path,
                     ..describe(capsule, explanation, target.crashed_folders.as_deref())

@@ -18,6 +18,9 @@ use whitewater_store::internal::{
 /// A process is replaced after this many folders, because stores leak threads and descriptors.
 const MAX_FOLDERS_PER_PROCESS: u32 = 400;
 
+/// How often a request is repeated after an injected error, if the store declares `retries`.
+const MAX_RETRIES: usize = 3;
+
 /// The start of the name of each folder that is recorded.
 const RECORDED_PREFIX: &str = "recorded-";
 
@@ -75,6 +78,8 @@ pub(crate) struct StoreHost<'a> {
     program: &'a StoreProgram,
     stop_flag: &'a AtomicBool,
     recorded: Option<RecordedProcess>,
+    /// False once the store has refused a folder only because its writer was still alive.
+    reuses_recorded_process: bool,
     /// The plain process, and the number of folders that it has opened.
     plain: Option<(Connection, u32)>,
     /// The folder that it opened last.
@@ -91,6 +96,7 @@ impl<'a> StoreHost<'a> {
             program,
             stop_flag,
             recorded: None,
+            reuses_recorded_process: true,
             plain: None,
             current_root: None,
             folder_count: 0,
@@ -114,6 +120,19 @@ impl<'a> StoreHost<'a> {
         create().map_err(|error| {
             Aborted(format!("cannot write a temporary folder: {error}; set TMPDIR to another"))
         })
+    }
+
+    fn open_once(&mut self, image: &Image) -> Result<Result<Loaded, StoreError>, Aborted> {
+        self.plain.take_if(|(_, folder_count)| *folder_count >= MAX_FOLDERS_PER_PROCESS);
+        // What cannot be removed now is removed with the scratch folder.
+        self.current_root.take().into_iter().for_each(|root| _ = fs::remove_dir_all(root));
+        self.current_root = Some(self.create_folder("", image)?);
+        self.start_plain_process()?;
+        if let Some((connection, folder_count)) = &mut self.plain {
+            connection.process.discard_stderr();
+            *folder_count += 1;
+        }
+        Ok(self.send_once(&[Request::Open { dir: String::new() }])?.map_err(|(_, error)| error))
     }
 
     fn start_plain_process(&mut self) -> Result<(), Aborted> {
@@ -212,13 +231,22 @@ impl Host for StoreHost<'_> {
         process.folder_count += 1;
         process.connection.process.discard_stderr();
         process.recorder.begin(&root, start, fault).map_err(Aborted)?;
-        let (mut loaded, mut error) = (None, None);
-        for request in requests {
-            match ask(
-                &mut process.connection,
-                &encode(std::slice::from_ref(request), &root),
-                (request, &root),
-            )? {
+        let (mut loaded, mut error, mut retried) = (None, None, Vec::new());
+        for (position, request) in requests.iter().enumerate() {
+            let line = encode(std::slice::from_ref(request), &root);
+            let mut result = ask(&mut process.connection, &line, (request, &root))?;
+            let is_write = !matches!(request, Request::Open { .. } | Request::Close);
+            let has_reported_error = result.as_ref().is_err_and(|error| error.kind == ErrorKind::Reported);
+            if has_reported_error && is_write && fault.is_some() && self.program.declarations.retries {
+                retried.push(position);
+                // A full disk stays so for a few calls.
+                for _ in 0..MAX_RETRIES {
+                    if result.as_ref().is_err_and(|error| error.kind == ErrorKind::Reported) {
+                        result = ask(&mut process.connection, &line, (request, &root))?;
+                    }
+                }
+            }
+            match result {
                 Ok(response) => _ = loaded.get_or_insert(response),
                 Err(store_error) => {
                     error = Some(store_error);
@@ -229,22 +257,22 @@ impl Host for StoreHost<'_> {
         }
         let recording = process.recorder.finish(error.is_none()).map_err(Aborted)?;
         // After an error, the store is still open, and may be in any state.
-        self.recorded = error.is_none().then_some(process);
+        self.recorded = (error.is_none() && self.reuses_recorded_process).then_some(process);
         _ = fs::remove_dir_all(root);
-        Ok(Recording { loaded, error, ..recording })
+        Ok(Recording { loaded, retried, error, ..recording })
     }
 
     fn open(&mut self, image: &Image) -> Result<Result<Loaded, StoreError>, Aborted> {
-        self.plain.take_if(|(_, folder_count)| *folder_count >= MAX_FOLDERS_PER_PROCESS);
-        // What cannot be removed now is removed with the scratch folder.
-        self.current_root.take().into_iter().for_each(|root| _ = fs::remove_dir_all(root));
-        self.current_root = Some(self.create_folder("", image)?);
-        self.start_plain_process()?;
-        if let Some((connection, folder_count)) = &mut self.plain {
-            connection.process.discard_stderr();
-            *folder_count += 1;
+        let result = self.open_once(image)?;
+        let is_refused =
+            result.as_ref().is_err_and(|error| matches!(error.kind, ErrorKind::Reported | ErrorKind::Exit));
+        // A lock file may name the recorded process, which a real crash would have ended.
+        if !is_refused || self.recorded.take().is_none() {
+            return Ok(result);
         }
-        Ok(self.send(&[Request::Open { dir: String::new() }])?.map_err(|(_, error)| error))
+        let result = self.open_once(image)?;
+        self.reuses_recorded_process &= result.is_err();
+        Ok(result)
     }
 
     fn send(&mut self, requests: &[Request]) -> Result<Result<Loaded, (usize, StoreError)>, Aborted> {

@@ -6,7 +6,7 @@ mod protocol;
 mod queue;
 mod workflow;
 
-use crate::common::{ComponentProject, assert_contains};
+use crate::component::{ComponentProject, assert_contains};
 use std::ops::Deref;
 
 /// A folder whose project file names a state machine.

@@ -2,7 +2,7 @@
 
 use super::Project;
 use super::stores::bugs::BUGS;
-use crate::common::assert_contains;
+use crate::component::assert_contains;
 
 /// For each bug: a scenario and one of its default seeds, then the heading, the model and the likely cause.
 #[rustfmt::skip]
@@ -69,6 +69,13 @@ fn store_that_is_declared_atomic_must_keep_whole_writes() {
 }
 
 #[test]
+fn store_whose_node_retries_must_not_acknowledge_what_a_failed_fsync_has_lost() {
+    let output = Project::new("retries", "retried-wal", 12).run(&["test", "--only", "failed-fsync"], 1);
+    assert_contains(&output, "Likely cause: the store goes on after an error");
+    assert_contains(&output, "sync (fails, and is sent again)");
+}
+
+#[test]
 fn weakness_beyond_ext4_and_xfs_passes_with_a_warning() {
     let project = Project::new("warning", "wal+no-folder-fsync-after-compaction", 1);
     let output = project.run(&["test", "--only", "store/crash"], 0);
@@ -82,4 +89,21 @@ fn lost_data_is_reported_last_although_a_refusal_is_more_frequent() {
     let output = project.run(&["test", "--only", "store/crash"], 1);
     let position = |heading| output.rfind(heading).unwrap_or_else(|| panic!("{output}"));
     assert!(position("FAIL store does not open after a kill") < position("FAIL entries are lost"));
+}
+
+#[test]
+fn errors_during_recovery_failed_folder_syncs_and_large_terms_are_tried() {
+    for (store, scenario, heading) in [
+        (
+            "vote+write+starts-empty-on-error",
+            "failed-fsync",
+            "FAIL open returns wrong data after a failed fsync",
+        ),
+        ("vote+ignores-folder-error", "failed-fsync", "FAIL vote is lost after a failed fsync"),
+        ("vote+write+small-terms", "store/crash", "without any fault"),
+    ] {
+        let project = Project::new(store, store, 18);
+        assert_contains(&project.run(&["test", "--only", scenario], 1), heading);
+        assert_contains(&project.run(&["test", "--regressions"], 1), "the saved steps still fail");
+    }
 }

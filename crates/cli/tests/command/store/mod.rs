@@ -6,7 +6,7 @@ mod recorder;
 mod stores;
 mod workflow;
 
-use crate::common::ComponentProject;
+use crate::component::ComponentProject;
 use std::ops::Deref;
 
 /// A folder whose project file names a log store.

@@ -1,7 +1,8 @@
 //! The recorder sees every way of writing a file, or refuses the store.
 
 use super::Project;
-use crate::common::{assert_contains, cli_command};
+use crate::common::cli_command;
+use crate::component::assert_contains;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::fs::{self, File};
@@ -50,7 +51,7 @@ fn write_by_an_untraced_process_is_noticed() {
         for stream in listener.incoming() {
             let (mut reader, mut path) = (BufReader::new(stream.unwrap()), String::new());
             reader.read_line(&mut path).unwrap();
-            File::options().append(true).open(path.trim_end()).unwrap().write_all(&[1, 2]).unwrap();
+            File::options().append(true).open(path.trim_end()).unwrap().write_all(&[0, 0, 1, 2]).unwrap();
         }
     });
     assert_contains(&project.run(&["test"], 3), "votes changed in a way that the recorder did not see");
@@ -59,6 +60,11 @@ fn write_by_an_untraced_process_is_noticed() {
 #[test]
 fn lock_that_is_released_late_is_no_failure() {
     Project::new("lock", "vote+write+keeps-lock", 1).run(&["test", "--only", "store/crash"], 0);
+}
+
+#[test]
+fn process_that_a_lock_file_names_is_dead_after_a_crash() {
+    Project::new("pid-lock", "vote+write+pid-lock", 1).run(&["test"], 0);
 }
 
 #[test]

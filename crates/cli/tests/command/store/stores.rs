@@ -45,18 +45,20 @@ fn host() {
             bugs::plant(planted.iter().cloned());
             serve::<wal::Wal>();
         }
-        Some((store, _)) if store == "atomic-wal" => serve::<AtomicWal>(),
+        Some((store, _)) if store == "atomic-wal" => serve::<LogOnly<true, false>>(),
+        Some((store, _)) if store == "retried-wal" => serve::<LogOnly<false, true>>(),
         Some((store, _)) if store == "vote" => serve::<VoteFile>(),
         Some(_) | None => {}
     }
 }
 
-/// The log, with a promise that it does not keep.
-struct AtomicWal(wal::Wal);
+/// The log, with promises that it does not keep.
+struct LogOnly<const ATOMIC: bool, const RETRIES: bool>(wal::Wal);
 
-impl Store for AtomicWal {
+impl<const ATOMIC: bool, const RETRIES: bool> Store for LogOnly<ATOMIC, RETRIES> {
     const PARTS: &[Part] = &[Part::Log];
-    const ATOMIC: bool = true;
+    const ATOMIC: bool = ATOMIC;
+    const RETRIES: bool = RETRIES;
 
     fn open(dir: &Path) -> Result<(Self, Loaded), BoxError> {
         wal::Wal::open(dir).map(|(wal, loaded)| (Self(wal), loaded))
@@ -79,16 +81,22 @@ impl Store for AtomicWal {
     }
 }
 
-/// Appends each term and vote to a file as two bytes. With the variant `unsynced`, it never syncs.
+/// Appends each term and vote to a file as four bytes. With the variant `unsynced`, it never syncs.
 struct VoteFile(PathBuf);
 
 impl VoteFile {
-    fn write(&self, bytes: [u8; 2]) -> Result<(), BoxError> {
+    fn write(&self, bytes: [u8; 4]) -> Result<(), BoxError> {
         let (path, temporary) = (self.0.join("votes"), self.0.join("votes.new"));
         let synchronous = if is("o-dsync") && !is("unsynced") { libc::O_DSYNC } else { 0 };
         let mut file = File::options().append(true).custom_flags(synchronous).open(&path)?;
         match words().get(1).map_or("", String::as_str) {
             "in-memory" => {}
+            "ignores-folder-error" => {
+                fs::write(&temporary, bytes)?;
+                File::open(&temporary)?.sync_all()?;
+                fs::rename(&temporary, &path)?;
+                _ = File::open(&self.0)?.sync_all();
+            }
             _ if is("cannot-vote") => return Err("voting is disabled".into()),
             "writev" => {
                 _ = file
@@ -97,7 +105,8 @@ impl VoteFile {
             "pwrite-append" => file.write_all_at(&bytes, 0)?,
             "thread" => thread::scope(|scope| scope.spawn(|| file.write_all(&bytes)).join().unwrap())?,
             "child" => {
-                let script = format!("printf '\\{:o}\\{:o}' >> \"$0\"", bytes[0], bytes[1]);
+                let script =
+                    format!("printf '{}' >> \"$0\"", bytes.map(|byte| format!("\\{byte:o}")).concat());
                 Command::new("sh")
                     .args(["-c", &script])
                     .arg(&path)
@@ -117,9 +126,7 @@ impl VoteFile {
                 fs::hard_link(&path, &temporary)?;
                 File::options().append(true).open(&temporary)?.write_all(&bytes)?;
             }
-            "symlink" => {
-                std::os::unix::fs::symlink("votes", self.0.join(format!("link-{}-{}", bytes[0], bytes[1])))?
-            }
+            "symlink" => std::os::unix::fs::symlink("votes", self.0.join(format!("link-{bytes:?}")))?,
             "outside" => File::create("elsewhere")?.sync_all()?,
             "daemon" => {
                 let mut daemon = UnixStream::connect("daemon.socket")?;
@@ -139,6 +146,13 @@ impl Store for VoteFile {
         if is("cannot-open") {
             return Err(format!("no licence in {}/licence", dir.display()).into());
         }
+        if is("pid-lock") {
+            let owner = fs::read_to_string(dir.join("lock")).unwrap_or_default();
+            if !owner.is_empty() && Path::new("/proc").join(owner).exists() {
+                return Err("in use".into());
+            }
+            fs::write(dir.join("lock"), process::id().to_string())?;
+        }
         // The lock outlives the store, but not its process.
         if is("keeps-lock") {
             static LOCKED: std::sync::Mutex<Vec<PathBuf>> = std::sync::Mutex::new(Vec::new());
@@ -149,8 +163,10 @@ impl Store for VoteFile {
         }
         let file = File::options().append(true).create(true).open(dir.join("votes"))?;
         let bytes = fs::read(dir.join("votes"))?;
-        let votes = Vec::from_iter(bytes.chunks_exact(2).take_while(|vote| vote[0] > 0));
-        if 2 * votes.len() < bytes.len() {
+        let votes = Vec::from_iter(
+            bytes.as_chunks().0.iter().copied().map(u32::from_be_bytes).take_while(|vote| *vote > 0),
+        );
+        if 4 * votes.len() < bytes.len() {
             while is("hangs") {
                 thread::park();
             }
@@ -158,23 +174,35 @@ impl Store for VoteFile {
                 writeln!(std::io::stderr(), "fatal error: torn vote")?;
                 process::exit(9);
             }
-            file.set_len(2 * votes.len() as u64)?;
+            file.set_len(4 * votes.len() as u64)?;
         }
-        file.sync_all()?;
+        match file.sync_all() {
+            Err(_) if is("starts-empty-on-error") => return Ok((Self(dir.to_owned()), Loaded::default())),
+            result => result?,
+        }
         File::open(dir)?.sync_all()?;
         let mut loaded = Loaded::default();
-        (loaded.term, loaded.vote) = votes.last().map_or((0, 0), |vote| (vote[0].into(), vote[1].into()));
+        (loaded.term, loaded.vote) =
+            votes.last().map_or((0, 0), |vote| ((vote >> 8).into(), (vote & 0xff).into()));
         Ok((Self(dir.to_owned()), loaded))
     }
 
     fn vote(&mut self, term: u64, vote: u64) -> Result<(), BoxError> {
-        self.write([term.try_into()?, vote.try_into()?])
+        let term = if is("small-terms") { term % 256 } else { term };
+        self.write(u32::try_from(term << 8 | vote)?.to_be_bytes())
     }
 
     fn sync(&mut self) -> Result<(), BoxError> {
-        match is("unsynced") || is("o-dsync") {
+        match is("unsynced") || is("o-dsync") || is("ignores-folder-error") {
             true => Ok(()),
             false => Ok(File::open(self.0.join("votes"))?.sync_data()?),
         }
+    }
+
+    fn close(self) -> Result<(), BoxError> {
+        if is("pid-lock") {
+            fs::remove_file(self.0.join("lock"))?;
+        }
+        Ok(())
     }
 }

@@ -1,7 +1,7 @@
 //! A store's failures go through the same workflow as a cluster's.
 
 use super::Project;
-use crate::common::assert_contains;
+use crate::component::assert_contains;
 use serde_json::Value;
 use std::fs;
 
@@ -34,7 +34,10 @@ fn failure_is_saved_and_stays_tested_after_its_fix() {
     assert_contains(&project.run(&["test", "--regressions"], 0), "1 regression");
     assert_contains(&project.run(&["replay", &regressions[0]], 5), "no failure");
     // The fix changes what is written, so it cannot repair the folder that the bug has left.
-    assert_contains(&project.run(&["replay", &capsule], 1), "Only the saved folder fails");
+    assert_contains(
+        &project.run(&["replay", &capsule], 1),
+        "The steps pass now, but the store still fails on the folder",
+    );
     project.write("whitewater.toml", "system = 'whitewater'");
     assert_contains(
         &project.run(&["test", "--regressions"], 3),

@@ -21,6 +21,7 @@ type response struct {
 	Name              string `json:"name,omitempty"`
 	Parts             []Part `json:"parts,omitempty"`
 	Atomic            bool   `json:"atomic,omitempty"`
+	Retries           bool   `json:"retries,omitempty"`
 	DetectsCorruption bool   `json:"detects_corruption,omitempty"`
 
 	Term     uint64   `json:"term,omitempty"`

@@ -87,6 +87,7 @@ func (s *server[S]) hello(r *request, answer *response) error {
 		answer.Name = strings.TrimPrefix(typeOf[S]().String(), "*")
 	}
 	answer.Parts, answer.Atomic, answer.DetectsCorruption = parts, s.spec.Atomic, s.spec.DetectsCorruption
+	answer.Retries = s.spec.Retries
 	return nil
 }
 

@@ -83,9 +83,9 @@ func TestRequestsReachTheirMethods(t *testing.T) {
 
 func TestResponsesCarryDeclarationsAndState(t *testing.T) {
 	spec := (&recorder{state: State{2, 3, &Snapshot{1, 1, nil}, []Entry{{2, 2, []byte("a\xff")}}}}).spec()
-	spec.Atomic = true
+	spec.Atomic, spec.Retries = true, true
 	expect(t, exchange(t, spec, hello, open),
-		`{"reply":"hello","name":"store.recorder","parts":["vote","log","snapshot"],"atomic":true}`,
+		`{"reply":"hello","name":"store.recorder","parts":["vote","log","snapshot"],"atomic":true,"retries":true}`,
 		`{"reply":"open","term":2,"vote":3,"snapshot":{"index":1,"term":1,"data":""},`+
 			`"log":[{"index":2,"term":2,"data":"a\ufffd"}]}`)
 }

@@ -12,6 +12,7 @@ class WalCheck(Store):
 
     name = "wal"
     atomic = True
+    retries = True
 
     def open(self, folder: str) -> State:
         self.wal = wal = Wal(folder)

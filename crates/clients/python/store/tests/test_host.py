@@ -70,7 +70,8 @@ class HelloTest(unittest.TestCase):
             example = store_class(open=nothing, atomic=True, **dict.fromkeys(methods.split(), nothing))
             self.assertEqual(
                 Host(example).handle(HELLO),
-                {"reply": "hello", "name": "Example", "parts": parts, "atomic": True, "detects_corruption": False},
+                {"reply": "hello", "name": "Example", "parts": parts, "atomic": True}
+                | {"retries": False, "detects_corruption": False},
             )
 
     def test_incomplete_class_is_refused(self) -> None:

@@ -55,6 +55,7 @@ class Host:
             "name": self._class.name or self._class.__name__,
             "parts": parts,
             "atomic": self._class.atomic,
+            "retries": self._class.retries,
             "detects_corruption": self._class.detects_corruption,
         }
 

@@ -122,7 +122,10 @@ pub(crate) fn run_regressions(
             }
             (Ok(RegressionContent::Component(capsule)), _) => {
                 checksum.update(capsule.to_text().as_bytes());
-                is_due.then(|| target.run_component_regression(&name, &capsule, &mut workers, &mut causes))
+                is_due
+                    .then(|| target.run_component_regression(&name, &capsule, &mut workers, &mut causes))
+                    // An interrupted test has no result.
+                    .filter(|_| !stop_flag.load(Ordering::Relaxed))
             }
             (Ok(RegressionContent::Cluster(_)), None) => {
                 is_due.then(|| unrunnable_regression(&name, "it tests a cluster, but no Raft is named"))

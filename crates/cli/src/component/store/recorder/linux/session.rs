@@ -63,6 +63,7 @@ pub(super) struct Session {
     mapped_files: BTreeSet<Inode>,
     /// For each file, the offset up to which `fallocate` has reserved space.
     reserved_ends: BTreeMap<Inode, u64>,
+    has_failed_journal: bool,
 }
 
 impl Session {
@@ -74,7 +75,16 @@ impl Session {
     ) -> Result<Self, Refusal> {
         let (recording, events_at_output, mapped_files, reserved_ends) = Default::default();
         let mirror = Mirror::new(root, image)?;
-        Ok(Self { mirror, recording, fault, output_pipe, events_at_output, mapped_files, reserved_ends })
+        Ok(Self {
+            mirror,
+            recording,
+            fault,
+            output_pipe,
+            events_at_output,
+            mapped_files,
+            reserved_ends,
+            has_failed_journal: false,
+        })
     }
 
     pub(super) fn note_response(&mut self) {
@@ -119,33 +129,7 @@ impl Session {
                 let Some(inode @ Inode::File(_)) = self.find_file(thread, file, call)? else {
                     return Ok(None);
                 };
-                let (position, flags) = procfs::position_and_flags(thread, file.number).unwrap_or_default();
-                let offset = match offset {
-                    // On Linux, even `pwrite` appends to such a descriptor.
-                    _ if flags & libc::O_APPEND != 0 => Some(self.mirror.size(inode)),
-                    Offset::End => Some(self.mirror.size(inode)),
-                    Offset::Current => Some(position),
-                    Offset::At(offset) => Some(offset),
-                    Offset::Unknown => None,
-                };
-                let write = Effect::Write {
-                    inode,
-                    offset,
-                    is_synchronous: is_synchronous || flags & libc::O_DSYNC != 0,
-                };
-                let bytes = offset.map(|offset| offset..offset.saturating_add(len.unwrap_or(1)));
-                let Some(bytes) = bytes.filter(|bytes| self.needs_space(inode, bytes)) else {
-                    return Ok(Some(write));
-                };
-                let bytes_in_page = PAGE_BYTES - bytes.start % PAGE_BYTES;
-                match self.count_allocation() {
-                    Some(0) if len.is_some_and(|len| len > bytes_in_page) => {
-                        arguments[LENGTH_ARGUMENT] = bytes_in_page
-                    }
-                    Some(_) => return Ok(Some(prevent(file, arguments, inode, "write"))),
-                    None => {}
-                }
-                Some(write)
+                Some(self.write_effect(thread, (file, inode), (offset, len, is_synchronous), arguments))
             }
             Call::Truncate(file) => {
                 self.find_file(thread, file, call)?.map(|inode| Effect::Resize(inode, "truncate"))
@@ -168,7 +152,7 @@ impl Session {
                     Effect::Sync { call: "msync", inode, pages, is_data_only: true }
                 })
             }
-            Call::SyncAll => Some(Effect::SyncAll),
+            Call::SyncAll => (!self.has_failed_journal).then_some(Effect::SyncAll),
             Call::Writeback(file) => self.find_file(thread, file, call)?.map(Effect::Writeback),
             Call::Map(file) => {
                 let inode = self.find_file(thread, file, call)?;
@@ -186,6 +170,40 @@ impl Session {
                 )));
             }
         })
+    }
+
+    /// Finds where a write goes, and cuts it short or prevents it if the disk is full.
+    fn write_effect(
+        &mut self,
+        thread: Pid,
+        (file, inode): (Descriptor, Inode),
+        (offset, len, is_synchronous): (Offset, Option<u64>, bool),
+        arguments: &mut [u64; 6],
+    ) -> Effect {
+        let (position, flags) = procfs::position_and_flags(thread, file.number).unwrap_or_default();
+        let offset = match offset {
+            // On Linux, even `pwrite` appends to such a descriptor.
+            _ if flags & libc::O_APPEND != 0 => Some(self.mirror.size(inode)),
+            Offset::End => Some(self.mirror.size(inode)),
+            Offset::Current => Some(position),
+            Offset::At(offset) => Some(offset),
+            Offset::Unknown => None,
+        };
+        let write =
+            Effect::Write { inode, offset, is_synchronous: is_synchronous || flags & libc::O_DSYNC != 0 };
+        let bytes = offset.map(|offset| offset..offset.saturating_add(len.unwrap_or(1)));
+        let Some(bytes) = bytes.filter(|bytes| self.needs_space(inode, bytes)) else {
+            return write;
+        };
+        let bytes_in_page = PAGE_BYTES - bytes.start % PAGE_BYTES;
+        match self.count_allocation() {
+            Some(0) if len.is_some_and(|len| len > bytes_in_page) => {
+                arguments[LENGTH_ARGUMENT] = bytes_in_page
+            }
+            Some(_) => return prevent(file, arguments, inode, "write"),
+            None => {}
+        }
+        write
     }
 
     /// Returns the store's file or folder behind a descriptor.
@@ -326,10 +344,11 @@ impl Session {
         pages: Range<u64>,
         is_data_only: bool,
     ) -> bool {
-        // An error in a folder's fsync means that the journal has failed, after which nothing can be written.
-        let can_fail = matches!(inode, Inode::File(_));
-        let fails = can_fail && self.fault == Some(Fault::FailedSync(self.recording.sync_count));
-        self.recording.sync_count += usize::from(can_fail);
+        let is_target = self.fault == Some(Fault::FailedSync(self.recording.sync_count));
+        self.recording.sync_count += 1;
+        // An error in a folder's fsync means that the journal has failed, after which nothing becomes durable.
+        self.has_failed_journal |= is_target && matches!(inode, Inode::Folder(_));
+        let fails = is_target || self.has_failed_journal;
         let flush =
             Some(if fails { Flush::Failed(inode, pages) } else { Flush::One { inode, pages, is_data_only } });
         self.push(Operation {
