@@ -132,16 +132,17 @@ impl StoreCapsule {
     /// Formats the capsule with one step on each line.
     #[must_use]
     pub fn to_text(&self) -> String {
-        let Script { scenario, seed, steps, restarts, later_steps } = &self.script;
+        let Script { scenario, seed, steps, restarts, model, later_steps } = &self.script;
         let step_lines = |steps: &[Step]| {
             Vec::from_iter(steps.iter().map(|step| format!("\n    {}", to_json(step)))).join(",")
         };
         let crashed = self.crashed.as_ref().map(|crashed| format!(",\n  \"crashed\": {}", to_json(crashed)));
         format!(
             "{{\n  \"format\": \"{CAPSULE_FORMAT}\",\n  \"version\": {FORMAT_VERSION},\n  \"found\": {},\n  \
-             \"script\": {{ \"scenario\": {}, \"seed\": \"{seed}\", \"steps\": [{}\n  ], \"restarts\": {restarts}, \"later_steps\": [{}\n  ] }}{}\n}}\n",
+             \"script\": {{ \"scenario\": {}, \"model\": {}, \"seed\": \"{seed}\", \"steps\": [{}\n  ], \"restarts\": {restarts}, \"later_steps\": [{}\n  ] }}{}\n}}\n",
             to_json(&self.found),
             to_json(scenario),
+            to_json(model),
             step_lines(steps),
             step_lines(later_steps),
             crashed.unwrap_or_default(),

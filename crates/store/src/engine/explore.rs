@@ -113,9 +113,14 @@ pub fn run_without_faults(host: &mut dyn Host, seed: u64) -> Outcome {
     explorer.into_outcome(result.map(|_| ()))
 }
 
-/// Runs a saved script on nearly all of its crash states. Also returns how often it ran.
-pub fn run_script(host: &mut dyn Host, script: &Script) -> (Outcome, u32) {
-    let mut explorer = Explorer::new(host, script.clone(), Effort::THOROUGH);
+/// Runs a saved script on most of its crash states, until one fails with `heading`. Also returns how often it ran.
+pub fn run_script(host: &mut dyn Host, script: &Script, heading: &str) -> (Outcome, u32) {
+    let effort = match script.model.filter(|_| script.restarts) {
+        Some(model) => Effort { strongest_model: model, losses: Effort::SAMPLE.losses, ..Effort::THOROUGH },
+        None => Effort::THOROUGH,
+    };
+    let mut explorer = Explorer::new(host, script.clone(), effort);
+    explorer.final_heading = Some(heading);
     for attempt in 1.. {
         let known_states = explorer.evidence.crash_states;
         let result = explorer.run();
@@ -149,6 +154,8 @@ pub(crate) struct Explorer<'a> {
     pub(crate) effort: Effort,
     /// If set, only a failure that it accepts is kept, and the first one ends the run.
     pub(crate) goal: Option<&'a dyn Fn(&Failure) -> bool>,
+    /// A failure with this heading ends the run.
+    final_heading: Option<&'a str>,
     /// By cause.
     pub(crate) failures: BTreeMap<String, Failure>,
     pub(crate) evidence: Evidence,
@@ -177,6 +184,7 @@ impl<'a> Explorer<'a> {
             script,
             effort,
             goal: None,
+            final_heading: None,
             failures,
             evidence,
             random,
@@ -488,7 +496,7 @@ impl<'a> Explorer<'a> {
             script.scenario = if script.restarts { Scenario::SecondCrash } else { Scenario::Crash };
         }
         let (session, expectation) = (Arc::clone(session), expectation.into_owned());
-        let failure = Failure {
+        let mut failure = Failure {
             violation,
             script,
             session,
@@ -502,10 +510,11 @@ impl<'a> Explorer<'a> {
         if self.goal.is_some_and(|is_wanted| !is_wanted(&failure)) {
             return Ok(());
         }
-        let cause = failure.cause();
+        failure.script.model = Some(failure.model());
+        let (cause, is_final) = (failure.cause(), self.final_heading == Some(&failure.heading()));
         if self.failures.get(&cause).is_none_or(|earlier| failure.model() < earlier.model()) {
             self.failures.insert(cause, failure);
         }
-        if self.goal.is_some() { Err(Stop::Done) } else { Ok(()) }
+        if self.goal.is_some() || is_final { Err(Stop::Done) } else { Ok(()) }
     }
 }

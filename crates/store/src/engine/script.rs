@@ -3,6 +3,7 @@
 //! Steps are relative to the current state, so any subset of a script is valid. A script names no file
 //! operation, so it still means the same after the store's code has changed.
 
+use crate::disk::Model;
 use crate::protocol::{Declarations, Part};
 use serde::{Deserialize, Serialize};
 use whitewater_machine::Random;
@@ -113,6 +114,9 @@ pub struct Script {
     /// Whether the store first crashes and recovers, so that the scenario's fault comes in its second life.
     #[serde(default)]
     pub(crate) restarts: bool,
+    /// The model in which a saved script has failed. Two crashes have too many states to try all models.
+    #[serde(default)]
+    pub(crate) model: Option<Model>,
     /// The steps after that recovery.
     #[serde(default)]
     pub(crate) later_steps: Vec<Step>,
@@ -144,7 +148,7 @@ impl Script {
             steps
                 .splice(..0, [Step::Term { skip }, Step::Install { size: generator.snapshot_size(), ahead }]);
         }
-        Self { scenario, seed, steps, restarts, later_steps }
+        Self { scenario, seed, steps, restarts, model: None, later_steps }
     }
 
     /// The number of steps.

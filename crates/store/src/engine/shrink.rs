@@ -141,12 +141,12 @@ impl Shrinker<'_> {
     }
 
     fn remove_restart(&mut self) -> Result<(), Aborted> {
-        let Script { scenario, seed, steps, restarts, later_steps } = self.best.script.clone();
+        let Script { scenario, seed, steps, restarts, model, later_steps } = self.best.script.clone();
         if restarts {
             let scenario = if scenario == Scenario::SecondCrash { Scenario::Crash } else { scenario };
             let steps = [steps, later_steps].concat();
             self.attempt(
-                Script { scenario, seed, steps, restarts: false, later_steps: Vec::new() },
+                Script { scenario, seed, steps, restarts: false, model, later_steps: Vec::new() },
                 Phase::First,
             )?;
         }

@@ -28,7 +28,7 @@ pub(super) fn run(
     let mut host = target.worker();
     let seed = request.selector.seed.unwrap_or(1);
     let (Outcome { failures, warnings, aborted, .. }, attempts) = match capsule {
-        Some(capsule) => run_script(&mut host, &capsule.script),
+        Some(capsule) => run_script(&mut host, &capsule.script, &capsule.found.symptom),
         None => (run_seed(&mut host, scenario, seed), 1),
     };
     let abort_error = |reason| CliError::new(Exit::Unmet, format!("the run cannot finish: {reason}"));

@@ -9,7 +9,7 @@ use whitewater_report::format::pluralize;
 use whitewater_report::test_report::RegressionStatus;
 use whitewater_store::internal::{Evidence, Failure, Outcome, Scenario, StoreCapsule, run_script};
 
-/// Runs the saved steps, and tries nearly all of their crash states.
+/// Runs the saved steps, and tries most of their crash states.
 pub(crate) fn run_regression(
     name: &str,
     capsule: &StoreCapsule,
@@ -17,7 +17,7 @@ pub(crate) fn run_regression(
     exemptions: &Exemptions,
 ) -> RegressionRun {
     let StoreCapsule { found, script, .. } = capsule;
-    let (Outcome { failures, evidence, aborted, .. }, runs) = run_script(host, script);
+    let (Outcome { failures, evidence, aborted, .. }, runs) = run_script(host, script, &found.symptom);
     let causes = Vec::from_iter(failures.iter().map(cause_of));
     let new_failures = failures.into_iter().filter(|failure| !exemptions.is_known(&cause_of(failure)));
     let failure = preferred_failure(new_failures, Some(&found.symptom));
