@@ -8,6 +8,8 @@ from __future__ import annotations
 import json
 import os
 import zlib
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -31,7 +33,8 @@ class Wal:
 
     def write(self, **record: Any) -> None:
         """Stores `term` and `vote`, a `snapshot`, or `entries`, which replace those from their first index on."""
-        self._file.write(_encode(record))
+        with self._closing_on_error():
+            self._file.write(_encode(record))
         self._apply(record)
 
     def compact(self, index: int) -> None:
@@ -40,16 +43,21 @@ class Wal:
         self._rewrite()
 
     def sync(self) -> None:
-        try:
+        with self._closing_on_error():
             self._file.flush()
             os.fsync(self._file.fileno())
-        except OSError:
-            # The kernel may have dropped the data, so a second fsync could succeed without storing it.
-            self._file.close()
-            raise
 
     def close(self) -> None:
         self._file.close()
+
+    @contextmanager
+    def _closing_on_error(self) -> Iterator[None]:
+        try:
+            yield
+        except OSError:
+            # The file may now end in half a line, and a second fsync could succeed without storing the data.
+            self._file.close()
+            raise
 
     def _apply(self, record: dict[str, Any]) -> None:
         self.term = record.get("term", self.term)
