@@ -1,7 +1,9 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
 pub use crate::disk::Model;
-pub use crate::disk::image::{Change, DATA_FOLDER, Image, Inode, Name, PAGE_BYTES, Page, ROOT, display_path};
+pub use crate::disk::image::{
+    Change, DATA_FOLDER, Image, Inode, Name, PAGE_BYTES, PageData, ROOT, display_path,
+};
 pub use crate::disk::timeline::Flush;
 pub use crate::engine::capsule::{CrashedFolder, Origin, StoreCapsule};
 pub use crate::engine::evidence::{Evidence, Warning};

@@ -1,7 +1,7 @@
 //! The images that a crash at one point can leave under one model.
 
 use crate::disk::Model;
-use crate::disk::image::{Change, Image, Inode, PAGE_BYTES, Page};
+use crate::disk::image::{Change, Image, Inode, PAGE_BYTES, PageData};
 use crate::disk::timeline::{TimedChange, Timeline};
 use std::collections::BTreeMap;
 use whitewater_machine::Random;
@@ -67,14 +67,14 @@ impl<'a> CrashPoint<'a> {
                     image.apply(change);
                     continue;
                 }
-                (Change::Page(inode, number, page), _) if mask != WHOLE => {
-                    let torn_page = page.torn(old_page.unwrap_or(&Page::default()), mask);
-                    image.apply(&Change::Page(*inode, *number, torn_page));
+                (Change::Data(inode, number, page), _) if mask != WHOLE => {
+                    let torn_page = page.torn(old_page.unwrap_or(&PageData::default()), mask);
+                    image.apply(&Change::Data(*inode, *number, torn_page));
                 }
                 (Change::Resize(inode, size), _) => {
                     old_block_limits.insert(*inode, size.div_ceil(PAGE_BYTES).min(limit.unwrap_or(u64::MAX)));
                 }
-                (Change::Page(..) | Change::Names(_) | Change::Grow(..), _) => {}
+                (Change::Data(..) | Change::Names(_) | Change::Grow(..), _) => {}
             }
             real_loss.insert(position, mask);
             timed.page_id().into_iter().for_each(|id| lost_versions.entry(id).or_default().push(position));
@@ -86,7 +86,7 @@ impl<'a> CrashPoint<'a> {
 
     /// Returns true if a power failure at this point could lose something.
     pub(crate) fn has_unsynced_changes(&self) -> bool {
-        self.changes.iter().any(|timed| timed.is_visible() && !timed.is_durable(self.point, Model::Order))
+        self.changes.iter().any(|timed| timed.is_visible() && !timed.is_durable(self.point, Model::InOrder))
     }
 
     /// Returns true if a loss has a page, but not a page of the same file that was written after it.
@@ -108,7 +108,7 @@ impl<'a> CrashPoint<'a> {
         match self.model {
             Model::Kill => vec![Loss::new()],
             _ if self.unsynced.is_empty() => Vec::new(),
-            Model::Order => {
+            Model::InOrder => {
                 let mut starts = self.sample(limit, random, TimedChange::is_visible);
                 starts.push(self.unsynced[0]);
                 // The loss of whole calls is the easiest to understand, so it comes first.

@@ -32,13 +32,13 @@ pub type Name = (Inode, String);
 
 /// The content of one page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Page {
+pub struct PageData {
     hash: u64,
     /// Without trailing zeros.
     bytes: Arc<[u8]>,
 }
 
-impl Page {
+impl PageData {
     /// Creates a page that has zeros after `bytes`.
     #[must_use]
     pub fn new(bytes: &[u8]) -> Self {
@@ -102,7 +102,7 @@ pub struct File {
     /// The size in bytes.
     pub size: u64,
     /// The pages that have been written, by number. The others are holes.
-    pub pages: BTreeMap<u64, Page>,
+    pub pages: BTreeMap<u64, PageData>,
 }
 
 impl File {
@@ -113,12 +113,12 @@ impl File {
         if let Some(page) =
             self.pages.get_mut(&(size / PAGE_BYTES)).filter(|page| page.bytes.len() > kept_bytes)
         {
-            *page = Page::new(&page.bytes[..kept_bytes]);
+            *page = PageData::new(&page.bytes[..kept_bytes]);
         }
     }
 
     /// The pages that are not all zeros, with their offsets.
-    pub(crate) fn data(&self) -> impl Iterator<Item = (u64, &Page)> {
+    pub(crate) fn data(&self) -> impl Iterator<Item = (u64, &PageData)> {
         self.pages
             .iter()
             .filter(|(_, page)| !page.bytes.is_empty())
@@ -159,7 +159,7 @@ pub enum Change {
     /// The change of size that a write past the end causes.
     Grow(Inode, u64),
     /// The new content of the page with this number.
-    Page(Inode, u64, Page),
+    Data(Inode, u64, PageData),
 }
 
 impl Change {
@@ -167,7 +167,7 @@ impl Change {
     pub(crate) fn inode(&self) -> Option<Inode> {
         match self {
             Self::Names(names) => names.iter().find_map(|(_, inode)| *inode),
-            Self::Resize(inode, _) | Self::Grow(inode, _) | Self::Page(inode, ..) => Some(*inode),
+            Self::Resize(inode, _) | Self::Grow(inode, _) | Self::Data(inode, ..) => Some(*inode),
         }
     }
 }
@@ -218,7 +218,7 @@ impl Image {
                 let file = self.files.entry(*inode).or_default();
                 file.size = file.size.max(*size);
             }
-            Change::Page(inode, number, page) => {
+            Change::Data(inode, number, page) => {
                 self.files.entry(*inode).or_default().pages.insert(*number, page.clone());
             }
         }
@@ -226,7 +226,7 @@ impl Image {
 
     /// The page with this number, unless it is a hole.
     #[must_use]
-    pub fn page(&self, inode: Inode, number: u64) -> Option<&Page> {
+    pub fn page(&self, inode: Inode, number: u64) -> Option<&PageData> {
         self.files.get(&inode)?.pages.get(&number)
     }
 

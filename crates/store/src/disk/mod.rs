@@ -24,7 +24,8 @@ pub enum Model {
     /// The process dies, and the kernel keeps every change.
     Kill,
     /// The newest unsynced changes are lost.
-    Order,
+    #[serde(rename = "order")]
+    InOrder,
     /// Any unsynced pages are lost. Names and explicit sizes persist in order, as in a journal.
     Pages,
     /// An unsynced page can also be torn between its sectors.
@@ -34,13 +35,13 @@ pub enum Model {
 }
 
 impl Model {
-    pub(crate) const ALL: [Self; 5] = [Self::Kill, Self::Order, Self::Pages, Self::Sectors, Self::Posix];
+    pub(crate) const ALL: [Self; 5] = [Self::Kill, Self::InOrder, Self::Pages, Self::Sectors, Self::Posix];
 
     /// The name of the model, and what it allows.
     pub(crate) fn description(self) -> &'static str {
         match self {
             Self::Kill => "kill (the process dies; no write is lost)",
-            Self::Order => "order (the newest unsynced changes are lost)",
+            Self::InOrder => "order (the newest unsynced changes are lost)",
             Self::Pages => "pages (any unsynced 4 KiB pages are lost)",
             Self::Sectors => "sectors (an unsynced page can be torn)",
             Self::Posix => "posix (weaker than ext4 and XFS)",

@@ -2,7 +2,7 @@
 
 use super::Model;
 use super::crash_point::{CrashPoint, Loss, WHOLE};
-use super::image::{Change, Image, Inode, PAGE_BYTES, Page, ROOT};
+use super::image::{Change, Image, Inode, PAGE_BYTES, PageData, ROOT};
 use super::timeline::{Flush, Timeline};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
@@ -63,7 +63,7 @@ impl Folder {
             let mut bytes = self.current.page(inode, number).map_or(Vec::new(), |page| page.bytes().to_vec());
             bytes.resize(PAGE_BYTES as usize, 0);
             bytes[offset.saturating_sub(start) as usize..(end - start) as usize].fill(fill);
-            self.change(Change::Page(inode, number, Page::new(&bytes)));
+            self.change(Change::Data(inode, number, PageData::new(&bytes)));
             if end > self.timeline.size_of(inode) {
                 self.change(Change::Grow(inode, end));
             }
@@ -156,7 +156,7 @@ fn model_allows_only_what_its_rules_say() {
 
 #[test]
 fn order_loses_only_the_newest_changes() {
-    let states = Folder::new("write g 0 8192").sampled_states(Model::Order);
+    let states = Folder::new("write g 0 8192").sampled_states(Model::InOrder);
     assert_eq!(Vec::from_iter(states), ["f=1000a g=4096b+4096a", "f=1000a g=8192a"]);
 }
 
@@ -194,7 +194,7 @@ proptest! {
         let folder = Folder::new(&calls.join("; "));
         let pages = folder.all_states(Model::Pages);
         prop_assert!(folder.sampled_states(Model::Kill).is_subset(&pages));
-        prop_assert!(folder.sampled_states(Model::Order).is_subset(&pages));
+        prop_assert!(folder.sampled_states(Model::InOrder).is_subset(&pages));
         prop_assert!(pages.is_subset(&folder.all_states(Model::Posix)));
     }
 }

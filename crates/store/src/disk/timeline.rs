@@ -1,7 +1,7 @@
 //! The changes to a folder in order, each with the event that made it durable.
 
 use crate::disk::Model;
-use crate::disk::image::{Change, Image, Inode, Page};
+use crate::disk::image::{Change, Image, Inode, PageData};
 use std::ops::Range;
 
 /// The event number of something that has not happened.
@@ -59,7 +59,7 @@ impl TimedChange {
     }
 
     pub(crate) fn page_id(&self) -> Option<(Inode, u64)> {
-        if let Change::Page(inode, number, _) = self.change { Some((inode, number)) } else { None }
+        if let Change::Data(inode, number, _) = self.change { Some((inode, number)) } else { None }
     }
 
     pub(crate) fn file(&self) -> Option<Inode> {
@@ -81,7 +81,7 @@ impl TimedChange {
             (Flush::One { inode, .. }, Change::Resize(file, _) | Change::Grow(file, _)) => {
                 (file == inode, file == inode)
             }
-            (Flush::One { inode, pages, is_data_only }, Change::Page(file, number, _)) => {
+            (Flush::One { inode, pages, is_data_only }, Change::Data(file, number, _)) => {
                 let is_covered = file == inode && pages.contains(number);
                 // An overwrite changes only the file's times, which fdatasync does not wait for.
                 (is_covered, is_covered && (self.needs_block || !is_data_only))
@@ -121,9 +121,9 @@ impl Timeline {
     }
 
     pub(crate) fn push(&mut self, change: Change, event: usize) {
-        let (changed_sectors, needs_block) = if let Change::Page(inode, number, page) = &change {
+        let (changed_sectors, needs_block) = if let Change::Data(inode, number, page) = &change {
             let old_page = self.current.page(*inode, *number);
-            (page.changed_sectors(old_page.unwrap_or(&Page::default())), old_page.is_none())
+            (page.changed_sectors(old_page.unwrap_or(&PageData::default())), old_page.is_none())
         } else {
             (0, false)
         };

@@ -3,9 +3,10 @@
 use crate::disk::Model;
 use crate::disk::image::Change;
 use crate::disk::timeline::TimedChange;
-use crate::engine::failure::{Failure, Symptom};
+use crate::engine::failure::Failure;
 use crate::engine::host::Fault;
 use crate::engine::session::{Crash, Session};
+use crate::engine::violation::Symptom;
 use crate::protocol::Request;
 
 /// A cause, and how to fix it.

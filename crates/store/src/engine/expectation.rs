@@ -5,7 +5,7 @@
 //! does a truncation.
 
 use crate::disk::image::hash_bytes;
-use crate::engine::failure::{Symptom, Violation};
+use crate::engine::violation::{Symptom, Violation};
 use crate::protocol::{Declarations, Entry, Loaded, Part};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;

@@ -95,7 +95,7 @@ fn crash_text(session: &Session, crash: &Crash) -> &'static str {
     match (crash.model, session.request_at(crash.point)) {
         (Model::Kill, None) => "the store has closed",
         (Model::Kill, Some(_)) => "the process is killed",
-        (Model::Order | Model::Pages | Model::Sectors | Model::Posix, _) => "the power fails",
+        (Model::InOrder | Model::Pages | Model::Sectors | Model::Posix, _) => "the power fails",
     }
 }
 
@@ -278,7 +278,7 @@ fn lost_parts(lost: &[(&Change, u8)], changes: &[Change]) -> String {
     let loses_size =
         lost.iter().any(|(change, _)| Some(*change) == changes.iter().rfind(|change| is_growth(change)));
     let page = |(change, mask): &(&Change, u8)| {
-        if let Change::Page(_, number, _) = change { Some((*number, *mask)) } else { None }
+        if let Change::Data(_, number, _) = change { Some((*number, *mask)) } else { None }
     };
     match Vec::from_iter(lost.iter().filter_map(page))[..] {
         [] => "its new size".to_owned(),

@@ -2,7 +2,7 @@
 
 use crate::disk::Model;
 use crate::disk::crash_point::Loss;
-use crate::disk::image::{Change, Image, Inode, PAGE_BYTES, Page, display_path};
+use crate::disk::image::{Change, Image, Inode, PAGE_BYTES, PageData, display_path};
 use crate::engine::explore::{CrashState, Explorer, Stop};
 use crate::engine::failure::Flip;
 use crate::engine::host::Fault;
@@ -17,7 +17,7 @@ impl Explorer<'_> {
     /// Repeats a session with one failing call each time, and crashes it after that call.
     pub(crate) fn inject_errors(&mut self, plain_session: &Arc<Session>) -> Result<(), Stop> {
         // Torn writes are left to the other scenarios.
-        let strongest = self.effort.strongest_model.min(Model::Order);
+        let strongest = self.effort.strongest_model.min(Model::InOrder);
         self.crash_everywhere(plain_session, strongest)?;
         let (call_count, fault_at): (_, fn(usize) -> Fault) =
             match self.script.scenario == Scenario::FailedFsync {
@@ -82,7 +82,7 @@ impl Explorer<'_> {
                 expectation.oldest = session.expectation(earlier_crash.point).oldest;
             }
             bytes[position] ^= 1 << bit;
-            flipped_image.apply(&Change::Page(*inode, number, Page::new(&bytes)));
+            flipped_image.apply(&Change::Data(*inode, number, PageData::new(&bytes)));
             let flip = Some(Flip { path: display_path(path), offset: page_offset + position as u64, bit });
             self.evidence.flipped_bits += 1;
             self.check(
@@ -101,7 +101,7 @@ fn is_overwritten(earlier: &Image, later: &Image, inode: Inode, number: u64) -> 
 }
 
 /// A file's path, and those of its pages that are not all zeros, with their offsets.
-type FileData<'a> = (String, Inode, Vec<(u64, &'a Page)>);
+type FileData<'a> = (String, Inode, Vec<(u64, &'a PageData)>);
 
 fn files_with_data(image: &Image) -> Vec<FileData<'_>> {
     let with_pages = |(path, inode)| Some((path, inode, Vec::from_iter(image.files.get(&inode)?.data())));

@@ -293,8 +293,8 @@ fn new_entry(seed: u64, index: u64, term: u64, size: u32) -> Entry {
 mod tests {
     use super::*;
     use crate::engine::expectation::Irregularity;
-    use crate::engine::failure::Symptom;
     use crate::engine::script::{Scenario, Script};
+    use crate::engine::violation::Symptom;
 
     /// Syncs entries 1 to 3 in term 1, and then replaces two of them with two of term 2.
     fn replacement(declared: &Declarations) -> History {

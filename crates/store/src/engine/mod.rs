@@ -8,8 +8,8 @@
 //! | `expectation` | which of those states a store may load after a crash |
 //! | `host`, `session` | recording the file operations of one life of the store |
 //! | `recovery` | opening one crashed folder, and writing to it again |
-//! | `explore`, `faults` | choosing the crash states, failed calls and flipped bits of a run |
-//! | `failure`, `evidence` | the failures of a run, and what it exercised |
+//! | `explore`, `faults`, `restarts` | choosing the crash states, failed calls and flipped bits of a run |
+//! | `violation`, `failure`, `evidence` | the failures of a run, and what it exercised |
 //! | `shrink`, `diagnose`, `explain` | making a failure small and readable |
 //! | `capsule`, `saved_folder` | the file of a failure |
 
@@ -24,7 +24,9 @@ mod faults;
 mod history;
 pub(crate) mod host;
 mod recovery;
+mod restarts;
 mod saved_folder;
 pub(crate) mod script;
 mod session;
 pub(crate) mod shrink;
+mod violation;

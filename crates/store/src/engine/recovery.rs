@@ -2,10 +2,10 @@
 
 use crate::disk::image::Image;
 use crate::engine::expectation::{EntryId, Expectation, Irregularity, State};
-use crate::engine::failure::{Symptom, Violation};
 use crate::engine::history::{History, request_text};
 use crate::engine::host::{Aborted, ErrorKind, Host, StoreError};
 use crate::engine::script::{MAX_SIZE, Step};
+use crate::engine::violation::{Symptom, Violation};
 use crate::protocol::{Declarations, Entry, Loaded, Part, Request};
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! A crashed folder as a capsule stores it.
 
-use crate::disk::image::{Change, Image, Inode, PAGE_BYTES, Page, ROOT};
+use crate::disk::image::{Change, Image, Inode, PAGE_BYTES, PageData, ROOT};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
@@ -28,7 +28,7 @@ pub(super) fn save(image: &Image) -> Vec<SavedFile> {
         let has_content = matches!(inode, Inode::File(_)) && link_to.is_none();
         let file = image.files.get(&inode).filter(|_| has_content);
         let encode =
-            |(offset, page): (u64, &Page)| ((offset / PAGE_BYTES) as u32, STANDARD.encode(page.bytes()));
+            |(offset, page): (u64, &PageData)| ((offset / PAGE_BYTES) as u32, STANDARD.encode(page.bytes()));
         let pages = file.into_iter().flat_map(|file| file.data().map(encode)).collect();
         SavedFile { path, size: has_content.then(|| file.map_or(0, |file| file.size)), link_to, pages }
     };
@@ -60,7 +60,7 @@ pub(super) fn load(files: &[SavedFile]) -> Result<Image, String> {
             let bytes = STANDARD.decode(text).ok().filter(|bytes| bytes.len() as u64 <= PAGE_BYTES);
             let bytes =
                 bytes.ok_or_else(|| format!("page {number} of {path:?} is not one page in base64"))?;
-            image.apply(&Change::Page(inode, (*number).into(), Page::new(&bytes)));
+            image.apply(&Change::Data(inode, (*number).into(), PageData::new(&bytes)));
         }
     }
     image.normalize();

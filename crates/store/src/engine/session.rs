@@ -161,7 +161,7 @@ impl Session {
         };
         // A store may keep its state in the name of a file.
         let has_changes = |(_, operation): (usize, &Operation)| {
-            operation.changes.iter().any(|change| matches!(change, Change::Page(..)))
+            operation.changes.iter().any(|change| matches!(change, Change::Data(..)))
                 || operation.call == "rename"
         };
         self.recording.error.is_none()

@@ -188,7 +188,7 @@ impl Shrinker<'_> {
     /// Lets lost changes survive, one at a time, so that only those that matter are marked.
     fn reduce_loss(&mut self) -> Result<(), Aborted> {
         // A smaller loss that is not a suffix would need a stronger model than `order`.
-        if self.best.crash.model <= Model::Order || self.best.loses_only_loaded_data {
+        if self.best.crash.model <= Model::InOrder || self.best.loses_only_loaded_data {
             return Ok(());
         }
         self.explorer.begin(self.best.script.clone(), self.best.model());

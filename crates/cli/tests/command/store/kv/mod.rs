@@ -35,7 +35,7 @@ impl ServiceSpec for KvExample {
 #[ignore = "it is slow; `make test-kv-store` runs it"]
 fn kv_example_passes() {
     let report_dir = concat!(env!("CARGO_TARGET_TMPDIR"), "/store-kv");
-    let project = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/command/store/kv");
+    let project = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/command/store/kv/project.toml");
     let profile = std::env::var("STORE_PROFILE").unwrap_or("quick".to_owned());
     let args = ["--report-dir", report_dir, "--project", project, "--profile", &profile];
     whitewater_cli::assert_store::<Service<KvExample>>(&args);

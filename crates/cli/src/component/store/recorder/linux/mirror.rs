@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
-use whitewater_store::internal::{Change, Image, Inode, Name, PAGE_BYTES, Page, ROOT, display_path};
+use whitewater_store::internal::{Change, Image, Inode, Name, PAGE_BYTES, PageData, ROOT, display_path};
 
 /// Every crash state is a copy, so a store that writes more would take too long.
 const MAX_WRITTEN_MIB: u64 = 256;
@@ -144,7 +144,7 @@ impl Mirror {
             }
             let end = size.min((number + 1) * PAGE_BYTES);
             let growth = (end > self.size(inode)).then_some(Change::Grow(inode, end));
-            for change in [Change::Page(inode, number, Page::new(&self.read_page(inode, number)?))]
+            for change in [Change::Data(inode, number, PageData::new(&self.read_page(inode, number)?))]
                 .into_iter()
                 .chain(growth)
             {
@@ -164,7 +164,7 @@ impl Mirror {
             offset = lseek(handle, start, Whence::SeekHole)?;
             numbers.extend(page_range(start as u64..offset as u64));
         }
-        let (empty_page, mut changed) = (Page::default(), Vec::new());
+        let (empty_page, mut changed) = (PageData::default(), Vec::new());
         for number in numbers {
             if !self
                 .image
