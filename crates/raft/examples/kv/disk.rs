@@ -83,7 +83,10 @@ struct Backend(FileBackend);
 
 impl Backend {
     fn open(path: &Path) -> Result<Self, BoxError> {
-        Ok(Self(FileBackend::new(fs::File::options().read(true).write(true).open(path)?)?))
+        let backend = FileBackend::new(fs::File::options().read(true).write(true).open(path)?)?;
+        // The repair must not build on what a killed process has left only in the page cache.
+        backend.sync_data(false)?;
+        Ok(Self(backend))
     }
 }
 
