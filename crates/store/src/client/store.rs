@@ -22,7 +22,7 @@ pub trait Store: Sized {
     /// Whether the store must refuse to open, or load correctly, after a bit of its files is flipped.
     const DETECTS_CORRUPTION: bool = false;
 
-    /// Whether your node goes on after an error. A request that fails is then repeated a few times, and if that succeeds,
+    /// Whether your node continues after an error. A request that fails is then repeated a few times, and if that succeeds,
     /// the workload continues.
     const RETRIES: bool = false;
 

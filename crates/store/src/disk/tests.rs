@@ -121,7 +121,7 @@ fn model_allows_every_state_that_ext4_and_xfs_have_left() {
     assert!(rows.len() > 10);
     for row in rows {
         let cells = Vec::from_iter(row.split('`').skip(1).step_by(2));
-        // The model does not need to be told when the kernel writes a page back.
+        // The model allows writeback and commits at any time, so it needs no step for them.
         let calls = Vec::from_iter(
             cells[0].split("; ").filter(|call| !call.starts_with("writeback") && *call != "commit"),
         );

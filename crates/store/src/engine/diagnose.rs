@@ -21,7 +21,7 @@ const IGNORED_SYNC_ERROR: Diagnosis =
 const IGNORED_WRITE_ERROR: Diagnosis =
     ("a failed or short write is ignored", "Check the result of every write, flush and close.");
 const UNSAFE_RETRY: Diagnosis = (
-    "the store goes on after an error, without repairing its files",
+    "the store continues after an error, without repairing its files",
     "Undo the failed write, or fail every later request.",
 );
 const PARTIAL_WRITE: Diagnosis = (

@@ -41,7 +41,7 @@ pub(crate) struct State {
     pub(crate) snapshot: EntryId,
     /// It includes compacted entries, which a store may keep.
     pub(crate) log: Vec<EntryId>,
-    /// The index up to which the store was told to compact.
+    /// The index of the last `compact` request.
     pub(crate) compacted: u64,
     /// True in the middle of a write that a simulated cluster's disk keeps or loses as a whole.
     pub(crate) is_partial: bool,

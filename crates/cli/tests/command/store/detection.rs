@@ -71,7 +71,7 @@ fn store_that_is_declared_atomic_must_keep_whole_writes() {
 #[test]
 fn store_whose_node_retries_must_not_acknowledge_what_a_failed_fsync_has_lost() {
     let output = Project::new("retries", "retried-wal", 12).run(&["test", "--only", "failed-fsync"], 1);
-    assert_contains(&output, "Likely cause: the store goes on after an error");
+    assert_contains(&output, "Likely cause: the store continues after an error");
     assert_contains(&output, "sync (fails, and is sent again)");
 }
 

@@ -24,7 +24,7 @@ type Spec[S Store] struct {
 	Parts []Part
 	// Atomic is true if a crash loses only whole writes, and only the newest. A Truncate and its Append are one write.
 	Atomic bool
-	// Retries is true if the node goes on after an error. A request that fails is then repeated a few times.
+	// Retries is true if the node continues after an error. A request that fails is then repeated a few times.
 	Retries bool
 	// DetectsCorruption is true if the store must refuse to open, or load correctly, after a bit of its files is flipped.
 	DetectsCorruption bool

@@ -42,7 +42,7 @@ class StarterTest(unittest.TestCase):
 
     def test_going_on_after_an_error_is_found(self) -> None:
         report = self.check(1, "--only", "store/full-disk", old="self._file.close()\n            raise", new="raise")
-        self.assertIn("the store goes on after an error", report)
+        self.assertIn("the store continues after an error", report)
 
     def test_refusal_names_the_line(self) -> None:
         report = self.check(1, "--only", "store/crash", old="line[:8] != _checksum(line[9:])", new="not line")

@@ -45,7 +45,7 @@ class Store:
     """True if a crash loses only whole writes, and only the newest. A `truncate` and its `append` are one write."""
 
     retries: bool = False
-    """True if the node goes on after an error. A request that fails is then repeated a few times."""
+    """True if the node continues after an error. A request that fails is then repeated a few times."""
 
     detects_corruption: bool = False
     """True if the store must refuse to open, or load correctly, after a bit of its files is flipped."""

@@ -6,7 +6,7 @@ use whitewater_store::Part;
 use whitewater_store::internal::{Scenario, Warning};
 
 pub(super) fn missing_evidence(results: &ComponentResults, details: &StoreDetails) -> Option<String> {
-    // A run goes on after a known failure, unless that needs no fault. It has then opened one folder at most.
+    // A run continues after a known failure, unless that needs no fault. It has then opened one folder at most.
     let has_no_crashes = details.evidence.crash_states <= results.total_runs().known;
     has_no_crashes
         .then(|| "a known failure ended every run of the log store before its first crash".to_owned())
