@@ -146,6 +146,12 @@ pub enum Ability {
     Members,
     /// Snapshots on request (§7). See [`Replica::take_snapshot`].
     Snapshots,
+    /// A voter that restarts with an empty disk does not vote, start an election or acknowledge entries,
+    /// and calls [`Effects::halt`] once it reaches a leader. This puts `wipe` inside the fault model.
+    DetectsEmptyDisk,
+    /// A node that restarts from an outdated copy of its disk calls [`Effects::halt`] on the first message
+    /// from a peer that saw its later state. This puts `restore` inside the fault model.
+    DetectsOutdatedDisk,
 }
 
 /// The messages that the replicas of a system send to each other.

@@ -62,6 +62,8 @@ impl<S: System> NodeSystems<S> {
                 Ability::Leases => "lease reads",
                 Ability::Members => "membership changes without the option `members`",
                 Ability::Snapshots => "on-demand snapshots",
+                Ability::DetectsEmptyDisk => "detection of an empty disk",
+                Ability::DetectsOutdatedDisk => "detection of an outdated disk",
             };
             return Err(Unsupported(format!(
                 "{} does not support {feature} (required by {required_by})",

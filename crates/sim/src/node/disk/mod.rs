@@ -138,6 +138,8 @@ pub(crate) struct Disk {
     pub is_corrupted: bool,
     /// Whether the disk was ever damaged or wiped.
     pub ever_lost_data: bool,
+    /// Whether the disk has replaced the one that the node had at the start of the run.
+    pub is_replacement: bool,
     /// The record that the last crash left partly written. Cleared when the node next starts.
     torn_write: Option<TornWrite>,
 }
@@ -164,12 +166,13 @@ impl Disk {
         self.random_draw_count = 0;
         self.condition = DiskCondition::Healthy;
         (self.is_stalled, self.is_corrupted, self.ever_lost_data) = (false, false, false);
+        self.is_replacement = false;
     }
 
     /// Erases all data, so that the disk looks new.
     pub(crate) fn wipe(&mut self) {
         self.clear();
-        self.ever_lost_data = true;
+        (self.ever_lost_data, self.is_replacement) = (true, true);
     }
 
     fn clear(&mut self) {

@@ -61,6 +61,16 @@ impl<'w, R: Replica> Effects<'w, R> {
         &self.durable_metadata().retained_entries
     }
 
+    /// Returns true once this node's disk has been wiped in this run, by `wipe` or `replace_disk`. Restoring
+    /// a backup restores the value that the backup had.
+    ///
+    /// This stands for what an operator knows: only the original disks of the initial voters are
+    /// bootstrapped. Use it to decide whether to bootstrap an empty disk, not to detect lost state.
+    #[must_use]
+    pub fn has_replacement_disk(&self) -> bool {
+        self.environment.processes[self.node.slot()].disk.is_replacement
+    }
+
     fn durable_metadata(&self) -> &Metadata {
         self.environment.processes[self.node.slot()].disk.metadata()
     }
