@@ -46,6 +46,11 @@ impl SnapshotTransfers {
         self.receivers.iter().any(|receiver| receiver.partial_snapshot.snapshot == *snapshot)
     }
 
+    /// The part of a snapshot that `node` has received, if one is being sent to it.
+    pub(crate) fn sent_to(&self, node: NodeId) -> Option<PartialSnapshot> {
+        self.receivers.iter().find(|receiver| receiver.node == node).map(|receiver| receiver.partial_snapshot)
+    }
+
     /// Returns true if the leader must postpone log compaction, because a responsive follower is still
     /// catching up from a snapshot.
     pub(crate) fn blocks_compaction(&self) -> bool {

@@ -66,3 +66,11 @@ impl<C: Clone> Node<C> {
         (self.rules.ignores_candidate)(&self.rule_view(from, message), self.has_active_leader())
     }
 }
+
+impl<C> Node<C> {
+    /// On a leader: how long ago `peer` last replied, or was added, or this node was elected.
+    pub(crate) fn silence_of(&self, peer: NodeId) -> Option<Time> {
+        let last_contact = self.last_contact.voter_reply_times.get(self.state.slot(peer)?)?;
+        Some(if peer == self.state.id { 0 } else { self.now.saturating_sub(*last_contact) })
+    }
+}

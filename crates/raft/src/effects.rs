@@ -61,6 +61,14 @@ pub trait Effects<C> {
     /// the entries, and a quorum holds the committed ones durably.
     fn send(&mut self, to: NodeId, message: Message<'_, C>);
 
+    /// How many entries from index `first` on fit in one message, up to `max_entries`. Override this to limit
+    /// messages in bytes. It must be at least 1, and `max_entries` if the rest of the log fits.
+    #[inline]
+    fn entries_that_fit(&self, first: Index, max_entries: usize) -> usize {
+        _ = first;
+        max_entries
+    }
+
     /// Start a timer; this replaces an earlier deadline of the same timer. The driver chooses the duration. For the
     /// election timer, it must choose a new random duration at each call (§5.2).
     fn set_timer(&mut self, timer: Timer, reason: Reason);

@@ -32,7 +32,7 @@ impl<C: Clone> Node<C> {
     /// Sends every follower its missing entries, without waiting for the next heartbeat.
     pub(crate) fn broadcast_append(&mut self, out: &mut impl Effects<C>) {
         let window = self.send_window;
-        self.send_to_all(|progress| Some(window.sendable_entries(progress)), out);
+        self.send_to_all(|progress, out| Some(window.sendable_entries(progress, out)), out);
     }
 
     /// Sends a heartbeat to every follower (§5.2). It resends unacknowledged entries (§5.1), unless the
@@ -42,18 +42,20 @@ impl<C: Clone> Node<C> {
         let window = self.send_window;
         self.state.progress.iter_mut().for_each(Progress::rewind);
         self.send_to_all(
-            |progress| Some(if progress.mode == Mode::Probe { 0 } else { window.sendable_entries(progress) }),
+            |progress, out| {
+                Some(if progress.mode == Mode::Probe { 0 } else { window.sendable_entries(progress, out) })
+            },
             out,
         );
         out.set_timer(Timer::Heartbeat, Reason::Leading);
     }
 
     /// Appends a command to the log, and sends it to the followers that are ready for a batch (§5.3).
-    pub(crate) fn propose(&mut self, command: C, out: &mut impl Effects<C>) -> Index {
+    pub(crate) fn propose<E: Effects<C>>(&mut self, command: C, out: &mut E) -> Index {
         let index = self.append(Some(command), out);
         let window = self.send_window;
-        let max_entries_if_ready = |progress: &Progress| {
-            let sendable_entries = window.sendable_entries(progress);
+        let max_entries_if_ready = |progress: &Progress, out: &E| {
+            let sendable_entries = window.sendable_entries(progress, out);
             progress.is_ready(index, sendable_entries).then_some(sendable_entries)
         };
         // Heartbeats are only needed when idle (§5.2), so postpone the next one if every follower was
@@ -82,17 +84,17 @@ impl<C: Clone> Node<C> {
 
     /// Sends each follower at most `max_entries_for(progress)` entries, or no message if that is
     /// `None`. Returns true if every follower was sent a message.
-    fn send_to_all(
+    fn send_to_all<E: Effects<C>>(
         &mut self,
-        max_entries_for: impl Fn(&Progress) -> Option<usize>,
-        out: &mut impl Effects<C>,
+        max_entries_for: impl Fn(&Progress, &E) -> Option<usize>,
+        out: &mut E,
     ) -> bool {
         let mut skipped_any_follower = false;
         for peer_slot in 0..self.state.voters.len() {
             if peer_slot == self.own_member_slot {
                 continue;
             }
-            match max_entries_for(&self.state.progress[peer_slot]) {
+            match max_entries_for(&self.state.progress[peer_slot], out) {
                 Some(max_entries) => self.send_entries(peer_slot, max_entries, out),
                 None => skipped_any_follower = true,
             }
@@ -158,7 +160,7 @@ impl<C: Clone> Node<C> {
             );
         }
         // The reply frees space in the send window, so send the entries that were held back.
-        let sendable_entries = self.send_window.sendable_entries(&self.state.progress[peer_slot]);
+        let sendable_entries = self.send_window.sendable_entries(&self.state.progress[peer_slot], out);
         if self.state.progress[peer_slot].is_ready(last_index, sendable_entries) {
             self.send_entries(peer_slot, sendable_entries, out);
         }
@@ -198,7 +200,7 @@ impl<C: Clone> Node<C> {
         if self.state.progress[peer_slot].back_up(backtrack.next_index) {
             self.send_entries(
                 peer_slot,
-                self.send_window.sendable_entries(&self.state.progress[peer_slot]),
+                self.send_window.sendable_entries(&self.state.progress[peer_slot], out),
                 out,
             );
         }

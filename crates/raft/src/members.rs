@@ -73,6 +73,13 @@ impl fmt::Debug for NodeSet {
     }
 }
 
+/// Lists the nodes, as in `n1, n3`.
+impl fmt::Display for NodeSet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.iter().enumerate().try_for_each(|(i, node)| write!(f, "{}{node}", if i > 0 { ", " } else { "" }))
+    }
+}
+
 /// A cluster configuration: the voters and the learners.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -108,6 +115,14 @@ impl Members {
     #[must_use]
     pub fn all_nodes(&self) -> NodeSet {
         self.voters.union(self.outgoing).union(self.learners)
+    }
+}
+
+/// Lists the voters and the learners, as in `voters {n1, n2}, learners {}`.
+impl fmt::Display for Members {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "voters {{{}}}, learners {{{}}}", self.voters, self.learners)?;
+        if self.is_joint() { write!(f, ", outgoing voters {{{}}}", self.outgoing) } else { Ok(()) }
     }
 }
 

@@ -159,6 +159,9 @@ pub enum Extension {
         /// The `match_index` of the MatchCheck that this answers.
         match_index: Index,
     },
+    /// Nodes of the [service API](crate::service) compare what they know of each other's storage. The
+    /// content is in the envelope, and a [`Node`](crate::node::Node) ignores the message.
+    StorageCheck,
 }
 
 /// The result in a follower's reply to AppendEntries or InstallSnapshot.

@@ -6,6 +6,7 @@
 //! streams, it collects entries into larger messages: the network may reorder messages, and a follower rejects a
 //! message that arrives before an earlier one.
 
+use crate::effects::Effects;
 use crate::types::{Index, Snapshot};
 
 #[doc(hidden)]
@@ -31,7 +32,15 @@ pub(crate) struct SendWindow {
 impl SendWindow {
     /// The max number of entries that the leader may send now to the follower with this `progress`.
     #[inline]
-    pub(crate) fn sendable_entries(self, progress: &Progress) -> usize {
+    pub(crate) fn sendable_entries<C>(self, progress: &Progress, out: &impl Effects<C>) -> usize {
+        match self.entries_in_window(progress) {
+            0 => 0,
+            max_entries => out.entries_that_fit(progress.next_index, max_entries),
+        }
+    }
+
+    #[inline]
+    fn entries_in_window(self, progress: &Progress) -> usize {
         if self.max_in_flight == 0 {
             return self.entries_per_append;
         }

@@ -8,7 +8,7 @@
 use alloc::vec::Vec;
 use core::iter;
 
-use crate::effects::Effects;
+use crate::effects::{Effects, Record};
 use crate::features::{LearnerCatchUpRound, Time};
 use crate::members::{IndexedMembers, Members, NodeSet};
 use crate::node::Node;
@@ -52,6 +52,12 @@ impl<C: Clone> Node<C> {
         learners: NodeSet,
         out: &mut impl Effects<C>,
     ) -> Result<Index, MembershipError> {
+        self.check_change(voters, learners)?;
+        self.start_change(voters, learners, out)
+    }
+
+    /// Returns an error if a change to these members cannot start now.
+    pub(crate) fn check_change(&mut self, voters: NodeSet, learners: NodeSet) -> Result<(), MembershipError> {
         if self.state.role != Role::Leader {
             return Err(MembershipError::NotLeader { hint: self.state.leader });
         }
@@ -59,9 +65,8 @@ impl<C: Clone> Node<C> {
         if voters.is_empty() || voters.iter().any(|node| learners.contains(node)) {
             return Err(MembershipError::Impossible);
         }
-        // A retried request succeeds without appending a second entry.
         if current_members.voters == voters && current_members.learners == learners {
-            return Ok(self.state.members_since);
+            return Ok(());
         }
         // thesis §3.10: the log must not grow during a transfer. Removing or demoting the target aborts it.
         let blocked_by_transfer = self.transfer.is_some_and(|transfer| voters.contains(transfer.to));
@@ -84,6 +89,22 @@ impl<C: Clone> Node<C> {
                 });
             }
             return Err(MembershipError::Behind(node));
+        }
+        Ok(())
+    }
+
+    /// Starts a change that [`Node::check_change`] has accepted. The node must not have lost its leadership
+    /// or started another change or a transfer since.
+    pub(crate) fn start_change(
+        &mut self,
+        voters: NodeSet,
+        learners: NodeSet,
+        out: &mut impl Effects<C>,
+    ) -> Result<Index, MembershipError> {
+        let current_members = self.state.members;
+        // A retried request succeeds without appending a second entry.
+        if current_members.voters == voters && current_members.learners == learners {
+            return Ok(self.state.members_since);
         }
         let is_added_or_removed =
             |node: &NodeId| current_members.voters.contains(*node) != voters.contains(*node);
@@ -221,13 +242,24 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) -> Option<u64> {
         // Store the configuration as of the snapshot's last index. A later one may still be rolled back.
-        let members =
-            self.config_history.configs_in_effect_from(last_index).first().map(|first| first.members)?;
-        if members.voters.is_empty() {
-            return None;
-        }
+        let members = self.members_at(last_index)?;
         self.config_history.set_oldest_config(IndexedMembers { index: last_index, members });
         Some(out.snapshot_with(&members))
+    }
+
+    /// The configuration in effect at a log index, if the node knows it.
+    pub(crate) fn members_at(&self, index: Index) -> Option<Members> {
+        let config = self.config_history.configs_in_effect_from(index).first()?;
+        Some(config.members).filter(|members| !members.voters.is_empty())
+    }
+
+    /// Compacts the log to a snapshot of an earlier applied index, which the driver has built meanwhile.
+    pub(crate) fn compact_to(&mut self, snapshot: Snapshot, members: Members, out: &mut impl Effects<C>) {
+        self.config_history.set_oldest_config(IndexedMembers { index: snapshot.last_index, members });
+        self.update_active_members();
+        self.state.log.compact_to(snapshot, true);
+        out.write(Record { hard_state: None, snapshot: Some(snapshot), suffix: None });
+        self.check_invariants();
     }
 
     /// Switches the node to the configuration that it must use: under the paper's rules, the latest one

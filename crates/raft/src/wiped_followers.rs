@@ -53,9 +53,16 @@ impl<C: Clone> Node<C> {
         // A delayed reply must not undo progress that the follower has made since the check.
         let is_current_reply = term == self.state.current_term
             && self.state.progress(from).is_some_and(|progress| progress.match_index == match_index);
-        if let Some(peer_slot) = self.state.slot(from).filter(|_| is_current_reply) {
-            self.state.progress[peer_slot] = Progress::new(match_index);
-            self.snapshot_transfers.retain_receivers(|node| node != from);
+        if is_current_reply {
+            self.reset_progress(from, match_index);
+        }
+    }
+
+    /// Forgets what a follower has acknowledged, and probes its log from `last_index` backwards.
+    pub(crate) fn reset_progress(&mut self, peer: NodeId, last_index: Index) {
+        if let Some(peer_slot) = self.state.slot(peer) {
+            self.state.progress[peer_slot] = Progress::new(last_index);
+            self.snapshot_transfers.retain_receivers(|node| node != peer);
         }
     }
 }

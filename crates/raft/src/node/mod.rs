@@ -311,6 +311,7 @@ impl<C: Clone> Node<C> {
                 self.receive_match_check(from, message.term, (match_index, match_term), out);
             }
             Extension::MatchLost { match_index } => self.receive_match_lost(from, message.term, match_index),
+            Extension::StorageCheck => {}
         }
     }
 

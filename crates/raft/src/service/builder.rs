@@ -1,4 +1,4 @@
-//! Validates the settings, and starts a node from its storage.
+//! The settings of a node, and their validation.
 
 use alloc::format;
 use alloc::string::String;
@@ -6,64 +6,95 @@ use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 use core::time::Duration;
 
-use crate::features::Features;
-use crate::members::Members;
-use crate::node::Node;
-use crate::rules::Rules;
-use crate::service::driver::{Driver, Timers};
-use crate::service::error::Error;
-use crate::service::snapshots::SnapshotStore;
-use crate::service::storage::{Payload, Saved, SavedSnapshot, Storage, Update, checksum};
-use crate::service::{Raft, StateMachine, to_nanos};
-use crate::types::{Config, NodeId, Snapshot, Stored};
-
-/// The shift that moves the node ID into the top byte of the random seed, so that nodes with the same
-/// seed draw different election timeouts.
-const SEED_ID_SHIFT: u32 = u64::BITS - u8::BITS;
+use crate::service::cluster_id::ClusterId;
+use crate::service::rules::ServiceRules;
+use crate::types::NodeId;
 
 const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
+const MIB: u64 = 1 << 20;
 
 /// The settings of a node. PreVote, CheckQuorum, ReadIndex and joint consensus are on by default.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Builder {
-    id: NodeId,
-    /// The initial voters of a new cluster; `None` for a node that joins an existing cluster.
-    voters: Option<Vec<NodeId>>,
-    heartbeat_interval: Duration,
-    election_timeout: RangeInclusive<Duration>,
-    pre_vote: bool,
-    lease_drift: Option<u32>,
-    entries_per_message: usize,
-    entries_in_flight: u64,
-    snapshot_every: u64,
-    snapshot_chunk_bytes: usize,
-    seed: u64,
+    pub(super) id: NodeId,
+    /// The initial voters from [`Builder::new`].
+    pub(super) voters: Option<Vec<NodeId>>,
+    /// The random number from [`Builder::member`]. Without it, the node has no identity.
+    pub(super) random: Option<u64>,
+    pub(super) cluster: Option<ClusterId>,
+    pub(super) heartbeat_interval: Duration,
+    pub(super) election_timeout: RangeInclusive<Duration>,
+    pub(super) pre_vote: bool,
+    pub(super) lease_drift: Option<u32>,
+    pub(super) entries_per_message: usize,
+    pub(super) entries_in_flight: u64,
+    pub(super) max_message_bytes: u64,
+    pub(super) max_uncommitted_bytes: u64,
+    pub(super) max_log_bytes: u64,
+    pub(super) snapshot_every: u64,
+    pub(super) snapshot_chunk_bytes: usize,
+    pub(super) seed: u64,
+    pub(super) rules: ServiceRules,
 }
 
 impl Builder {
-    /// A node of a new cluster. Give all of them the same `voters`, including `id`. They are stored at the first start
-    /// and ignored afterwards; use [`Raft::change_members`] to change them.
+    /// A node that is protected against other clusters and lost storage. Use it for every start of every node.
+    ///
+    /// With an empty storage, the node waits until a leader adds it as a learner, or until you call
+    /// [`Raft::bootstrap`](crate::service::Raft::bootstrap). The storage must keep
+    /// [`Update::metadata`](crate::service::Update::metadata). It may have been written under [`Builder::new`] or
+    /// [`Builder::joining`], but members do not talk to nodes that were started in those ways.
+    ///
+    /// `random` must be **a new random number at each start**. With `std`, use
+    /// `RandomState::new().hash_one(0)`.
+    pub fn member(id: NodeId, random: u64) -> Self {
+        Self {
+            random: Some(random),
+            seed: random,
+            max_message_bytes: MIB,
+            max_uncommitted_bytes: 16 * MIB,
+            max_log_bytes: 128 * MIB,
+            ..Self::joining(id)
+        }
+    }
+
+    /// A node of a new cluster, without the protection and the default byte limits of [`Builder::member`]: whenever
+    /// its storage is empty, it acts as a founder. Give all nodes the same `voters`, including `id`. They are stored at
+    /// the first start and ignored afterwards.
     pub fn new(id: NodeId, voters: impl IntoIterator<Item = NodeId>) -> Self {
         Self { voters: Some(voters.into_iter().collect()), ..Self::joining(id) }
     }
 
-    /// A node for an existing cluster. The leader must add it with [`Raft::change_members`]. If it replaces a node that
+    /// A node for a cluster that was started with [`Builder::new`]. The leader must add it. If it replaces a node that
     /// has lost its storage, start it only after the removal of that node is done.
     pub fn joining(id: NodeId) -> Self {
         Self {
             id,
             voters: None,
+            random: None,
+            cluster: None,
             heartbeat_interval: Duration::from_millis(100),
             election_timeout: Duration::from_secs(1)..=Duration::from_secs(2),
             pre_vote: true,
             lease_drift: None,
             entries_per_message: 64,
             entries_in_flight: 4096,
+            max_message_bytes: u64::MAX,
+            max_uncommitted_bytes: u64::MAX,
+            max_log_bytes: u64::MAX,
             snapshot_every: 10_000,
             snapshot_chunk_bytes: 1 << 20,
             seed: 0,
+            rules: ServiceRules::CORRECT,
         }
+    }
+
+    /// The cluster that a [member](Builder::member) belongs to. It then refuses another cluster's storage at the
+    /// start, joins no other cluster, and cannot be bootstrapped. A storage whose cluster has no ID, because it was
+    /// started with [`Builder::new`], gets this one; give all of its nodes the same.
+    pub fn cluster(self, cluster: ClusterId) -> Self {
+        Self { cluster: Some(cluster), ..self }
     }
 
     /// The time between heartbeats; at most half the min election timeout. The default is 100 ms.
@@ -99,6 +130,26 @@ impl Builder {
         Self { entries_in_flight: max_entries, ..self }
     }
 
+    /// The max size of the entries or the snapshot data in one message, by
+    /// [`command_bytes`](crate::service::StateMachine::command_bytes) plus 16 per entry. A larger command is refused.
+    /// Allow 1 KiB more for the rest of the message, and 100 bytes per node. A member's default is 1 MiB.
+    pub fn max_message_bytes(self, max_bytes: u64) -> Self {
+        Self { max_message_bytes: max_bytes, ..self }
+    }
+
+    /// The size of uncommitted entries from which a leader refuses proposals as
+    /// [overloaded](crate::service::Error::Overloaded). A member's default is 16 MiB.
+    pub fn max_uncommitted_bytes(self, max_bytes: u64) -> Self {
+        Self { max_uncommitted_bytes: max_bytes, ..self }
+    }
+
+    /// The size of the log from which a leader refuses proposals as [overloaded](crate::service::Error::Overloaded),
+    /// and a follower waits for its snapshot. A snapshot starts at half this size. A leader keeps its log while it
+    /// sends a snapshot, so leave room for the writes of that time. A member's default is 128 MiB.
+    pub fn max_log_bytes(self, max_bytes: u64) -> Self {
+        Self { max_log_bytes: max_bytes, ..self }
+    }
+
     /// Takes a snapshot whenever this many entries have been applied since the last one. The default is 10,000.
     pub fn snapshot_every(self, entry_count: u64) -> Self {
         Self { snapshot_every: entry_count, ..self }
@@ -115,55 +166,22 @@ impl Builder {
         Self { seed: random_seed, ..self }
     }
 
-    /// Loads the storage, restores its snapshot into `state_machine`, which must be empty, and starts as a follower.
-    ///
-    /// # Errors
-    ///
-    /// If a setting is [invalid](Error::Invalid), or the stored state cannot be loaded.
-    pub fn start<M: StateMachine, S: Storage<M::Command>>(
-        self,
-        now: Duration,
-        mut storage: S,
-        state_machine: M,
-    ) -> Result<Raft<M, S>, Error> {
-        self.validate().map_err(Error::Invalid)?;
-        let (stored, snapshot) = self.recover(&mut storage)?;
-        let (now, heartbeat) = (to_nanos(now)?, to_nanos(self.heartbeat_interval)?);
-        let features = Features {
-            pre_vote: self.pre_vote,
-            check_quorum: true,
-            members: true,
-            lease_drift: self.lease_drift,
-            max_in_flight: self.entries_in_flight,
-            election_timeout_min: to_nanos(*self.election_timeout.start())?,
-            election_timeout_max: to_nanos(*self.election_timeout.end())?,
-            ..Features::default()
-        };
-        let config = Config {
-            id: self.id,
-            voters: snapshot.members.voters.iter().collect(),
-            entries_per_append: self.entries_per_message,
-            snapshot_every: self.snapshot_every,
-        };
-        let timers =
-            Timers::new(now, heartbeat, &features, self.seed ^ u64::from(self.id.0) << SEED_ID_SHIFT);
-        let snapshots = SnapshotStore::new(self.snapshot_chunk_bytes, stored.snapshot, snapshot);
-        let mut driver = Driver::new(self.id, storage, state_machine, timers, snapshots);
-        // After a restart, a node honours the lease that it may have granted, even if it uses no leases itself.
-        let is_restart = stored.hard_state.current_term > 0;
-        let rules = if is_restart { Rules { heard_before: |_| true, ..Rules::PAPER } } else { Rules::PAPER };
-        let node = Node::start_with(features, now, config, rules, stored, &mut driver);
-        driver.take_fatal_error()?;
-        Ok(Raft { node, driver, last_request_id: 0 })
+    /// Replaces the safety decisions, to plant a bug.
+    #[doc(hidden)]
+    pub fn rules(self, rules: ServiceRules) -> Self {
+        Self { rules, ..self }
     }
 
-    fn validate(&self) -> Result<(), String> {
+    pub(super) fn validate(&self) -> Result<(), String> {
         let (id, heartbeat, (min, max)) =
             (self.id, self.heartbeat_interval, self.election_timeout.clone().into_inner());
         if self.voters.as_ref().is_some_and(|voters| !voters.contains(&id)) {
             return Err(format!(
                 "{id}, which is {id:?}, is not among the voters; add it, or use `Builder::joining`"
             ));
+        }
+        if self.cluster.is_some() && self.random.is_none() {
+            return Err("cluster is set, but only a node from `Builder::member` has one".into());
         }
         // Without a range to randomize over, split votes could repeat indefinitely (§5.2).
         if min >= max || max > MAX_TIMEOUT {
@@ -179,38 +197,13 @@ impl Builder {
         let must_be_positive = [
             ("entries_per_message", self.entries_per_message as u64),
             ("entries_in_flight", self.entries_in_flight),
+            ("max_message_bytes", self.max_message_bytes),
+            ("max_uncommitted_bytes", self.max_uncommitted_bytes),
+            ("max_log_bytes", self.max_log_bytes),
             ("snapshot_every", self.snapshot_every),
             ("snapshot_chunk_bytes", self.snapshot_chunk_bytes as u64),
         ];
         let zero_setting = must_be_positive.iter().find(|(_, count)| *count == 0);
         zero_setting.map_or(Ok(()), |(name, _)| Err(format!("{name} is 0; it must be at least 1")))
-    }
-
-    /// Loads the stored state. If the storage is empty, first persists the initial voters.
-    fn recover<C>(
-        &self,
-        storage: &mut impl Storage<C>,
-    ) -> Result<(Stored<Payload<C>>, SavedSnapshot), Error> {
-        let saved = storage.load().map_err(Error::Storage)?;
-        saved.validate(self.id)?;
-        let Saved { hard_state, snapshot, entries } = saved;
-        let is_first_start = snapshot.is_none();
-        let members = Members::of(self.voters.as_deref().unwrap_or_default());
-        let snapshot = snapshot.unwrap_or_else(|| SavedSnapshot::new(self.id, (0, 0), members, Vec::new()));
-        // Persist the initial voters as a snapshot at index 0, so that later starts ignore the voters
-        // passed to the builder.
-        if is_first_start {
-            storage
-                .write(Update { hard_state: None, snapshot: Some(&snapshot), suffix: None })
-                .map_err(Error::Storage)?;
-        }
-        // A killed process's writes may be readable from the page cache without being durable.
-        storage.sync().map_err(Error::Storage)?;
-        let SavedSnapshot { last_index, last_term, .. } = snapshot;
-        // Skip the entries that the snapshot covers, because a storage is not required to delete them.
-        let entries =
-            entries.into_iter().filter(|(index, _)| *index > last_index).map(|(_, entry)| entry).collect();
-        let metadata = Snapshot { last_index, last_term, state: checksum(&snapshot.data) };
-        Ok((Stored { hard_state, snapshot: metadata, entries }, snapshot))
     }
 }

@@ -7,21 +7,33 @@ use alloc::vec::Vec;
 use crate::effects::{Effects, Reason, Record, Timer};
 use crate::features::{Features, Time};
 use crate::members::Members;
-use crate::message::Message;
+use crate::message::{Body, Message};
 use crate::node::Node;
+use crate::service::builder::Builder;
+use crate::service::checksum::Checksum;
 use crate::service::envelope::Envelope;
 use crate::service::error::Error;
+use crate::service::log_sizes::LogSizes;
+use crate::service::output::{Event, Output, RequestId};
+use crate::service::persistence::Persistence;
 use crate::service::snapshots::{SnapshotChunk, SnapshotStore};
-use crate::service::storage::{LogEntry, Payload, Storage, Update, checksum};
-use crate::service::{Output, RequestId, StateMachine};
-use crate::types::{Index, NodeId, Refused, Role, Snapshot};
+use crate::service::state_machine::StateMachine;
+use crate::service::storage::{LogEntry, Payload, Storage, Update};
+use crate::types::{Index, NodeId, Refused, Role, Snapshot, Stored};
+
+/// Spreads the bits of `word`, with the finalizer of SplitMix64.
+pub(super) fn mix(word: u64) -> u64 {
+    let mixed = (word ^ word >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+    mixed ^ mixed >> 31
+}
 
 /// The clock, and the one timer that runs: a leader's heartbeat timer, or else the election timer.
 #[derive(Debug)]
 pub(super) struct Timers {
     pub(super) now: Time,
     pub(super) deadline: Time,
-    heartbeat_interval: Time,
+    pub(super) heartbeat_interval: Time,
     election_timeout_range: (Time, Time),
     rng_state: u64,
 }
@@ -35,30 +47,41 @@ impl Timers {
     /// Draws a random election timeout with SplitMix64, mixing the current time into its state.
     fn draw_election_timeout(&mut self) -> Time {
         self.rng_state = self.rng_state.wrapping_add(0x9e37_79b9_7f4a_7c15).wrapping_add(self.now);
-        let mixed = (self.rng_state ^ self.rng_state >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
         let (min, max) = self.election_timeout_range;
-        min + (mixed ^ mixed >> 31) % (max - min + 1)
+        min + mix(self.rng_state) % (max - min + 1)
     }
+}
+
+/// An empty node's request, for which the leader confirms its leadership with the read `token`.
+#[derive(Debug)]
+pub(super) struct JoinRequest {
+    pub(super) node: NodeId,
+    pub(super) run_id: u64,
+    pub(super) token: u64,
+    pub(super) is_confirmed: bool,
 }
 
 /// Implements the node's effects on top of the user's storage and state machine.
 pub(super) struct Driver<M: StateMachine, S> {
     id: NodeId,
-    pub(super) storage: S,
+    max_message_bytes: u64,
+    /// Services that predate events may treat any unknown output as an error.
+    reports_events: bool,
+    pub(super) persistence: Persistence<S>,
     pub(super) state_machine: M,
     pub(super) timers: Timers,
     pub(super) snapshots: SnapshotStore,
+    pub(super) log_sizes: LogSizes,
     pub(super) outputs: VecDeque<Output<M::Command, M::Output>>,
     /// The last log index of each of the leader's writes that await an fsync.
     pub(super) unsynced_last_indexes: VecDeque<Index>,
-    has_unsynced_writes: bool,
     /// The node's commit index before it began to handle the current event.
     commit_index: Index,
     /// The log index and request ID of each proposed command that is not applied yet, in log order.
     pub(super) proposals: VecDeque<(Index, RequestId)>,
     pub(super) membership_changes: Vec<(Members, RequestId)>,
     pub(super) transfer_request: Option<RequestId>,
+    pub(super) join_requests: Vec<JoinRequest>,
     /// The result of the last applied command.
     last_apply_result: Option<M::Output>,
     /// A fatal error. Once it is set, the node finishes its step, but no effect becomes visible.
@@ -67,27 +90,56 @@ pub(super) struct Driver<M: StateMachine, S> {
 
 impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
     pub(super) fn new(
-        id: NodeId,
-        storage: S,
+        settings: &Builder,
+        persistence: Persistence<S>,
         state_machine: M,
         timers: Timers,
         snapshots: SnapshotStore,
+        stored: &Stored<Payload<M::Command>>,
     ) -> Self {
+        let mut log_sizes = LogSizes::new(stored.snapshot.last_index);
+        log_sizes.replace::<M>(stored.snapshot.last_index + 1, &stored.entries);
         Self {
-            id,
-            storage,
+            id: settings.id,
+            max_message_bytes: settings.max_message_bytes,
+            reports_events: settings.random.is_some(),
+            persistence,
             state_machine,
             timers,
             snapshots,
+            log_sizes,
             outputs: VecDeque::new(),
             unsynced_last_indexes: VecDeque::new(),
-            has_unsynced_writes: false,
             commit_index: 0,
             proposals: VecDeque::new(),
             membership_changes: Vec::new(),
             transfer_request: None,
+            join_requests: Vec::new(),
             last_apply_result: None,
             fatal_error: None,
+        }
+    }
+
+    /// Stops the node, unless an earlier error has.
+    #[cold]
+    pub(super) fn stop(&mut self, error: Error) {
+        self.fatal_error.get_or_insert(error);
+    }
+
+    /// Runs `action`, and stops the node if it fails. After a fatal error, memory and storage may differ, so nothing
+    /// runs.
+    #[inline]
+    pub(super) fn run_unless_stopped(&mut self, action: impl FnOnce(&mut Self) -> Result<(), Error>) {
+        if self.fatal_error.is_none()
+            && let Err(error) = action(self)
+        {
+            self.stop(error);
+        }
+    }
+
+    pub(super) fn report(&mut self, event: Event) {
+        if self.reports_events {
+            self.outputs.push_back(Output::Event(event));
         }
     }
 
@@ -122,7 +174,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
         if !is_leader && !self.proposals.is_empty() {
             outputs.extend(self.proposals.drain(..).map(|(_, request)| outcome_unknown(request)));
         }
-        self.snapshots.end_step(|metadata| {
+        self.snapshots.end_step(node.snapshot_transfers.incoming.is_some(), |metadata| {
             metadata == node.log().snapshot() || node.snapshot_transfers.is_sending(metadata)
         });
     }
@@ -134,22 +186,25 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
         if let Some(from_index) =
             suffix.map(|suffix| suffix.from).filter(|from_index| *from_index <= self.commit_index)
         {
-            self.fatal_error.get_or_insert(Error::Diverged(from_index));
+            self.stop(Error::Diverged(from_index));
         }
-        if self.fatal_error.is_none() {
-            let snapshot =
-                snapshot.and_then(|metadata| self.snapshots.retain_current_snapshot(self.id, metadata));
-            self.fatal_error =
-                self.storage.write(Update { hard_state, snapshot, suffix }).err().map(Error::Storage);
-            self.has_unsynced_writes = true;
+        if let Some(snapshot) = snapshot {
+            self.log_sizes.compact_to(snapshot.last_index);
+            self.report(Event::SnapshotStored(snapshot.last_index));
         }
+        if let Some(suffix) = suffix {
+            self.log_sizes.replace::<M>(suffix.from, suffix.entries);
+        }
+        self.run_unless_stopped(|driver| {
+            let stored = snapshot.and_then(|id| driver.snapshots.retain_current(driver.id, id));
+            let update =
+                Update { hard_state, snapshot: stored.map(|stored| &stored.saved), suffix, metadata: None };
+            driver.persistence.write(update, stored.and_then(|stored| stored.file))
+        });
     }
 
     fn sync(&mut self) {
-        // Skip the fsync if an earlier one has already covered all writes.
-        if self.fatal_error.is_none() && core::mem::take(&mut self.has_unsynced_writes) {
-            self.fatal_error = self.storage.sync().err().map(Error::Storage);
-        }
+        self.run_unless_stopped(|driver| driver.persistence.sync());
     }
 
     fn sync_async(&mut self, last_index: Index) {
@@ -158,8 +213,23 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
     }
 
     fn send(&mut self, to: NodeId, message: Message<'_, Payload<M::Command>>) {
-        let chunk = self.snapshots.chunk_for(&message.body);
-        self.outputs.push_back(Output::Send(Envelope::new(self.id, to, message, chunk)));
+        let Timers { now, heartbeat_interval, .. } = self.timers;
+        let stamp = self.persistence.identity.as_mut().map(|identity| {
+            let is_append = matches!(message.body, Body::AppendEntries { .. });
+            let note = is_append.then(|| identity.gossip(to, now, heartbeat_interval)).flatten();
+            identity.stamp(to, note)
+        });
+        match self.snapshots.chunk_for(&message.body) {
+            Ok(chunk) => {
+                self.outputs.push_back(Output::Send(Envelope::new((self.id, to), message, stamp, chunk)))
+            }
+            Err(error) => self.stop(Error::Storage(error)),
+        }
+    }
+
+    #[inline]
+    fn entries_that_fit(&self, first: Index, max_entries: usize) -> usize {
+        self.log_sizes.entries_that_fit(first, max_entries, self.max_message_bytes)
     }
 
     fn set_timer(&mut self, timer: Timer, _: Reason) {
@@ -197,6 +267,14 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
     }
 
     fn read(&mut self, token: u64, outcome: Result<Index, Refused>) {
+        // The leader itself started this read, for a join request. If it fails, the empty node asks again.
+        if let Some(position) = self.join_requests.iter().position(|request| request.token == token) {
+            match outcome {
+                Ok(_) => self.join_requests[position].is_confirmed = true,
+                Err(_) => _ = self.join_requests.remove(position),
+            }
+            return;
+        }
         let request = RequestId(token);
         self.outputs.push_back(match outcome {
             Ok(_) => Output::Readable { request },
@@ -226,17 +304,17 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
 
     fn snapshot_with(&mut self, members: &Members) -> u64 {
         let chunk = SnapshotChunk { members: *members, data: self.state_machine.snapshot() };
-        checksum(&self.snapshots.current_chunk.insert(chunk).data)
+        Checksum::of(&self.snapshots.current_chunk.insert(chunk).data).0
     }
 
     fn members_of(&self, metadata: &Snapshot) -> Option<Members> {
-        self.snapshots.get(metadata).map(|saved_snapshot| saved_snapshot.members)
+        self.snapshots.get(metadata).map(|snapshot| snapshot.saved.members)
     }
 
     fn restore(&mut self, metadata: &Snapshot) {
-        if let Some(saved_snapshot) = self.snapshots.get(metadata).filter(|_| self.fatal_error.is_none()) {
-            self.fatal_error = self.state_machine.restore(&saved_snapshot.data).err().map(Error::Restore);
-        }
+        self.run_unless_stopped(|driver| {
+            driver.snapshots.restore(metadata, &mut driver.state_machine).map_err(Error::Restore)
+        });
     }
 
     fn pieces(&self, metadata: &Snapshot) -> u32 {
@@ -244,6 +322,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
     }
 
     fn keep_piece_of(&mut self, _: &Snapshot, chunk_index: u32, chunk_count: u32) {
-        self.snapshots.append_chunk(chunk_index, chunk_count);
+        self.run_unless_stopped(|driver| {
+            driver.snapshots.append_chunk(chunk_index, chunk_count).map_err(Error::Storage)
+        });
     }
 }

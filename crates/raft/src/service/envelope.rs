@@ -4,7 +4,9 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use crate::message::{Body, Extension, Message, Verdict};
+use crate::service::cluster_id::ClusterId;
 use crate::service::snapshots::SnapshotChunk;
+use crate::service::stamp::Stamp;
 use crate::service::storage::{LogEntry, Payload};
 use crate::types::{Index, NodeId, Snapshot, Term};
 
@@ -15,15 +17,23 @@ pub struct Envelope<C> {
     from: NodeId,
     to: NodeId,
     term: Term,
-    content: OwnedBody<C>,
+    content: Content<C>,
     /// The snapshot data, if the message is an InstallSnapshot or a chunk.
     pub(super) chunk: Option<Box<SnapshotChunk>>,
 }
 
-/// An owned version of [`Body`].
+/// An owned version of [`Body`], which can carry a stamp. The stamp is a variant and not a field of the
+/// envelope, so that messages without one keep their serialized form.
+type Content<C> = OwnedBody<C, Box<(Stamp, OwnedBody<C, NoStamp>)>>;
+
+/// Has no values, so that stamps cannot be nested.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-enum OwnedBody<C> {
+enum NoStamp {}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+enum OwnedBody<C, S> {
     RequestVote {
         last_log_index: Index,
         last_log_term: Term,
@@ -40,31 +50,63 @@ enum OwnedBody<C> {
     AppendEntriesReply(Verdict),
     InstallSnapshot(Snapshot),
     Extension(Extension),
+    Stamped(S),
 }
 
-impl<C: Clone> Envelope<C> {
-    pub(super) fn new(
-        from: NodeId,
-        to: NodeId,
-        message: Message<'_, Payload<C>>,
-        chunk: Option<Box<SnapshotChunk>>,
-    ) -> Self {
-        let content = match message.body {
+impl<C: Clone, S> From<Body<'_, Payload<C>>> for OwnedBody<C, S> {
+    fn from(body: Body<'_, Payload<C>>) -> Self {
+        match body {
             Body::RequestVote { last_log_index, last_log_term } => {
-                OwnedBody::RequestVote { last_log_index, last_log_term }
+                Self::RequestVote { last_log_index, last_log_term }
             }
-            Body::RequestVoteReply { granted } => OwnedBody::RequestVoteReply { granted },
+            Body::RequestVoteReply { granted } => Self::RequestVoteReply { granted },
             Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit } => {
-                OwnedBody::AppendEntries {
+                Self::AppendEntries {
                     prev_log_index,
                     prev_log_term,
                     entries: entries.to_vec(),
                     leader_commit,
                 }
             }
-            Body::AppendEntriesReply(verdict) => OwnedBody::AppendEntriesReply(verdict),
-            Body::InstallSnapshot(snapshot) => OwnedBody::InstallSnapshot(snapshot),
-            Body::Extension(extension) => OwnedBody::Extension(extension),
+            Body::AppendEntriesReply(verdict) => Self::AppendEntriesReply(verdict),
+            Body::InstallSnapshot(snapshot) => Self::InstallSnapshot(snapshot),
+            Body::Extension(extension) => Self::Extension(extension),
+        }
+    }
+}
+
+impl<C, S> OwnedBody<C, S> {
+    /// Borrows the body. `unwrap_stamped` does so for one that carries a stamp.
+    fn borrow<'a>(
+        &'a self,
+        unwrap_stamped: impl FnOnce(&'a S) -> Body<'a, Payload<C>>,
+    ) -> Body<'a, Payload<C>> {
+        match *self {
+            Self::RequestVote { last_log_index, last_log_term } => {
+                Body::RequestVote { last_log_index, last_log_term }
+            }
+            Self::RequestVoteReply { granted } => Body::RequestVoteReply { granted },
+            Self::AppendEntries { prev_log_index, prev_log_term, ref entries, leader_commit } => {
+                Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit }
+            }
+            Self::AppendEntriesReply(verdict) => Body::AppendEntriesReply(verdict),
+            Self::InstallSnapshot(snapshot) => Body::InstallSnapshot(snapshot),
+            Self::Extension(extension) => Body::Extension(extension),
+            Self::Stamped(ref stamped) => unwrap_stamped(stamped),
+        }
+    }
+}
+
+impl<C: Clone> Envelope<C> {
+    pub(super) fn new(
+        (from, to): (NodeId, NodeId),
+        message: Message<'_, Payload<C>>,
+        stamp: Option<Stamp>,
+        chunk: Option<Box<SnapshotChunk>>,
+    ) -> Self {
+        let content = match stamp {
+            Some(stamp) => OwnedBody::Stamped(Box::new((stamp, message.body.into()))),
+            None => message.body.into(),
         };
         Self { from, to, term: message.term, content, chunk }
     }
@@ -86,18 +128,28 @@ impl<C> Envelope<C> {
     /// The Raft message inside, for logging and metrics.
     #[must_use]
     pub fn message(&self) -> Message<'_, Payload<C>> {
-        let body = match self.content {
-            OwnedBody::RequestVote { last_log_index, last_log_term } => {
-                Body::RequestVote { last_log_index, last_log_term }
-            }
-            OwnedBody::RequestVoteReply { granted } => Body::RequestVoteReply { granted },
-            OwnedBody::AppendEntries { prev_log_index, prev_log_term, ref entries, leader_commit } => {
-                Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit }
-            }
-            OwnedBody::AppendEntriesReply(verdict) => Body::AppendEntriesReply(verdict),
-            OwnedBody::InstallSnapshot(snapshot) => Body::InstallSnapshot(snapshot),
-            OwnedBody::Extension(extension) => Body::Extension(extension),
-        };
+        let body = self.content.borrow(|stamped| stamped.1.borrow(|no_stamp| match *no_stamp {}));
         Message { term: self.term, body }
+    }
+
+    /// The cluster of the sender, if it has an ID.
+    #[must_use]
+    pub fn cluster(&self) -> Option<ClusterId> {
+        self.stamp()?.cluster
+    }
+
+    /// Turns an AppendEntries into a heartbeat. Returns false if the message had no entries.
+    pub(super) fn remove_entries(&mut self) -> bool {
+        // Only members write snapshots in the background, and their messages are stamped.
+        if let OwnedBody::Stamped(stamped) = &mut self.content
+            && let OwnedBody::AppendEntries { entries, .. } = &mut stamped.1
+        {
+            return !core::mem::take(entries).is_empty();
+        }
+        false
+    }
+
+    pub(super) fn stamp(&self) -> Option<&Stamp> {
+        if let OwnedBody::Stamped(stamped) = &self.content { Some(&stamped.0) } else { None }
     }
 }

@@ -5,6 +5,7 @@ use alloc::string::String;
 use core::fmt;
 use core::time::Duration;
 
+use crate::members::NodeSet;
 use crate::reconfigure::MembershipError;
 use crate::types::{Index, NodeId, Refused};
 
@@ -46,6 +47,32 @@ pub enum Error {
     Restore(BoxError),
     /// An earlier call returned a fatal error. Fatal.
     Stopped,
+    /// The leader has too many uncommitted bytes, or its log is full. The request had no effect. Retry later.
+    Overloaded,
+    /// The new voters would have no responsive majority, so the change was not started.
+    WouldLoseQuorum {
+        /// The new voters that do not respond.
+        unreachable: NodeSet,
+    },
+    /// The message is from a node of another cluster, and was ignored.
+    WrongCluster {
+        /// The sender's ID in its own cluster.
+        from: NodeId,
+    },
+    /// The storage belongs to another cluster. The text names both. Fatal.
+    WrongStorage(String),
+    /// This node's storage is empty, but the cluster has it as a voter. Remove the node from the cluster, start it,
+    /// and add it again. Fatal.
+    EmptyStorage {
+        /// The peer that has this node as a voter.
+        reported_by: NodeId,
+    },
+    /// This node's storage lacks writes that a peer has seen, as a backup does. Remove the node from the cluster,
+    /// start it with an empty storage, and add it again. Fatal.
+    OutdatedStorage {
+        /// The peer that has seen the lost writes.
+        reported_by: NodeId,
+    },
 }
 
 impl Error {
@@ -54,7 +81,14 @@ impl Error {
     pub fn is_fatal(&self) -> bool {
         matches!(
             self,
-            Self::Storage(_) | Self::Corrupt(_) | Self::Diverged(_) | Self::Restore(_) | Self::Stopped
+            Self::Storage(_)
+                | Self::Corrupt(_)
+                | Self::Diverged(_)
+                | Self::Restore(_)
+                | Self::Stopped
+                | Self::WrongStorage(_)
+                | Self::EmptyStorage { .. }
+                | Self::OutdatedStorage { .. }
         )
     }
 }
@@ -84,6 +118,29 @@ impl fmt::Display for Error {
             Self::Stopped => {
                 f.write_str("the node has stopped after a fatal error; start it again from its storage")
             }
+            Self::Overloaded => f.write_str(
+                "the leader is waiting for its followers or for a snapshot, and its log is at a limit; retry later",
+            ),
+            Self::WouldLoseQuorum { unreachable } => write!(
+                f,
+                "the new voters would have no quorum, because there is no reply from {unreachable}; \
+                 restart or remove the unreachable nodes first"
+            ),
+            Self::WrongCluster { from } => write!(
+                f,
+                "ignored a message from {from}, which belongs to another cluster; check its storage and its addresses"
+            ),
+            Self::WrongStorage(reason) => write!(f, "{reason}; start the node from its own storage"),
+            Self::EmptyStorage { reported_by } => write!(
+                f,
+                "this node has lost its state: its storage is empty, but {reported_by} has it as a voter; start it \
+                 from its own storage, or remove it from the cluster, start it, and add it again"
+            ),
+            Self::OutdatedStorage { reported_by } => write!(
+                f,
+                "this node has lost its state: its storage is older than what {reported_by} has seen of it; start it \
+                 from its latest storage, or remove it from the cluster, start it empty, and add it again"
+            ),
         }
     }
 }

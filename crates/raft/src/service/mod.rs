@@ -14,7 +14,7 @@
 //! }
 //! ```
 //!
-//! The two traits have no default methods, so none can be left out:
+//! No method that safety depends on has a default, so none can be left out:
 //!
 //! ```compile_fail,E0046
 //! # use whitewater_raft::service::*;
@@ -26,93 +26,67 @@
 //! ```
 
 mod builder;
+mod checksum;
+mod cluster_id;
+mod compaction;
 mod driver;
 mod envelope;
 mod error;
+mod identity;
+mod joining;
+mod log_sizes;
+mod membership;
+mod metadata;
+mod monitor;
+mod output;
+mod persistence;
 #[doc(hidden)]
-pub mod internal;
+pub mod rules;
+mod screening;
+mod sessions;
+mod snapshot_files;
 mod snapshots;
+mod stamp;
+mod start;
+mod state_machine;
+mod status;
 mod storage;
+mod stream;
+mod task;
+mod version;
 
 use alloc::format;
-use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
-use crate::effects::Effects;
+use crate::effects::{Effects, Reason, Timer};
 use crate::features::Time;
+use crate::message::{Body, Extension, Message};
 use crate::node::Node;
+use crate::service::compaction::BackgroundSnapshot;
 use crate::service::driver::Driver;
+use crate::service::joining::Joining;
+use crate::service::membership::PendingChange;
+use crate::service::monitor::Monitor;
+use crate::service::screening::ClusterContact;
+use crate::service::stamp::{Note, Stamp};
 
 #[doc(inline)]
 pub use crate::members::{Members, NodeSet};
 pub use crate::service::builder::Builder;
+pub use crate::service::cluster_id::ClusterId;
 pub use crate::service::envelope::Envelope;
 pub use crate::service::error::{BoxError, Error};
+pub use crate::service::output::{Event, Output, RequestId};
+pub use crate::service::sessions::{Session, SessionCommand, SessionError, SessionStateMachine, Sessions};
+pub use crate::service::snapshot_files::SnapshotFiles;
+pub use crate::service::state_machine::StateMachine;
+pub use crate::service::status::{FollowerStatus, Status};
 pub use crate::service::storage::{LogEntry, MemoryStorage, Payload, Saved, SavedSnapshot, Storage, Update};
+pub use crate::service::stream::{FrozenState, SnapshotReader, SnapshotWriter};
+pub use crate::service::task::{Task, TaskResult};
 #[doc(inline)]
 pub use crate::types::{HardState, Index, NodeId, Role};
-
-/// The replicated state. It lives in memory: after a restart, the node restores a snapshot and applies the log again.
-pub trait StateMachine {
-    /// A command. It is cloned for each follower, so keep large data in an `Arc`.
-    type Command: Clone;
-    /// The result of a command, for the client that proposed it.
-    type Output;
-
-    /// Applies a committed command. All nodes must get the same state from the same commands. Indexes
-    /// increase, but skip Raft's internal entries (no-ops and configurations).
-    fn apply(&mut self, index: Index, command: &Self::Command) -> Self::Output;
-
-    /// Serializes the whole state.
-    fn snapshot(&self) -> Vec<u8>;
-
-    /// Replaces the whole state by a snapshot of this node or another.
-    ///
-    /// # Errors
-    ///
-    /// If the data cannot be read. That stops the node.
-    fn restore(&mut self, data: &[u8]) -> Result<(), BoxError>;
-}
-
-/// Identifies an accepted request until the node restarts. Each one ends with exactly one [`Output`], unless the node
-/// stops first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct RequestId(u64);
-
-/// An output of [`Raft::poll`]. `C` is the type of commands, and `R` that of their results.
-#[derive(Debug)]
-#[non_exhaustive]
-pub enum Output<C, R> {
-    /// Deliver this to [`Raft::receive`] on the node [`Envelope::to`].
-    Send(Envelope<C>),
-    /// A proposed command was committed and applied.
-    Applied {
-        /// What [`Raft::propose`] returned.
-        request: RequestId,
-        /// The log index of the command.
-        index: Index,
-        /// What the state machine returned.
-        result: R,
-    },
-    /// A read can be served from [`Raft::state_machine`], now or later.
-    Readable {
-        /// What [`Raft::read`] returned.
-        request: RequestId,
-    },
-    /// A membership change or a leadership transfer is complete.
-    Done {
-        /// What [`Raft::change_members`] or [`Raft::transfer`] returned.
-        request: RequestId,
-    },
-    /// A request has failed, or its outcome is [unknown](Error::OutcomeUnknown).
-    Failed {
-        /// The ID of the request that failed.
-        request: RequestId,
-        /// The reason, which is never fatal.
-        error: Error,
-    },
-}
 
 /// A running node.
 ///
@@ -121,7 +95,16 @@ pub enum Output<C, R> {
 pub struct Raft<M: StateMachine, S> {
     node: Node<Payload<M::Command>>,
     driver: Driver<M, S>,
+    settings: Builder,
     last_request_id: u64,
+    joining: Joining,
+    cluster_contact: ClusterContact,
+    versions_unsaved_since: Option<Time>,
+    pending_change: Option<PendingChange>,
+    background_snapshot: Option<BackgroundSnapshot>,
+    /// From when a follower with a full log replies to the next AppendEntries.
+    next_throttled_reply: Time,
+    monitor: Monitor,
 }
 
 fn to_nanos(time: Duration) -> Result<Time, Error> {
@@ -130,16 +113,35 @@ fn to_nanos(time: Duration) -> Result<Time, Error> {
 }
 
 impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
+    fn new(settings: Builder, node: Node<Payload<M::Command>>, driver: Driver<M, S>) -> Self {
+        Self {
+            node,
+            driver,
+            settings,
+            last_request_id: 0,
+            joining: Joining::default(),
+            cluster_contact: ClusterContact::default(),
+            versions_unsaved_since: None,
+            pending_change: None,
+            background_snapshot: None,
+            next_throttled_reply: 0,
+            monitor: Monitor::default(),
+        }
+    }
+
     /// Sends heartbeats or starts an election, if the [deadline](Self::deadline) has passed. It can be called at any time.
     ///
     /// # Errors
     ///
     /// [`Error::ClockWentBack`], or a [fatal](Error::is_fatal) error.
     pub fn tick(&mut self, now: Duration) -> Result<(), Error> {
-        self.step(now, |node, driver| match node.role() {
-            _ if driver.timers.now < driver.timers.deadline => {}
-            Role::Leader => node.heartbeat_timeout(driver),
-            Role::Follower | Role::Candidate => node.election_timeout(driver),
+        self.step(now, |raft| match raft.node.role() {
+            _ if raft.driver.timers.now < raft.driver.timers.deadline => {}
+            Role::Leader => {
+                raft.node.heartbeat_timeout(&mut raft.driver);
+                raft.save_versions_when_idle();
+            }
+            Role::Follower | Role::Candidate => raft.election_timeout(),
         })
     }
 
@@ -147,44 +149,58 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ///
     /// # Errors
     ///
-    /// [`Error::Invalid`] if it is addressed to another node.
-    pub fn receive(&mut self, now: Duration, mut envelope: Envelope<M::Command>) -> Result<(), Error> {
+    /// [`Error::Invalid`] if it is addressed to another node, and [`Error::WrongCluster`]. The node keeps running.
+    pub fn receive(&mut self, now: Duration, envelope: Envelope<M::Command>) -> Result<(), Error> {
         let (to, id) = (envelope.to(), self.id());
         if to != id {
             return Err(Error::Invalid(format!(
                 "{id} received a message for {to}; deliver it to `Envelope::to`"
             )));
         }
-        self.step(now, |node, driver| {
-            // The node sees only snapshot metadata, so hand the data to the driver for this step.
-            if let Some(chunk) = envelope.chunk.take() {
-                driver.snapshots.current_chunk = Some(*chunk);
-            }
-            let message = envelope.message();
-            // A joining node starts as a learner, so no candidate asks for its vote. If an empty node gets a vote
-            // request, it has therefore lost its storage. It may have voted before, and must not vote again.
-            let is_empty_node = || node.log().last_index() == 0 && node.state().members.voters.is_empty();
-            if message.body.candidate_log().is_some() && is_empty_node() {
-                return;
-            }
-            if driver.snapshots.accepts_message(&message.body, node.snapshot_transfers.incoming) {
-                node.receive(envelope.from(), message, driver);
-            } else {
-                // Discard the partial snapshot. The leader resends the chunk and learns that it must start over.
-                node.snapshot_transfers.incoming = None;
-            }
-        })
+        self.step(now, |raft| {
+            raft.screen(&envelope).map(|is_accepted| is_accepted.then(|| raft.deliver(envelope)))
+        })?
+        .map(drop)
+    }
+
+    fn deliver(&mut self, mut envelope: Envelope<M::Command>) {
+        if !self.throttle(&mut envelope) {
+            return;
+        }
+        let Self { node, driver, .. } = self;
+        // The node sees only snapshot metadata, so hand the data to the driver for this step.
+        if let Some(chunk) = envelope.chunk.take() {
+            driver.snapshots.current_chunk = Some(*chunk);
+        }
+        let (from, message) = (envelope.from(), envelope.message());
+        if !driver.snapshots.accepts_message(&message.body, node.snapshot_transfers.incoming) {
+            // Discard the partial snapshot. The leader resends the chunk and learns that it must start over.
+            node.snapshot_transfers.incoming = None;
+            return driver.report(Event::SnapshotRejected(from));
+        }
+        if let Some(change) = &mut self.pending_change
+            && message.body.is_reply_to_leader()
+            && message.term == node.current_term()
+        {
+            change.replied = change.replied.union(NodeSet::from_iter([from]));
+        }
+        node.receive(from, message, driver);
+        if matches!(message.body, Body::AppendEntries { .. }) {
+            self.save_versions_when_idle();
+        }
     }
 
     /// Appends a command to the log. [`Output::Applied`] or [`Output::Failed`] follows.
     ///
     /// # Errors
     ///
-    /// [`Error::NotLeader`], also during a leadership transfer.
+    /// [`Error::NotLeader`], also during a leadership transfer; [`Error::Overloaded`]; or [`Error::Invalid`] if the
+    /// command does not fit in a message.
     pub fn propose(&mut self, now: Duration, command: M::Command) -> Result<RequestId, Error> {
-        self.submit_request(now, |node, driver, request| {
-            let index = node.request(Payload::Command(command), driver)?;
-            driver.proposals.push_back((index, request));
+        self.submit_request(now, |raft, request| {
+            raft.check_room_for(&command)?;
+            let index = raft.node.request(Payload::Command(command), &mut raft.driver)?;
+            raft.driver.proposals.push_back((index, request));
             Ok(())
         })
     }
@@ -195,37 +211,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ///
     /// [`Error::NotLeader`].
     pub fn read(&mut self, now: Duration) -> Result<RequestId, Error> {
-        self.submit_request(now, |node, driver, request| Ok(node.read(request.0, driver)?))
-    }
-
-    /// Replaces the configuration. [`Output::Done`] or [`Output::Failed`] follows. A new node must be a learner and catch
-    /// up before it can be a voter, so that the cluster never depends on a node that is not running.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotLeader`], [`Error::Busy`], [`Error::LearnerBehind`] or [`Error::Invalid`].
-    pub fn change_members(
-        &mut self,
-        now: Duration,
-        voters: impl IntoIterator<Item = NodeId>,
-        learners: impl IntoIterator<Item = NodeId>,
-    ) -> Result<RequestId, Error> {
-        let (voters, learners) = (NodeSet::from_iter(voters), NodeSet::from_iter(learners));
-        self.submit_request(now, |node, driver, request| {
-            let members = node.state().members.all_nodes();
-            // Only the leader checks that new voters are already members. Other nodes may have a stale
-            // configuration, and return `NotLeader` below.
-            if let Some(non_member) =
-                voters.iter().find(|voter| node.role() == Role::Leader && !members.contains(*voter))
-            {
-                return Err(Error::Invalid(format!(
-                    "{non_member} is not a member; add it as a learner before you make it a voter"
-                )));
-            }
-            node.change_members(voters, learners, driver)?;
-            driver.membership_changes.push((Members { voters, learners, ..Members::default() }, request));
-            Ok(())
-        })
+        self.submit_request(now, |raft, request| Ok(raft.node.read(request.0, &mut raft.driver)?))
     }
 
     /// Transfers leadership to another voter. [`Output::Done`] or [`Output::Failed`] follows.
@@ -234,11 +220,11 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ///
     /// [`Error::NotLeader`], [`Error::Busy`] or [`Error::Invalid`].
     pub fn transfer(&mut self, now: Duration, to: NodeId) -> Result<RequestId, Error> {
-        self.submit_request(now, |node, driver, request| {
+        self.submit_request(now, |Self { node, driver, pending_change, .. }, request| {
             if node.role() != Role::Leader {
                 return Err(Error::NotLeader { hint: node.leader_hint() });
             }
-            if driver.transfer_request.is_some() {
+            if driver.transfer_request.is_some() || pending_change.is_some() {
                 return Err(Error::Busy);
             }
             if !node.transfer(to, driver) {
@@ -258,16 +244,17 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ///
     /// [`Error::ClockWentBack`], or a [fatal](Error::is_fatal) error.
     pub fn campaign(&mut self, now: Duration) -> Result<(), Error> {
-        self.step(now, |node, driver| node.election_timeout(driver))
+        self.step(now, Self::election_timeout)
     }
 
-    /// Replaces all applied entries by a snapshot now.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::ClockWentBack`], or a [fatal](Error::is_fatal) error.
-    pub fn compact(&mut self, now: Duration) -> Result<(), Error> {
-        self.step(now, |node, driver| node.compact(driver))
+    fn election_timeout(&mut self) {
+        let log_end = (self.node.log().last_term(), self.node.log().last_index());
+        // A node that is catching up may have a configuration in which its predecessor with the same ID is a voter.
+        if self.driver.persistence.identity.as_ref().is_none_or(|identity| identity.may_vote_for(log_end)) {
+            self.node.election_timeout(&mut self.driver);
+        } else {
+            self.driver.set_timer(Timer::Election, Reason::Started);
+        }
     }
 
     /// Returns the next output. A leader syncs its new entries once the messages with them have been taken (thesis
@@ -278,10 +265,10 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     /// Only [fatal](Error::is_fatal) ones.
     #[expect(clippy::type_complexity, reason = "an alias would hide what the caller matches on")]
     pub fn poll(&mut self) -> Result<Option<Output<M::Command, M::Output>>, Error> {
-        let Self { node, driver, .. } = self;
-        driver.take_fatal_error()?;
+        self.driver.take_fatal_error()?;
         // Sync only when no output is queued, so that messages are sent before the fsync blocks.
-        while driver.outputs.is_empty() && !driver.unsynced_last_indexes.is_empty() {
+        while self.driver.outputs.is_empty() && !self.driver.unsynced_last_indexes.is_empty() {
+            let Self { node, driver, .. } = self;
             driver.sync();
             driver.take_fatal_error()?;
             // Report only the writes that the fsync covered. A commit in this loop can append another entry.
@@ -292,42 +279,64 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                     .into_iter()
                     .for_each(|synced_index| node.durable(synced_index, driver));
             }
-            driver.end_step(node);
-            driver.take_fatal_error()?;
+            self.end_step()?;
         }
-        Ok(driver.outputs.pop_front())
+        Ok(self.driver.outputs.pop_front())
+    }
+
+    /// Sends a message that has only a stamp.
+    fn send_note(&mut self, to: NodeId, note: Option<Note>) {
+        let stamp = match &self.driver.persistence.identity {
+            Some(identity) => identity.stamp(to, note),
+            None => Stamp { cluster: self.cluster(), sender: None, recipient: None, note },
+        };
+        let message =
+            Message { term: self.node.current_term(), body: Body::Extension(Extension::StorageCheck) };
+        self.driver.outputs.push_back(Output::Send(Envelope::new(
+            (self.id(), to),
+            message,
+            Some(stamp),
+            None,
+        )));
+    }
+
+    fn next_request_id(&mut self) -> RequestId {
+        self.last_request_id += 1;
+        RequestId(self.last_request_id)
     }
 
     fn submit_request(
         &mut self,
         now: Duration,
-        start_request: impl FnOnce(
-            &mut Node<Payload<M::Command>>,
-            &mut Driver<M, S>,
-            RequestId,
-        ) -> Result<(), Error>,
+        start_request: impl FnOnce(&mut Self, RequestId) -> Result<(), Error>,
     ) -> Result<RequestId, Error> {
-        self.last_request_id += 1;
-        let request = RequestId(self.last_request_id);
-        self.step(now, |node, driver| start_request(node, driver, request))?.map(|()| request)
+        let request = self.next_request_id();
+        self.step(now, |raft| start_request(raft, request))?.map(|()| request)
     }
 
     /// Passes the time and one event to the node.
-    fn step<T>(
-        &mut self,
-        now: Duration,
-        handle_event: impl FnOnce(&mut Node<Payload<M::Command>>, &mut Driver<M, S>) -> T,
-    ) -> Result<T, Error> {
-        let (Self { node, driver, .. }, now) = (self, to_nanos(now)?);
+    fn step<T>(&mut self, now: Duration, handle_event: impl FnOnce(&mut Self) -> T) -> Result<T, Error> {
+        let (Self { node, driver, .. }, now) = (&mut *self, to_nanos(now)?);
         driver.take_fatal_error()?;
         if now < driver.timers.now {
             return Err(Error::ClockWentBack { by: Duration::from_nanos(driver.timers.now - now) });
         }
         driver.timers.now = now;
         node.set_clock(now);
-        let result = handle_event(node, driver);
-        driver.end_step(node);
-        driver.take_fatal_error().map(|()| result)
+        let result = handle_event(self);
+        self.end_step().map(|()| result)
+    }
+
+    /// Continues whatever has been waiting for this step.
+    fn end_step(&mut self) -> Result<(), Error> {
+        self.advance_pending_change();
+        self.answer_join_requests();
+        self.driver.end_step(&self.node);
+        self.advance_compaction();
+        if self.settings.random.is_some() {
+            self.report_changes();
+        }
+        self.driver.take_fatal_error()
     }
 }
 
@@ -340,6 +349,25 @@ impl<M: StateMachine, S> Raft<M, S> {
     /// This node's ID.
     pub fn id(&self) -> NodeId {
         self.node.state().id
+    }
+
+    /// The ID of this member's cluster. It is `None` until the node is bootstrapped, added or
+    /// [configured](Builder::cluster), and in a cluster from [`Builder::new`].
+    pub fn cluster(&self) -> Option<ClusterId> {
+        self.driver
+            .persistence
+            .identity
+            .as_ref()
+            .map_or(self.settings.cluster, |identity| identity.metadata.cluster)
+    }
+
+    /// Returns true for a member that has not been bootstrapped or admitted.
+    fn is_empty(&self) -> bool {
+        self.settings.random.is_some() && self.driver.persistence.identity.is_none()
+    }
+
+    fn run_id(&self) -> u64 {
+        self.settings.random.unwrap_or_default()
     }
 
     /// The leader that this node knows of, which may be itself. Another one may have been elected since.
@@ -364,7 +392,7 @@ impl<M: StateMachine, S> Raft<M, S> {
 
     /// Stops the node, as a crash would, and returns its storage.
     pub fn into_storage(self) -> S {
-        self.driver.storage
+        self.driver.persistence.storage
     }
 }
 

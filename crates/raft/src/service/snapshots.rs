@@ -10,7 +10,12 @@ use core::mem;
 use crate::members::Members;
 use crate::message::{Body, Extension};
 use crate::progress::PartialSnapshot;
-use crate::service::storage::{SavedSnapshot, checksum};
+use crate::service::checksum::Checksum;
+use crate::service::error::BoxError;
+use crate::service::snapshot_files::{SnapshotFile, SnapshotFiles};
+use crate::service::state_machine::StateMachine;
+use crate::service::storage::SavedSnapshot;
+use crate::service::stream::SnapshotReader;
 use crate::types::{NodeId, Snapshot};
 
 /// All or part of a snapshot's data, together with the snapshot's cluster configuration.
@@ -21,16 +26,42 @@ pub(super) struct SnapshotChunk {
     pub(super) data: Vec<u8>,
 }
 
-/// Holds the data of the snapshots that a node has taken, is sending or is receiving.
+/// A complete snapshot. Its data is in `file` if it has one, and otherwise in `saved`.
 #[derive(Debug)]
+pub(super) struct StoredSnapshot {
+    pub(super) saved: SavedSnapshot,
+    pub(super) file: Option<SnapshotFile>,
+    pub(super) id: Snapshot,
+}
+
+impl StoredSnapshot {
+    pub(super) fn new(saved: SavedSnapshot, file: Option<SnapshotFile>) -> Self {
+        let state = file.map_or_else(|| Checksum::of(&saved.data), |file| file.checksum).0;
+        Self { id: Snapshot { last_index: saved.last_index, last_term: saved.last_term, state }, saved, file }
+    }
+
+    pub(super) fn length(&self) -> u64 {
+        self.file.map_or(self.saved.data.len() as u64, |file| file.length)
+    }
+}
+
+/// Holds the data of the snapshots that a node has taken, is sending or is receiving.
 pub(super) struct SnapshotStore {
     chunk_bytes: usize,
+    files: Option<Box<dyn SnapshotFiles>>,
     /// The latest snapshot, and older ones that are still being sent.
-    retained_snapshots: Vec<(Snapshot, SavedSnapshot)>,
-    /// The concatenated data of the snapshot chunks received before the current step.
-    assembled_data: Vec<u8>,
+    retained: Vec<StoredSnapshot>,
+    /// The chunks received before the current step, if there are no files.
+    incoming_data: Vec<u8>,
+    /// The chunks received before the current step, if there are files.
+    incoming_file: Option<SnapshotFile>,
     /// The chunk received, or the snapshot taken, in the current step.
     pub(super) current_chunk: Option<SnapshotChunk>,
+    /// The file that was completed in the current step. It has the data for `current_chunk`.
+    pub(super) current_file: Option<SnapshotFile>,
+    /// Whether a file may have become unused.
+    pub(super) has_garbage: bool,
+    last_file_number: u64,
 }
 
 /// Returns the snapshot that a message carries, its chunk index, and the number of chunks.
@@ -45,83 +76,168 @@ fn chunk_info<C>(body: &Body<'_, C>) -> Option<(Snapshot, u32, u32)> {
 }
 
 impl SnapshotStore {
-    pub(super) fn new(chunk_bytes: usize, metadata: Snapshot, saved_snapshot: SavedSnapshot) -> Self {
+    pub(super) fn new(
+        chunk_bytes: usize,
+        files: Option<Box<dyn SnapshotFiles>>,
+        latest: StoredSnapshot,
+    ) -> Self {
         Self {
             chunk_bytes,
-            retained_snapshots: alloc::vec![(metadata, saved_snapshot)],
-            assembled_data: Vec::new(),
+            files,
+            retained: alloc::vec![latest],
+            incoming_data: Vec::new(),
+            incoming_file: None,
             current_chunk: None,
+            current_file: None,
+            has_garbage: false,
+            last_file_number: 0,
         }
     }
 
-    pub(super) fn get(&self, metadata: &Snapshot) -> Option<&SavedSnapshot> {
-        self.retained_snapshots
-            .iter()
-            .find(|(stored_metadata, _)| stored_metadata == metadata)
-            .map(|(_, saved_snapshot)| saved_snapshot)
+    pub(super) fn has_files(&self) -> bool {
+        self.files.is_some()
     }
 
-    /// Stores the snapshot data that was taken or received in the current step under `metadata`, and
-    /// returns the snapshot to persist.
-    pub(super) fn retain_current_snapshot(
-        &mut self,
-        node: NodeId,
-        metadata: Snapshot,
-    ) -> Option<&SavedSnapshot> {
+    pub(super) fn get(&self, id: &Snapshot) -> Option<&StoredSnapshot> {
+        self.retained.iter().find(|snapshot| snapshot.id == *id)
+    }
+
+    /// Keeps the snapshot that was taken or received in the current step, and returns it.
+    pub(super) fn retain_current(&mut self, node: NodeId, id: Snapshot) -> Option<&StoredSnapshot> {
         let SnapshotChunk { members, data } = self.current_chunk.take()?;
-        self.retained_snapshots.push((
-            metadata,
-            SavedSnapshot::new(node, (metadata.last_index, metadata.last_term), members, data),
-        ));
-        self.retained_snapshots.last().map(|(_, saved_snapshot)| saved_snapshot)
+        let saved = SavedSnapshot::new(node, (id.last_index, id.last_term), members, data);
+        self.retained.push(StoredSnapshot { saved, file: self.current_file.take(), id });
+        self.retained.last()
     }
 
-    pub(super) fn end_step(&mut self, is_needed: impl Fn(&Snapshot) -> bool) {
+    /// Drops the snapshots that are no longer needed, and the partial one unless `is_receiving`.
+    #[inline]
+    pub(super) fn end_step(&mut self, is_receiving: bool, is_needed: impl Fn(&Snapshot) -> bool) {
         self.current_chunk = None;
         // The latest snapshot is always needed, so there is nothing to drop unless there are several.
-        if self.retained_snapshots.len() > 1 {
-            self.retained_snapshots.retain(|(metadata, _)| is_needed(metadata));
+        if self.retained.len() > 1 {
+            let count = self.retained.len();
+            self.retained.retain(|snapshot| is_needed(&snapshot.id));
+            self.has_garbage |= self.retained.len() < count && self.has_files();
+        }
+        if !is_receiving && (self.incoming_file.is_some() || !self.incoming_data.is_empty()) {
+            self.has_garbage |= self.incoming_file.take().is_some();
+            self.incoming_data = Vec::new();
         }
     }
 
-    pub(super) fn count_chunks(&self, metadata: &Snapshot) -> u32 {
-        let byte_count = self.get(metadata).map_or(0, |saved_snapshot| saved_snapshot.data.len());
-        u32::try_from(byte_count.div_ceil(self.chunk_bytes)).unwrap_or(u32::MAX)
+    /// Creates an empty file with an unused number.
+    pub(super) fn create_file(&mut self) -> Result<SnapshotFile, BoxError> {
+        let files = files_of(&mut self.files)?;
+        // A crash leaves files that no snapshot refers to, and a task may still be deleting a lower number.
+        self.last_file_number = files.list()?.into_iter().fold(self.last_file_number, u64::max) + 1;
+        SnapshotFile::create(files, self.last_file_number)
+    }
+
+    /// Lists the files that belong to no retained or partial snapshot.
+    pub(super) fn unused_files(&mut self) -> Result<Vec<u64>, BoxError> {
+        let mut numbers = files_of(&mut self.files)?.list()?;
+        let used_files =
+            || self.retained.iter().filter_map(|snapshot| snapshot.file).chain(self.incoming_file);
+        numbers.retain(|number| used_files().all(|file| file.number != *number));
+        Ok(numbers)
+    }
+
+    pub(super) fn restore(&mut self, id: &Snapshot, machine: &mut impl StateMachine) -> Result<(), BoxError> {
+        match self.retained.iter().find(|snapshot| snapshot.id == *id) {
+            Some(StoredSnapshot { file: Some(file), .. }) => {
+                machine.restore_from(&mut SnapshotReader::of_file(files_of(&mut self.files)?, *file))
+            }
+            Some(StoredSnapshot { saved, .. }) => machine.restore(&saved.data),
+            None => Ok(()),
+        }
+    }
+
+    pub(super) fn count_chunks(&self, id: &Snapshot) -> u32 {
+        let length = self.get(id).map_or(0, StoredSnapshot::length);
+        u32::try_from(length.div_ceil(self.chunk_bytes as u64)).unwrap_or(u32::MAX)
     }
 
     /// Returns the snapshot data to attach to an outgoing message, if the message carries any.
-    pub(super) fn chunk_for<C>(&self, body: &Body<'_, C>) -> Option<Box<SnapshotChunk>> {
-        let (metadata, chunk_index, _) = chunk_info(body)?;
-        let saved_snapshot = self.get(&metadata)?;
+    #[inline]
+    pub(super) fn chunk_for<C>(
+        &mut self,
+        body: &Body<'_, C>,
+    ) -> Result<Option<Box<SnapshotChunk>>, BoxError> {
+        chunk_info(body).map_or(Ok(None), |(id, chunk_index, _)| self.read_chunk(&id, chunk_index))
+    }
+
+    fn read_chunk(
+        &mut self,
+        id: &Snapshot,
+        chunk_index: u32,
+    ) -> Result<Option<Box<SnapshotChunk>>, BoxError> {
+        let Some(snapshot) = self.retained.iter().find(|snapshot| snapshot.id == *id) else {
+            return Ok(None);
+        };
         // An empty snapshot has no chunks, but is still sent as one message.
-        let data = saved_snapshot.data.chunks(self.chunk_bytes).nth(chunk_index as usize).unwrap_or_default();
-        Some(Box::new(SnapshotChunk { members: saved_snapshot.members, data: data.to_vec() }))
+        let offset = snapshot.length().min(u64::from(chunk_index).saturating_mul(self.chunk_bytes as u64));
+        let mut data = alloc::vec![0; (snapshot.length() - offset).min(self.chunk_bytes as u64) as usize];
+        let length = data.len();
+        match snapshot.file {
+            Some(file) => files_of(&mut self.files)?.read(file.number, offset, &mut data)?,
+            None => data.copy_from_slice(&snapshot.saved.data[offset as usize..][..length]),
+        }
+        Ok(Some(Box::new(SnapshotChunk { members: snapshot.saved.members, data })))
     }
 
     /// Returns false if a message lacks its chunk, or would complete a snapshot with the wrong checksum. That happens
-    /// if a new leader with another chunk size continues the same snapshot.
+    /// if a new leader with another chunk size continues the same snapshot, or if the leader's file is damaged.
+    #[inline]
     pub(super) fn accepts_message<C>(&self, body: &Body<'_, C>, incoming: Option<PartialSnapshot>) -> bool {
         let Some((snapshot, chunk_index, chunk_count)) = chunk_info(body) else { return true };
         let Some(chunk) = &self.current_chunk else { return false };
-        let earlier_chunk_data = if chunk_index == 0 { &[] } else { &self.assembled_data[..] };
         let is_next_chunk =
             chunk_index == 0 || incoming == Some(PartialSnapshot { snapshot, arrived: chunk_index });
         let is_last_chunk = is_next_chunk && chunk_index.saturating_add(1) >= chunk_count;
+        let earlier_chunks = || match self.incoming_file {
+            _ if chunk_index == 0 => Checksum::default(),
+            Some(file) => file.checksum,
+            None => Checksum::of(&self.incoming_data),
+        };
         // The checksum covers the whole snapshot, so it can only be verified with the last chunk.
-        !is_last_chunk || checksum(earlier_chunk_data.iter().chain(&chunk.data)) == snapshot.state
+        !is_last_chunk || earlier_chunks().and(&chunk.data).0 == snapshot.state
     }
 
-    /// Appends the chunk received in this step to the earlier chunks. After the last chunk,
-    /// `current_chunk` holds the whole snapshot.
-    pub(super) fn append_chunk(&mut self, chunk_index: u32, chunk_count: u32) {
-        let Some(chunk) = &mut self.current_chunk else { return };
+    /// Appends the chunk received in this step to the earlier chunks. After the last chunk, `current_chunk` and
+    /// `current_file` hold the whole snapshot, and the file is durable.
+    pub(super) fn append_chunk(&mut self, chunk_index: u32, chunk_count: u32) -> Result<(), BoxError> {
         // The first chunk starts a new snapshot, which replaces any partial one (figure 13).
         if chunk_index == 0 {
-            self.assembled_data.clear();
+            self.incoming_data.clear();
+            self.has_garbage |= self.incoming_file.is_some();
+            self.incoming_file = self.has_files().then(|| self.create_file()).transpose()?;
         }
-        self.assembled_data.append(&mut chunk.data);
-        if chunk_index.saturating_add(1) >= chunk_count {
-            chunk.data = mem::take(&mut self.assembled_data);
+        let Some(chunk) = &mut self.current_chunk else { return Ok(()) };
+        let is_last_chunk = chunk_index.saturating_add(1) >= chunk_count;
+        if let Some(file) = &mut self.incoming_file {
+            let files = files_of(&mut self.files)?;
+            file.append(files, &mem::take(&mut chunk.data))?;
+            if is_last_chunk {
+                files.sync(file.number)?;
+                self.current_file = self.incoming_file.take();
+            }
+        } else {
+            self.incoming_data.append(&mut chunk.data);
+            if is_last_chunk {
+                chunk.data = mem::take(&mut self.incoming_data);
+            }
         }
+        Ok(())
+    }
+}
+
+/// The error for a storage that has a snapshot in a file, but no files.
+pub(super) const NO_FILES: &str = "the snapshot is in a file, but `Storage::snapshot_files` returns `None`";
+
+fn files_of(files: &mut Option<Box<dyn SnapshotFiles>>) -> Result<&mut dyn SnapshotFiles, BoxError> {
+    match files {
+        Some(files) => Ok(&mut **files),
+        None => Err(NO_FILES.into()),
     }
 }

@@ -1,16 +1,16 @@
 //! What a node keeps on disk.
 
+use alloc::borrow::ToOwned;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
 
 use crate::effects::Suffix;
 use crate::members::{Members, NodeSet};
+use crate::service::checksum::Checksum;
 use crate::service::error::{BoxError, Error};
+use crate::service::snapshot_files::SnapshotFiles;
 use crate::types::{Entry, HardState, Index, NodeId, Term};
-
-const FNV_OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
-const FNV_PRIME: u64 = 0x0100_0000_01b3;
 
 /// The content of a log entry that is not a no-op.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -49,18 +49,81 @@ pub trait Storage<C> {
     ///
     /// If that cannot be guaranteed.
     fn sync(&mut self) -> Result<(), BoxError>;
+
+    /// A handle to the files that hold this node's snapshots. With one, a [member](crate::service::Builder::member)
+    /// writes snapshots in a background [`Task`](crate::service::Task) and never holds one in memory. Without one,
+    /// which is the default, a snapshot is built in memory and stored through [`write`](Self::write).
+    fn snapshot_files(&self) -> Option<Box<dyn SnapshotFiles>> {
+        None
+    }
 }
 
 /// One atomic change of the stored state. Apply its parts in this order: hard state, snapshot,
-/// truncation, new entries.
+/// truncation, new entries, metadata.
+///
+/// To test a [`Storage`], build updates yourself:
+///
+/// ```
+/// # use whitewater_raft::service::*;
+/// let entries = [LogEntry { term: 1, command: Some(Payload::Command("a")) }];
+/// let hard_state = HardState { current_term: 1, voted_for: None };
+/// let mut storage = MemoryStorage::default();
+/// storage.write(Update::new().with_hard_state(hard_state).with_entries(1, &entries))?;
+/// assert_eq!(storage.load()?.entries, [(1, entries[0].clone())]);
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Debug)]
 pub struct Update<'a, C> {
     pub(super) hard_state: Option<HardState>,
     pub(super) snapshot: Option<&'a SavedSnapshot>,
     pub(super) suffix: Option<Suffix<'a, Payload<C>>>,
+    pub(super) metadata: Option<&'a [u8]>,
+}
+
+impl<C> Default for Update<'_, C> {
+    fn default() -> Self {
+        Self::new()
+    }
 }
 
 impl<'a, C> Update<'a, C> {
+    /// An update that changes nothing.
+    #[must_use]
+    pub fn new() -> Self {
+        Self { hard_state: None, snapshot: None, suffix: None, metadata: None }
+    }
+
+    /// Also sets the term and the vote.
+    #[must_use]
+    pub fn with_hard_state(self, hard_state: HardState) -> Self {
+        Self { hard_state: Some(hard_state), ..self }
+    }
+
+    /// Also replaces the snapshot.
+    #[must_use]
+    pub fn with_snapshot(self, snapshot: &'a SavedSnapshot) -> Self {
+        Self { snapshot: Some(snapshot), ..self }
+    }
+
+    /// Also replaces the log from index `from` on with `entries`, which may be empty.
+    #[must_use]
+    pub fn with_entries(self, from: Index, entries: &'a [LogEntry<C>]) -> Self {
+        Self { suffix: Some(Suffix { from, entries }), ..self }
+    }
+
+    /// Also replaces the metadata.
+    #[must_use]
+    pub fn with_metadata(self, metadata: &'a [u8]) -> Self {
+        Self { metadata: Some(metadata), ..self }
+    }
+
+    /// Bytes that replace the stored ones, for [`Saved::metadata`]. Only a
+    /// [member](crate::service::Builder::member) writes them: about 100 bytes per node of the cluster.
+    #[must_use]
+    pub fn metadata(&self) -> Option<&'a [u8]> {
+        self.metadata
+    }
+
     /// The new term and vote, if they have changed.
     #[must_use]
     pub fn hard_state(&self) -> Option<HardState> {
@@ -98,7 +161,8 @@ pub struct SavedSnapshot {
     pub last_term: Term,
     /// The cluster configuration as of `last_index`.
     pub members: Members,
-    /// The result of [`StateMachine::snapshot`](crate::service::StateMachine::snapshot).
+    /// The result of [`StateMachine::snapshot`](crate::service::StateMachine::snapshot). It is empty if the
+    /// snapshot is in one of the [`SnapshotFiles`].
     pub data: Vec<u8>,
     /// The node that stored the snapshot. Any other node refuses to start from it.
     pub node: Option<NodeId>,
@@ -107,7 +171,9 @@ pub struct SavedSnapshot {
 }
 
 impl SavedSnapshot {
-    pub(super) fn new(
+    /// The snapshot of `node` up to an index and its term, with its checksum.
+    #[must_use]
+    pub fn new(
         node: NodeId,
         (last_index, last_term): (Index, Term),
         members: Members,
@@ -127,14 +193,8 @@ impl SavedSnapshot {
         let header: Vec<u8> = index_and_term_bytes
             .chain([voters, outgoing, learners].into_iter().flat_map(encode_nodes))
             .collect();
-        checksum(header.iter().chain(&self.data))
+        Checksum::of(&header).and(&self.data).0
     }
-}
-
-/// Returns the 64-bit FNV-1a hash of `data`.
-pub(super) fn checksum<'a>(data: impl IntoIterator<Item = &'a u8>) -> u64 {
-    let hash_byte = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(FNV_PRIME);
-    data.into_iter().fold(FNV_OFFSET_BASIS, hash_byte)
 }
 
 /// The stored state of a node. To build one, start with the default and assign its fields.
@@ -147,21 +207,29 @@ pub struct Saved<C> {
     pub snapshot: Option<SavedSnapshot>,
     /// The log, in order. Entries that the snapshot covers are ignored.
     pub entries: Vec<(Index, LogEntry<C>)>,
+    /// The latest [`Update::metadata`]; empty if there was none.
+    pub metadata: Vec<u8>,
 }
 
 impl<C> Default for Saved<C> {
     fn default() -> Self {
-        Self { hard_state: HardState::default(), snapshot: None, entries: Vec::new() }
+        Self { hard_state: HardState::default(), snapshot: None, entries: Vec::new(), metadata: Vec::new() }
     }
 }
 
 impl<C> Saved<C> {
-    /// Returns an error if the stored state is incomplete, inconsistent, or belongs to another node.
-    pub(super) fn validate(&self, id: NodeId) -> Result<(), Error> {
+    /// Checks the state as node `id` does at its start.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Corrupt`] if the state is incomplete, inconsistent, or belongs to another node.
+    pub fn validate(&self, id: NodeId) -> Result<(), Error> {
         let corruption_error = |reason| Err(Error::Corrupt(reason));
         let Some(snapshot) = &self.snapshot else {
             // The first start always stores a snapshot, so any other state without one is incomplete.
-            let is_storage_empty = self.hard_state == HardState::default() && self.entries.is_empty();
+            let is_storage_empty = self.hard_state == HardState::default()
+                && self.entries.is_empty()
+                && self.metadata.is_empty();
             return if is_storage_empty {
                 Ok(())
             } else {
@@ -215,7 +283,7 @@ impl<C: Clone> Storage<C> for MemoryStorage<C> {
     }
 
     fn write(&mut self, update: Update<'_, C>) -> Result<(), BoxError> {
-        let Saved { hard_state, snapshot, entries } = &mut self.0;
+        let Saved { hard_state, snapshot, entries, metadata } = &mut self.0;
         *hard_state = update.hard_state().unwrap_or(*hard_state);
         if let Some(new_snapshot) = update.snapshot() {
             entries.retain(|(index, _)| *index > new_snapshot.last_index);
@@ -225,6 +293,9 @@ impl<C: Clone> Storage<C> for MemoryStorage<C> {
             while entries.pop_if(|(index, _)| *index >= from_index).is_some() {}
         }
         entries.extend(update.entries().map(|(index, entry)| (index, entry.clone())));
+        if let Some(new_metadata) = update.metadata() {
+            new_metadata.clone_into(metadata);
+        }
         Ok(())
     }
 

@@ -2,9 +2,9 @@
 
 use crate::client::store::{BoxError, Store};
 use crate::protocol::{Entry, Loaded};
+use serde::{Deserialize, Serialize};
 use std::path::Path;
-use whitewater_raft::service::internal::{new_snapshot, new_update, validate};
-use whitewater_raft::service::{LogEntry, Payload, SavedSnapshot, Storage};
+use whitewater_raft::service::{LogEntry, Payload, Saved, SavedSnapshot, Storage, Update};
 use whitewater_raft::{HardState, Members, NodeId};
 
 /// The node that owns the storage.
@@ -39,11 +39,49 @@ pub trait ServiceSpec {
 }
 
 /// The [`Store`] for a [`ServiceSpec`]. It also checks what [`Storage::write`] promises: a crash loses only
-/// whole updates, and only the newest.
+/// whole updates, and only the newest. If the storage keeps metadata or has snapshot files, they are tested too.
 pub struct Service<S: ServiceSpec> {
     storage: S::Storage,
     /// A new term or vote waits for the next update, because a node combines them too.
     hard_state: Option<HardState>,
+    metadata: Metadata,
+    /// Whether a snapshot has been written since the last sync.
+    has_replaced_file: bool,
+}
+
+/// What each update stores as its metadata. It describes the rest of the state, so it shows whether the two were
+/// stored atomically.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+struct Metadata {
+    term: u64,
+    snapshot_index: u64,
+    last_index: u64,
+    /// The number and the length of the file with the snapshot's data.
+    snapshot_file: Option<(u64, usize)>,
+}
+
+impl Metadata {
+    fn of<C>(saved: &Saved<C>) -> Result<Self, BoxError> {
+        let snapshot_index = saved.snapshot.as_ref().map_or(0, |snapshot| snapshot.last_index);
+        let last_index = saved.entries.last().map_or(0, |(index, _)| *index).max(snapshot_index);
+        let actual =
+            Self { term: saved.hard_state.current_term, snapshot_index, last_index, snapshot_file: None };
+        // A storage for `Builder::new` need not keep metadata.
+        if saved.metadata.is_empty() {
+            return Ok(actual);
+        }
+        let stored: Self = serde_json::from_slice(&saved.metadata)
+            .map_err(|error| format!("the metadata differs from what was written: {error}"))?;
+        if (Self { snapshot_file: None, ..stored }) == actual {
+            return Ok(stored);
+        }
+        Err(format!(
+            "the metadata is from another update than the rest: it was written with term {}, a snapshot up to {} and a \
+             log up to {}, but the storage has {}, {snapshot_index} and {last_index}",
+            stored.term, stored.snapshot_index, stored.last_index, actual.term
+        )
+        .into())
+    }
 }
 
 impl<S: ServiceSpec> std::fmt::Debug for Service<S> {
@@ -59,10 +97,22 @@ impl<S: ServiceSpec> Service<S> {
         suffix: Option<(u64, &[LogEntry<S::Command>])>,
     ) -> Result<(), BoxError> {
         let hard_state = self.hard_state.take();
-        if hard_state.is_some() || snapshot.is_some() || suffix.is_some() {
-            self.storage.write(new_update(hard_state, snapshot.as_ref(), suffix))?;
+        if hard_state.is_none() && snapshot.is_none() && suffix.is_none() {
+            return Ok(());
         }
-        Ok(())
+        let (mut update, metadata) = (Update::new(), &mut self.metadata);
+        if let Some(hard_state) = hard_state {
+            (update, metadata.term) = (update.with_hard_state(hard_state), hard_state.current_term);
+        }
+        if let Some(snapshot) = &snapshot {
+            (update, metadata.snapshot_index) = (update.with_snapshot(snapshot), snapshot.last_index);
+        }
+        if let Some((from, entries)) = suffix {
+            (update, metadata.last_index) =
+                (update.with_entries(from, entries), from + entries.len() as u64 - 1);
+        }
+        metadata.last_index = metadata.last_index.max(metadata.snapshot_index);
+        self.storage.write(update.with_metadata(&serde_json::to_vec(metadata)?))
     }
 
     fn payload(index: u64, text: &str) -> Option<Payload<S::Command>> {
@@ -101,16 +151,20 @@ impl<S: ServiceSpec> Store for Service<S> {
     fn open(dir: &Path) -> Result<(Self, Loaded), BoxError> {
         let mut storage = S::open(dir)?;
         let saved = storage.load()?;
-        validate(&saved, NODE)?;
+        saved.validate(NODE)?;
+        let metadata = Metadata::of(&saved)?;
+        let mut store = Self { storage, hard_state: None, metadata, has_replaced_file: false };
         if saved.snapshot.is_none() {
             // At its first start, a node stores its voters as a snapshot at index 0.
-            storage.write(new_update(
-                None,
-                Some(&new_snapshot(NODE, (0, 0), members(), Vec::new())),
-                None,
-            ))?;
+            store.write(Some(SavedSnapshot::new(NODE, (0, 0), members(), Vec::new())), None)?;
         }
-        let snapshot = saved.snapshot.filter(|snapshot| snapshot.last_index > 0);
+        let mut snapshot = saved.snapshot.filter(|snapshot| snapshot.last_index > 0);
+        if let Some((snapshot, (number, length))) = snapshot.as_mut().zip(metadata.snapshot_file) {
+            snapshot.data = vec![0; length];
+            let mut files =
+                store.storage.snapshot_files().ok_or("the storage no longer has snapshot files")?;
+            files.read(number, 0, &mut snapshot.data)?;
+        }
         let loaded = Loaded {
             term: saved.hard_state.current_term,
             vote: saved.hard_state.voted_for.map_or(0, |node| u64::from(node.0) + 1),
@@ -118,7 +172,7 @@ impl<S: ServiceSpec> Store for Service<S> {
                 .map(|snapshot| Entry::new(snapshot.last_index, snapshot.last_term, snapshot.data)),
             log: saved.entries.iter().map(Self::to_entry).collect(),
         };
-        Ok((Self { storage, hard_state: None }, loaded))
+        Ok((store, loaded))
     }
 
     fn vote(&mut self, term: u64, vote: u64) -> Result<(), BoxError> {
@@ -142,13 +196,31 @@ impl<S: ServiceSpec> Store for Service<S> {
     }
 
     fn snapshot(&mut self, snapshot: &Entry) -> Result<(), BoxError> {
-        let data = snapshot.data.clone().into_bytes();
-        self.write(Some(new_snapshot(NODE, (snapshot.index, snapshot.term), members(), data)), None)
+        let mut data = snapshot.data.clone().into_bytes();
+        self.metadata.snapshot_file = None;
+        if let Some(mut files) = self.storage.snapshot_files() {
+            let number = files.list()?.into_iter().max().unwrap_or(0) + 1;
+            let (first_part, second_part) = data.split_at(data.len() / 2);
+            [&[], first_part, second_part].into_iter().try_for_each(|part| files.append(number, part))?;
+            files.sync(number)?;
+            (self.metadata.snapshot_file, self.has_replaced_file) = (Some((number, data.len())), true);
+            data.clear();
+        }
+        self.write(Some(SavedSnapshot::new(NODE, (snapshot.index, snapshot.term), members(), data)), None)
     }
 
     fn sync(&mut self) -> Result<(), BoxError> {
         self.write(None, None)?;
-        self.storage.sync()
+        self.storage.sync()?;
+        // A node deletes the older files once the update that replaces them is durable.
+        if let Some(mut files) =
+            self.storage.snapshot_files().filter(|_| std::mem::take(&mut self.has_replaced_file))
+        {
+            let is_unused =
+                |number: &u64| self.metadata.snapshot_file.is_none_or(|(used, _)| used != *number);
+            files.list()?.into_iter().filter(is_unused).try_for_each(|number| files.delete(number))?;
+        }
+        Ok(())
     }
 
     fn close(mut self) -> Result<(), BoxError> {

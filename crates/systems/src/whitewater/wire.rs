@@ -152,6 +152,7 @@ fn extension_kind(extension: Extension) -> Kind {
         Extension::PieceReply { .. } => "PieceReply",
         Extension::MatchCheck { .. } => "MatchCheck",
         Extension::MatchLost { .. } => "MatchLost",
+        Extension::StorageCheck => "StorageCheck",
         Extension::Piece { .. } | _ => return Kind::Other,
     };
     MessageName::new(name).map_or(Kind::Other, Kind::Named)

@@ -1,7 +1,4 @@
-//! Tests the `service` API's input validation and its handling of storage failures. The simulator
-//! tests the API's other behaviour.
-
-#![allow(clippy::unwrap_used, reason = "helpers of tests")]
+//! Nodes from `Builder::new` and `Builder::joining`: input validation, and the handling of storage failures.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};

@@ -1,0 +1,188 @@
+//! How an empty member gets a cluster: it is bootstrapped, or a leader admits it.
+//!
+//! An empty node cannot tell whether it is new or has lost its state, so it ignores Raft's messages and asks their
+//! sender. A leader first confirms its leadership, as for a read, and then answers from its committed configuration:
+//! a learner is admitted, and a voter must stop.
+
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::vec::Vec;
+use core::iter;
+use core::time::Duration;
+
+use crate::features::Time;
+use crate::members::{Members, NodeSet};
+use crate::service::Raft;
+use crate::service::cluster_id::{ClusterId, ClusterName};
+use crate::service::driver::{JoinRequest, mix};
+use crate::service::error::Error;
+use crate::service::identity::Identity;
+use crate::service::metadata::Metadata;
+use crate::service::output::Event;
+use crate::service::stamp::{JoinReply, Note, Stamp};
+use crate::service::state_machine::StateMachine;
+use crate::service::storage::{SavedSnapshot, Storage, Update};
+use crate::service::version::StorageVersion;
+use crate::types::{NodeId, Role, Stored};
+
+/// For how many max election timeouts an empty node waits for a leader while other nodes have it as a voter.
+const LEADER_WAIT_TIMEOUTS: Time = 2;
+
+/// What an empty node has learned.
+#[derive(Debug, Default)]
+pub(super) struct Joining {
+    /// The nodes that have contacted this one, and the members of their configurations.
+    contacts: NodeSet,
+    /// The first and the latest time at which a node other than a leader had this one as a voter.
+    listed_as_voter: Option<(Time, Time)>,
+    /// A leader has said that this node is no member, so such configurations are outdated.
+    is_confirmed_outsider: bool,
+}
+
+impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
+    /// Founds a new cluster with this empty [member](crate::service::Builder::member) as its only voter and its
+    /// leader. Add the other nodes with [`change_members`](Self::change_members).
+    ///
+    /// Call it once, on one node, **when an operator asks for it**, and never because the storage is empty: a
+    /// node that has lost its storage would found a second cluster.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Invalid`] if the node has a cluster, is configured for one, or has been contacted by one.
+    pub fn bootstrap(&mut self, now: Duration) -> Result<ClusterId, Error> {
+        self.step(now, |raft| {
+            let (id, contacts) = (raft.id(), raft.joining.contacts);
+            let Some(random) = raft.settings.random.filter(|_| raft.is_empty() && raft.cluster().is_none())
+            else {
+                return Err(Error::Invalid(format!(
+                    "{id} already belongs to {}",
+                    ClusterName(raft.cluster())
+                )));
+            };
+            if !contacts.is_empty() {
+                return Err(Error::Invalid(format!(
+                    "a cluster with {contacts} exists; add {id} to it instead"
+                )));
+            }
+            let (cluster, members) = (ClusterId(mix(random)), Members::of(&[id]));
+            raft.create_identity(Metadata { cluster: Some(cluster), ..Metadata::default() }, members);
+            let stored = Stored { hard_state: raft.node.hard_state(), ..Stored::default() };
+            raft.node = raft.settings.start_node(raft.node.features, members, stored, &mut raft.driver);
+            raft.node.election_timeout(&mut raft.driver);
+            Ok(cluster)
+        })?
+    }
+
+    /// Stores the first state of an empty node.
+    fn create_identity(&mut self, metadata: Metadata, members: Members) {
+        let snapshot = SavedSnapshot::new(self.id(), (0, 0), members, Vec::new());
+        self.driver.report(Event::Joined(metadata.cluster));
+        self.driver.persistence.identity = Some(Identity::new(metadata, self.run_id(), self.settings.rules));
+        self.driver.run_unless_stopped(|driver| {
+            driver.persistence.write(Update::new().with_snapshot(&snapshot), None)?;
+            driver.persistence.sync()?;
+            driver.persistence.reload().map(drop)
+        });
+    }
+
+    pub(super) fn receive_while_empty(&mut self, from: NodeId, stamp: &Stamp) -> Result<(), Error> {
+        match &stamp.note {
+            // Another empty node knows nothing.
+            Some(Note::JoinRequest { .. }) => {}
+            _ if self.cluster().is_some_and(|cluster| stamp.cluster != Some(cluster)) => {
+                return Err(Error::WrongCluster { from });
+            }
+            Some(Note::JoinReply { run_id, reply }) if *run_id == self.run_id() => {
+                self.receive_join_reply(from, stamp.cluster, reply);
+            }
+            // The reply to an earlier run may have been decided before that run lost its storage.
+            Some(Note::JoinReply { .. }) => {}
+            Some(Note::Versions(_)) | None => {
+                let sender = NodeSet::from_iter([from]);
+                self.joining.contacts = self.joining.contacts.union(sender);
+                // A candidate may be cut off from a leader that has removed this node, so ask all known nodes.
+                let is_suspected =
+                    self.joining.listed_as_voter.is_some() && !self.joining.is_confirmed_outsider;
+                self.ask_to_join(if is_suspected { self.joining.contacts } else { sender }.iter());
+            }
+        }
+        Ok(())
+    }
+
+    fn ask_to_join(&mut self, nodes: impl Iterator<Item = NodeId>) {
+        let (id, run_id) = (self.id(), self.run_id());
+        nodes
+            .filter(|node| *node != id)
+            .for_each(|node| self.send_note(node, Some(Note::JoinRequest { run_id })));
+    }
+
+    fn receive_join_reply(&mut self, from: NodeId, cluster: Option<ClusterId>, reply: &JoinReply) {
+        match *reply {
+            JoinReply::Admitted { admission, last_index } => {
+                let version = StorageVersion { admission, ..StorageVersion::default() };
+                let metadata =
+                    Metadata { cluster, version, admission_index: last_index, ..Metadata::default() };
+                self.create_identity(metadata, Members::default());
+            }
+            JoinReply::Voter => self.driver.stop(Error::EmptyStorage { reported_by: from }),
+            JoinReply::NotMember => self.joining.is_confirmed_outsider = true,
+            JoinReply::NotLeader(ref members)
+                if members.is_voter(self.id()) && !self.joining.is_confirmed_outsider =>
+            {
+                let (now, known_contacts) = (self.driver.timers.now, self.joining.contacts);
+                let wait = LEADER_WAIT_TIMEOUTS * self.node.features.election_timeout_max;
+                // After a pause in these replies, a leader gets the full time to answer again.
+                let ongoing = self.joining.listed_as_voter.filter(|(_, latest)| now - latest < wait);
+                let since = ongoing.map_or(now, |(first, _)| first);
+                self.joining.listed_as_voter = Some((since, now));
+                self.joining.contacts = known_contacts.union(members.all_nodes());
+                self.ask_to_join(members.all_nodes().iter().filter(|node| !known_contacts.contains(*node)));
+                // Without this node there may be no quorum, and so no leader that could confirm the loss.
+                if now - since >= wait {
+                    self.driver.stop(Error::EmptyStorage { reported_by: from });
+                }
+            }
+            JoinReply::NotLeader(_) => {}
+        }
+    }
+
+    pub(super) fn receive_join_request(&mut self, from: NodeId, run_id: u64) {
+        if self.node.role() != Role::Leader {
+            let reply = JoinReply::NotLeader(Box::new(*self.members()));
+            return self.send_note(from, Some(Note::JoinReply { run_id, reply }));
+        }
+        // A request is repeated for each message that the empty node receives.
+        if !self.driver.join_requests.iter().any(|request| (request.node, request.run_id) == (from, run_id)) {
+            let token = self.next_request_id().0;
+            self.driver.join_requests.push(JoinRequest { node: from, run_id, token, is_confirmed: false });
+            // A leader accepts every read.
+            _ = self.node.read(token, &mut self.driver);
+        }
+    }
+
+    /// Answers the join requests for which this node's leadership has been confirmed.
+    #[inline]
+    pub(super) fn answer_join_requests(&mut self) {
+        while let Some(position) = self.driver.join_requests.iter().position(|request| request.is_confirmed) {
+            let JoinRequest { node, run_id, token, .. } = self.driver.join_requests.remove(position);
+            // During a change, it is open whether the node is a voter. It asks again at the next heartbeat.
+            let Some(members) = self.node.committed_members().filter(|_| self.node.role() == Role::Leader)
+            else {
+                continue;
+            };
+            let reply = if (self.settings.rules.admits)(members, node) {
+                let admission = (self.node.current_term(), token);
+                JoinReply::Admitted { admission, last_index: self.node.log().last_index() }
+            } else if members.is_voter(node) {
+                if !self.monitor.reported_lost.contains(node) {
+                    self.monitor.reported_lost = self.monitor.reported_lost.union(iter::once(node).collect());
+                    self.driver.report(Event::PeerLostState(node));
+                }
+                JoinReply::Voter
+            } else {
+                JoinReply::NotMember
+            };
+            self.send_note(node, Some(Note::JoinReply { run_id, reply }));
+        }
+    }
+}

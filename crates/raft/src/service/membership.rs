@@ -1,0 +1,148 @@
+//! Membership changes, and the check that the new voters have a responsive majority.
+//!
+//! A configuration takes effect as soon as it is in the log. If its voters have no quorum, it can be neither committed
+//! nor undone. So the leader holds back a change of voters until a majority of them has replied after the request.
+
+use alloc::format;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use crate::features::Time;
+use crate::members::{Members, NodeSet};
+use crate::service::Raft;
+use crate::service::error::Error;
+use crate::service::output::{Output, RequestId};
+use crate::service::state_machine::StateMachine;
+use crate::service::storage::Storage;
+use crate::types::{NodeId, Role};
+
+/// A change that waits for replies from its voters.
+#[derive(Debug)]
+pub(super) struct PendingChange {
+    members: Members,
+    /// Several, if the request was retried.
+    requests: Vec<RequestId>,
+    requested_at: Time,
+    pub(super) replied: NodeSet,
+}
+
+/// Returns an error unless a majority of `voters` is responsive.
+fn check_quorum(voters: NodeSet, is_responsive: impl Fn(NodeId) -> bool) -> Result<(), Error> {
+    let unreachable: NodeSet = voters.iter().filter(|voter| !is_responsive(*voter)).collect();
+    if 2 * unreachable.len() < voters.len() { Ok(()) } else { Err(Error::WouldLoseQuorum { unreachable }) }
+}
+
+impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
+    /// Replaces the configuration. [`Output::Done`] or [`Output::Failed`] follows. A new node must be a learner and catch
+    /// up before it can be a voter, so that the cluster never depends on a node that is not running.
+    ///
+    /// A change of voters starts only when a majority of the new voters has replied to a heartbeat. After the max
+    /// election timeout, it fails with [`Error::WouldLoseQuorum`].
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NotLeader`], [`Error::Busy`], [`Error::LearnerBehind`], [`Error::WouldLoseQuorum`] or
+    /// [`Error::Invalid`].
+    pub fn change_members(
+        &mut self,
+        now: Duration,
+        voters: impl IntoIterator<Item = NodeId>,
+        learners: impl IntoIterator<Item = NodeId>,
+    ) -> Result<RequestId, Error> {
+        let members = configuration(voters, learners);
+        self.submit_request(now, |raft, request| {
+            if let Some(change) = raft.pending_change.as_mut().filter(|change| change.members == members) {
+                change.requests.push(request);
+                return Ok(());
+            }
+            raft.check_change(members)?;
+            if members.voters == raft.members().voters {
+                return raft.start_change(members, request);
+            }
+            check_quorum(members.voters, |voter| raft.is_in_contact(voter))?;
+            let (requested_at, replied) = (raft.driver.timers.now, NodeSet::from_iter([raft.id()]));
+            raft.pending_change =
+                Some(PendingChange { members, requests: alloc::vec![request], requested_at, replied });
+            raft.node.broadcast_heartbeat(&mut raft.driver);
+            Ok(())
+        })
+    }
+
+    /// Like [`change_members`](Self::change_members), even if the new voters have no responsive majority. **The
+    /// cluster then stops** until they have one.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NotLeader`], [`Error::Busy`], [`Error::LearnerBehind`] or [`Error::Invalid`].
+    pub fn force_members(
+        &mut self,
+        now: Duration,
+        voters: impl IntoIterator<Item = NodeId>,
+        learners: impl IntoIterator<Item = NodeId>,
+    ) -> Result<RequestId, Error> {
+        let members = configuration(voters, learners);
+        self.submit_request(now, |raft, request| {
+            raft.check_change(members)?;
+            raft.start_change(members, request)
+        })
+    }
+
+    fn check_change(&mut self, members: Members) -> Result<(), Error> {
+        // Only the leader checks that new voters are already members. Other nodes may have a stale
+        // configuration, and return `NotLeader` below.
+        let (is_leader, known_nodes) = (self.node.role() == Role::Leader, self.members().all_nodes());
+        if let Some(non_member) =
+            members.voters.iter().find(|voter| is_leader && !known_nodes.contains(*voter))
+        {
+            return Err(Error::Invalid(format!(
+                "{non_member} is not a member; add it as a learner before you make it a voter"
+            )));
+        }
+        if self.pending_change.is_some() {
+            return Err(Error::Busy);
+        }
+        Ok(self.node.check_change(members.voters, members.learners)?)
+    }
+
+    fn start_change(&mut self, members: Members, request: RequestId) -> Result<(), Error> {
+        self.node.start_change(members.voters, members.learners, &mut self.driver)?;
+        self.driver.membership_changes.push((members, request));
+        Ok(())
+    }
+
+    /// Starts the pending change if a majority of its voters has replied, or fails it if none will.
+    #[inline]
+    pub(super) fn advance_pending_change(&mut self) {
+        let Some(change) = &self.pending_change else { return };
+        let has_quorum = |change: &PendingChange| {
+            check_quorum(change.members.voters, |voter| change.replied.contains(voter))
+        };
+        let is_leader = self.node.role() == Role::Leader;
+        let is_overdue =
+            self.driver.timers.now - change.requested_at >= self.node.features.election_timeout_max;
+        let Some(change) =
+            self.pending_change.take_if(|change| !is_leader || is_overdue || has_quorum(change).is_ok())
+        else {
+            return;
+        };
+        for &request in &change.requests {
+            let result = match is_leader {
+                true => has_quorum(&change).and_then(|()| self.start_change(change.members, request)),
+                // Nothing has been appended, so the request can be retried elsewhere.
+                false => Err(Error::NotLeader { hint: self.node.leader_hint() }),
+            };
+            self.driver.outputs.extend(result.err().map(|error| Output::Failed { request, error }));
+        }
+    }
+}
+
+fn configuration(
+    voters: impl IntoIterator<Item = NodeId>,
+    learners: impl IntoIterator<Item = NodeId>,
+) -> Members {
+    Members {
+        voters: NodeSet::from_iter(voters),
+        learners: NodeSet::from_iter(learners),
+        ..Members::default()
+    }
+}

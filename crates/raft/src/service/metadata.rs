@@ -1,0 +1,186 @@
+//! What a member stores besides Raft's own state, and its encoding for [`Update::metadata`].
+//!
+//! The encoding is a sequence of little-endian 64-bit words: the format, the fields in the order of their
+//! declaration, and a checksum. An optional value is preceded by 0 or 1, and a list by its length.
+//!
+//! [`Update::metadata`]: crate::service::Update::metadata
+
+use alloc::format;
+use alloc::vec::Vec;
+
+use crate::service::checksum::Checksum;
+use crate::service::cluster_id::ClusterId;
+use crate::service::error::Error;
+use crate::service::snapshot_files::SnapshotFile;
+use crate::service::version::{Run, StorageVersion};
+use crate::types::{Index, NodeId};
+
+const FORMAT: u64 = 1;
+const WORD_BYTES: usize = size_of::<u64>();
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Metadata {
+    /// `None` in a cluster that was started without an identity.
+    pub(super) cluster: Option<ClusterId>,
+    pub(super) version: StorageVersion,
+    /// The last index of the leader's log when it admitted this node.
+    pub(super) admission_index: Index,
+    /// The peer that has shown this storage to be outdated. No node starts from it again.
+    pub(super) outdated_by: Option<NodeId>,
+    /// The last index of the stored snapshot, by which a storage is noticed that keeps only part of an update.
+    pub(super) snapshot_index: Index,
+    /// The file with the data of the stored snapshot.
+    pub(super) snapshot_file: Option<SnapshotFile>,
+    /// The latest version seen of each other node, including removed ones.
+    pub(super) peers: Vec<(NodeId, StorageVersion)>,
+}
+
+impl Metadata {
+    /// Replaces the content of `bytes` with the encoding.
+    pub(super) fn encode(&self, bytes: &mut Vec<u8>) {
+        bytes.clear();
+        let mut encoder = Encoder { bytes, checksum: Checksum::default() };
+        encoder.words([FORMAT]);
+        encoder.optional(self.cluster.map(|cluster| [cluster.0]));
+        encoder.version(&self.version);
+        encoder.words([self.admission_index]);
+        encoder.optional(self.outdated_by.map(|node| [node.0.into()]));
+        encoder.words([self.snapshot_index]);
+        encoder.optional(self.snapshot_file.map(|file| [file.number, file.length, file.checksum.0]));
+        encoder.words([self.peers.len() as u64]);
+        for (peer, version) in &self.peers {
+            encoder.words([peer.0.into()]);
+            encoder.version(version);
+        }
+        encoder.words([encoder.checksum.0]);
+    }
+
+    /// Returns `None` for a storage without metadata.
+    pub(super) fn decode(bytes: &[u8]) -> Result<Option<Self>, Error> {
+        if bytes.is_empty() {
+            return Ok(None);
+        }
+        let mut decoder = Decoder { bytes, checksum: Checksum::default() };
+        match decoder.word().filter(|format| *format == FORMAT).and_then(|_| decoder.metadata()) {
+            Some(metadata) => Ok(Some(metadata)),
+            None => Err(Error::Corrupt(format!(
+                "the metadata differs from what was written, or its format is later than {FORMAT}"
+            ))),
+        }
+    }
+}
+
+struct Encoder<'a> {
+    bytes: &'a mut Vec<u8>,
+    checksum: Checksum,
+}
+
+impl Encoder<'_> {
+    fn words<const N: usize>(&mut self, words: [u64; N]) {
+        self.checksum = words.into_iter().fold(self.checksum, Checksum::and_word);
+        self.bytes.extend_from_slice(words.map(u64::to_le_bytes).as_flattened());
+    }
+
+    fn optional<const N: usize>(&mut self, words: Option<[u64; N]>) {
+        self.words([words.is_some().into()]);
+        words.into_iter().for_each(|words| self.words(words));
+    }
+
+    fn version(&mut self, version: &StorageVersion) {
+        self.words([version.admission.0, version.admission.1, version.write_count]);
+        version.runs.iter().for_each(|run| self.words([run.id, run.first_write]));
+    }
+}
+
+/// Each method returns `None` if the bytes are invalid.
+struct Decoder<'a> {
+    bytes: &'a [u8],
+    checksum: Checksum,
+}
+
+impl Decoder<'_> {
+    fn metadata(&mut self) -> Option<Metadata> {
+        let metadata = Metadata {
+            cluster: self.optional(|decoder| decoder.word().map(ClusterId))?,
+            version: self.version()?,
+            admission_index: self.word()?,
+            outdated_by: self.optional(Self::node)?,
+            snapshot_index: self.word()?,
+            snapshot_file: self.optional(Self::snapshot_file)?,
+            peers: (0..self.word()?).map(|_| self.node().zip(self.version())).collect::<Option<_>>()?,
+        };
+        let checksum = self.checksum.0;
+        (self.word()? == checksum && self.bytes.is_empty()).then_some(metadata)
+    }
+
+    fn word(&mut self) -> Option<u64> {
+        let (word, rest) = self.bytes.split_first_chunk::<WORD_BYTES>()?;
+        let word = u64::from_le_bytes(*word);
+        (self.bytes, self.checksum) = (rest, self.checksum.and_word(word));
+        Some(word)
+    }
+
+    fn optional<T>(&mut self, decode: impl FnOnce(&mut Self) -> Option<T>) -> Option<Option<T>> {
+        if self.word()? == 0 { Some(None) } else { decode(self).map(Some) }
+    }
+
+    fn node(&mut self) -> Option<NodeId> {
+        self.word()?.try_into().ok().map(NodeId)
+    }
+
+    fn snapshot_file(&mut self) -> Option<SnapshotFile> {
+        Some(SnapshotFile { number: self.word()?, length: self.word()?, checksum: Checksum(self.word()?) })
+    }
+
+    fn version(&mut self) -> Option<StorageVersion> {
+        let (admission, write_count) = ((self.word()?, self.word()?), self.word()?);
+        let mut version = StorageVersion { admission, write_count, ..StorageVersion::default() };
+        for run in &mut version.runs {
+            *run = Run { id: self.word()?, first_write: self.word()? };
+        }
+        Some(version)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn example() -> (Metadata, Vec<u8>) {
+        let mut version = StorageVersion { admission: (3, 4), ..StorageVersion::default() };
+        version.advance(9);
+        let metadata = Metadata {
+            cluster: Some(ClusterId(2)),
+            version,
+            admission_index: 5,
+            outdated_by: Some(NodeId(6)),
+            snapshot_index: 12,
+            snapshot_file: Some(SnapshotFile { number: 7, length: 8, checksum: Checksum(10) }),
+            peers: alloc::vec![(NodeId(11), version)],
+        };
+        let mut bytes = Vec::new();
+        metadata.encode(&mut bytes);
+        (metadata, bytes)
+    }
+
+    #[test]
+    fn format_1_is_stable() {
+        let version = [3, 4, 1, 9, 1, 0, 0, 0, 0, 0, 0];
+        let mut words = [&[1, 1, 2][..], &version, &[5, 1, 6, 12, 1, 7, 8, 10, 1, 11], &version].concat();
+        words.push(words.iter().copied().fold(Checksum::default(), Checksum::and_word).0);
+        let (metadata, bytes) = example();
+        assert_eq!(bytes, Vec::from_iter(words.into_iter().flat_map(u64::to_le_bytes)));
+        assert_eq!(Metadata::decode(&bytes).unwrap(), Some(metadata));
+    }
+
+    #[test]
+    fn any_flipped_bit_or_missing_end_is_refused() {
+        let (_, bytes) = example();
+        for bit in 0..8 * bytes.len() {
+            let mut damaged = bytes.clone();
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            assert!(Metadata::decode(&damaged).is_err(), "bit {bit}");
+        }
+        assert!((1..bytes.len()).all(|length| Metadata::decode(&bytes[..length]).is_err()));
+    }
+}

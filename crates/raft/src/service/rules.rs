@@ -1,0 +1,38 @@
+//! The service's safety decisions, as a table, so that Whitewater can plant bugs in them. Not part of the stable API.
+
+use core::fmt;
+
+use crate::members::Members;
+use crate::types::{Index, NodeId, Term};
+
+/// The decisions that protect a cluster from lost storage. Copy [`ServiceRules::CORRECT`] and replace a field.
+#[derive(Clone, Copy)]
+#[non_exhaustive]
+pub struct ServiceRules {
+    /// Returns true if a leader with this committed configuration admits a node whose storage is empty.
+    pub admits: fn(&Members, NodeId) -> bool,
+    /// Returns true if a node may vote for a log that ends at the first position, given the position at which the
+    /// leader's log ended when the node was admitted.
+    pub may_vote_for: fn((Term, Index), (Term, Index)) -> bool,
+    /// Returns true if a storage with the first number of writes contains the write with the second number.
+    /// The flag says whether the same run of the process made that write in both.
+    pub contains_write: fn(u64, u64, bool) -> bool,
+}
+
+impl ServiceRules {
+    /// The rules without a planted bug.
+    pub const CORRECT: Self = Self {
+        // A learner has made no promise that the cluster relies on.
+        admits: |members, node| members.learners.contains(node),
+        // An earlier node with this ID may have acknowledged any entry of that log (§5.4.1).
+        may_vote_for: |candidate_log, log_at_admission| candidate_log >= log_at_admission,
+        // A node that restarts from a backup reuses the numbers of the lost writes.
+        contains_write: |write_count, write, is_same_run| write <= write_count && is_same_run,
+    };
+}
+
+impl fmt::Debug for ServiceRules {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ServiceRules").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,214 @@
+//! Starts a node from its storage.
+
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use crate::features::Features;
+use crate::members::Members;
+use crate::node::Node;
+use crate::rules::Rules;
+use crate::service::builder::Builder;
+use crate::service::cluster_id::{ClusterId, ClusterName};
+use crate::service::driver::{Driver, Timers, mix};
+use crate::service::error::Error;
+use crate::service::identity::Identity;
+use crate::service::metadata::Metadata;
+use crate::service::persistence::Persistence;
+use crate::service::snapshot_files::SnapshotFile;
+use crate::service::snapshots::{NO_FILES, SnapshotStore, StoredSnapshot};
+use crate::service::state_machine::StateMachine;
+use crate::service::storage::{LogEntry, Payload, Saved, SavedSnapshot, Storage, Update};
+use crate::service::stream::SnapshotReader;
+use crate::service::{Raft, to_nanos};
+use crate::types::{Config, HardState, Index, Stored};
+
+/// The shift that moves the node ID into the top byte of the random seed, so that nodes with the same
+/// seed draw different election timeouts.
+const SEED_ID_SHIFT: u32 = u64::BITS - u8::BITS;
+
+impl Builder {
+    /// Loads the storage, restores its snapshot into `state_machine`, which must be empty, and starts as a follower.
+    ///
+    /// # Errors
+    ///
+    /// If a setting is [invalid](Error::Invalid), or the stored state cannot be loaded or is not this node's.
+    pub fn start<M: StateMachine, S: Storage<M::Command>>(
+        self,
+        now: Duration,
+        storage: S,
+        state_machine: M,
+    ) -> Result<Raft<M, S>, Error> {
+        self.validate().map_err(Error::Invalid)?;
+        let (now, features) = (to_nanos(now)?, self.features()?);
+        let mut persistence = Persistence::new(storage, None);
+        let Saved { hard_state, snapshot, entries, .. } = self.load(&mut persistence)?;
+        let file = persistence.identity.as_ref().and_then(|identity| identity.metadata.snapshot_file);
+        file.map_or(Ok(()), |file| verify_file(&persistence.storage, file))?;
+        let snapshot = StoredSnapshot::new(snapshot.unwrap_or_default(), file);
+        let (snapshot_id, members) = (snapshot.id, snapshot.saved.members);
+        // Skip the entries that the snapshot covers, because a storage is not required to delete them.
+        let entries = entries.into_iter().filter(|(index, _)| *index > snapshot_id.last_index);
+        let stored =
+            Stored { hard_state, snapshot: snapshot_id, entries: entries.map(|(_, entry)| entry).collect() };
+        // Only a member has the metadata that says which file holds its snapshot.
+        let files = self.random.and_then(|_| persistence.storage.snapshot_files());
+        let chunk_bytes = self.max_message_bytes.min(self.snapshot_chunk_bytes as u64) as usize;
+        let snapshots = SnapshotStore::new(chunk_bytes, files, snapshot);
+        let seed = self.seed ^ u64::from(self.id.0) << SEED_ID_SHIFT;
+        let timers = Timers::new(now, to_nanos(self.heartbeat_interval)?, &features, seed);
+        let mut driver = Driver::new(&self, persistence, state_machine, timers, snapshots, &stored);
+        let node = self.start_node(features, members, stored, &mut driver);
+        driver.take_fatal_error()?;
+        Ok(Raft::new(self, node, driver))
+    }
+
+    /// Makes a member's storage that of a new cluster, with this node as its only voter, and returns the new ID.
+    /// Then start the node as usual, and add the others with empty storages.
+    ///
+    /// This is the last resort after a quorum is lost for good, and the way to restore a backup. **Acknowledged
+    /// commands that this storage lacks are lost**, and its uncommitted ones take effect. Stop all nodes first, and
+    /// choose the one with the latest log.
+    ///
+    /// # Errors
+    ///
+    /// If this is not a [member](Builder::member), or the storage is empty, cannot be loaded, or fails.
+    pub fn force_new_cluster<C>(self, mut storage: impl Storage<C>) -> Result<ClusterId, Error> {
+        let invalid = |reason: &str| Error::Invalid(reason.into());
+        let random = self.random.ok_or_else(|| invalid("force_new_cluster needs `Builder::member`"))?;
+        let (saved, metadata) = self.read(&mut storage)?;
+        let snapshot = saved.snapshot.as_ref().filter(|_| has_state(&saved));
+        let snapshot =
+            snapshot.ok_or_else(|| invalid("the storage is empty; choose a node that has a log"))?;
+        let last_index = saved.entries.last().map_or(0, |(index, _)| *index).max(snapshot.last_index);
+        let (snapshot_index, snapshot_file) =
+            (snapshot.last_index, metadata.and_then(|metadata| metadata.snapshot_file));
+        snapshot_file.map_or(Ok(()), |file| verify_file(&storage, file))?;
+        let term = saved.hard_state.current_term + 1;
+        drop(saved);
+        // The new ID keeps the old cluster's nodes out, if any of them return.
+        let cluster = ClusterId(mix(random));
+        let metadata =
+            Metadata { cluster: Some(cluster), snapshot_index, snapshot_file, ..Metadata::default() };
+        let mut persistence = Persistence::new(storage, Some(Identity::new(metadata, random, self.rules)));
+        let entries = [LogEntry { term, command: Some(Payload::Members(Box::new(Members::of(&[self.id])))) }];
+        let update = Update::new().with_hard_state(HardState { current_term: term, voted_for: None });
+        persistence.write(update.with_entries(last_index + 1, &entries), None)?;
+        persistence.sync()?;
+        persistence.reload().map(|_| cluster)
+    }
+
+    fn features(&self) -> Result<Features, Error> {
+        Ok(Features {
+            pre_vote: self.pre_vote,
+            check_quorum: true,
+            members: true,
+            lease_drift: self.lease_drift,
+            max_in_flight: self.entries_in_flight,
+            election_timeout_min: to_nanos(*self.election_timeout.start())?,
+            election_timeout_max: to_nanos(*self.election_timeout.end())?,
+            ..Features::default()
+        })
+    }
+
+    pub(super) fn start_node<M: StateMachine, S: Storage<M::Command>>(
+        &self,
+        features: Features,
+        members: Members,
+        stored: Stored<Payload<M::Command>>,
+        driver: &mut Driver<M, S>,
+    ) -> Node<Payload<M::Command>> {
+        let config = Config {
+            id: self.id,
+            voters: members.voters.iter().collect(),
+            entries_per_append: self.entries_per_message,
+            // With files, the service schedules snapshots itself, because the node would block for them.
+            snapshot_every: if driver.snapshots.has_files() { u64::MAX } else { self.snapshot_every },
+        };
+        // After a restart, a node honours the lease that it may have granted, even if it uses no leases itself.
+        let is_restart = stored.hard_state.current_term > 0;
+        let rules = if is_restart { Rules { heard_before: |_| true, ..Rules::PAPER } } else { Rules::PAPER };
+        Node::start_with(features, driver.timers.now, config, rules, stored, driver)
+    }
+
+    /// Loads the stored state, and checks that it is complete and consistent.
+    fn read<C>(&self, storage: &mut impl Storage<C>) -> Result<(Saved<C>, Option<Metadata>), Error> {
+        let saved = storage.load().map_err(Error::Storage)?;
+        saved.validate(self.id)?;
+        match (Metadata::decode(&saved.metadata)?, snapshot_index(&saved)) {
+            (Some(Metadata { snapshot_index: expected, .. }), stored) if expected != stored => {
+                Err(Error::Corrupt(format!(
+                    "the snapshot ends at index {stored}, but the metadata says {expected}; write each update atomically"
+                )))
+            }
+            (metadata, _) => Ok((saved, metadata)),
+        }
+    }
+
+    /// Loads the stored state, makes it durable, and gives a member that has any state its identity.
+    fn load<C>(&self, persistence: &mut Persistence<impl Storage<C>>) -> Result<Saved<C>, Error> {
+        let (mut saved, metadata) = self.read(&mut persistence.storage)?;
+        metadata.as_ref().map_or(Ok(()), |metadata| self.check_owner(metadata))?;
+        // Persist the initial voters as a snapshot at index 0, so that later starts ignore the voters passed to the
+        // builder. A member writes nothing until it has a cluster.
+        if saved.snapshot.is_none() && self.random.is_none() {
+            let members = Members::of(self.voters.as_deref().unwrap_or_default());
+            let snapshot = saved.snapshot.insert(SavedSnapshot::new(self.id, (0, 0), members, Vec::new()));
+            persistence.storage.write(Update::new().with_snapshot(snapshot)).map_err(Error::Storage)?;
+        }
+        // A killed process's writes may be readable from the page cache without being durable.
+        persistence.storage.sync().map_err(Error::Storage)?;
+        let Some(random) = self.random.filter(|_| has_state(&saved)) else { return Ok(saved) };
+        let is_up_to_date =
+            metadata.as_ref().is_some_and(|metadata| metadata.cluster.is_some() || self.cluster.is_none());
+        let metadata =
+            metadata.unwrap_or(Metadata { snapshot_index: snapshot_index(&saved), ..Metadata::default() });
+        let metadata = Metadata { cluster: metadata.cluster.or(self.cluster), ..metadata };
+        persistence.identity = Some(Identity::new(metadata, random, self.rules));
+        if is_up_to_date {
+            return Ok(saved);
+        }
+        // The storage is from `Builder::new` or `Builder::joining`, or its cluster has just been given an ID.
+        drop(saved);
+        persistence.write(Update::new(), None)?;
+        persistence.sync()?;
+        persistence.reload()
+    }
+
+    /// Returns an error if this node must not start from a storage with this metadata.
+    fn check_owner(&self, metadata: &Metadata) -> Result<(), Error> {
+        let owner = ClusterName(metadata.cluster);
+        match (metadata.outdated_by, metadata.cluster.zip(self.cluster)) {
+            _ if self.random.is_none() => Err(Error::Invalid(format!(
+                "the storage is that of a member of {owner}; use `Builder::member`"
+            ))),
+            (_, Some((stored, expected))) if stored != expected => Err(Error::WrongStorage(format!(
+                "the storage belongs to {owner}, but this node is configured for cluster {expected}"
+            ))),
+            // The peer that knew may be down now, so the earlier verdict stands.
+            (Some(reported_by), _) => Err(Error::OutdatedStorage { reported_by }),
+            (None, _) => Ok(()),
+        }
+    }
+}
+
+fn snapshot_index<C>(saved: &Saved<C>) -> Index {
+    saved.snapshot.as_ref().map_or(0, |snapshot| snapshot.last_index)
+}
+
+/// Returns false for a storage that has never been part of a cluster.
+fn has_state<C>(saved: &Saved<C>) -> bool {
+    let has_voters = saved.snapshot.as_ref().is_some_and(|snapshot| !snapshot.members.voters.is_empty());
+    has_voters || !saved.entries.is_empty() || !saved.metadata.is_empty()
+}
+
+/// Checks a snapshot file before the state machine reads it, because damaged data could make that panic.
+fn verify_file<C>(storage: &impl Storage<C>, file: SnapshotFile) -> Result<(), Error> {
+    let mut files = storage.snapshot_files().ok_or_else(|| Error::Storage(NO_FILES.into()))?;
+    match SnapshotReader::of_file(&mut *files, file).into_checksum().map_err(Error::Storage)? == file.checksum
+    {
+        true => Ok(()),
+        false => Err(Error::Corrupt(format!("snapshot file {} differs from what was written", file.number))),
+    }
+}

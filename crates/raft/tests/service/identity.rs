@@ -1,0 +1,271 @@
+//! Bootstrapping, other clusters, and lost or outdated storage.
+
+use std::time::Duration;
+
+use whitewater_raft::service::rules::ServiceRules;
+use whitewater_raft::service::{Builder, ClusterId, Error, Event, NodeId, Raft};
+
+use crate::cluster::{Bytes, Cluster, Disk, HEARTBEAT, ids};
+
+fn other_cluster() -> Cluster {
+    let mut cluster = Cluster::empty(|builder| builder);
+    cluster.last_random = 1_000;
+    cluster.found()
+}
+
+#[test]
+fn empty_nodes_never_found_a_cluster_by_themselves() {
+    let mut cluster = Cluster::empty(|builder| builder);
+    (0..3).for_each(|id| cluster.start(id, Disk::default()));
+    cluster.run_for_seconds(30);
+    assert!(cluster.sent.is_empty() && cluster.leaders().is_empty() && cluster.node(0).status().is_empty);
+}
+
+#[test]
+fn bootstrap_is_refused_if_the_node_knows_of_a_cluster() {
+    let mut cluster = Cluster::new(|builder| builder);
+    let error = cluster.call(1, Raft::bootstrap).unwrap_err().to_string();
+    assert_eq!(error, format!("n2 already belongs to cluster {}", cluster.node(0).cluster().unwrap()));
+
+    cluster.stop(0);
+    cluster.start(1, Disk::default());
+    cluster.run_for_seconds(3);
+    assert!(cluster.call(1, Raft::bootstrap).unwrap_err().to_string().contains("add n2 to it instead"));
+
+    cluster.configure = |builder| builder.cluster(ClusterId::from(7));
+    cluster.start(3, Disk::default());
+    assert!(cluster.call(3, Raft::bootstrap).is_err());
+}
+
+#[test]
+fn empty_voter_stops_and_can_be_removed_and_added_again() {
+    let mut cluster = Cluster::new(|builder| builder);
+    cluster.write(0, b"a").unwrap();
+    cluster.start(1, Disk::default());
+    cluster.run_for(2 * HEARTBEAT);
+    assert!(matches!(cluster.stopped[&1], Error::EmptyStorage { reported_by: NodeId(0) }));
+    assert!(cluster.events.contains(&(0, Event::PeerLostState(NodeId(1)))));
+
+    cluster.change(0, &[0, 2], &[]).unwrap();
+    cluster.restart(1);
+    cluster.change(0, &[0, 2], &[1]).unwrap();
+    cluster.change(0, &[0, 1, 2], &[]).unwrap();
+    assert_eq!(cluster.node(1).state_machine().0, b"a");
+}
+
+#[test]
+fn empty_voter_does_not_elect_a_node_that_lacks_a_write() {
+    let mut cluster = Cluster::new(|builder| builder);
+    cluster.cut(2, &[0]);
+    cluster.write(0, b"a").unwrap();
+    cluster.stop(0);
+    cluster.start(1, Disk::default());
+    cluster.run_for_seconds(10);
+    assert!(cluster.leaders().is_empty());
+    assert!(matches!(cluster.stopped[&1], Error::EmptyStorage { reported_by: NodeId(2) }));
+}
+
+#[test]
+fn empty_learner_is_admitted_again() {
+    let mut cluster = Cluster::new(|builder| builder);
+    cluster.change(0, &[0, 1], &[2]).unwrap();
+    cluster.write(0, b"a").unwrap();
+    cluster.start(2, Disk::default());
+    cluster.run_for_seconds(1);
+    assert_eq!(cluster.node(2).state_machine().0, b"a");
+}
+
+#[test]
+fn outdated_candidate_does_not_stop_a_node_that_was_removed_properly() {
+    let mut cluster = Cluster::new(|builder| builder);
+    cluster.start(3, Disk::default());
+    cluster.change(0, &[0, 1, 2], &[3]).unwrap();
+    cluster.change(0, &[0, 1, 2, 3], &[]).unwrap();
+    cluster.cut(2, &[0, 3]);
+    cluster.change(0, &[0, 2, 3], &[]).unwrap();
+    cluster.start(1, Disk::default());
+    cluster.run_for_seconds(30);
+    assert!(
+        cluster.stopped.is_empty() && cluster.sent.iter().rev().take(200).any(|sent| sent.to() == NodeId(1))
+    );
+}
+
+/// Replaces nodes 0 and 1 while node 2 is cut off, and returns the leaders once only those three can talk.
+fn leaders_among_readmitted_nodes(configure: fn(Builder) -> Builder) -> Vec<u8> {
+    let mut cluster = Cluster::new(configure);
+    cluster.start(3, Disk::default());
+    cluster.cut(2, &[0, 1, 3]);
+    cluster.change(0, &[0, 1, 2], &[3]).unwrap();
+    cluster.change(0, &[3], &[]).unwrap();
+    cluster.run_for_seconds(5);
+    // Node 2 uses up terms, so that the others cannot ignore it for its term.
+    cluster.run_for_seconds(20);
+    cluster.start(0, Disk::default());
+    cluster.cut(3, &[0]);
+    cluster.change(3, &[3], &[0]).unwrap();
+    // Let node 0 be admitted, but receive no entry.
+    for _ in 0..3 {
+        cluster.deliver(cluster.sent.iter().rfind(|sent| sent.to() == NodeId(0)).unwrap().clone());
+        cluster.call(0, |_, _| ());
+        let request = cluster.sent.iter().rfind(|sent| sent.from() == NodeId(0)).unwrap().clone();
+        if cluster.node(0).status().is_empty {
+            cluster.deliver(request);
+            cluster.call(3, |_, _| ());
+        } else {
+            break;
+        }
+    }
+    assert_eq!((cluster.node(0).status().is_empty, cluster.node(0).status().last_index), (false, 0));
+    cluster.heal();
+    cluster.cut(3, &[0, 1, 2]);
+    cluster.stop(1);
+    cluster.run_for_seconds(10);
+    cluster.leaders()
+}
+
+#[test]
+fn readmitted_node_does_not_vote_in_its_predecessors_configuration() {
+    assert_eq!(leaders_among_readmitted_nodes(|builder| builder.pre_vote(false)), [3]);
+    let with_planted_bug = |builder: Builder| {
+        let mut rules = ServiceRules::CORRECT;
+        rules.may_vote_for = |_, _| true;
+        builder.pre_vote(false).rules(rules)
+    };
+    assert_eq!(leaders_among_readmitted_nodes(with_planted_bug), [2, 3]);
+}
+
+#[test]
+fn delayed_messages_stop_no_node() {
+    let mut cluster = Cluster::new(|builder| builder);
+    cluster.change(0, &[0, 2], &[]).unwrap();
+    cluster.start(1, Disk::default());
+    cluster.change(0, &[0, 2], &[1]).unwrap();
+    cluster.change(0, &[0, 1, 2], &[]).unwrap();
+    for _ in 0..6 {
+        cluster.restart(2);
+        cluster.write(0, b"a").unwrap();
+    }
+    cluster.sent.clone().into_iter().rev().for_each(|envelope| cluster.deliver(envelope));
+    cluster.write(0, b"b").unwrap();
+    assert!(cluster.stopped.is_empty(), "{:?}", cluster.stopped);
+    assert_eq!(cluster.node(1).state_machine().0, b"aaaaaab");
+}
+
+#[test]
+fn backup_stops_for_good_even_after_it_has_written_more_than_it_lost() {
+    let mut cluster = Cluster::new(|builder| builder.pre_vote(false));
+    let backup = cluster.disks[&1].backup();
+    cluster.write(0, b"a").unwrap();
+    cluster.cut(1, &[0, 2]);
+    for _ in 0..3 {
+        cluster.start(1, backup.clone());
+        cluster.run_for_seconds(10);
+    }
+    cluster.heal();
+    cluster.run_for_seconds(1);
+    assert!(matches!(cluster.stopped[&1], Error::OutdatedStorage { .. }));
+    assert_eq!(cluster.leaders(), [0]);
+    assert!(matches!(cluster.try_start(1, backup), Err(Error::OutdatedStorage { .. })));
+}
+
+#[test]
+fn follower_recognises_a_backup_after_all_nodes_have_restarted() {
+    let mut cluster = Cluster::new(|builder| builder);
+    let backup = cluster.disks[&1].backup();
+    cluster.write(0, b"a").unwrap();
+    cluster.run_for_seconds(3);
+    cluster.stop(0);
+    cluster.restart(2);
+    cluster.start(1, backup);
+    cluster.run_for_seconds(5);
+    assert!(matches!(cluster.stopped[&1], Error::OutdatedStorage { reported_by: NodeId(2) }));
+}
+
+#[test]
+fn idle_cluster_stops_writing() {
+    let mut cluster = Cluster::new(|builder| builder);
+    let sync_counts = |cluster: &Cluster| [0, 1, 2].map(|id| cluster.disks[&id].content().sync_count);
+    cluster.run_for_seconds(5);
+    let counts = sync_counts(&cluster);
+    cluster.run_for_seconds(30);
+    assert_eq!(sync_counts(&cluster), counts);
+}
+
+#[test]
+fn messages_of_another_cluster_change_nothing() {
+    let (mut cluster, mut other) = (Cluster::new(|builder| builder), other_cluster());
+    other.write(0, b"foreign").unwrap();
+    let foreign = other.sent.iter().rfind(|sent| sent.to() == NodeId(1)).unwrap();
+    for _ in 0..10 {
+        let result = cluster.call(1, |node, now| node.receive(now, foreign.clone()));
+        assert!(matches!(result, Err(Error::WrongCluster { from: NodeId(0) })));
+        cluster.run_for_seconds(1);
+    }
+    assert!(cluster.stopped.is_empty() && cluster.node(1).state_machine().0.is_empty());
+}
+
+#[test]
+fn storage_of_another_cluster_stops_the_node() {
+    let (mut cluster, foreign_disk) = (Cluster::new(|builder| builder), other_cluster().disks[&1].clone());
+    cluster.start(1, foreign_disk.clone());
+    cluster.run_for_seconds(5);
+    assert!(matches!(cluster.stopped[&1], Error::WrongStorage(_)) && cluster.stopped.len() == 1);
+
+    let builder = Builder::member(NodeId(1), 0).cluster(cluster.node(0).cluster().unwrap());
+    assert!(matches!(
+        builder.start(Duration::ZERO, foreign_disk, Bytes::default()),
+        Err(Error::WrongStorage(_))
+    ));
+}
+
+#[test]
+fn storage_that_drops_metadata_is_refused() {
+    let (mut cluster, disk) = (Cluster::empty(|builder| builder), Disk::default());
+    disk.content().drops_metadata = true;
+    cluster.start(0, disk.clone());
+    let expected = "the storage failed: `load` must return the last `Update::metadata` as `Saved::metadata`";
+    assert_eq!(cluster.call(0, Raft::bootstrap).unwrap_err().to_string(), expected);
+    assert_eq!(cluster.try_start(0, disk).unwrap_err().to_string(), expected);
+}
+
+#[test]
+fn cluster_without_identity_is_upgraded_and_named_node_by_node() {
+    let mut cluster = Cluster::empty(|builder| builder);
+    let start_without_identity =
+        |id, disk| Builder::new(NodeId(id), ids(&[0, 1, 2])).start(Duration::ZERO, disk, Bytes::default());
+    for id in 0..3 {
+        cluster.start(id, start_without_identity(id, Disk::default()).unwrap().into_storage());
+    }
+    cluster.run_for_seconds(5);
+    cluster.write(cluster.leaders()[0], b"a").unwrap();
+    cluster.configure = |builder| builder.cluster(ClusterId::from(7));
+    for id in 0..2 {
+        cluster.restart(id);
+        cluster.run_for_seconds(10);
+    }
+    cluster.restart(2);
+    cluster.write(cluster.leaders()[0], b"b").unwrap();
+    assert!(cluster.stopped.is_empty() && cluster.node(2).state_machine().0 == b"ab");
+    let error = start_without_identity(0, cluster.disks[&0].backup()).unwrap_err().to_string();
+    assert_eq!(error, "the storage is that of a member of cluster 0000000000000007; use `Builder::member`");
+}
+
+#[test]
+fn forced_cluster_keeps_the_state_and_shuts_out_the_old_nodes() {
+    let mut cluster = Cluster::new(|builder| builder.snapshot_every(4));
+    b"abcde".iter().for_each(|byte| cluster.write(0, &[*byte]).unwrap());
+    (0..3).for_each(|id| cluster.stop(id));
+    assert!(Builder::member(NodeId(1), 99).force_new_cluster(Disk::default()).is_err());
+    let new_id = Builder::member(NodeId(1), 99).force_new_cluster(cluster.disks[&1].clone()).unwrap();
+    (1..3).for_each(|id| cluster.restart(id));
+    cluster.run_for_seconds(5);
+    cluster.change(1, &[1], &[2]).unwrap();
+    cluster.run_for_seconds(5);
+    assert!(matches!(cluster.stopped[&2], Error::WrongStorage(_)));
+    cluster.start(2, Disk::default());
+    cluster.run_for_seconds(1);
+    assert_eq!(
+        (cluster.node(2).cluster(), &cluster.node(2).state_machine().0[..]),
+        (Some(new_id), &b"abcde"[..])
+    );
+}

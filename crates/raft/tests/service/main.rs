@@ -1,0 +1,11 @@
+//! Tests the `service` API in schedules that are chosen by hand. The simulator tests it in random ones.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests")]
+
+mod cluster;
+mod identity;
+mod limits;
+mod membership;
+mod sessions;
+mod snapshot_files;
+mod without_identity;
