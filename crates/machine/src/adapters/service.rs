@@ -7,7 +7,7 @@ use crate::random::Random;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::{self, Debug};
-use whitewater_raft::service::StateMachine;
+use whitewater_raft::service::{SnapshotReader, StateMachine};
 
 type CommandOf<S> = <<S as ServiceSpec>::StateMachine as StateMachine>::Command;
 
@@ -59,11 +59,18 @@ pub trait ServiceSpec {
 }
 
 /// The [`Machine`] for a [`ServiceSpec`].
-pub struct Service<S: ServiceSpec>(S::StateMachine);
+///
+/// A node may read a snapshot with either restore method, whichever method wrote it. So the adapter alternates
+/// between [`StateMachine::snapshot`] and [`StateMachine::freeze`], and likewise for restores.
+pub struct Service<S: ServiceSpec> {
+    machine: S::StateMachine,
+    /// The index of the last applied command. It chooses the methods, so that a run is reproducible.
+    last_index: u64,
+}
 
 impl<S: ServiceSpec> Debug for Service<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        S::state(&self.0).fmt(f)
+        S::state(&self.machine).fmt(f)
     }
 }
 
@@ -75,11 +82,11 @@ impl<S: ServiceSpec> Machine for Service<S> {
     }
 
     fn start(env: &Env) -> Self {
-        Self(S::start(env))
+        Self { machine: S::start(env), last_index: 0 }
     }
 
     fn command(&self, random: &mut Random) -> Vec<u8> {
-        S::encode(&S::command(&self.0, random))
+        S::encode(&S::command(&self.machine, random))
             .unwrap_or_else(|error| panic!("cannot encode the command: {error}"))
     }
 
@@ -92,22 +99,35 @@ impl<S: ServiceSpec> Machine for Service<S> {
     fn apply(&mut self, entry: &Entry) -> impl Debug {
         let command =
             S::decode(entry.command()).unwrap_or_else(|error| panic!("cannot decode the command: {error}"));
-        self.0.apply(entry.index(), &command)
+        self.last_index = entry.index();
+        self.machine.apply(entry.index(), &command)
     }
 
     fn snapshot(&mut self) -> Snapshot {
-        self.0.snapshot().into()
+        if self.last_index.is_multiple_of(2) {
+            return self.machine.snapshot().into();
+        }
+        let state = self.machine.freeze();
+        Snapshot::later(|| {
+            state.into_bytes().unwrap_or_else(|error| panic!("cannot write the frozen state: {error}"))
+        })
     }
 
     fn restore(&mut self, data: &[u8]) -> Result<(), BoxError> {
-        self.0.restore(data).map_err(|error| error as BoxError)
+        // A new replica has no index, so let the data take part in the choice.
+        let choice = data.iter().fold(self.last_index, |sum, byte| sum.wrapping_add(u64::from(*byte)));
+        let result = match choice.is_multiple_of(2) {
+            true => self.machine.restore(data),
+            false => self.machine.restore_from(&mut SnapshotReader::new(data)),
+        };
+        result.map_err(|error| error as BoxError)
     }
 
     fn state(&self) -> impl Debug {
-        S::state(&self.0)
+        S::state(&self.machine)
     }
 
     fn invariant(&self) -> Result<(), String> {
-        S::invariant(&self.0)
+        S::invariant(&self.machine)
     }
 }
