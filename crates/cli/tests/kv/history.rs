@@ -27,8 +27,7 @@ impl History {
     pub(crate) fn put(&self, client: &mut Client, key: &str, value: &str) -> bool {
         let mut operation =
             json!({"operation": "put", "key": key, "value": value, "invoked_order": self.next_timestamp()});
-        let is_acknowledged =
-            client.call(&Request::Put(Put { key: key.into(), value: value.into() })).is_ok();
+        let is_acknowledged = client.put(Put { key: key.into(), value: value.into() }).is_ok();
         if is_acknowledged {
             operation["answered_order"] = self.next_timestamp().into();
             self.acknowledged_writes.fetch_add(1, Ordering::SeqCst);

@@ -16,6 +16,7 @@ mod cluster;
 mod history;
 #[path = "../../../raft/examples/kv/main.rs"]
 mod kv;
+mod operations;
 
 use std::io::{Read, Write};
 use std::process::ExitCode;
@@ -23,32 +24,34 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use whitewater_raft::service::{BoxError, Saved, Storage, Update};
+use whitewater_raft::service::{BoxError, Payload, Saved, Storage, Update};
 
 use crate::cluster::{Cluster, STORAGE_ENV};
 use crate::history::History;
 use crate::kv::client::Client;
 use crate::kv::disk::Disk;
-use crate::kv::store::Put;
+use crate::kv::store::Command;
 use crate::kv::wire::{self, Request};
 
 const CLIENT_COUNT: usize = 4;
 const WRITES_PER_KILL: u64 = 40;
 const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The example's disk storage with a planted bug: it persists the term and the vote, but discards
-/// log entries.
+/// The example's disk storage with a planted bug: it persists the term, the vote and the configuration, but
+/// loses the commands.
 struct LogDroppingStorage(Disk);
 
-impl Storage<Put> for LogDroppingStorage {
-    fn load(&mut self) -> Result<Saved<Put>, BoxError> {
-        self.0.load()
+impl Storage<Command> for LogDroppingStorage {
+    fn load(&mut self) -> Result<Saved<Command>, BoxError> {
+        let mut saved = self.0.load()?;
+        for (_, entry) in &mut saved.entries {
+            entry.command.take_if(|payload| matches!(payload, Payload::Command(_)));
+        }
+        Ok(saved)
     }
 
-    fn write(&mut self, update: Update<'_, Put>) -> Result<(), BoxError> {
-        let has_entries = update.truncate_from().is_some()
-            || update.snapshot().is_some_and(|snapshot| snapshot.last_index > 0);
-        if has_entries { Ok(()) } else { self.0.write(update) }
+    fn write(&mut self, update: Update<'_, Command>) -> Result<(), BoxError> {
+        self.0.write(update)
     }
 
     fn sync(&mut self) -> Result<(), BoxError> {
@@ -62,10 +65,7 @@ fn retry_until_some<T>(description: &str, mut attempt: impl FnMut() -> Option<T>
         if let Some(result) = attempt() {
             return result;
         }
-        assert!(
-            start.elapsed() < WAIT_TIMEOUT,
-            "gave up waiting for {description}; set KV_LOG=1 to see the nodes' errors"
-        );
+        assert!(start.elapsed() < WAIT_TIMEOUT, "gave up waiting for {description}");
         thread::sleep(Duration::from_millis(2));
     }
 }
@@ -106,8 +106,8 @@ impl Drop for StopOnDrop<'_> {
 /// finally restarts all nodes. Returns the number of acknowledged writes that were lost, and the
 /// exit code of the linearizability check.
 fn kill_under_load(storage_kind: &'static str, kill_count: u32) -> (usize, Option<i32>) {
-    let (mut cluster, history, is_stopped) =
-        (Cluster::start(storage_kind), &History::default(), &AtomicBool::new(false));
+    let (history, is_stopped) = (&History::default(), &AtomicBool::new(false));
+    let mut cluster = Cluster::start(storage_kind);
     let mut admin_client = cluster.client();
     let await_writes = || {
         let target_write_count = history.acknowledged_writes.load(Ordering::SeqCst) + WRITES_PER_KILL;
@@ -173,30 +173,25 @@ fn storage_that_drops_the_log_is_detected() {
 fn new_nodes_can_replace_all_founding_nodes() {
     let (mut cluster, history) = (Cluster::start("disk"), History::default());
     let mut client = cluster.client();
-    let retry_until_ok = |cluster: &Cluster, arguments: &[&str]| {
-        let try_command =
-            || cluster.example_command(arguments).output().ok().filter(|output| output.status.success());
-        String::from_utf8_lossy(&retry_until_some(arguments[0], try_command).stdout).into_owned()
-    };
     // Write enough data that the new node must receive a snapshot, and the snapshot needs two chunks.
     let value = "x".repeat(12_000);
     for key in 0..110 {
         retry_until_some("a write", || history.put(&mut client, &key.to_string(), &value).then_some(()));
     }
     cluster.restart(3);
-    retry_until_ok(&cluster, &["add", "4"]);
+    cluster.retry(&["add", "4"]);
     for node in 0..3 {
-        retry_until_ok(&cluster, &["remove", &(node + 1).to_string()]);
+        cluster.retry(&["remove", &(node + 1).to_string()]);
         cluster.kill(node);
     }
     cluster.restart_all();
-    assert!(retry_until_ok(&cluster, &["status"]).contains("voters {n4}, learners {}"));
-    assert_eq!(retry_until_ok(&cluster, &["get", "0"]).trim(), value);
+    assert!(cluster.retry(&["status"]).contains("voters {n4}, learners {}"));
+    assert_eq!(cluster.retry(&["get", "0"]), value);
 
     let mut stream = wire::connect(client.addresses[3]).expect("n4 is running");
     stream.write_all(&u32::MAX.to_be_bytes()).expect("the connection is open");
     assert_eq!(stream.read(&mut [0]).ok(), Some(0), "an oversized frame must close the connection");
-    retry_until_ok(&cluster, &["put", "key", "value"]);
+    cluster.retry(&["put", "key", "value"]);
 }
 
 fn main() -> ExitCode {
@@ -214,7 +209,7 @@ fn main() -> ExitCode {
     let (flags, filters): (Vec<_>, Vec<_>) =
         std::env::args().skip(1).partition(|argument| argument.starts_with('-'));
     let has_flag = |flag: &str| flags.iter().any(|arg| arg == flag);
-    for (name, test_fn) in tests.into_iter().filter(|_| !has_flag("--ignored")) {
+    for (name, test_fn) in tests.into_iter().chain(operations::TESTS).filter(|_| !has_flag("--ignored")) {
         if has_flag("--list") {
             println!("{name}: test");
         } else if filters.is_empty() || filters.iter().any(|filter| name.contains(filter)) {

@@ -1,44 +1,133 @@
-//! A client that follows redirects to the leader. It never retries a write that may have taken effect.
+//! A client that follows redirects to the leader. It writes in a session, so it can retry whatever the outcome was.
 
 use std::net::SocketAddr;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
+use whitewater_raft::service::{NodeId, Session};
+
+use super::store::Put;
 use super::wire::{self, Frame, Request, Response};
+
+const RETRY_DELAY: Duration = Duration::from_millis(10);
 
 pub(crate) struct Client {
     pub(crate) addresses: Vec<SocketAddr>,
     /// The position in `addresses` of the node to try first. After a successful request, this is the
     /// node that replied.
     pub(crate) next_node: usize,
+    /// The session of the last successful write.
+    session: Option<Session>,
+}
+
+fn exchange(address: SocketAddr, request: &Request) -> io::Result<Response> {
+    let stream = wire::connect(address)?;
+    wire::write(&stream, &Frame::Client(request.clone()))?;
+    wire::read(&stream)
 }
 
 impl Client {
+    pub(crate) fn new(addresses: Vec<SocketAddr>) -> Self {
+        Self { addresses, next_node: 0, session: None }
+    }
+
+    /// Repeats a request until a leader answers it, so it must be safe to repeat.
     pub(crate) fn call(&mut self, request: &Request) -> Result<Option<String>, String> {
-        let (started_at, is_read) = (Instant::now(), matches!(request, Request::Get(_) | Request::Status));
-        let mut last_refusal = None;
-        while started_at.elapsed() < wire::TIMEOUT {
-            let address = self.addresses[self.next_node];
-            let mut leader = None;
-            if let Ok(stream) = wire::connect(address) {
-                match wire::write(&stream, &Frame::Client(request.clone())).and_then(|()| wire::read(&stream))
-                {
-                    Ok(Response::Ok(value)) => return Ok(value),
-                    Ok(Response::Error(reason)) => return Err(reason),
-                    Ok(Response::Retry { leader: leader_hint, reason }) => {
-                        (leader, last_refusal) = (leader_hint, Some(format!("{address}: {reason}")))
+        let mut deadline = Instant::now() + wire::TIMEOUT;
+        let (mut last_refusal, mut may_take_effect) = (None, false);
+        while Instant::now() < deadline {
+            let (address, mut leader) = (self.addresses[self.next_node], None);
+            match exchange(address, request) {
+                Ok(Response::Ok(value)) => return Ok(value),
+                Ok(Response::Error(reason)) => return Err(reason),
+                // A large snapshot takes as long as it takes.
+                Ok(Response::CatchingUp) => {
+                    (deadline, leader) = (Instant::now() + wire::TIMEOUT, Some(self.next_node))
+                }
+                Ok(Response::Retry { leader: hint, reason }) => {
+                    (leader, last_refusal) =
+                        (hint.map(|node| node.0.into()), Some(format!("{address}: {reason}")))
+                }
+                Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {}
+                Ok(Response::OutcomeUnknown(_)) | Err(_) => may_take_effect = true,
+            }
+            self.next_node = leader.unwrap_or(self.next_node + 1) % self.addresses.len();
+            thread::sleep(RETRY_DELAY);
+        }
+        let reason = last_refusal.unwrap_or("no node answers; start them with `kv cluster`".to_owned());
+        let is_read = matches!(request, Request::Get(_) | Request::Status | Request::CommitIndex);
+        let warning = if may_take_effect && !is_read { "; the request may still take effect" } else { "" };
+        Err(format!("gave up after {:?}: {reason}{warning}", wire::TIMEOUT))
+    }
+
+    pub(crate) fn put(&mut self, put: Put) -> Result<(), String> {
+        // After a failure the session may have expired, so the next write starts a new one.
+        let session = match self.session.take() {
+            Some(session) => session.next(),
+            None => {
+                let commit_index = self.call(&Request::CommitIndex)?.and_then(|index| index.parse().ok());
+                Session::new(super::random(), commit_index.ok_or("the leader sent no commit index")?)
+            }
+        };
+        self.call(&Request::PutOnce(session, put))?;
+        self.session = Some(session);
+        Ok(())
+    }
+
+    /// Returns the leader's status. Without a leader, the error has the status of each node.
+    pub(crate) fn status(&mut self) -> Result<String, String> {
+        let describe = |(node, address)| match exchange(address, &Request::LocalStatus) {
+            Ok(Response::Ok(status)) => {
+                status.unwrap_or(format!("{node} is empty, and waits for `kv init` or `kv add`"))
+            }
+            _ => format!("{node} does not answer at {address}"),
+        };
+        self.call(&Request::Status).map(Option::unwrap_or_default).map_err(|_| {
+            format!("there is no leader\n{}", Vec::from_iter(self.nodes().map(describe)).join("\n"))
+        })
+    }
+
+    pub(crate) fn add(&mut self, node: NodeId) -> Result<(), String> {
+        self.call(&Request::AddLearner(node))?;
+        let result = self.call(&Request::Promote(node));
+        result.map(drop).map_err(|error| format!("{node} was added as a learner, but not promoted: {error}"))
+    }
+
+    /// Founds a cluster on the first of `nodes`, and adds the others.
+    pub(crate) fn init(&mut self, nodes: &[NodeId]) -> Result<(), String> {
+        self.check_all_empty(nodes)?;
+        let (founder, others) = nodes.split_first().ok_or("name at least one node")?;
+        match exchange(self.addresses[usize::from(founder.0)], &Request::Bootstrap) {
+            Ok(Response::Ok(_)) => others.iter().try_for_each(|node| self.add(*node)),
+            Ok(Response::Error(reason)) => Err(reason),
+            _ => Err(format!("{founder} did not answer; see `kv status`")),
+        }
+    }
+
+    /// Waits for `nodes` to run, and returns an error if any node at all belongs to a cluster.
+    pub(crate) fn check_all_empty(&self, nodes: &[NodeId]) -> Result<(), String> {
+        let deadline = Instant::now() + wire::TIMEOUT;
+        for (node, address) in self.nodes() {
+            loop {
+                match exchange(address, &Request::LocalStatus) {
+                    Ok(Response::Ok(None)) => break,
+                    Ok(_) => {
+                        return Err(format!(
+                            "{node} already belongs to a cluster; use `kv add` to extend it"
+                        ));
                     }
-                    // A read changes nothing, so it is safe to retry. A write may already have been applied.
-                    Err(_) if is_read => {}
+                    Err(_) if !nodes.contains(&node) => break,
+                    Err(_) if Instant::now() < deadline => thread::sleep(RETRY_DELAY),
                     Err(error) => {
-                        return Err(format!("{address}: {error}; the request may or may not take effect"));
+                        return Err(format!("{node} does not answer at {address} ({error}); start it first"));
                     }
                 }
             }
-            self.next_node = leader.map_or(self.next_node + 1, |node| node.0.into()) % self.addresses.len();
-            thread::sleep(Duration::from_millis(10));
         }
-        let reason = last_refusal.unwrap_or("no node is running; start them with `kv cluster`".to_owned());
-        Err(format!("gave up after {:?}: {reason}", wire::TIMEOUT))
+        Ok(())
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = (NodeId, SocketAddr)> {
+        (0..=u8::MAX).map(NodeId).zip(self.addresses.iter().copied())
     }
 }

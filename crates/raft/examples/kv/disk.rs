@@ -5,13 +5,21 @@ use std::{fs, io};
 
 use postcard::{from_bytes, to_stdvec};
 use redb::backends::FileBackend;
-use redb::{Database, ReadableTable, StorageBackend, TableDefinition, WriteTransaction};
-use whitewater_raft::service::{BoxError, Index, Saved, Storage, Update};
+use redb::{Database, ReadableTable, StorageBackend, Table, TableDefinition, WriteTransaction};
+use whitewater_raft::service::{BoxError, Index, LogEntry, Payload, Saved, SnapshotFiles, Storage, Update};
 
-use super::store::Put;
+use super::snapshots::{SnapshotFolder, sync_parent};
+use super::store::{Command, Put};
 
 const LOG_TABLE: TableDefinition<Index, Vec<u8>> = TableDefinition::new("log");
 const STATE_TABLE: TableDefinition<&str, Vec<u8>> = TableDefinition::new("state");
+
+const SNAPSHOT_KEY: &str = "snapshot 2";
+/// The key in files whose commands have no sessions. A program of that time refuses a file without this key.
+const FORMAT_1_SNAPSHOT_KEY: &str = "snapshot";
+
+/// The node has its log in memory, so redb's default cache of 1 GiB would only hold it again.
+const CACHE_BYTES: usize = 8 << 20;
 
 /// From redb's file format.
 const HEADER_FLAGS_OFFSET: usize = 9;
@@ -22,6 +30,7 @@ pub(crate) struct Disk {
     // open transaction ends.
     transaction: Option<WriteTransaction>,
     database: Database,
+    snapshots: SnapshotFolder,
 }
 
 impl Disk {
@@ -30,7 +39,7 @@ impl Disk {
         let database = if path.exists() { open_database(path)? } else { create_database(path)? };
         // Even an existing file needs this, because a process may have been killed right after its rename.
         sync_parent(path)?;
-        Ok(Self { transaction: None, database })
+        Ok(Self { transaction: None, database, snapshots: SnapshotFolder(path.with_extension("snapshots")) })
     }
 
     fn transaction(&mut self) -> Result<&WriteTransaction, BoxError> {
@@ -45,12 +54,6 @@ impl Disk {
     }
 }
 
-/// Makes the name of a file or folder durable. Windows cannot sync a folder.
-fn sync_parent(path: &Path) -> io::Result<()> {
-    let parent = Path::new(".").join(path.parent().unwrap_or(path));
-    if cfg!(unix) { fs::File::open(parent)?.sync_all() } else { Ok(()) }
-}
-
 fn create_database(path: &Path) -> Result<Database, BoxError> {
     // A crash during creation must not leave a file that cannot be opened.
     let temp_path = path.with_extension("new");
@@ -61,7 +64,8 @@ fn create_database(path: &Path) -> Result<Database, BoxError> {
     new_folders.into_iter().try_for_each(sync_parent)?;
     fs::write(&temp_path, [])?;
     // The database stays open, because redb ignores I/O errors when it closes.
-    let database = Database::builder().create_with_backend(Backend::open(&temp_path)?)?;
+    let database =
+        Database::builder().set_cache_size(CACHE_BYTES).create_with_backend(Backend::open(&temp_path)?)?;
     fs::rename(&temp_path, path)?;
     Ok(database)
 }
@@ -73,7 +77,7 @@ fn open_database(path: &Path) -> Result<Database, BoxError> {
         return Err("the file is empty".into());
     }
     // redb panics on some corrupt files, so convert the panic into an error.
-    let open = || Database::builder().create_with_backend(backend);
+    let open = || Database::builder().set_cache_size(CACHE_BYTES).create_with_backend(backend);
     Ok(std::panic::catch_unwind(open).map_err(|_| "the file is damaged")??)
 }
 
@@ -119,24 +123,46 @@ impl StorageBackend for Backend {
     }
 }
 
-impl Storage<Put> for Disk {
-    fn load(&mut self) -> Result<Saved<Put>, BoxError> {
-        let transaction = self.transaction()?;
-        let (state_table, mut saved) = (transaction.open_table(STATE_TABLE)?, Saved::default());
+/// Converts a file of format 1. The next `sync` commits that atomically.
+fn migrate(
+    state_table: &mut Table<&str, Vec<u8>>,
+    log_table: &mut Table<Index, Vec<u8>>,
+) -> Result<(), BoxError> {
+    let Some(snapshot) = state_table.remove(FORMAT_1_SNAPSHOT_KEY)?.map(|bytes| bytes.value()) else {
+        return Ok(());
+    };
+    state_table.insert(SNAPSHOT_KEY, snapshot)?;
+    let rows = log_table.iter()?.map(|row| row.map(|(index, bytes)| (index.value(), bytes.value())));
+    for (index, bytes) in rows.collect::<Result<Vec<_>, _>>()? {
+        if let LogEntry::<Put> { term, command: Some(Payload::Command(put)) } = from_bytes(&bytes)? {
+            let command = Some(Payload::Command(Command::new(None, put)));
+            log_table.insert(index, to_stdvec(&LogEntry { term, command })?)?;
+        }
+    }
+    Ok(())
+}
+
+impl Storage<Command> for Disk {
+    fn load(&mut self) -> Result<Saved<Command>, BoxError> {
+        let (transaction, mut saved) = (self.transaction()?, Saved::default());
+        let (mut state_table, mut log_table) =
+            (transaction.open_table(STATE_TABLE)?, transaction.open_table(LOG_TABLE)?);
+        migrate(&mut state_table, &mut log_table)?;
+        saved.metadata = state_table.get("metadata")?.map(|bytes| bytes.value()).unwrap_or_default();
         if let Some(bytes) = state_table.get("hard_state")? {
             saved.hard_state = from_bytes(&bytes.value())?;
         }
-        if let Some(bytes) = state_table.get("snapshot")? {
+        if let Some(bytes) = state_table.get(SNAPSHOT_KEY)? {
             saved.snapshot = Some(from_bytes(&bytes.value())?);
         }
-        for row in transaction.open_table(LOG_TABLE)?.iter()? {
+        for row in log_table.iter()? {
             let (index, bytes) = row?;
             saved.entries.push((index.value(), from_bytes(&bytes.value())?));
         }
         Ok(saved)
     }
 
-    fn write(&mut self, update: Update<'_, Put>) -> Result<(), BoxError> {
+    fn write(&mut self, update: Update<'_, Command>) -> Result<(), BoxError> {
         let transaction = self.transaction()?;
         let (mut state_table, mut log_table) =
             (transaction.open_table(STATE_TABLE)?, transaction.open_table(LOG_TABLE)?);
@@ -144,19 +170,31 @@ impl Storage<Put> for Disk {
             state_table.insert("hard_state", to_stdvec(&hard_state)?)?;
         }
         if let Some(snapshot) = update.snapshot() {
-            state_table.insert("snapshot", to_stdvec(snapshot)?)?;
-            log_table.retain_in(..=snapshot.last_index, |_, _| false)?;
+            state_table.insert(SNAPSHOT_KEY, to_stdvec(snapshot)?)?;
+            // This is far faster than `retain_in`, which copies a page for each row.
+            while log_table.first()?.is_some_and(|(index, _)| index.value() <= snapshot.last_index) {
+                log_table.pop_first()?;
+            }
         }
         if let Some(from_index) = update.truncate_from() {
-            log_table.retain_in(from_index.., |_, _| false)?;
+            while log_table.last()?.is_some_and(|(index, _)| index.value() >= from_index) {
+                log_table.pop_last()?;
+            }
         }
         for (index, entry) in update.entries() {
             log_table.insert(index, to_stdvec(entry)?)?;
+        }
+        if let Some(metadata) = update.metadata() {
+            state_table.insert("metadata", metadata.to_vec())?;
         }
         Ok(())
     }
 
     fn sync(&mut self) -> Result<(), BoxError> {
         Ok(self.transaction.take().map_or(Ok(()), WriteTransaction::commit)?)
+    }
+
+    fn snapshot_files(&self) -> Option<Box<dyn SnapshotFiles>> {
+        Some(Box::new(self.snapshots.clone()))
     }
 }

@@ -10,9 +10,11 @@
 pub(crate) mod client;
 pub(crate) mod disk;
 mod server;
+pub(crate) mod snapshots;
 pub(crate) mod store;
 pub(crate) mod wire;
 
+use std::hash::{BuildHasher, RandomState};
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -21,15 +23,15 @@ use std::thread;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand, value_parser};
-use whitewater_raft::service::{BoxError, Builder, NodeId, Storage};
+use whitewater_raft::service::{BoxError, Builder, ClusterId, NodeId, Storage};
 
 use self::client::Client;
 use self::disk::Disk;
-use self::store::Put;
+use self::store::{Command, Put};
 use self::wire::Request;
 
-/// The number of nodes that bootstrap the cluster. Other nodes must be added with `kv add`.
-const INITIAL_VOTERS: u8 = 3;
+/// The nodes that `kv cluster` runs.
+const LOCAL_NODES: [u8; 3] = [1, 2, 3];
 
 /// A replicated key-value store.
 ///
@@ -38,7 +40,7 @@ const INITIAL_VOTERS: u8 = 3;
 #[command(name = "kv")]
 struct Arguments {
     #[command(subcommand)]
-    command: Command,
+    action: Action,
     /// Addresses of node 1, node 2 and so on; the same for all nodes and clients
     #[arg(long, global = true, value_delimiter = ',')]
     #[arg(default_value = "127.0.0.1:7301,127.0.0.1:7302,127.0.0.1:7303,127.0.0.1:7304,127.0.0.1:7305")]
@@ -52,27 +54,45 @@ struct Arguments {
     /// Number of entries between snapshots
     #[arg(long, global = true, default_value_t = 10_000, value_parser = value_parser!(u64).range(1..))]
     snapshot_every: u64,
+    /// Max size of the log in MiB; a snapshot starts at half of it
+    #[arg(long, global = true, default_value_t = 64, value_parser = value_parser!(u32).range(1..))]
+    max_log_mib: u32,
+    /// The ID from `kv status`, so that a node refuses the files of any other cluster
+    #[arg(long, global = true)]
+    cluster_id: Option<ClusterId>,
 }
 
 #[derive(Subcommand)]
-enum Command {
-    /// Run nodes 1 to 3 in this process
+enum Action {
+    /// Run nodes 1 to 3 in this process, and found a cluster if all are empty
     Cluster,
-    /// Run one node
+    /// Run one node; an empty one waits for `init` or `add`
     Serve {
         #[arg(value_parser = value_parser!(u8).range(1..))]
         node: u8,
+    },
+    /// Found a cluster of running, empty nodes
+    Init {
+        #[arg(default_values_t = LOCAL_NODES)]
+        nodes: Vec<u8>,
     },
     /// Write a value
     Put { key: String, value: String },
     /// Read a value
     Get { key: String },
-    /// Show the leader and the members
+    /// Show the leader, the members and each one's progress
     Status,
     /// Add a running node as a learner, and promote it when it has caught up
     Add { node: u8 },
     /// Remove a node
-    Remove { node: u8 },
+    Remove {
+        node: u8,
+        /// Even if the remaining voters have no running majority, which stops the cluster
+        #[arg(long)]
+        force: bool,
+    },
+    /// Make a stopped node the only voter of a new cluster; writes that it lacks are lost
+    ForceNewCluster { node: u8 },
 }
 
 impl Arguments {
@@ -81,68 +101,96 @@ impl Arguments {
         id.map(NodeId).ok_or(format!("node {node_number} has no address; see --addresses"))
     }
 
-    fn serve<S: Storage<Put>>(
+    fn path(&self, id: NodeId) -> PathBuf {
+        self.data.join(format!("{id}.redb"))
+    }
+
+    fn builder(&self, id: NodeId) -> Builder {
+        let timeout = Duration::from_millis(self.election_ms.into());
+        let builder = Builder::member(id, random())
+            .election_timeout(timeout..=2 * timeout)
+            .heartbeat(timeout / 10)
+            .snapshot_every(self.snapshot_every)
+            .max_log_bytes(u64::from(self.max_log_mib) << 20);
+        self.cluster_id.into_iter().fold(builder, Builder::cluster)
+    }
+
+    fn serve<S: Storage<Command>>(
         &self,
         node_number: u8,
-        open_storage: fn(&Path) -> Result<S, BoxError>,
+        open_storage: OpenStorage<S>,
     ) -> Result<(), BoxError> {
-        // All initial voters need an address.
-        let (id, _) = (self.node_id(node_number)?, self.node_id(INITIAL_VOTERS)?);
-        let address = self.addresses[usize::from(id.0)];
+        let id = self.node_id(node_number)?;
+        let (address, path) = (self.addresses[usize::from(id.0)], self.path(id));
         let listener =
             TcpListener::bind(address).map_err(|error| format!("cannot listen on {address}: {error}"))?;
-        let path = self.data.join(format!("{id}.redb"));
         let storage =
             open_storage(&path).map_err(|error| format!("cannot open {}: {error}", path.display()))?;
-        let builder = match id.0 < INITIAL_VOTERS {
-            true => Builder::new(id, (0..INITIAL_VOTERS).map(NodeId)),
-            false => Builder::joining(id),
-        };
-        let timeout = Duration::from_millis(self.election_ms.into());
-        let builder = builder.election_timeout(timeout..=2 * timeout).heartbeat(timeout / 10);
         eprintln!(
             "{id} is listening on {address}, without authentication; its data is in {}",
             path.display()
         );
-        server::run(builder.snapshot_every(self.snapshot_every), storage, listener, &self.addresses)
+        let result = server::run(self.builder(id), storage, listener, &self.addresses);
+        result.map_err(|error| format!("{id} has stopped ({}): {error}", path.display()).into())
+    }
+
+    fn node_ids(&self, node_numbers: &[u8]) -> Result<Vec<NodeId>, String> {
+        node_numbers.iter().map(|node| self.node_id(*node)).collect()
     }
 }
 
-fn run<S: Storage<Put> + 'static>(open_storage: fn(&Path) -> Result<S, BoxError>) -> Result<(), BoxError> {
+type OpenStorage<S> = fn(&Path) -> Result<S, BoxError>;
+
+pub(crate) fn random() -> u64 {
+    RandomState::new().hash_one(0)
+}
+
+fn run<S: Storage<Command> + 'static>(open_storage: OpenStorage<S>) -> Result<(), BoxError> {
     let arguments = Arc::new(Arguments::parse());
-    let mut client = Client { addresses: arguments.addresses.clone(), next_node: 0 };
-    match &arguments.command {
-        Command::Cluster => {
-            let (exit_sender, exit_receiver) = mpsc::channel();
-            for node in 1..=INITIAL_VOTERS {
+    let mut client = Client::new(arguments.addresses.clone());
+    match &arguments.action {
+        Action::Cluster => {
+            let (nodes, (exit_sender, exit_receiver)) = (arguments.node_ids(&LOCAL_NODES)?, mpsc::channel());
+            for node in LOCAL_NODES {
                 let (arguments, exit_sender) = (Arc::clone(&arguments), exit_sender.clone());
                 thread::spawn(move || exit_sender.send(arguments.serve(node, open_storage)));
             }
+            thread::spawn(move || {
+                // At every start but the first, a cluster exists.
+                if client.check_all_empty(&nodes).is_ok() {
+                    _ = client.init(&nodes).inspect_err(|error| eprintln!("error: {error}"));
+                }
+            });
             exit_receiver.recv()??;
         }
-        Command::Serve { node } => arguments.serve(*node, open_storage)?,
-        Command::Put { key, value } => {
-            _ = client.call(&Request::Put(Put { key: key.clone(), value: value.clone() }))?
+        Action::Serve { node } => arguments.serve(*node, open_storage)?,
+        Action::Init { nodes } => client.init(&arguments.node_ids(nodes)?)?,
+        Action::Put { key, value } => {
+            client.put(Put { key: key.as_str().into(), value: value.as_str().into() })?
         }
-        Command::Get { key } => {
-            println!("{}", client.call(&Request::Get(key.clone()))?.ok_or("no such key")?)
+        Action::Get { key } => println!("{}", client.call(&Request::Get(key.clone()))?.ok_or("no such key")?),
+        Action::Status => println!("{}", client.status()?),
+        Action::Add { node } => client.add(arguments.node_id(*node)?)?,
+        Action::Remove { node, force } => {
+            let remove = if *force { Request::ForceRemove } else { Request::Remove };
+            client.call(&remove(arguments.node_id(*node)?))?;
         }
-        Command::Status => println!("{}", client.call(&Request::Status)?.unwrap_or_default()),
-        Command::Add { node } => {
-            client.call(&Request::AddLearner(arguments.node_id(*node)?))?;
-            let promote_result = client.call(&Request::Promote(arguments.node_id(*node)?));
-            promote_result
-                .map_err(|error| format!("node {node} was added as a learner, but not promoted: {error}"))?;
+        Action::ForceNewCluster { node } => {
+            let id = arguments.node_id(*node)?;
+            let path = arguments.path(id);
+            let storage =
+                open_storage(&path).map_err(|error| format!("cannot open {}: {error}", path.display()))?;
+            let cluster = arguments.builder(id).force_new_cluster(storage)?;
+            println!(
+                "{id} is the only voter of cluster {cluster}; start it, and add the others without their files"
+            );
         }
-        Command::Remove { node } => _ = client.call(&Request::Remove(arguments.node_id(*node)?))?,
     }
     Ok(())
 }
 
 /// Runs the command with the storage that `open_storage` returns.
-pub(crate) fn main_with<S: Storage<Put> + 'static>(
-    open_storage: fn(&Path) -> Result<S, BoxError>,
-) -> ExitCode {
+pub(crate) fn main_with<S: Storage<Command> + 'static>(open_storage: OpenStorage<S>) -> ExitCode {
     let result = run(open_storage).inspect_err(|error| eprintln!("error: {error}"));
     if result.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -1,6 +1,6 @@
 //! A server node. One thread owns the Raft state; each connection has a thread for network I/O.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
@@ -9,82 +9,107 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use whitewater_raft::service::{
-    BoxError, Builder, Envelope, Error, NodeId, NodeSet, Output, Raft, RequestId, Storage,
+    BoxError, Builder, Envelope, Error, NodeId, Output, Raft, RequestId, Sessions, Storage, TaskResult,
 };
 
-use super::store::{Put, Store};
+use super::store::{Command, Store};
 use super::wire::{self, Frame, MAX_PUT_BYTES, Request, Response};
 
 const MAX_CONNECTIONS: usize = 256;
-const QUEUE_LENGTH: usize = 256;
+const QUEUE_LENGTH: usize = 64;
 
-/// A received frame, and the channel for its response.
-type Input = (Frame, Sender<Response>);
+type Node<S> = Raft<Sessions<Store>, S>;
+
+enum Input {
+    /// A received frame, and the channel for its response.
+    Frame(Frame, Sender<Response>),
+    TaskDone(TaskResult),
+}
 
 /// Runs the node's event loop, which returns only on a fatal error such as a storage failure.
 pub(crate) fn run(
     builder: Builder,
-    storage: impl Storage<Put>,
+    storage: impl Storage<Command>,
     listener: TcpListener,
     addresses: &[SocketAddr],
 ) -> Result<(), BoxError> {
     let started_at = Instant::now();
-    let mut raft = builder.start(started_at.elapsed(), storage, Store::default())?;
+    let mut raft = builder.start(started_at.elapsed(), storage, Sessions::new(Store::default()))?;
+    eprintln!("{}", raft.status());
     let peer_senders: Vec<_> = addresses.iter().copied().map(spawn_sender).collect();
     let (inbox, inputs) = mpsc::sync_channel(QUEUE_LENGTH);
-    thread::spawn(move || accept_connections(&listener, inbox));
+    let connection_inbox = inbox.clone();
+    thread::spawn(move || accept_connections(&listener, connection_inbox));
     let mut pending_requests: BTreeMap<RequestId, (Request, Sender<Response>)> = BTreeMap::new();
+    let mut logged_errors = BTreeSet::new();
     loop {
         // Handle all queued requests as one batch, so that they share a single fsync.
         let first_input = inputs.recv_timeout(raft.deadline().saturating_sub(started_at.elapsed()));
-        for (frame, response_sender) in first_input.into_iter().chain(inputs.try_iter().take(QUEUE_LENGTH)) {
-            let result = match frame {
-                Frame::Raft(envelope) => raft.receive(started_at.elapsed(), envelope),
-                Frame::Client(request) => submit(&mut raft, started_at.elapsed(), &request)
-                    .map(|id| _ = pending_requests.insert(id, (request, response_sender.clone()))),
-            };
-            match result {
-                Err(error) if error.is_fatal() => return Err(error.into()),
-                Err(error) => _ = response_sender.send(error_response(&error, raft.leader())),
-                Ok(()) => {}
+        for input in first_input.into_iter().chain(inputs.try_iter().take(QUEUE_LENGTH)) {
+            let now = started_at.elapsed();
+            match input {
+                Input::TaskDone(result) => raft.finish_task(now, result)?,
+                Input::Frame(Frame::Raft(envelope), _) => match raft.receive(now, envelope) {
+                    Err(error) if error.is_fatal() => return Err(error.into()),
+                    // A stray node repeats its messages, so log each complaint once.
+                    Err(error) if logged_errors.insert(error.to_string()) => {
+                        eprintln!("{}: {error}", raft.id())
+                    }
+                    _ => {}
+                },
+                Input::Frame(Frame::Client(request), responder) => match submit(&mut raft, now, &request) {
+                    Err(error) if error.is_fatal() => return Err(error.into()),
+                    Err(error) => _ = responder.send(error_response(&raft, &error)),
+                    Ok(Some(id)) => _ = pending_requests.insert(id, (request, responder)),
+                    Ok(None) => _ = responder.send(success_response(&raft, &request)),
+                },
             }
         }
         raft.tick(started_at.elapsed())?;
         while let Some(output) = raft.poll()? {
-            let (id, error) = match output {
-                Output::Send(envelope) => {
-                    // Raft tolerates lost messages, so a full queue drops them.
-                    _ = peer_senders.get(usize::from(envelope.to().0)).map(|peer| peer.try_send(envelope));
-                    continue;
+            let mut respond = |id, response: Option<Response>| {
+                if let Some((request, responder)) = pending_requests.remove(&id) {
+                    _ = responder.send(response.unwrap_or_else(|| success_response(&raft, &request)));
                 }
-                Output::Applied { request, .. } | Output::Readable { request } | Output::Done { request } => {
-                    (request, None)
-                }
-                Output::Failed { request, error } => (request, Some(error)),
-                _ => continue,
             };
-            if let Some((request, response_sender)) = pending_requests.remove(&id) {
-                let success_response = || Response::Ok(response_value(&raft, &request));
-                _ = response_sender
-                    .send(error.map_or_else(success_response, |error| error_response(&error, raft.leader())));
+            match output {
+                // Raft tolerates lost messages, so a full queue drops them.
+                Output::Send(envelope) => {
+                    _ = peer_senders.get(usize::from(envelope.to().0)).map(|peer| peer.try_send(envelope))
+                }
+                Output::Applied { request, result, .. } => {
+                    respond(request, result.err().map(|error| Response::Error(error.to_string())))
+                }
+                Output::Readable { request } | Output::Done { request } => respond(request, None),
+                Output::Failed { request, error } => respond(request, Some(error_response(&raft, &error))),
+                Output::Task(task) => {
+                    let inbox = inbox.clone();
+                    thread::spawn(move || _ = inbox.send(Input::TaskDone(task.run())));
+                }
+                Output::Event(event) => eprintln!("{}: {event}", raft.id()),
+                _ => {}
             }
         }
     }
 }
 
+/// Starts a request. Returns `None` if it is already complete.
 fn submit(
-    raft: &mut Raft<Store, impl Storage<Put>>,
+    raft: &mut Node<impl Storage<Command>>,
     now: Duration,
     request: &Request,
-) -> Result<RequestId, Error> {
+) -> Result<Option<RequestId>, Error> {
     let (voters, learners) = (raft.members().voters.iter(), raft.members().learners.iter());
     let other_than = |node: NodeId| move |member: &NodeId| *member != node;
-    match *request {
-        Request::Put(ref put) if put.key.len() + put.value.len() > MAX_PUT_BYTES => {
+    let id = match *request {
+        Request::Put(ref put) | Request::PutOnce(_, ref put)
+            if put.key.len() + put.value.len() > MAX_PUT_BYTES =>
+        {
             Err(Error::Invalid(format!("a key and its value can have at most {MAX_PUT_BYTES} bytes")))
         }
-        Request::Put(ref put) => raft.propose(now, put.clone()),
-        Request::Get(_) | Request::Status => raft.read(now),
+        Request::Put(ref put) => raft.propose(now, Command::new(None, put.clone())),
+        Request::PutOnce(session, ref put) => raft.propose(now, Command::new(Some(session), put.clone())),
+        Request::Get(_) | Request::Status | Request::CommitIndex => raft.read(now),
         // Adding an existing voter must not demote it, so request the unchanged configuration.
         Request::AddLearner(node) if raft.members().voters.contains(node) => {
             raft.change_members(now, voters, learners)
@@ -96,30 +121,41 @@ fn submit(
         Request::Remove(node) => {
             raft.change_members(now, voters.filter(other_than(node)), learners.filter(other_than(node)))
         }
-    }
+        Request::ForceRemove(node) => {
+            raft.force_members(now, voters.filter(other_than(node)), learners.filter(other_than(node)))
+        }
+        Request::LocalStatus => return Ok(None),
+        Request::Bootstrap => return raft.bootstrap(now).map(|_| None),
+    };
+    id.map(Some)
 }
 
-fn response_value<S>(raft: &Raft<Store, S>, request: &Request) -> Option<String> {
-    let format_nodes =
-        |nodes: NodeSet| nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().join(", ");
-    match request {
-        Request::Get(key) => raft.state_machine().0.get(key).cloned(),
-        Request::Status => Some(format!(
-            "leader {}, term {}, commit index {}, voters {{{}}}, learners {{{}}}",
-            raft.id(),
-            raft.node().current_term(),
-            raft.node().commit_index(),
-            format_nodes(raft.members().voters),
-            format_nodes(raft.members().learners),
-        )),
-        Request::Put(_) | Request::AddLearner(_) | Request::Promote(_) | Request::Remove(_) => None,
-    }
+fn success_response<S>(raft: &Node<S>, request: &Request) -> Response {
+    Response::Ok(match request {
+        Request::Get(key) => raft.state_machine().inner().0.get(key.as_str()).map(ToString::to_string),
+        Request::Status | Request::LocalStatus => {
+            Some(raft.status()).filter(|status| !status.is_empty).map(|status| status.to_string())
+        }
+        Request::CommitIndex => Some(raft.status().commit_index.to_string()),
+        Request::Put(_) | Request::PutOnce(..) | Request::Bootstrap => None,
+        Request::AddLearner(_) | Request::Promote(_) | Request::Remove(_) | Request::ForceRemove(_) => None,
+    })
 }
 
-fn error_response(error: &Error, leader: Option<NodeId>) -> Response {
-    match matches!(error, Error::NotLeader { .. } | Error::Busy | Error::LearnerBehind(_)) {
-        true => Response::Retry { leader, reason: error.to_string() },
-        false => Response::Error(error.to_string()),
+fn error_response<S>(raft: &Node<S>, error: &Error) -> Response {
+    let is_reachable =
+        |node| raft.status().followers.iter().any(|follower| follower.id == node && follower.is_reachable);
+    if matches!(error, Error::LearnerBehind(node) if is_reachable(*node)) {
+        Response::CatchingUp
+    } else if matches!(
+        error,
+        Error::NotLeader { .. } | Error::Busy | Error::LearnerBehind(_) | Error::Overloaded
+    ) {
+        Response::Retry { leader: raft.leader(), reason: error.to_string() }
+    } else if matches!(error, Error::OutcomeUnknown) {
+        Response::OutcomeUnknown(error.to_string())
+    } else {
+        Response::Error(error.to_string())
     }
 }
 
@@ -142,7 +178,9 @@ fn serve_connection(stream: &TcpStream, inbox: &SyncSender<Input>) -> io::Result
     loop {
         let (frame, (response_sender, response_receiver)) = (wire::read(stream)?, mpsc::channel());
         let is_request = matches!(frame, Frame::Client(_));
-        inbox.send((frame, response_sender)).map_err(io::Error::other)?;
+        inbox
+            .send(Input::Frame(frame, response_sender))
+            .map_err(|_| io::Error::other("the node has stopped"))?;
         if is_request {
             wire::write(stream, &response_receiver.recv_timeout(wire::TIMEOUT).map_err(io::Error::other)?)?;
         }
@@ -151,7 +189,7 @@ fn serve_connection(stream: &TcpStream, inbox: &SyncSender<Input>) -> io::Result
 
 /// Spawns a thread that sends messages to the peer at `address`, reconnecting after an error.
 /// Returns the queue for those messages.
-fn spawn_sender(address: SocketAddr) -> SyncSender<Envelope<Put>> {
+fn spawn_sender(address: SocketAddr) -> SyncSender<Envelope<Command>> {
     let (sender, envelopes) = mpsc::sync_channel(QUEUE_LENGTH);
     thread::spawn(move || {
         while let Ok(first_envelope) = envelopes.recv() {

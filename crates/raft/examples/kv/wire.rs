@@ -6,33 +6,42 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use whitewater_raft::service::{Envelope, NodeId};
+use whitewater_raft::service::{Envelope, NodeId, Session};
 
-use super::store::Put;
+use super::store::{Command, Put};
 
 /// The max combined size of a key and its value.
 pub(crate) const MAX_PUT_BYTES: usize = 64 << 10;
 
-/// The max frame size. It fits a message with 64 entries of the max size, or with a snapshot chunk.
-const MAX_FRAME_BYTES: usize = 5 << 20;
+/// The max frame size. It fits a Raft message, which has at most 1 MiB of entries or snapshot data.
+const MAX_FRAME_BYTES: usize = 2 << 20;
 
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An incoming frame: a Raft message from a peer, or a client request.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) enum Frame {
-    Raft(Envelope<Put>),
+    Raft(Envelope<Command>),
     Client(Request),
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) enum Request {
+    /// A write without a session, which must not be retried.
     Put(Put),
     Get(String),
+    /// The leader's status.
     Status,
     AddLearner(NodeId),
     Promote(NodeId),
     Remove(NodeId),
+    ForceRemove(NodeId),
+    /// The commit index, which a session starts from.
+    CommitIndex,
+    PutOnce(Session, Put),
+    /// The status of the node that receives this, or no value if it is empty.
+    LocalStatus,
+    Bootstrap,
 }
 
 #[derive(Debug, Deserialize, Serialize)]
@@ -41,8 +50,12 @@ pub(crate) enum Response {
     Ok(Option<String>),
     /// The request had no effect, and may succeed later or on the leader.
     Retry { leader: Option<NodeId>, reason: String },
-    /// The request is invalid, or its outcome is unknown.
+    /// The request is invalid.
     Error(String),
+    /// The request may or may not take effect.
+    OutcomeUnknown(String),
+    /// The learner is running, but cannot be promoted yet.
+    CatchingUp,
 }
 
 pub(crate) fn connect(address: SocketAddr) -> io::Result<TcpStream> {

@@ -1,35 +1,39 @@
-//! Tests the state machine of the `raft` crate's key-value example.
+//! Tests the state machine of the `raft` crate's key-value example, with its sessions.
 
 #[path = "../../../../raft/examples/kv/store.rs"]
 pub(crate) mod store;
 
 use std::fmt::Debug;
-use store::{Put, Store};
+use store::{Command, Put, Store};
 use whitewater_machine::{BoxError, Env, Random, Service, ServiceSpec};
+use whitewater_raft::service::{Session, Sessions};
 
 struct KvExample;
 
 impl ServiceSpec for KvExample {
-    type StateMachine = Store;
+    type StateMachine = Sessions<Store>;
 
-    fn start(_: &Env) -> Store {
-        Store::default()
+    const DEDUPLICATES: bool = true;
+
+    fn start(_: &Env) -> Sessions<Store> {
+        Sessions::new(Store::default())
     }
 
-    fn command(_: &Store, random: &mut Random) -> Put {
+    fn command(_: &Sessions<Store>, random: &mut Random) -> Command {
         let (key, value) = (random.pick(&["", "a", "b", "ключ"]), random.pick(&["", "x", "y\0\n"]));
-        Put { key: key.to_owned(), value: value.to_owned() }
+        let session = Session::new(random.client(), 0).with_serial(random.serial());
+        Command::new(Some(session), Put { key: key.into(), value: value.into() })
     }
 
-    fn state(store: &Store) -> impl Debug {
-        &store.0
+    fn state(sessions: &Sessions<Store>) -> impl Debug {
+        &sessions.inner().0
     }
 
-    fn encode(put: &Put) -> Result<Vec<u8>, BoxError> {
-        Ok(postcard::to_stdvec(put)?)
+    fn encode(command: &Command) -> Result<Vec<u8>, BoxError> {
+        Ok(postcard::to_stdvec(command)?)
     }
 
-    fn decode(bytes: &[u8]) -> Result<Put, BoxError> {
+    fn decode(bytes: &[u8]) -> Result<Command, BoxError> {
         Ok(postcard::from_bytes(bytes)?)
     }
 }

@@ -2,17 +2,19 @@
 
 #[path = "../../../../../raft/examples/kv/disk.rs"]
 mod disk;
+#[path = "../../../../../raft/examples/kv/snapshots.rs"]
+mod snapshots;
 
 use crate::machine::kv::store;
 use disk::Disk;
 use std::path::Path;
-use store::Put;
+use store::{Command, Put};
 use whitewater_store::{BoxError, Service, ServiceSpec};
 
 struct KvExample;
 
 impl ServiceSpec for KvExample {
-    type Command = Put;
+    type Command = Command;
     type Storage = Disk;
 
     fn open(dir: &Path) -> Result<Disk, BoxError> {
@@ -20,12 +22,12 @@ impl ServiceSpec for KvExample {
         Disk::open(&dir.join("nodes/1/kv.redb"))
     }
 
-    fn command(value: String) -> Put {
-        Put { key: "key".to_owned(), value }
+    fn command(value: String) -> Command {
+        Command::new(None, Put { key: "key".into(), value: value.into() })
     }
 
-    fn text(put: &Put) -> String {
-        put.value.clone()
+    fn text(command: &Command) -> String {
+        command.command.value.to_string()
     }
 }
 

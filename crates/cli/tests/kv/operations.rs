@@ -1,0 +1,210 @@
+//! What operators do to the example: replacing nodes, losing or mixing up files, restoring backups, and upgrading.
+
+#![allow(clippy::unwrap_used, reason = "these are tests without a harness")]
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use postcard::to_stdvec;
+use redb::{Database, TableDefinition};
+use whitewater_raft::service::{HardState, LogEntry, Members, NodeId, Payload, SavedSnapshot, Session};
+
+use crate::cluster::Cluster;
+use crate::kv::store::Put;
+use crate::kv::wire::Request;
+use crate::retry_until_some;
+
+pub(crate) const TESTS: [(&str, fn()); 8] = [
+    ("replaced_founders_rejoin_instead_of_founding", replaced_founders_rejoin_instead_of_founding),
+    ("voter_without_its_file_stops", voter_without_its_file_stops),
+    ("removal_that_loses_the_quorum_needs_force", removal_that_loses_the_quorum_needs_force),
+    ("backup_stops_a_member_but_can_found_a_cluster", backup_stops_a_member_but_can_found_a_cluster),
+    ("file_of_another_cluster_is_refused", file_of_another_cluster_is_refused),
+    ("large_values_do_not_grow_the_log", large_values_do_not_grow_the_log),
+    ("retried_write_is_applied_once", retried_write_is_applied_once),
+    ("files_of_format_1_open", files_of_format_1_open),
+];
+
+/// Returns the positions of the leader and of the two followers.
+fn roles(cluster: &Cluster) -> [usize; 3] {
+    let mut client = cluster.client();
+    retry_until_some("a leader", || client.call(&Request::Status).ok());
+    [0, 1, 2].map(|offset| (client.next_node + offset) % 3)
+}
+
+fn number(node_index: usize) -> String {
+    (node_index + 1).to_string()
+}
+
+fn await_status(cluster: &Cluster, is_expected: impl Fn(&str) -> bool) {
+    retry_until_some("a status", || cluster.run(&["status"]).ok().filter(|status| is_expected(status)));
+}
+
+fn replaced_founders_rejoin_instead_of_founding() {
+    let mut cluster = Cluster::start("disk");
+    cluster.retry(&["put", "colour", "blue"]);
+    for node in [3, 4] {
+        cluster.restart(node);
+        cluster.retry(&["add", &number(node)]);
+    }
+    [0, 1].into_iter().for_each(|node| _ = cluster.retry(&["remove", &number(node)]));
+    for node in [0, 1] {
+        cluster.wipe(node).unwrap();
+        cluster.restart(node);
+    }
+    assert!(cluster.run(&["init", "1", "2"]).unwrap_err().contains("n3 already belongs to a cluster"));
+    [0, 1].into_iter().for_each(|node| _ = cluster.retry(&["add", &number(node)]));
+    [2, 3].into_iter().for_each(|node| cluster.kill(node));
+    assert_eq!(cluster.retry(&["get", "colour"]), "blue");
+}
+
+fn voter_without_its_file_stops() {
+    let mut cluster = Cluster::start("disk");
+    let [leader, empty, _] = roles(&cluster);
+    cluster.retry(&["put", "a", "1"]);
+    cluster.wipe(empty).unwrap();
+    cluster.restart(empty);
+    assert!(cluster.await_exit(empty).contains("its storage is empty"));
+    await_status(&cluster, |status| {
+        status
+            .lines()
+            .any(|line| line.starts_with(&format!("  n{}:", empty + 1)) && line.contains("UNREACHABLE"))
+    });
+    assert!((0..3).any(|node| cluster.log(node).contains("has lost its state and must stop")));
+
+    // Without a leader to confirm the loss, the node still stops, and elects no one.
+    cluster.kill(leader);
+    cluster.restart(empty);
+    assert!(cluster.await_exit(empty).contains("its storage is empty"));
+
+    cluster.restart(leader);
+    cluster.retry(&["remove", &number(empty)]);
+    cluster.restart(empty);
+    cluster.retry(&["add", &number(empty)]);
+    cluster.kill(leader);
+    assert_eq!(cluster.retry(&["get", "a"]), "1");
+    assert!(cluster.log(empty).contains("is the leader in term"));
+}
+
+fn removal_that_loses_the_quorum_needs_force() {
+    let mut cluster = Cluster::start("disk");
+    let [leader, down, live] = roles(&cluster);
+    cluster.kill(down);
+    let error = cluster.run(&["remove", &number(live)]).unwrap_err();
+    assert!(error.contains(&format!("no reply from n{}", down + 1)), "{error}");
+    cluster.retry(&["put", "a", "1"]);
+
+    let mut removal = cluster.example_command(&["remove", &number(live), "--force"]).spawn().unwrap();
+    let joint = format!(
+        "voters {{n{}, n{}}}, learners {{}}, outgoing voters {{n1, n2, n3}}",
+        leader.min(down) + 1,
+        leader.max(down) + 1
+    );
+    retry_until_some("the forced change", || cluster.log(live).contains(&joint).then_some(()));
+    removal.kill().unwrap();
+    removal.wait().unwrap();
+}
+
+fn backup_stops_a_member_but_can_found_a_cluster() {
+    let mut cluster = Cluster::start("disk");
+    let ([_, node, other], backup) = (roles(&cluster), cluster.folder.path().join("backup"));
+    // With the third node down, each write needs the node with the backup.
+    cluster.kill(other);
+    cluster.retry(&["put", "a", "old"]);
+    cluster.kill(node);
+    fs::copy(cluster.file(node), &backup).unwrap();
+    cluster.restart(node);
+    cluster.retry(&["put", "a", "new"]);
+    cluster.kill(node);
+    fs::copy(&backup, cluster.file(node)).unwrap();
+    cluster.restart(node);
+    assert!(cluster.await_exit(node).contains("its storage is older than"));
+
+    (0..3).for_each(|node| cluster.kill(node));
+    cluster.restart(node);
+    assert!(cluster.await_exit(node).contains("its storage is older than"));
+    cluster.run(&["force-new-cluster", &number(node)]).unwrap();
+    cluster.restart(node);
+    assert_eq!(cluster.retry(&["get", "a"]), "old");
+}
+
+fn file_of_another_cluster_is_refused() {
+    let mut other_cluster = Cluster::start("disk");
+    (0..3).for_each(|node| other_cluster.kill(node));
+    let mut cluster = Cluster::start("disk");
+    let [_, node, _] = roles(&cluster);
+    cluster.kill(node);
+    fs::copy(other_cluster.file(node), cluster.file(node)).unwrap();
+    cluster.restart(node);
+    assert!(cluster.await_exit(node).contains("the storage belongs to cluster"));
+
+    let status = cluster.retry(&["status"]);
+    cluster.flags = vec!["--cluster-id".into(), status.split_once("cluster ").unwrap().1[..16].into()];
+    cluster.restart(node);
+    assert!(cluster.await_exit(node).contains("but this node is configured for cluster"));
+}
+
+fn large_values_do_not_grow_the_log() {
+    let mut cluster = Cluster::without_nodes("disk");
+    cluster.flags = vec!["--max-log-mib=1".into()];
+    cluster.init();
+    let (mut client, value) = (cluster.client(), "x".repeat(60_000));
+    // This is three times the limit in bytes, and half the limit in entries.
+    for _ in 0..50 {
+        retry_until_some("a write", || {
+            client.put(Put { key: "key".into(), value: value.as_str().into() }).ok()
+        });
+    }
+    let status = cluster.retry(&["status"]);
+    let log_bytes: u64 = status.split_once(" bytes)").unwrap().0.rsplit_once('(').unwrap().1.parse().unwrap();
+    assert!(log_bytes < (1 << 20) + 61_000, "{status}");
+    let snapshots = cluster.file(client.next_node).with_extension("snapshots");
+    retry_until_some("old snapshots to be deleted", || {
+        (fs::read_dir(&snapshots).ok()?.count() == 1).then_some(())
+    });
+}
+
+fn retried_write_is_applied_once() {
+    let mut cluster = Cluster::start("disk");
+    let mut client = cluster.client();
+    let first_write = Request::PutOnce(Session::new(7, 0), Put { key: "a".into(), value: "first".into() });
+    retry_until_some("a write", || client.call(&first_write).ok());
+    cluster.retry(&["put", "a", "second"]);
+    cluster.restart_all();
+    retry_until_some("a retry", || client.call(&first_write).ok());
+    assert_eq!(cluster.retry(&["get", "a"]), "second");
+}
+
+/// Writes a node's file as commit 5fab25a7 did: a snapshot of one pair, then a no-op and a command.
+fn write_format_1(path: &Path, node: NodeId) {
+    let (members, data) = (Members::of(&[0, 1, 2].map(NodeId)), BTreeMap::from([("in snapshot", "1")]));
+    let snapshot = SavedSnapshot::new(node, (10, 1), members, to_stdvec(&data).unwrap());
+    let database = Database::create(path).unwrap();
+    let transaction = database.begin_write().unwrap();
+    let mut state = transaction.open_table(TableDefinition::<&str, Vec<u8>>::new("state")).unwrap();
+    state.insert("hard_state", to_stdvec(&HardState { current_term: 2, voted_for: None }).unwrap()).unwrap();
+    state.insert("snapshot", to_stdvec(&snapshot).unwrap()).unwrap();
+    let mut log = transaction.open_table(TableDefinition::<u64, Vec<u8>>::new("log")).unwrap();
+    for (index, command) in [(11, None), (12, Some(Payload::Command(("in log", "2"))))] {
+        log.insert(index, to_stdvec(&LogEntry { term: 2, command }).unwrap()).unwrap();
+    }
+    drop((state, log));
+    transaction.commit().unwrap();
+}
+
+fn files_of_format_1_open() {
+    let mut cluster = Cluster::without_nodes("disk");
+    for node in 0..3 {
+        write_format_1(&cluster.file(node), NodeId(node as u8));
+        cluster.restart(node);
+    }
+    cluster.retry(&["put", "new", "3"]);
+    cluster.flags = vec!["--cluster-id=c0ffee".into()];
+    cluster.restart_all();
+    assert_eq!(["in snapshot", "in log", "new"].map(|key| cluster.retry(&["get", key])), ["1", "2", "3"]);
+    assert!(cluster.retry(&["status"]).contains("cluster 0000000000c0ffee"));
+    cluster.wipe(0).unwrap();
+    cluster.restart(0);
+    assert!(cluster.await_exit(0).contains("its storage is empty"));
+}
