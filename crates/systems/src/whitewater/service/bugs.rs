@@ -1,0 +1,55 @@
+//! The planted bugs of `whitewater-service`. Each replaces a rule of the service, or is a bug of the code around it.
+
+use whitewater_raft::service::rules::ServiceRules;
+use whitewater_sim::replica::Unsupported;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Bug {
+    /// A leader admits an empty node that is a voter.
+    AdmitsEmptyVoter,
+    /// A node whose disk was replaced starts as a founder.
+    BootstrapsEmptyDisk,
+    /// A node that was admitted again votes before it has the log.
+    VotesBeforeCatchingUp,
+    /// A node never compares its storage with what its peers have seen.
+    IgnoresLostWrites,
+    /// A node compares only the number of its writes, which it reuses after a restore.
+    ComparesOnlyWriteCounts,
+    /// A snapshot file is not durable when the log is compacted.
+    SkipsSnapshotFileSync,
+    /// A node loses the client sessions when it restores a snapshot.
+    RestoreForgetsSessions,
+}
+
+const BUGS: [(&str, Bug); 7] = [
+    ("admits-empty-voter", Bug::AdmitsEmptyVoter),
+    ("bootstraps-empty-disk", Bug::BootstrapsEmptyDisk),
+    ("votes-before-catching-up", Bug::VotesBeforeCatchingUp),
+    ("ignores-lost-writes", Bug::IgnoresLostWrites),
+    ("compares-only-write-counts", Bug::ComparesOnlyWriteCounts),
+    ("skips-snapshot-file-sync", Bug::SkipsSnapshotFileSync),
+    ("restore-forgets-sessions", Bug::RestoreForgetsSessions),
+];
+
+impl Bug {
+    pub(super) fn named(name: &str) -> Result<Self, Unsupported> {
+        BUGS.iter().find(|(bug_name, _)| *bug_name == name).map(|(_, bug)| *bug).ok_or_else(|| {
+            let names = BUGS.map(|(name, _)| name).join(", ");
+            Unsupported(format!("whitewater-service has no planted bug `{name}`; it has {names}"))
+        })
+    }
+
+    pub(super) fn rules(self) -> ServiceRules {
+        let mut rules = ServiceRules::CORRECT;
+        match self {
+            Self::AdmitsEmptyVoter => rules.admits = |members, node| members.all_nodes().contains(node),
+            Self::VotesBeforeCatchingUp => rules.may_vote_for = |_, _| true,
+            Self::IgnoresLostWrites => rules.contains_write = |_, _, _| true,
+            Self::ComparesOnlyWriteCounts => {
+                rules.contains_write = |write_count, write, _| write <= write_count
+            }
+            Self::BootstrapsEmptyDisk | Self::SkipsSnapshotFileSync | Self::RestoreForgetsSessions => {}
+        }
+        rules
+    }
+}

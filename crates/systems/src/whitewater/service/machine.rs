@@ -1,0 +1,125 @@
+//! The state machine that the adapter gives to a node. The simulator holds the real state. This one has the
+//! library's client sessions, and dummy snapshot data that the library must store and transfer unchanged.
+
+use crate::whitewater::service::bugs::Bug;
+use crate::whitewater::service::calls::{Call, Calls};
+use whitewater_check::types::{Command, Index};
+use whitewater_raft::service::{
+    BoxError, FrozenState, Session, SessionCommand, SessionStateMachine, Sessions, SnapshotReader,
+    StateMachine,
+};
+use whitewater_scenario::draws::mix;
+
+const DUMMY_DATA_WORDS: u64 = 48;
+
+/// The size of a snapshot with a few sessions.
+pub(super) const TYPICAL_SNAPSHOT_BYTES: usize = 640;
+
+/// Commands claim a size up to this one, for the limits in bytes.
+pub(super) const MAX_COMMAND_BYTES: u64 = 200;
+
+#[derive(Debug)]
+struct DummyState {
+    /// Determines the snapshot data, and changes with each executed command.
+    seed: u64,
+    /// Differs between nodes, so that they serialize the same state differently.
+    salt: u64,
+}
+
+impl StateMachine for DummyState {
+    type Command = Command;
+    type Output = Command;
+
+    fn apply(&mut self, _: Index, command: &Command) -> Command {
+        self.seed = mix(self.seed, self.salt);
+        *command
+    }
+
+    fn snapshot(&self) -> Vec<u8> {
+        let words = std::iter::once(self.seed).chain((1..DUMMY_DATA_WORDS).map(|word| mix(self.seed, word)));
+        words.flat_map(u64::to_le_bytes).collect()
+    }
+
+    fn restore(&mut self, data: &[u8]) -> Result<(), BoxError> {
+        // A scenario's initial snapshot has no data.
+        if let Some(seed) = data.first_chunk() {
+            self.seed = u64::from_le_bytes(*seed);
+            assert!(self.snapshot() == data, "restored other data than any node has written");
+        }
+        Ok(())
+    }
+}
+
+impl SessionStateMachine for DummyState {
+    /// The simulator's own sessions never expire, and the two must agree.
+    const MAX_SESSIONS: usize = usize::MAX;
+
+    fn encode_output(command: &Command) -> Vec<u8> {
+        command.word().to_le_bytes().to_vec()
+    }
+
+    fn decode_output(bytes: &[u8]) -> Result<Command, BoxError> {
+        Command::from_word(u64::from_le_bytes(bytes.try_into()?)).ok_or("not a command".into())
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct RecordingStateMachine {
+    calls: Calls,
+    sessions: Sessions<DummyState>,
+    bug: Option<Bug>,
+}
+
+impl RecordingStateMachine {
+    pub(super) fn new(calls: Calls, salt: u64, bug: Option<Bug>) -> Self {
+        Self { calls, sessions: Sessions::new(DummyState { seed: 0, salt }), bug }
+    }
+
+    fn record_restore(&mut self) {
+        self.calls.get().push(Call::RestoreSnapshot(self.sessions.snapshot()));
+        if self.bug == Some(Bug::RestoreForgetsSessions) {
+            self.sessions = Sessions::new(DummyState { ..*self.sessions.inner() });
+        }
+    }
+}
+
+impl StateMachine for RecordingStateMachine {
+    type Command = Command;
+    /// `None` if the client has since sent a later request.
+    type Output = Option<Command>;
+
+    fn apply(&mut self, index: Index, &command: &Command) -> Option<Command> {
+        let session = Session::new(command.client().into(), 0).with_serial(command.serial());
+        let seed_before = self.sessions.inner().seed;
+        let result = self.sessions.apply(index, &SessionCommand::new(Some(session), command));
+        self.calls.get().push(Call::Apply {
+            index,
+            command,
+            is_retry: self.sessions.inner().seed == seed_before,
+        });
+        result.ok()
+    }
+
+    fn snapshot(&self) -> Vec<u8> {
+        let data = self.sessions.snapshot();
+        self.calls.get().push(Call::TakeSnapshot(data.clone()));
+        data
+    }
+
+    fn restore(&mut self, data: &[u8]) -> Result<(), BoxError> {
+        self.sessions.restore(data).map(|()| self.record_restore())
+    }
+
+    fn command_bytes(command: &Command) -> usize {
+        (1 + mix(command.word(), 0) % MAX_COMMAND_BYTES) as usize
+    }
+
+    fn freeze(&self) -> FrozenState {
+        self.calls.get().push(Call::TakeSnapshot(self.sessions.snapshot()));
+        self.sessions.freeze()
+    }
+
+    fn restore_from(&mut self, reader: &mut SnapshotReader<'_>) -> Result<(), BoxError> {
+        self.sessions.restore_from(reader).map(|()| self.record_restore())
+    }
+}
