@@ -9,6 +9,9 @@ use whitewater_sim::run::Runner;
 #[doc(hidden)]
 pub use crate::compat::batch::*;
 
+/// The number of seeds whose `restart` options are validated before a scenario runs.
+const RESTART_OPTION_SAMPLES: u64 = 64;
+
 /// Creates a runner for one system. Each thread creates its own runner.
 pub type RunnerFactory = fn() -> Box<dyn Runner>;
 
@@ -83,11 +86,16 @@ impl Batch<'_> {
         if self.overrides.system.as_ref().is_some_and(|system_name| *system_name != base_plan.system.name) {
             system_configs.truncate(1);
         }
-        system_configs.into_iter().find_map(|system_config| {
+        let config_refusal = system_configs.into_iter().find_map(|system_config| {
             let mut plan = Plan { system: system_config, ..base_plan.clone() };
             self.overrides.apply(&mut plan);
             runner.refusal(&plan)
-        })
+        });
+        // The options of a `restart` may be random too, and only a plan has their values.
+        let has_random_restart_options =
+            base_plan.drawn.iter().any(|(path, _)| path.contains("restart.options."));
+        let mut other_seeds = (0..RESTART_OPTION_SAMPLES).filter(|_| has_random_restart_options);
+        config_refusal.or_else(|| other_seeds.find_map(|seed| runner.refusal(&self.plan(seed))))
     }
 }
 

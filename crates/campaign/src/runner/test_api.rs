@@ -25,6 +25,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::thread::available_parallelism;
 use whitewater_built_in::ALL as BUILT_IN;
+use whitewater_check::finding::specific_heading;
 use whitewater_scenario::scenario::encoding::decode;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::Settings;
@@ -232,7 +233,11 @@ fn describe_failures(message: &mut String, verdict: &Verdict) {
             message,
             format_args!(
                 "  {} ({}), seed {}",
-                failure.property.violation_heading(),
+                failure
+                    .facts
+                    .iter()
+                    .find_map(|fact| specific_heading(&fact.text))
+                    .unwrap_or(failure.property.violation_heading()),
                 failure.property.name(),
                 verdict.seed
             ),

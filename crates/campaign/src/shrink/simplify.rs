@@ -334,6 +334,16 @@ fn without_election(plan: &Plan, timeline_index: usize, removed_term: Term) -> P
 /// fewer nodes.
 fn simpler_timeline_entries(timeline_entry: &TimelineEntry, node_count: u8) -> Vec<TimelineEntry> {
     let mut candidates = Vec::new();
+    if let Action::Administer(target, AdminRequest::RestartWith(options)) = &timeline_entry.act
+        && options.len() > 1
+    {
+        candidates.extend(options.keys().map(|name| {
+            let mut fewer_options = options.clone();
+            fewer_options.remove(name);
+            let act = Action::Administer(*target, AdminRequest::RestartWith(fewer_options));
+            TimelineEntry { act, ..timeline_entry.clone() }
+        }));
+    }
     if let Some(Target::Nodes(target_mask)) = timeline_entry.act.target() {
         // Drop one node at a time from the target, but never the last one.
         let removable_node_bits = (0..node_count)

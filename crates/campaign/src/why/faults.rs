@@ -67,10 +67,12 @@ impl Explainer<'_> {
         } else if let Some(pause_pos) = self.last_record_pos(node, RecordKind::Paused, from_pos, to_pos) {
             self.add_pause_line(pause_pos);
         }
-        for (disk_state, fault_verb) in [(DiskState::Wiped, "wiped"), (DiskState::Damaged, "corrupted")] {
-            let pos = self.last_record_pos(node, RecordKind::Disk(disk_state), from_pos, to_pos);
-            pos.into_iter()
-                .for_each(|pos| self.add_fault_line(pos, format!("{node}'s disk is {fault_verb}")));
+        if let Some(pos) = self.last_record_pos(node, RecordKind::Disk(DiskState::Wiped), from_pos, to_pos) {
+            self.add_fault_line(pos, format!("{node}'s disk is {}", self.describe_disk_loss(pos)));
+        }
+        if let Some(pos) = self.last_record_pos(node, RecordKind::Disk(DiskState::Damaged), from_pos, to_pos)
+        {
+            self.add_fault_line(pos, format!("{node}'s disk is corrupted"));
         }
     }
 
@@ -87,10 +89,11 @@ impl Explainer<'_> {
         else {
             return false;
         };
-        let text = format!(
-            "{node}'s disk is wiped, including {lost_state_text}; Raft assumes that durable state survives"
-        );
-        if !self.report_replaced_disk(node, wipe_pos) {
+        let is_restore = matches!(self.record_at(wipe_pos).event(), TraceEvent::BackupRestored { .. });
+        let loss = if is_restore { "restored from a backup, losing" } else { "wiped, including" };
+        let text =
+            format!("{node}'s disk is {loss} {lost_state_text}; Raft assumes that durable state survives");
+        if is_restore || !self.report_replaced_disk(node, wipe_pos) {
             self.add_line(Priority::LOST_NODE_STATE, wipe_pos, "", (LineTopic::Crash, text));
         }
         self.add_restart_line(node, to_pos);
@@ -105,7 +108,7 @@ impl Explainer<'_> {
         if let Some(wipe_pos) =
             self.last_record_pos(node, RecordKind::Disk(DiskState::Wiped), 0, first_line.trace_pos)
         {
-            self.add_fault_line(wipe_pos, format!("{node}'s disk is wiped"));
+            self.add_fault_line(wipe_pos, format!("{node}'s disk is {}", self.describe_disk_loss(wipe_pos)));
         }
         let is_recent = |start_pos| {
             first_line.line.at.time - self.record_at(start_pos).time < self.recording.election_timeout_min()

@@ -21,6 +21,7 @@
 //! | a pre-vote or a leadership transfer started an election | `pre_vote`, `transfer` |
 //! | a violation for which the checker identified the faulty step | `extension_violations` |
 //! | a node took, sent or restored a snapshot | `snapshots` |
+//! | a node ran on with lost state, or halted without a loss | `lost_state` |
 //! | the term or the commit index of a node fell | `terms` |
 //! | the cluster makes no progress, or misses an expectation | `liveness` |
 //!
@@ -42,6 +43,7 @@ mod format;
 mod invariants;
 mod line_selection;
 mod liveness;
+mod lost_state;
 mod membership;
 mod network;
 mod partial_writes;

@@ -54,7 +54,7 @@ impl ClientAckChecker {
         let Some(ack) = self.highest_ack.filter(|ack| ack.index > 0) else { return };
         violations.mark_checked(Property::AcknowledgedMeansKept);
         let node_bit_if_durable =
-            |(node, log): (usize, &TrackedLog)| u64::from(log.last_durable_index() >= ack.index) << node;
+            |(node, log): (usize, &TrackedLog)| u64::from(log.has_durable_index(ack.index)) << node;
         let (is_durable, durable_nodes) = match commits.hash_at(ack.index) {
             Some(prefix_hash) => {
                 let durable_nodes = nodes_with_durable_prefix(logs, ack.index, prefix_hash);

@@ -104,8 +104,7 @@ impl CommitDurabilityChecker {
 /// Returns a bitmask of the nodes whose durable log has this prefix hash at `index`.
 #[inline]
 pub(crate) fn nodes_with_durable_prefix(logs: &[TrackedLog], index: Index, prefix_hash: PrefixHash) -> u64 {
-    let node_bit_if_durable = |(node, log): (usize, &TrackedLog)| {
-        u64::from(log.durable_hash_at(index) == Some(prefix_hash)) << node
-    };
+    let node_bit_if_durable =
+        |(node, log): (usize, &TrackedLog)| u64::from(log.has_durable_prefix(index, prefix_hash)) << node;
     logs.iter().enumerate().map(node_bit_if_durable).sum()
 }

@@ -9,6 +9,7 @@ mod audit;
 mod deferred;
 mod effects;
 mod elections;
+mod lost_state;
 mod membership;
 mod pre_vote;
 mod reads;
@@ -54,6 +55,8 @@ use crate::state::quorums::QuorumTracker;
 use crate::types::{At, Command, Entry, Index, NodeId, Term};
 use std::ops::RangeInclusive;
 
+#[doc(hidden)]
+pub use crate::checks::lost_state::DurableState;
 #[doc(hidden)]
 pub use crate::compat::checks::*;
 

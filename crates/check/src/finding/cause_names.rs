@@ -102,6 +102,14 @@ pub(super) fn statement_name(statement: &Statement) -> &'static str {
         ServedWithoutLease { .. } => "ServedWithoutLease",
         SentTimeoutNow { .. } => "SentTimeoutNow",
         ServedAfterTimeoutNow { .. } => "ServedAfterTimeoutNow",
+        WipedAsVoter => "WipedAsVoter",
+        VotedAfterWipe { .. } => "VotedAfterWipe",
+        StartedElectionAfterWipe { .. } => "StartedElectionAfterWipe",
+        AcknowledgedAfterWipe { .. } => "AcknowledgedAfterWipe",
+        KeptRunningAfterWipe { .. } => "KeptRunningAfterWipe",
+        SawStateAfterBackup { .. } => "SawStateAfterBackup",
+        IgnoredWitness { .. } => "IgnoredWitness",
+        HaltedWithIntactDisk => "HaltedWithIntactDisk",
     }
 }
 
@@ -215,6 +223,14 @@ mod tests {
             (ServedWithoutLease { command, nodes: 0, members }, "ServedWithoutLease"),
             (SentTimeoutNow { to: NODE }, "SentTimeoutNow"),
             (ServedAfterTimeoutNow { command }, "ServedAfterTimeoutNow"),
+            (WipedAsVoter, "WipedAsVoter"),
+            (VotedAfterWipe { candidate: NODE, is_pre_vote: false }, "VotedAfterWipe"),
+            (StartedElectionAfterWipe { term: 0 }, "StartedElectionAfterWipe"),
+            (AcknowledgedAfterWipe { to: NODE }, "AcknowledgedAfterWipe"),
+            (KeptRunningAfterWipe { leader: NODE, waited: 0 }, "KeptRunningAfterWipe"),
+            (SawStateAfterBackup { peer: NODE }, "SawStateAfterBackup"),
+            (IgnoredWitness { witness: NODE }, "IgnoredWitness"),
+            (HaltedWithIntactDisk, "HaltedWithIntactDisk"),
         ];
         for (statement, name) in released_names {
             assert_eq!(statement_name(&statement), name, "{statement:?}");

@@ -18,6 +18,8 @@ use crate::types::At;
 
 #[doc(hidden)]
 pub use crate::compat::finding::*;
+#[doc(hidden)]
+pub use crate::finding::sentence::specific_heading;
 
 /// One observation in a violation report: a sentence, and the step at which it became true.
 #[derive(Clone, Debug, PartialEq, Eq)]

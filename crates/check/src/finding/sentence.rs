@@ -9,6 +9,23 @@ use std::fmt;
 
 const NANOS_PER_MILLI: Nanos = 1_000_000;
 
+/// The endings of the sentences about a system that breaks its claim to detect lost state.
+const AFTER_WIPE: &str = ", although it is a voter that lost its disk";
+const AFTER_RESTORE: &str = ", which saw state that its restored disk lacks";
+const WITHOUT_LOSS: &str = ", although its disk is intact and has reported no error";
+
+/// Returns a heading for a violation with this sentence, if its property's heading would mislead. Saved
+/// failures and failure groups keep only sentences, so the heading cannot be derived from a [`Statement`].
+#[must_use]
+pub fn specific_heading(sentence: &str) -> Option<&'static str> {
+    let headings = [
+        (AFTER_WIPE, "voter ran on after losing its disk"),
+        (AFTER_RESTORE, "node ran on with an outdated disk"),
+        (WITHOUT_LOSS, "node halted although its disk is intact"),
+    ];
+    headings.into_iter().find(|(ending, _)| sentence.ends_with(ending)).map(|(_, heading)| heading)
+}
+
 impl fmt::Display for Evidence {
     #[expect(clippy::too_many_lines, reason = "one arm for each sentence, all in one place")]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -337,6 +354,26 @@ impl fmt::Display for Evidence {
             ServedAfterTimeoutNow { command } => {
                 write!(f, "{node} served read {command} without confirming its leadership")
             }
+            WipedAsVoter => write!(f, "{node}'s disk was wiped while it was a voter"),
+            VotedAfterWipe { candidate, is_pre_vote } => {
+                let vote = if is_pre_vote { "pre-vote" } else { "vote" };
+                write!(f, "{node} granted {candidate} its {vote}{AFTER_WIPE}")
+            }
+            StartedElectionAfterWipe { term } => {
+                write!(f, "{node} started an election for term {term}{AFTER_WIPE}")
+            }
+            AcknowledgedAfterWipe { to } => write!(f, "{node} acknowledged entries to {to}{AFTER_WIPE}"),
+            KeptRunningAfterWipe { leader, waited } => {
+                let millis = waited / NANOS_PER_MILLI;
+                write!(f, "{node} did not halt in {millis} ms of contact with leader {leader}{AFTER_WIPE}")
+            }
+            SawStateAfterBackup { peer } => {
+                write!(f, "{node} handled a message that {peer} sent after changes that its backup lacks")
+            }
+            IgnoredWitness { witness } => {
+                write!(f, "{node} did not halt on a message from {witness}{AFTER_RESTORE}")
+            }
+            HaltedWithIntactDisk => write!(f, "{node} halted{WITHOUT_LOSS}"),
         }
     }
 }

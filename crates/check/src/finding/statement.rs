@@ -241,6 +241,23 @@ pub enum Statement {
     SentTimeoutNow { to: NodeId },
     /// The leader served a read from its lease after it had sent TimeoutNow, which voids the lease.
     ServedAfterTimeoutNow { command: Command },
+
+    /// The node's disk was wiped while the node was a voter of the committed configuration.
+    WipedAsVoter,
+    /// The wiped voter granted `candidate` its vote or, if `is_pre_vote` is true, its pre-vote.
+    VotedAfterWipe { candidate: NodeId, is_pre_vote: bool },
+    /// The wiped voter started an election.
+    StartedElectionAfterWipe { term: Term },
+    /// The wiped voter acknowledged entries to node `to`.
+    AcknowledgedAfterWipe { to: NodeId },
+    /// The wiped voter has not halted, `waited` virtual nanoseconds after it could reach a working leader.
+    KeptRunningAfterWipe { leader: NodeId, waited: Nanos },
+    /// The node handled a message that `peer` sent after a durable change that `peer`'s backup lacks.
+    SawStateAfterBackup { peer: NodeId },
+    /// The node, restored from an outdated backup, handled a message from `witness` and did not halt.
+    IgnoredWitness { witness: NodeId },
+    /// The node halted although its disk is intact, is not empty, and has reported no error.
+    HaltedWithIntactDisk,
 }
 
 /// The part of its state that a node wrongly changed while handling a pre-vote request.

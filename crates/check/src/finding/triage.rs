@@ -119,9 +119,14 @@ impl SignatureTracker {
         let is_between_steps = matches!(
             property,
             AcknowledgedMeansKept | Audit | FreshReads | Linearizability | LogOrder | StepsDownInTime
-        ) || evidence
-            .iter()
-            .any(|item| matches!(item.says, Statement::DiskReplaced { .. } | Statement::WasCommitted { .. }));
+        ) || evidence.iter().any(|item| {
+            matches!(
+                item.says,
+                Statement::DiskReplaced { .. }
+                    | Statement::WasCommitted { .. }
+                    | Statement::KeptRunningAfterWipe { .. }
+            )
+        });
         self.handled_message(at).filter(|_| !is_between_steps)
     }
 

@@ -42,14 +42,52 @@ pub(crate) struct TrackedLog {
     disk_only_hashes: VecDeque<PrefixHash>,
     /// The snapshot in memory at the last observation: the last index that it covers, and the term of that entry.
     snapshot: (Index, Term),
+    /// The durable logs that the node has lost in a way that it claims to detect.
+    lost_copies: Vec<DurableHashes>,
 }
+
+/// The prefix hashes of a durable log, from index 1.
+pub(crate) type DurableHashes = Vec<PrefixHash>;
 
 impl TrackedLog {
     /// Removes all entries and keeps the allocations.
     pub(crate) fn clear(&mut self) {
         self.in_memory.truncate(0);
         self.disk_only_hashes.clear();
+        self.lost_copies.clear();
         (self.common_index, self.snapshot) = (0, (0, 0));
+    }
+
+    /// Copies the prefix hashes of the durable log, up to `last_index`.
+    pub(crate) fn durable_hashes(&self, last_index: Index) -> DurableHashes {
+        (1..=last_index).map_while(|index| self.durable_hash_at(index)).collect()
+    }
+
+    /// Lets the current durable log count as a copy for the rest of the run, whatever replaces it.
+    pub(crate) fn keep_as_lost_copy(&mut self) {
+        self.lost_copies.push(self.durable_hashes(Index::MAX));
+    }
+
+    /// Replaces the whole durable log.
+    pub(crate) fn restore_durable(&mut self, prefix_hashes: &[PrefixHash]) {
+        self.replace_disk_suffix(0, prefix_hashes);
+        self.extend_shared_prefix();
+    }
+
+    /// Returns true if the node counts as holding a durable copy of the log prefix that ends at `index`.
+    #[inline]
+    pub(crate) fn has_durable_prefix(&self, index: Index, prefix_hash: PrefixHash) -> bool {
+        self.durable_hash_at(index) == Some(prefix_hash)
+            || self
+                .lost_copies
+                .iter()
+                .any(|hashes| hashes.get((index as usize).wrapping_sub(1)) == Some(&prefix_hash))
+    }
+
+    /// Returns true if the node counts as holding some durable entry at `index`.
+    pub(crate) fn has_durable_index(&self, index: Index) -> bool {
+        self.last_durable_index() >= index
+            || self.lost_copies.iter().any(|hashes| hashes.len() as Index >= index)
     }
 
     /// The index of the last durable entry.

@@ -2,7 +2,7 @@
 
 use crate::commands::breakpoints::{self, append_breakpoint_label, describe_hit};
 use crate::sections::explanation;
-use crate::sections::headline::property_heading;
+use crate::sections::headline::violation_heading;
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::{Style, StyledText};
 use crate::timeline::trace::columns::ShortTraceTable;
@@ -172,9 +172,7 @@ fn format_stop_reason(debugger: &Debugger, reason: &StopReason) -> StyledText {
             _ = append_breakpoint_label(&mut text, *number, &describe_hit(breakpoint, hit))
         }
         StopReason::Finding(violation) => {
-            text.plain("  ")
-                .add(Style::Bad, "FAIL ")
-                .add(Style::Strong, property_heading(violation.property));
+            text.plain("  ").add(Style::Bad, "FAIL ").add(Style::Strong, violation_heading(violation));
             violation.facts.iter().for_each(|detail| {
                 text.end_line().plain(format!("      {}", printable(&detail.text)));
                 let time_and_step = format!(
@@ -217,7 +215,7 @@ fn describe_outcome(verdict: &Verdict) -> String {
             })
         }
         Some(violation) => {
-            format!("{} at step {}", property_heading(violation.property), format_number(violation.at.step))
+            format!("{} at step {}", violation_heading(violation), format_number(violation.at.step))
         }
     }
 }

@@ -22,7 +22,7 @@ mod run;
 mod template;
 
 use crate::html::template::{fill_template, gzip_base64};
-use crate::sections::headline::property_heading;
+use crate::sections::headline::violation_heading;
 use crate::sections::shrunk::{describe_faults, required_faults_text};
 use crate::subject::Subject;
 use crate::text::format::{escape_xml, format_number};
@@ -109,7 +109,7 @@ fn render_page(parts: [&str; 3]) -> String {
 fn plain_text_view(run: &RunView<'_>) -> String {
     let mut text = String::new();
     for violation in run.verdict.violations() {
-        text += &format!("{} at step {}\n", property_heading(violation.property), violation.at.step);
+        text += &format!("{} at step {}\n", violation_heading(violation), violation.at.step);
         violation
             .facts
             .iter()

@@ -9,7 +9,7 @@ use crate::html::RunView;
 use crate::html::columns::{ColumnDescriptor, EncodedColumns};
 use crate::html::highlights::ViolationHighlights;
 use crate::html::records::{LookupTables, intern, node_numbers, values_by_id, write_records};
-use crate::sections::headline::property_heading;
+use crate::sections::headline::{property_heading, violation_heading};
 use crate::sections::shrunk::{describe_faults, result_without_fault};
 use crate::timeline::highlights::{KeyEvent, elections_as_explanation, select_key_events};
 use crate::timeline::messages::{Delivery, message_trips};
@@ -265,7 +265,7 @@ fn skipped_check_notes(verdict: &Verdict) -> impl Iterator<Item = String> {
 
 fn violation_json(violation: &Finding) -> ViolationJson<'_> {
     ViolationJson {
-        title: property_heading(violation.property),
+        title: violation_heading(violation),
         step: violation.at.step,
         time: violation.at.time,
         facts: violation

@@ -7,7 +7,9 @@
 use crate::outcome::status::Status;
 use crate::sections::exemptions::{failure_group_hint, waiver_hint};
 use crate::sections::failure::describe_divergence;
-use crate::sections::headline::{UNMET_EXPECTATION_HEADING, failure_group_details, short_property_heading};
+use crate::sections::headline::{
+    UNMET_EXPECTATION_HEADING, failure_group_details, heading_for_details, short_property_heading,
+};
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use whitewater_campaign::determinism::Difference;
@@ -159,7 +161,8 @@ impl FailureItemBuilder<'_> {
             title: if group.is_unmet_expectation() {
                 UNMET_EXPECTATION_HEADING.to_owned()
             } else {
-                short_property_heading(group.property)
+                heading_for_details(group.property, &group.facts)
+                    .unwrap_or_else(|| short_property_heading(group.property))
             },
             causal_events: group.trail.join(", "),
             failure_rate: self.format_failure_rate(group.runs),

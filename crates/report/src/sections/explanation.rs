@@ -4,7 +4,7 @@ use crate::encoding::big_numbers::{DecimalString, Digest};
 use crate::encoding::tagged::{TaggedDocument, TaggedLine, json_document, json_line};
 use crate::sections::headline::{
     UNMET_EXPECTATION_HEADING, fail_line, property_heading, replay_line, system_line,
-    unmet_expectation_lines, violation_detail_lines,
+    unmet_expectation_lines, violation_detail_lines, violation_heading,
 };
 use crate::sections::shrunk::{required_faults_text, scenario_seed_caption};
 use crate::subject::Subject;
@@ -145,7 +145,7 @@ fn explanation_with_caption(
     match violation {
         Some(violation) => {
             output
-                .append(fail_line(&property_heading(violation.property), ""))
+                .append(fail_line(&violation_heading(violation), ""))
                 .append(violation_detail_lines(violation, explanation));
         }
         None => _ = output.append(unmet_expectations_section(verdict)),

@@ -4,7 +4,7 @@ use crate::sections::exemptions::{SLOW_RECOVERY_HINT, hint_line, waiver_hint};
 use crate::sections::explanation;
 use crate::sections::headline::{
     Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, join_by_severity, property_heading,
-    replay_line, short_property_heading, unmet_expectation_lines, violation_detail_lines,
+    replay_line, short_property_heading, unmet_expectation_lines, violation_detail_lines, violation_heading,
 };
 use crate::sections::shrunk::scenario_seed_caption;
 use crate::subject::Subject;
@@ -105,7 +105,7 @@ impl ScenarioFailures<'_> {
         let (first_violation, empty_explanation) = (verdict.violations().next()?, Explanation::default());
         let explanation = self.summary.stories.get(&verdict.seed).unwrap_or(&empty_explanation);
         let runs = self.summary.found.get(&first_violation.property).map_or(1, |count| count.runs);
-        let mut output = fail_line(&property_heading(first_violation.property), &self.run_count_suffix(runs));
+        let mut output = fail_line(&violation_heading(first_violation), &self.run_count_suffix(runs));
         output.append(violation_detail_lines(
             first_violation,
             if trace_mode == TraceMode::LastLines { &empty_explanation } else { explanation },

@@ -7,8 +7,8 @@ use crate::sections::exemptions::{failure_group_hint, hint_line};
 use crate::sections::explanation::explanation_table;
 use crate::sections::failure::{ScenarioFailures, TraceMode};
 use crate::sections::headline::{
-    Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, failure_group_details, join_by_severity,
-    property_heading, replay_line, short_property_heading, should_print_detail,
+    Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, failure_group_details, heading_for_details,
+    join_by_severity, property_heading, replay_line, short_property_heading, should_print_detail,
 };
 use crate::sections::scenario::{Verbosity, scenario_result};
 use crate::sections::scenario_line::Columns;
@@ -262,7 +262,9 @@ impl RepresentativeGroup<'_> {
     }
 
     fn text_without_explanation(&self) -> StyledText {
-        let mut output = fail_line(&short_property_heading(self.group.property), &self.heading_suffix());
+        let heading = heading_for_details(self.group.property, &self.group.facts)
+            .unwrap_or_else(|| short_property_heading(self.group.property));
+        let mut output = fail_line(&heading, &self.heading_suffix());
         output.append(self.hints_and_replay_command("why"));
         output
     }
@@ -278,8 +280,11 @@ impl RepresentativeGroup<'_> {
             ..
         } = self.group;
         let is_violation = !self.group.is_unmet_expectation();
-        let title =
-            if is_violation { property_heading(*property) } else { UNMET_EXPECTATION_HEADING.to_owned() };
+        let title = if is_violation {
+            heading_for_details(*property, &self.group.facts).unwrap_or_else(|| property_heading(*property))
+        } else {
+            UNMET_EXPECTATION_HEADING.to_owned()
+        };
         let mut output = fail_line(&title, &self.heading_suffix());
         let details = failure_group_details(self.group)
             .into_iter()

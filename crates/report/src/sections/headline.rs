@@ -7,6 +7,7 @@ use crate::text::styled::{Style, StyledText, Wrap};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::why::Explanation;
 use whitewater_check::finding::Finding;
+use whitewater_check::finding::specific_heading;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
@@ -49,6 +50,21 @@ pub(crate) fn property_heading(property: Property) -> String {
 /// Formats a failure heading with the property's identifier.
 pub(crate) fn short_property_heading(property: Property) -> String {
     format!("{} ({})", property.violation_heading(), property.name())
+}
+
+/// Like [`property_heading`], but prefers a heading that is specific to the violation's details.
+pub(crate) fn violation_heading(violation: &Finding) -> String {
+    heading_for_details(violation.property, violation.facts.iter().map(|fact| &fact.text))
+        .unwrap_or_else(|| property_heading(violation.property))
+}
+
+/// Formats the heading of a violation whose details call for another heading than its property's.
+pub(crate) fn heading_for_details<'a>(
+    property: Property,
+    details: impl IntoIterator<Item = &'a String>,
+) -> Option<String> {
+    let heading = details.into_iter().find_map(|detail| specific_heading(detail))?;
+    Some(format!("{heading} ({})", property.name()))
 }
 
 /// Formats the first line of a failure: `FAIL` and the heading. `suffix`, which may be empty, says

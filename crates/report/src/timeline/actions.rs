@@ -4,7 +4,7 @@
 //! The timeline is that of a single run, so all random choices in it are already resolved.
 
 use crate::text::format::printable;
-use whitewater_scenario::plan::{Action, TimelineEntry, TrafficAction};
+use whitewater_scenario::plan::{Action, AdminRequest, TimelineEntry, TrafficAction};
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::expectations::format_duration;
@@ -79,6 +79,15 @@ fn affected_node_mask(action: &Action, record: &Record) -> Option<u64> {
                 | Action::Traffic(TrafficAction::Halve)
         );
         return partition_names_nodes.then_some(partition.nodes);
+    }
+    if let Action::Administer(
+        _,
+        AdminRequest::Wipe(_) | AdminRequest::Restore(_) | AdminRequest::RestartWith(_),
+    ) = action
+    {
+        let is_affected =
+            matches!(record.what, RecordKind::Crashed | RecordKind::Disk(_) | RecordKind::Started);
+        return is_affected.then_some(record.node.bit());
     }
     if let Action::Administer(..) = action {
         let is_admin_request = matches!(

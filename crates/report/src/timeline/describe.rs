@@ -123,6 +123,9 @@ pub(crate) fn describe_event(record: &Record) -> String {
             )
         }
         TraceEvent::PartialWrite { part } => format!("partial write: {part}"),
+        TraceEvent::BackupRestored { term, last_index } => {
+            format!("its disk is restored from a backup (term {term}, last index {last_index})")
+        }
         TraceEvent::Failed => "disk write or fsync fails".to_owned(),
         TraceEvent::Halted => "shuts itself down".to_owned(),
         TraceEvent::DidNotStart => "cannot start: corrupt records on disk".to_owned(),

@@ -189,6 +189,9 @@ pub(crate) fn event_name_and_fields(record: &Record, links: &LinkState) -> (&'st
                 fields.with_number("position", part.position).with_number("lost", part.lost_entries),
             )
         }
+        TraceEvent::BackupRestored { term, last_index } => {
+            ("backup_restored", fields.with_number("term", term).with_number("last_index", last_index))
+        }
         TraceEvent::Failed => ("failed", fields),
         TraceEvent::Halted => ("halted", fields),
         TraceEvent::DidNotStart => ("did_not_start", fields),

@@ -5,6 +5,7 @@
 
 use crate::duration::DurationSpec;
 use crate::family::Family;
+use crate::file::action::allow_undetected_loss;
 use crate::file::condition::ConditionSpec;
 use crate::file::distribution::DistributionSpec;
 use crate::file::expect::Expectation;
@@ -97,6 +98,9 @@ impl ScenarioFile {
             free: self.seeds == SeedMode::Free,
             drawn: Vec::new(),
         };
+        if self.beyond_raft {
+            plan.actions_mut().for_each(allow_undetected_loss);
+        }
         plan.timeline.extend(self.expect.iter().filter_map(Expectation::to_timeline_entry));
         plan.drawn = std::mem::replace(sampler, Sampler::new(seed)).into_sampled_values();
         set_partial_writes(&mut plan, self.disk.partial_writes);

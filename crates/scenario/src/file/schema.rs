@@ -51,6 +51,7 @@ const DEFINITION_TITLES: &[(&str, &str)] = &[
     ("SeedsMode", "Seed mode"),
     ("ShrunkFrom", "Original run"),
     ("Start", "Initial state"),
+    ("StateLoss", "Loss of state"),
     ("Time", "Duration"),
     ("Timed", "Message delay"),
     ("Traffic", "Link action"),

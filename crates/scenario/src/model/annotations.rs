@@ -171,7 +171,7 @@ impl Plan {
         plan
     }
 
-    fn actions_mut(&mut self) -> impl Iterator<Item = &mut Action> {
+    pub(crate) fn actions_mut(&mut self) -> impl Iterator<Item = &mut Action> {
         let random_actions =
             self.chaos.iter_mut().flat_map(|chaos| &mut chaos.pick).map(|fault_choice| &mut fault_choice.act);
         self.timeline.iter_mut().map(|timeline_entry| &mut timeline_entry.act).chain(random_actions)

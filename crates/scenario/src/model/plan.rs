@@ -4,7 +4,7 @@
 //! values, such as latencies, random faults and targets, are still sampled during the run.
 
 pub use crate::model::action::{
-    Action, AdminRequest, AnnotatedAction, Direction, Endpoint, Interference, LateMessagePlan,
+    Action, AdminRequest, AnnotatedAction, Direction, Endpoint, Interference, LateMessagePlan, LossDetection,
     MembershipChange, MessageFilter, MessageSelector, Nth, Quantifier, ScriptedRequest, Target,
     TrafficAction,
 };
@@ -126,6 +126,9 @@ pub const FEATURE_OPTIONS: [&str; 7] = [
     MEMBERS_OPTION,
     "single_changes",
 ];
+
+/// The options that a restart cannot change, because other nodes rely on their values.
+pub(crate) const FIXED_OPTIONS: [&str; 3] = [MEMBERS_OPTION, "lease_reads", "lease_drift"];
 
 /// The name of the system that runs an external program written in another language.
 pub const EXTERNAL_SYSTEM: &str = "program";

@@ -1,7 +1,8 @@
 //! Validates the arguments of a scenario's actions (faults, repairs and requests).
 
 use crate::duration::DAY;
-use crate::file::action::Action;
+use crate::file::action::{Action, RestartArgs};
+use crate::model::plan::FIXED_OPTIONS;
 use crate::syntax::path::JsonPath;
 use crate::validate::{MILLISECOND, Validator};
 
@@ -43,14 +44,16 @@ impl Action {
             }
             Self::Drift(args) => validator.require_nonempty_range(&path.field("rate"), Some(&args.rate)),
             Self::Jump(args) => validator.check_duration(&path.field("by"), &args.by, MILLISECOND..=DAY),
-            Self::Wipe(_) => validator.require_beyond_raft_flag(path),
+            Self::Restart(args) => validator.check_restart_options(args, &path.field("options")),
             Self::Transfer(transfer) => validator.check_leader_transfer(transfer, path),
             Self::Snapshot(args) => validator.require_live_target(args.node, &path.field("node")),
             Self::Add(args) => validator.check_membership_request(args.membership_request(), path),
             Self::Remove(args) => validator.check_membership_request(args.membership_request(), path),
             Self::Replace(args) => validator.check_membership_request(args.membership_request(), path),
             Self::Members(args) => validator.check_membership_request(args.membership_request(), path),
-            Self::Restart(_)
+            Self::Wipe(_)
+            | Self::Backup(_)
+            | Self::Restore(_)
             | Self::Heartbeat(_)
             | Self::Pause(_)
             | Self::Resume(_)
@@ -69,6 +72,28 @@ impl Action {
             | Self::ReplaceDisk(_)
             | Self::SwapDisk(_)
             | Self::Release => {}
+        }
+    }
+}
+
+impl Validator<'_> {
+    fn check_restart_options(&mut self, args: &RestartArgs, path: &JsonPath<'_>) {
+        let Some(options) = &args.options else { return };
+        if options.is_empty() && self.parsed_cleanly(path) {
+            self.report_problem(path, "`options` is empty; name an option, or remove the field".to_owned());
+        }
+        for (name, value) in options {
+            let path = path.field(name);
+            self.check_integer(&path, &value.0, 0..=u64::MAX);
+            if FIXED_OPTIONS.contains(&name.as_str()) {
+                let message = format!(
+                    "`{name}` cannot change in a restart, because other nodes rely on it; set it in `system`"
+                );
+                self.report_problem(&path, message);
+            } else if name.contains('.') {
+                let message = format!("`{name}` is not an option name; select the nodes with `node`");
+                self.report_problem(&path, message);
+            }
         }
     }
 }

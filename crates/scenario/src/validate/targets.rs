@@ -28,10 +28,12 @@ impl Validator<'_> {
                 self.warn_suspicious_target(&fault_choice.act, &choices_path.item(index).field("do"));
             }
         }
-        let exceeds_fault_model =
-            |action: &Action| matches!(action, Action::Wipe(_)) || self.corrupts_majority_of_disks(action);
+        let exceeds_fault_model = |action: &Action| {
+            matches!(action, Action::Wipe(_) | Action::Restore(_)) || self.corrupts_majority_of_disks(action)
+        };
         if file.beyond_raft && !file.actions().any(exceeds_fault_model) {
-            let message = "`beyond_raft` is not needed: there is no `wipe`, and no `damage` to a majority";
+            let message =
+                "`beyond_raft` is not needed: there is no `wipe` or `restore`, and no `damage` to a majority";
             self.report_problem(&root_path.field("beyond_raft"), message.to_owned());
         }
     }
@@ -74,6 +76,11 @@ impl Validator<'_> {
         {
             let message = "transferring leadership from a node to itself has no effect";
             self.report_problem(&path.field("to"), message.to_owned());
+        }
+        if matches!(action, Action::Restore(_))
+            && !self.scenario.actions().any(|action| matches!(action, Action::Backup(_)))
+        {
+            self.report_problem(&path, "there is nothing to restore; add a `backup` action".to_owned());
         }
         let path = path.field("node");
         if target == Target::Minority && self.max_node_count() <= 2 {

@@ -224,16 +224,6 @@ impl Validator<'_> {
         }
     }
 
-    /// Rejects a disk wipe unless the file sets `"beyond_raft"` to allow faults that Raft does not
-    /// tolerate.
-    pub(crate) fn require_beyond_raft_flag(&mut self, path: &JsonPath<'_>) {
-        if !self.scenario.beyond_raft && self.field_parsed_cleanly(&JsonPath::Root, "beyond_raft") {
-            let message = "`wipe` is outside Raft's fault model; set `\"beyond_raft\": true` at the top \
-                           level to allow it";
-            self.report_problem(path, message.to_owned());
-        }
-    }
-
     pub(crate) fn check_optional_integer(
         &mut self,
         path: &JsonPath<'_>,

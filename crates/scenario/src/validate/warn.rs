@@ -269,6 +269,8 @@ fn may_restart_or_resume_nodes(action: &Action) -> bool {
     matches!(
         action,
         Action::Restart(_)
+            | Action::Wipe(_)
+            | Action::Restore(_)
             | Action::Resume(_)
             | Action::Crash(_)
             | Action::Pause(_)

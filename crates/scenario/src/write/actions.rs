@@ -10,13 +10,13 @@ use crate::syntax::json::Json;
 /// validation rejects empty timeline entries.
 const PLACEHOLDER_NOTE: &str = "...";
 
-/// Returns true if any scripted action or random fault in the plan wipes a disk.
-pub(super) fn has_disk_wipe(plan: &Plan) -> bool {
+/// Returns true if any scripted action or random fault in the plan needs `"beyond_raft": true`.
+pub(super) fn needs_beyond_raft(plan: &Plan) -> bool {
     let random_actions = chaos_actions(plan).map(|(_, action)| action);
     timeline_actions(plan)
         .map(|decoded_action| decoded_action.action)
         .chain(random_actions)
-        .any(|action| matches!(action, Action::Wipe(_)))
+        .any(Action::may_lose_state_undetected)
 }
 
 /// Serializes a timeline entry.

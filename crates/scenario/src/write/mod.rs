@@ -14,7 +14,7 @@ use crate::measure::Measure;
 use crate::model::annotations::{has_partial_writes, timeline_actions};
 use crate::model::plan::{Bound, Expect, InitialState, Plan, SystemConfig, Timing};
 use crate::syntax::json::Json;
-use crate::write::actions::{chaos_to_json, has_disk_wipe, timeline_entry_to_json};
+use crate::write::actions::{chaos_to_json, needs_beyond_raft, timeline_entry_to_json};
 use crate::write::environment::{client_group_to_json, clock_to_json, disk_to_json, network_to_json};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::types::Nanos;
@@ -70,7 +70,7 @@ pub(crate) fn format_plan(
     for (name, value) in sections {
         add_field_if_nonempty(&mut file_json, name, value);
     }
-    if has_disk_wipe(plan) {
+    if needs_beyond_raft(plan) {
         file_json.push_field("beyond_raft", Json::Scalar("true".to_owned()));
     }
     let measures = plan.measures.iter().map(|measure| Json::string(measure.name()));

@@ -164,6 +164,30 @@ fn actions_for_fully_scripted_scenarios_parse() {
     ]);
 }
 
+#[test]
+fn operator_actions_parse_and_survive_a_round_trip() {
+    use whitewater_scenario::plan::{AdminRequest, LossDetection};
+    use whitewater_scenario::scenario::Scenario;
+    let options = [("a".to_owned(), 1), ("b".to_owned(), 7)].into();
+    for (name, arguments, is_beyond_raft, request) in [
+        ("backup", "", false, AdminRequest::Backup),
+        ("wipe", "", false, AdminRequest::Wipe(LossDetection::Required)),
+        ("wipe", "if_detected: true", true, AdminRequest::Wipe(LossDetection::SkipIfMissing)),
+        ("restore", "", false, AdminRequest::Restore(LossDetection::Required)),
+        ("restore", "", true, AdminRequest::Restore(LossDetection::NotRequired)),
+        ("restore", "if_detected: true", false, AdminRequest::Restore(LossDetection::SkipIfMissing)),
+        ("restart", "options: { a: true, b: { one_of: [7, 7] } }", false, AdminRequest::RestartWith(options)),
+    ] {
+        let plan = plan_with_fields(&format!(
+            r#"nodes: 3, beyond_raft: {is_beyond_raft},
+               timeline: [{{ when: "n1.last > n2.last", do: {{ {name}: {{ node: "leader", {arguments} }} }} }}]"#
+        ));
+        assert_eq!(*plan.timeline[0].act.unannotated(), Action::Administer(Target::Leader, request));
+        let text = Scenario::format_plan(&plan, None, "A.");
+        assert_eq!(Scenario::parse("a.json", &text).unwrap().plan(1).timeline, plan.timeline, "{text}");
+    }
+}
+
 fn assert_actions_parse(cases: &[(&str, Action)]) {
     for (text, expected) in cases {
         let duration_field =

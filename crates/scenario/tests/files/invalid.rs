@@ -295,14 +295,6 @@ const SEMANTIC_ERROR_CASES: &[ErrorCase] = &[
         "`flap` requires a duration; add `for`",
         "",
     ),
-    (
-        "{ \"crash\": { \"node\": \"n3\" } }",
-        "{ \"wipe\": { \"node\": \"n3\" } }",
-        17,
-        70,
-        "`\"beyond_raft\": true`",
-        "",
-    ),
     ("\"version\": 1", "\"settle_within\": \"0s\", \"version\": 1", 2, 20, "at least 1ms", ""),
     (
         "\"version\": 1",
@@ -504,9 +496,6 @@ fn cases_conflict(type_error_case: &ErrorCase, semantic_error_case: &ErrorCase) 
         "\"loss\"" if type_error_case.1 == "\"bandwidth\"" => semantic_error_case.0 == "0.01",
         "\"seed\": 7" if type_error_case.1.contains("\"measure\"") => {
             semantic_error_case.4.contains("`measure`")
-        }
-        "\"seed\": 7" if type_error_case.1.contains("\"beyond_raft\"") => {
-            semantic_error_case.4.contains("\"beyond_raft\"")
         }
         "\"seed\": 7" | "\"seed\"" => semantic_error_case.4.contains("requires a `seed`"),
         _ => false,

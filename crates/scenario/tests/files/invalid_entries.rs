@@ -144,7 +144,26 @@ const TIMELINE_CASES: &[ErrorCase] = &[
         "`damage` is instantaneous; remove `standing`",
         "",
     ),
-    (r#"{ "at": "1s", "do": { "wipe": { "node": "n1" } } }"#, 32, "set `\"beyond_raft\": true`", ""),
+    (r#"{ "at": "1s", "do": { "restart": { "node": "n1", "options": {} } } }"#, 62, "`options` is empty", ""),
+    (
+        r#"{ "at": "1s", "do": { "restart": { "node": "n1", "options": { "members": 3 } } } }"#,
+        75,
+        "`members` cannot change",
+        "",
+    ),
+    (
+        r#"{ "at": "1s", "do": { "restart": { "node": "n1", "options": { "n2.a": 3 } } } }"#,
+        72,
+        "select the nodes with `node`",
+        "",
+    ),
+    (
+        r#"{ "at": "1s", "do": { "restart": { "node": "n1", "options": { "a": "b" } } } }"#,
+        69,
+        "a whole number",
+        "",
+    ),
+    (r#"{ "at": "1s", "do": { "backup": { "node": "n1" } }, "for": "1s" }"#, 61, "instantaneous", ""),
     (r#"{ "at": "1s", "do": { "drift": { "node": "n1" } } }"#, 33, "missing field `rate`", ""),
     (r#"{ "at": "1s", "do": { "drift": { "node": "n1", "rate": 0 } } }"#, 57, "a rate from 0.1 to 10", ""),
     (

@@ -91,6 +91,7 @@ const WARNING_CASES: &[(&str, usize, &str)] = &[
         70,
         "to itself has no effect",
     ),
+    (r#""timeline": [{ "at": "1s", "do": { "restore": { "node": "n1" } } }]"#, 47, "nothing to restore"),
     (r#""beyond_raft": true"#, 16, "`beyond_raft` is not needed"),
     (
         r#""beyond_raft": true, "timeline": [{ "at": "1s", "do": { "damage": { "node": ["n1", "n2"] } } }]"#,

@@ -15,7 +15,7 @@ use whitewater_scenario::plan::Plan;
 
 impl Environment {
     /// Tells the checker which nodes are configured to serve ReadIndex reads or lease reads.
-    pub(super) fn configure_read_checks(&mut self, plan: &Plan) {
+    pub(crate) fn configure_read_checks(&mut self, plan: &Plan) {
         for node in (0..plan.nodes).map(NodeId) {
             let config = plan.system.for_node(node);
             let is_option_on = |option: &str| config.options.get(option).is_some_and(|value| *value != 0);

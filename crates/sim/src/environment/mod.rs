@@ -6,6 +6,7 @@
 
 pub(crate) mod client_messages;
 pub(crate) mod connection;
+pub(crate) mod lost_state;
 pub(crate) mod node_messages;
 pub(crate) mod step;
 pub(crate) mod storage;
@@ -13,6 +14,7 @@ pub(crate) mod storage;
 use crate::clients::{Clients, Request, Response};
 use crate::contract_types::{LeaseStatus, TimerId};
 use crate::environment::connection::Connections;
+use crate::environment::lost_state::LostState;
 use crate::environment::node_messages::{Envelope, MAX_MESSAGE_SLOTS};
 use crate::net::intercept::Interceptor;
 use crate::net::network::Network;
@@ -137,6 +139,7 @@ pub(crate) struct Environment {
     pub lease_status: LeaseStatus,
     /// The membership last reported as committed since the latest admin request.
     pub committed_membership: Option<Membership>,
+    pub lost_state: LostState,
 }
 
 impl Environment {
@@ -177,6 +180,7 @@ impl Environment {
             bug_trigger_steps: Vec::new(),
             lease_status: LeaseStatus::Off,
             committed_membership: None,
+            lost_state: LostState::default(),
         }
     }
 
@@ -188,6 +192,7 @@ impl Environment {
         self.bug_trigger_steps.clear();
         (self.node_log, self.breakpoint.0) = (None, 0);
         (self.lease_status, self.committed_membership) = (LeaseStatus::Off, None);
+        self.lost_state = LostState::default();
         self.queue.reset();
         self.network.reset(node_count, &plan.network, &self.keys);
         self.connections.reset(node_count, plan.network.is_ordered());
@@ -335,6 +340,7 @@ impl Environment {
     pub(crate) fn halt(&mut self, node: NodeId) {
         self.processes[node.slot()].is_halting = true;
         self.trace_node_event(node, RecordKind::Halted, RecordDetail::default());
+        self.check_halt(node);
     }
 
     /// Sets a timer of `node`, which fires after `delay` nanoseconds of the node's own clock.

@@ -65,6 +65,9 @@ impl Environment {
         // Check before deciding delivery: sending an invalid message is a violation even if the network
         // loses the message.
         if self.checks_enabled {
+            if self.lost_state.wiped_voters & from.bit() != 0 {
+                self.check_send_by_wiped_voter(at, to, info);
+            }
             self.checks.on_send(at, to, info);
             self.checks.on_send_commit_index(at, info);
         }

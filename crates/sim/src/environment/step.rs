@@ -83,6 +83,9 @@ impl Environment {
             let info = *info;
             self.trace_message_commit_index(&info);
         }
+        if self.lost_state.is_tracking() {
+            self.track_witnesses(at, message_slot);
+        }
         from
     }
 

@@ -248,5 +248,8 @@ impl Environment {
                 }
             }
         }
+        if self.lost_state.is_tracking() {
+            self.compare_disk_with_backup(node);
+        }
     }
 }

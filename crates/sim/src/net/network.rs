@@ -114,6 +114,11 @@ impl Network {
         self.link_plans.iter()
     }
 
+    /// The sequence number of the last message sent from one node to another.
+    pub(crate) fn last_sent_sequence(&self, from: NodeId, to: NodeId) -> u32 {
+        self.links[from.slot() * self.node_count + to.slot()].last_sent_sequence
+    }
+
     /// Decides whether and when a message arrives. Also returns the message's sequence number on the
     /// link.
     #[inline(always)]

@@ -15,7 +15,7 @@ use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::operation::Operation;
 use whitewater_check::types::{Command, Nanos, NodeId, Term};
 use whitewater_scenario::plan::{
-    Action, Interference, MessageFilter, ScriptedRequest, Target, TimelineEntry, Trigger,
+    Action, AdminRequest, Interference, MessageFilter, ScriptedRequest, Target, TimelineEntry, Trigger,
 };
 
 #[doc(hidden)]
@@ -119,7 +119,12 @@ impl ActionLog {
             if timeline_entry.lasts.is_some_and(|duration| time.saturating_add(duration) <= now) {
                 continue;
             }
-            let is_crash = matches!(timeline_entry.act, Action::Crash(_) | Action::CrashAfterEffects(..));
+            let is_crash = matches!(
+                timeline_entry.act,
+                Action::Crash(_)
+                    | Action::CrashAfterEffects(..)
+                    | Action::Administer(_, AdminRequest::Wipe(_) | AdminRequest::Restore(_))
+            );
             timeline_entry.lasts = (timeline_entry.act.can_end() && !is_crash).then(|| (now - time).max(1));
         }
     }

@@ -96,7 +96,8 @@ pub enum RecordKind {
     Halted,
     /// The process did not start: its disk holds damaged records.
     DidNotStart,
-    /// The disk of the node changed to this state.
+    /// The disk of the node changed to this state. If `b` is 1, the wiped disk was filled from a backup
+    /// with term `term` and last index `a`.
     Disk(DiskState),
     /// The node's links are stalled: messages in the given direction are held back.
     Clogged(Direction),

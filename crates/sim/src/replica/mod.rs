@@ -54,6 +54,17 @@ pub trait System: Sized {
     /// If an option or bug is not supported. The error should name it.
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported>;
 
+    /// Builds the system for a node that restarts with other options. `config` holds all of that node's
+    /// options. Called before a run to validate the scenario, and again at the restart. Override it to
+    /// reject changes, or to keep state that the nodes of a run share.
+    ///
+    /// # Errors
+    ///
+    /// If an option is not supported, or must not change. The error should name it.
+    fn reconfigure(&self, config: &SystemConfig) -> Result<Self, Unsupported> {
+        Self::configure(config)
+    }
+
     /// Starts a node from its persisted state, at first boot and after every crash. This is the node's first
     /// step: restore its snapshot, if any, and start its timers.
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Self::Replica>) -> Self::Replica;

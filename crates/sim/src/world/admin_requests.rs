@@ -9,6 +9,7 @@ use crate::node::process::InboxEvent;
 use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::FollowUp;
+use crate::world::faults::operator::is_operator_action;
 use crate::world::faults::targets::pick_random_nodes;
 use crate::world::request_outcomes::{DiskReplacement, DiskReplacementWait, MembershipChangeRequest};
 use crate::world::scene::ClusterState;
@@ -75,6 +76,18 @@ impl<S: System> World<S> {
                     world.receive(node, InboxEvent::TakeSnapshot);
                 }
             }),
+            AdminRequest::Backup => {
+                self.for_each_node(nodes, |world, node| world.environment.take_backup(node))
+            }
+            AdminRequest::Wipe(_) => {
+                self.for_each_node(nodes, Self::wipe_disk);
+                return Some(FollowUp::Restart(nodes));
+            }
+            AdminRequest::Restore(_) => {
+                self.for_each_node(nodes, Self::restore_backup);
+                return Some(FollowUp::Restart(nodes));
+            }
+            AdminRequest::RestartWith(options) => self.restart_with_options(nodes, options)?,
             _ => return None,
         }
         Some(FollowUp::Nothing)
@@ -161,6 +174,12 @@ impl<S: System> World<S> {
     /// Explains why an admin request could not be sent. Returns `None` if `action` is of another kind.
     pub(crate) fn admin_request_blocked_reason(&self, action: &Action, key: Key) -> Option<&'static str> {
         let Action::Administer(recipient, request) = action else { return None };
+        if is_operator_action(action) {
+            // With suitable targets, only a restart with options can fail.
+            let reason = self.select_operator_targets(action, *recipient, key).err();
+            return reason
+                .or(Some("the system rejects these options together with those of earlier restarts"));
+        }
         Some(match self.select_nodes(*recipient, key) {
             None => "no node could take the request",
             Some(_) if !self.admin_targets_exist(action) => "no node matched the role that it names",
@@ -222,12 +241,13 @@ impl<S: System> World<S> {
             self.environment.observations[member.slot()].last_applied < committed_configs.config_entry_index()
                 || includes_node(self.membership_of_node(*member))
         };
+        // A member that has lost its state will never apply the removal, and cannot be elected.
+        let working_members =
+            committed_configs.members().all_nodes() & !self.environment.lost_state.lost_nodes();
         // Until its removal is committed, the node may be part of a quorum.
         if includes_node(committed_configs.members()) {
             Some(DiskReplacementWait::Removal)
-        } else if let Some(member) =
-            nodes_in_mask(committed_configs.members().all_nodes()).find(has_not_applied_removal)
-        {
+        } else if let Some(member) = nodes_in_mask(working_members).find(has_not_applied_removal) {
             Some(DiskReplacementWait::LaggingMember(member))
         } else if self.wipe_enables_stale_quorum(node) {
             Some(DiskReplacementWait::StaleQuorumCatchUp)

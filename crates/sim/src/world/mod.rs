@@ -102,6 +102,7 @@ impl<S: System> World<S> {
         // All nodes declare the same sizes, which `NodeSystems::configure` has verified.
         let quorum_sizes = systems.for_node(NodeId(0)).quorum_sizes();
         environment.checks.use_quorum_sizes(&quorum_sizes);
+        environment.lost_state.detecting_nodes = systems.detecting_nodes();
         let mut replicas = Vec::new();
         replicas.resize_with(usize::from(plan.nodes), || None);
         Self {
@@ -187,6 +188,11 @@ impl<S: System> World<S> {
         // On a TCP-like connection, a message must not overtake earlier ones. `accept_or_postpone` requeues or
         // holds such a message.
         if environment.connections.are_enabled() && !environment.accept_or_postpone(message_slot) {
+            return;
+        }
+        if environment.lost_state.outdated_nodes & to.bit() != 0
+            && environment.drop_unless_from_witness(message_slot)
+        {
             return;
         }
         if environment.network.record_arrival(from, to, sequence) {
@@ -534,6 +540,7 @@ impl<S: System> World<S> {
                 &environment.processes,
             ) {
                 self.admin_requests.on_config_committed(self.membership.committed_configs.members());
+                environment.lost_state.on_config_committed(self.membership.committed_configs.members());
             }
         }
         let role_or_term_changed = environment.record_node_state(node, &observation);
@@ -543,6 +550,9 @@ impl<S: System> World<S> {
                 self.admin_requests.on_leader_elected(node);
             }
             self.check_step_down(at, &observation);
+        }
+        if self.environment.lost_state.lost_nodes() != 0 {
+            self.check_lost_nodes(at);
         }
         if let Some(step_digests) = &mut self.step_digests {
             step_digests.push(StepDigest { step: at.step, digest: self.environment.digest.value() as u32 });

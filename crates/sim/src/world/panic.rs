@@ -50,7 +50,15 @@ pub(crate) fn configure_system<S: System>(config: &SystemConfig) -> Result<S, Un
         let reason = "only protocol invariants can be waived; remove it from `System::waives`";
         return Err(Unsupported(format!("{name} waives `{}`: {reason}", property.name())));
     }
-    catch_unwind(AssertUnwindSafe(|| S::configure(config))).unwrap_or_else(|payload| {
+    catch_configuration_panic(config, || S::configure(config))
+}
+
+/// Calls `configure`, and converts its panic into an error.
+pub(crate) fn catch_configuration_panic<S>(
+    config: &SystemConfig,
+    configure: impl FnOnce() -> Result<S, Unsupported>,
+) -> Result<S, Unsupported> {
+    catch_unwind(AssertUnwindSafe(configure)).unwrap_or_else(|payload| {
         Err(Unsupported(format!(
             "{}: `System::configure` panicked{}",
             config.name,

@@ -59,6 +59,13 @@ impl<S: System> World<S> {
             process.is_up = false;
             return self.environment.trace_node_event(node, RecordKind::DidNotStart, RecordDetail::default());
         }
+        let lost_state = &mut self.environment.lost_state;
+        // Its witnesses may restart and forget, so an operator does not try an outdated disk twice.
+        if lost_state.started_outdated_nodes & node.bit() != 0 {
+            return;
+        }
+        lost_state.started_outdated_nodes |= lost_state.outdated_nodes & node.bit();
+        lost_state.nodes_with_disk_errors &= !node.bit();
         (process.is_up, process.is_starting) = (true, true);
         process.incarnation += 1;
         // Give each incarnation its own random disk behaviour, so that the number of syncs before a crash

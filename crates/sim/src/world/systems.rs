@@ -2,12 +2,15 @@
 //! Usually all nodes share one instance.
 
 use crate::replica::{Ability, ElectionTimer, System, Unsupported};
-use crate::world::panic::configure_system;
+use crate::world::panic::{catch_configuration_panic, configure_system};
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::internal::{SystemConfigExt, chaos_actions, timeline_actions};
-use whitewater_scenario::plan::{Action, AdminRequest, MEMBERS_OPTION, Plan, SystemConfig};
+use whitewater_scenario::plan::{
+    Action, AdminRequest, LossDetection, MEMBERS_OPTION, Plan, SystemConfig, Target,
+};
 
 /// Maps each node to its configured instance of the system under test.
 pub(crate) struct NodeSystems<S> {
@@ -57,20 +60,10 @@ impl<S: System> NodeSystems<S> {
         if let Some((ability, required_by)) =
             required_abilities(plan).find(|(ability, _)| is_unsupported(*ability))
         {
-            let feature = match ability {
-                Ability::Transfer => "leadership transfer",
-                Ability::Leases => "lease reads",
-                Ability::Members => "membership changes without the option `members`",
-                Ability::Snapshots => "on-demand snapshots",
-                Ability::DetectsEmptyDisk => "detection of an empty disk",
-                Ability::DetectsOutdatedDisk => "detection of an outdated disk",
-            };
-            return Err(Unsupported(format!(
-                "{} does not support {feature} (required by {required_by})",
-                config.name
-            )));
+            return Err(missing_ability_error(&config.name, ability, &required_by));
         }
         let systems = Self { distinct_systems, system_index_by_node };
+        systems.validate_restart_options(plan)?;
         // A scripted scenario depends on its forced election timeouts, so reject the scenario if they
         // cannot work. A scenario with random faults is still useful without them.
         if !systems.can_force_timeouts()
@@ -84,6 +77,64 @@ impl<S: System> NodeSystems<S> {
             ));
         }
         Ok(systems)
+    }
+
+    /// Checks the options of each `restart` on every node that it may select. Options that are invalid
+    /// only together with those of another restart are found when the restart is due.
+    fn validate_restart_options(&self, plan: &Plan) -> Result<(), Unsupported> {
+        for (action, location) in located_actions(plan) {
+            let Action::Administer(target, AdminRequest::RestartWith(options)) = action else { continue };
+            let mut nodes: Vec<NodeId> = (0..plan.nodes).map(NodeId).collect();
+            nodes.retain(|node| !matches!(target, Target::Nodes(mask) if mask & node.bit() == 0));
+            // Usually all nodes have the same options, and one check is enough.
+            nodes.dedup_by_key(|node| self.system_index_by_node[node.slot()]);
+            for node in nodes {
+                self.with_changed_options(plan, node, options)
+                    .map_err(|reason| Unsupported(format!("{reason} (in the `restart` of {location})")))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Configures the system that `node` would run after a restart with these options changed.
+    pub(crate) fn with_changed_options(
+        &self,
+        plan: &Plan,
+        node: NodeId,
+        options: &BTreeMap<String, u64>,
+    ) -> Result<S, Unsupported> {
+        let (old_system, mut config) = (self.for_node(node), plan.system.for_node(node).into_owned());
+        config.options.extend(options.clone());
+        let system = catch_configuration_panic(&config, || old_system.reconfigure(&config))?;
+        if system.quorum_sizes() != old_system.quorum_sizes() {
+            let reason = "the options change the quorum sizes, which must be equal on all nodes";
+            return Err(Unsupported(reason.to_owned()));
+        }
+        Ok(system)
+    }
+
+    /// Makes `node` run `system` from its next start on.
+    pub(crate) fn replace(&mut self, node: NodeId, system: S) {
+        let index = self.system_index_by_node[node.slot()];
+        if self.system_index_by_node.iter().filter(|other_index| **other_index == index).count() == 1 {
+            self.distinct_systems[index] = system;
+        } else {
+            self.system_index_by_node[node.slot()] = self.distinct_systems.len();
+            self.distinct_systems.push(system);
+        }
+    }
+
+    /// A bitmask of the nodes that declare `ability`.
+    pub(crate) fn nodes_with(&self, ability: Ability) -> u64 {
+        let nodes = (0..self.system_index_by_node.len() as u8).map(NodeId);
+        nodes
+            .filter(|node| self.for_node(*node).abilities().contains(&ability))
+            .fold(0, |mask, node| mask | node.bit())
+    }
+
+    /// A bitmask of the nodes that declare that they detect an empty or an outdated disk.
+    pub(crate) fn detecting_nodes(&self) -> u64 {
+        self.nodes_with(Ability::DetectsEmptyDisk) | self.nodes_with(Ability::DetectsOutdatedDisk)
     }
 
     /// Returns true if the simulator can force an election timeout on every node.
@@ -100,6 +151,33 @@ impl<S: System> NodeSystems<S> {
     /// Returns the configured system that `node` runs.
     pub(crate) fn for_node(&self, node: NodeId) -> &S {
         &self.distinct_systems[self.system_index_by_node[node.slot()]]
+    }
+}
+
+fn missing_ability_error(system_name: &str, ability: Ability, required_by: &ActionLocation) -> Unsupported {
+    let remedy = "; the action is then outside Raft's fault model, so set `\"beyond_raft\": true` at the top level to allow it";
+    let (feature, remedy) = match ability {
+        Ability::Transfer => ("leadership transfer", ""),
+        Ability::Leases => ("lease reads", ""),
+        Ability::Members => ("membership changes without the option `members`", ""),
+        Ability::Snapshots => ("on-demand snapshots", ""),
+        Ability::DetectsEmptyDisk => ("detection of an empty disk", remedy),
+        Ability::DetectsOutdatedDisk => ("detection of an outdated disk", remedy),
+    };
+    Unsupported(format!("{system_name} does not support {feature} (required by {required_by}){remedy}"))
+}
+
+/// If `action` destroys durable state, returns the ability that detects the loss, and whether the
+/// scenario needs that ability.
+#[expect(clippy::wildcard_enum_match_arm, reason = "other actions destroy no state")]
+pub(crate) fn detection_for(action: &Action) -> Option<(Ability, LossDetection)> {
+    match action {
+        Action::Wipe(_) => Some((Ability::DetectsEmptyDisk, LossDetection::NotRequired)),
+        Action::Administer(_, AdminRequest::Wipe(detection)) => Some((Ability::DetectsEmptyDisk, *detection)),
+        Action::Administer(_, AdminRequest::Restore(detection)) => {
+            Some((Ability::DetectsOutdatedDisk, *detection))
+        }
+        _ => None,
     }
 }
 
@@ -138,7 +216,7 @@ fn validate_members_option(plan: &Plan) -> Option<String> {
 /// scenario. Actions that swarm testing disabled for this seed count too, so that all seeds of a
 /// scenario have the same requirements.
 #[expect(clippy::wildcard_enum_match_arm, reason = "decoded actions have no other orders")]
-fn required_abilities(plan: &Plan) -> impl Iterator<Item = (Ability, String)> {
+fn required_abilities(plan: &Plan) -> impl Iterator<Item = (Ability, ActionLocation)> {
     let ability_for = |action: &Action| {
         let Action::Administer(_, request) = action else { return None };
         match request {
@@ -147,13 +225,27 @@ fn required_abilities(plan: &Plan) -> impl Iterator<Item = (Ability, String)> {
                 Some(Ability::Members)
             }
             AdminRequest::Snapshot => Some(Ability::Snapshots),
-            _ => None,
+            _ => detection_for(action)
+                .and_then(|(ability, detection)| (detection == LossDetection::Required).then_some(ability)),
         }
     };
-    let timeline_abilities = timeline_actions(plan).filter_map(move |timeline_entry| {
-        Some((ability_for(timeline_entry.action)?, format!("timeline action {}", timeline_entry.index + 1)))
-    });
-    let chaos_abilities =
-        chaos_actions(plan).filter_map(move |(_, action)| Some((ability_for(action)?, "`chaos`".to_owned())));
-    timeline_abilities.chain(chaos_abilities)
+    located_actions(plan).filter_map(move |(action, location)| Some((ability_for(action)?, location)))
+}
+
+/// Where a scenario has an action: at this position of the timeline, or else in `chaos`.
+struct ActionLocation(Option<usize>);
+
+impl std::fmt::Display for ActionLocation {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self.0 {
+            Some(index) => write!(f, "timeline action {}", index + 1),
+            None => f.write_str("`chaos`"),
+        }
+    }
+}
+
+fn located_actions(plan: &Plan) -> impl Iterator<Item = (&Action, ActionLocation)> {
+    let scripted_actions =
+        timeline_actions(plan).map(|entry| (entry.action, ActionLocation(Some(entry.index))));
+    scripted_actions.chain(chaos_actions(plan).map(|(_, action)| (action, ActionLocation(None))))
 }

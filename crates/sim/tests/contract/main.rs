@@ -15,6 +15,7 @@ mod liveness_probes;
 mod logs;
 mod message_names;
 mod no_ops;
+mod operators;
 mod partial_writes;
 mod per_node_options;
 mod persisted_bytes;

@@ -63,6 +63,10 @@ impl PreVoteQuorumChecker {
         self.rounds[at.node.slot()].request_step = Some(at.step);
     }
 
+    pub(crate) fn forget_use_of_pre_vote(&mut self, node: NodeId) {
+        self.nodes_using_pre_vote &= !node.bit();
+    }
+
     pub(crate) fn on_follower_background_fsync(&mut self, node: NodeId) {
         self.nodes_with_background_fsync |= node.bit();
     }

@@ -31,7 +31,7 @@ pub(crate) fn is_within_fault_model(plan: &Plan) -> bool {
     let (mut slowest_clock_rate, mut fastest_clock_rate) =
         (MILLION.saturating_sub(drift_ppm), MILLION + drift_ppm);
     for action in actions {
-        if matches!(action, Action::Wipe(_)) || has_lease_reads && matches!(action, Action::Jump(..)) {
+        if action.may_lose_state_undetected() || has_lease_reads && matches!(action, Action::Jump(..)) {
             return false;
         }
         if let Action::Drift(_, rate) = *action {

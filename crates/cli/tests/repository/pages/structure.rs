@@ -25,8 +25,8 @@ const MAX_MANUAL_WORDS: usize = 38_000;
 
 /// The guide and the reference of each of these have a limit of their own, because most readers need only one of
 /// them, or only the rest.
-const COMPONENT_PAGES: [&str; 2] = ["/state-machines.md", "/log-stores.md"];
-const MAX_COMPONENT_WORDS: usize = 2_500;
+const COMPONENT_PAGES: [(&str, usize); 3] =
+    [("/state-machines.md", 2_500), ("/log-stores.md", 2_500), ("/operators.md", 500)];
 
 fn guide_pages() -> impl Iterator<Item = String> {
     GUIDE_NAMES.into_iter().map(|name| format!("{MANUAL_DIR}/{name}.md"))
@@ -86,15 +86,12 @@ fn the_guides_are_within_their_word_limit() {
 #[test]
 fn the_manual_is_within_its_word_limit() {
     let pages = || manual_pages().filter(|name| name.starts_with(MANUAL_DIR));
-    for page in COMPONENT_PAGES {
+    for (page, max_words) in COMPONENT_PAGES {
         let words = word_count(pages().filter(|name| name.ends_with(page)));
-        assert!(
-            words <= MAX_COMPONENT_WORDS,
-            "the pages {page} have {words} words; the limit is {MAX_COMPONENT_WORDS}"
-        );
+        assert!(words <= max_words, "the pages {page} have {words} words; the limit is {max_words}");
     }
     let total_words =
-        word_count(pages().filter(|name| !COMPONENT_PAGES.iter().any(|page| name.ends_with(page))));
+        word_count(pages().filter(|name| !COMPONENT_PAGES.iter().any(|(page, _)| name.ends_with(page))));
     assert!(
         total_words <= MAX_MANUAL_WORDS,
         "the manual has {total_words} words; the limit is {MAX_MANUAL_WORDS}"

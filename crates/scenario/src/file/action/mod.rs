@@ -7,9 +7,11 @@
 mod args;
 mod late_message;
 mod members;
+mod operator;
 
 pub(crate) use args::{ClientOperation, ClientRequestArgs, CrashArgs, LeaderTransferArgs, NodeArgs};
 pub(crate) use members::MembershipRequest;
+pub(crate) use operator::{RestartArgs, allow_undetected_loss};
 
 use crate::file::action::args::{ClockDriftArgs, ClockJumpArgs, FlapLinksArgs, LinkFaultArgs, PartitionArgs};
 use crate::file::action::args::{
@@ -18,6 +20,7 @@ use crate::file::action::args::{
 };
 use crate::file::action::late_message::LateMessageArgs;
 use crate::file::action::members::{AddNodesArgs, RemoveNodesArgs, ReplaceNodesArgs, SetMembersArgs};
+use crate::file::action::operator::{StateLossArgs, restart_to_json, state_loss_to_json};
 use crate::file::message::{FilterWithLatency, MessageFilter};
 use crate::file::random_value::Sampler;
 use crate::file::rate::ClockRate;
@@ -63,7 +66,7 @@ declare_actions! {
     "crash" => Crash(CrashArgs),
         r#"{ "at": "1s", "do": { "crash": { "node": "leader" } }, "for": "2s" }"#;
     /// Restart crashed nodes from their persisted state.
-    "restart" => Restart(NodeArgs),
+    "restart" => Restart(RestartArgs),
         r#"{ "at": "3s", "do": { "restart": { "node": "crashed" } } }"#;
     /// Pause processes. Incoming messages queue until they resume.
     "pause" => Pause(NodeArgs),
@@ -115,10 +118,15 @@ declare_actions! {
     /// Corrupt durable records. The corruption is detected at the next restart, and the node stays down.
     "damage" => Damage(NodeArgs),
         r#"{ "at": "1s", "do": { "damage": { "node": "n3" } } }"#;
-    /// Erase the disks and crash the nodes. This is outside Raft's fault model, so it requires
-    /// `"beyond_raft": true`.
-    "wipe" => Wipe(NodeArgs),
+    /// Like `crash`, and erase the disks. Requires `beyond_raft`, or a system that detects this.
+    "wipe" => Wipe(StateLossArgs),
         r#"{ "at": "1s", "do": { "wipe": { "node": "n3" } } }"#;
+    /// Copy the durable disk contents.
+    "backup" => Backup(NodeArgs),
+        r#"{ "at": "1s", "do": { "backup": { "node": "n3" } } }"#;
+    /// Like `wipe`, but put the latest backups in place.
+    "restore" => Restore(StateLossArgs),
+        r#"{ "at": "2s", "do": { "restore": { "node": "n3" } }, "for": "100ms" }"#;
     /// Make clocks run fast or slow.
     "drift" => Drift(ClockDriftArgs),
         r#"{ "at": "1s", "do": { "drift": { "node": "n2", "rate": 1.5 } }, "for": "2s" }"#;
@@ -177,8 +185,8 @@ declare_actions! {
     /// Replace nodes in one membership change. Requires the system option `members`.
     "replace" => Replace(ReplaceNodesArgs),
         r#"{ "at": "1s", "do": { "replace": { "node": "n3", "with": "outsider" } } }"#;
-    /// Replace a node's disk as an operator does: remove the node, wipe it once every member has applied
-    /// the removal, and add it again. Requires the system option `members`.
+    /// Remove a node, wipe it once every member has applied the removal, and add it again.
+    /// Requires the system option `members`.
     "replace_disk" => ReplaceDisk(NodeArgs),
         r#"{ "at": "1s", "do": { "replace_disk": { "node": "n3" } } }"#;
     /// The middle step of `replace_disk`, as capsules record it: restart a removed node with a new disk.
@@ -225,7 +233,7 @@ impl Action {
         let path = path.field(self.name());
         match self {
             Self::Crash(crash_args) => crash_args.resolve(sampler, &path),
-            Self::Restart(args) => plan::Action::Restart(args.node.0),
+            Self::Restart(args) => args.resolve(sampler, &path),
             Self::Pause(args) => plan::Action::Pause(args.node.0),
             Self::Resume(args) => plan::Action::Resume(args.node.0),
             Self::Isolate(args) => plan::Action::Isolate(args.node.0, resolve_direction(args.one_way)),
@@ -242,7 +250,9 @@ impl Action {
             Self::FailDisk(args) => plan::Action::FailDisk(args.node.0),
             Self::FillDisk(args) => plan::Action::FillDisk(args.node.0),
             Self::Damage(args) => plan::Action::Damage(args.node.0),
-            Self::Wipe(args) => plan::Action::Wipe(args.node.0),
+            Self::Wipe(args) => args.resolve(plan::AdminRequest::Wipe),
+            Self::Backup(args) => plan::Action::Administer(args.node.0, plan::AdminRequest::Backup),
+            Self::Restore(args) => args.resolve(plan::AdminRequest::Restore),
             Self::Drift(drift_args) => {
                 let rate = sampler.sample(&path.field("rate"), &drift_args.rate);
                 plan::Action::Drift(drift_args.node.0, rate.to_ppm() as u32)
@@ -333,23 +343,25 @@ pub(crate) fn action_to_json(action: &plan::Action) -> Json {
             [("client", number_to_json(u64::from(*client))), ("what", request_to_json(*request))],
         ),
         plan::Action::Nothing => Json::string("nothing"),
-        plan::Action::Administer(_, plan::AdminRequest::Annotated(_)) => action_to_json(action.unannotated()),
-        plan::Action::Administer(node, plan::AdminRequest::ReplaceDisk) => {
-            node_action_to_json("replace_disk", *node, [])
-        }
-        plan::Action::Administer(node, plan::AdminRequest::SwapDisk) => {
-            node_action_to_json("swap_disk", *node, [])
-        }
-        plan::Action::Administer(node, plan::AdminRequest::Transfer(transfer_target)) => {
-            node_action_to_json("transfer", *node, [("to", target_to_json(*transfer_target))])
-        }
-        plan::Action::Administer(node, plan::AdminRequest::Snapshot) => {
-            node_action_to_json("snapshot", *node, [])
-        }
-        plan::Action::Administer(node, plan::AdminRequest::Members(membership_change)) => {
-            members::membership_change_to_json(*node, membership_change)
-        }
+        plan::Action::Administer(node, request) => admin_request_to_json(*node, request),
         plan::Action::Traffic(traffic_action) => traffic_action_to_json(traffic_action),
+    }
+}
+
+fn admin_request_to_json(node: plan::Target, request: &plan::AdminRequest) -> Json {
+    match request {
+        plan::AdminRequest::Annotated(annotated_action) => action_to_json(&annotated_action.action),
+        plan::AdminRequest::ReplaceDisk => node_action_to_json("replace_disk", node, []),
+        plan::AdminRequest::SwapDisk => node_action_to_json("swap_disk", node, []),
+        plan::AdminRequest::Transfer(transfer_target) => {
+            node_action_to_json("transfer", node, [("to", target_to_json(*transfer_target))])
+        }
+        plan::AdminRequest::Snapshot => node_action_to_json("snapshot", node, []),
+        plan::AdminRequest::Members(change) => members::membership_change_to_json(node, change),
+        plan::AdminRequest::Backup => node_action_to_json("backup", node, []),
+        plan::AdminRequest::Restore(detection) => state_loss_to_json("restore", node, *detection),
+        plan::AdminRequest::Wipe(detection) => state_loss_to_json("wipe", node, *detection),
+        plan::AdminRequest::RestartWith(options) => restart_to_json(node, options),
     }
 }
 

@@ -15,6 +15,7 @@ pub use traffic::{MessageSelector, Nth, TrafficAction};
 
 use crate::model::action::traffic::describe_message_fault;
 use crate::text::{format_duration, format_rate, node_names};
+use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::operation::Operation;
 use whitewater_check::types::{Nanos, NodeId, Term};
@@ -104,9 +105,29 @@ pub enum AdminRequest {
     /// Restart a node that was removed from the cluster with an empty disk, but only if doing so is
     /// currently safe. This is the middle step of `ReplaceDisk`.
     SwapDisk,
+    /// Copy the durable contents of the node's disk, replacing its previous backup.
+    Backup,
+    /// Crash the node and put its backup in place of its disk.
+    Restore(LossDetection),
+    /// Like [`Action::Wipe`], for a system that detects an empty disk.
+    Wipe(LossDetection),
+    /// Stop the node if it is running, and start it with these system options changed.
+    RestartWith(BTreeMap<String, u64>),
     /// Not a real request: wraps another action to attach an ID, a trigger condition or an expectation.
     /// The wrapped action has its own target.
     Annotated(Box<AnnotatedAction>),
+}
+
+/// Whether an action that destroys durable state needs a system that detects the loss.
+#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum LossDetection {
+    /// A system that does not declare detection cannot run the scenario.
+    Required,
+    /// The action is skipped for a node that does not declare detection (`if_detected`).
+    SkipIfMissing,
+    /// The action runs on any system (`beyond_raft`).
+    NotRequired,
 }
 
 /// The request that a scripted client sends in an [`Action::Ask`].
@@ -353,6 +374,12 @@ impl Action {
             Self::FillDisk(target) => undoable_fault(Family::FillDisk, Some(target)),
             Self::Damage(target) => instant_fault(Family::Damage, Some(target)),
             Self::Wipe(target) => instant_fault(Family::Wipe, Some(target)),
+            Self::Administer(target, AdminRequest::Wipe(_) | AdminRequest::Restore(_)) => {
+                undoable_fault(Family::Wipe, Some(target))
+            }
+            Self::Administer(target, AdminRequest::RestartWith(_)) => {
+                instant_fault(Family::Crash, Some(target))
+            }
             Self::Drift(target, _) => undoable_fault(Family::Drift, Some(target)),
             Self::Jump(target, _) => instant_fault(Family::Jump, Some(target)),
             Self::Timeout(target) => instant_fault(Family::Timeout, Some(target)),
@@ -389,6 +416,17 @@ impl Action {
     #[must_use]
     pub fn is_fault(&self) -> bool {
         self.fault_kind().is_some()
+    }
+
+    /// Returns true if the action destroys durable state even if the system cannot detect the loss.
+    #[must_use]
+    pub fn may_lose_state_undetected(&self) -> bool {
+        use LossDetection::NotRequired;
+        matches!(
+            self.unannotated(),
+            Self::Wipe(_)
+                | Self::Administer(_, AdminRequest::Wipe(NotRequired) | AdminRequest::Restore(NotRequired))
+        )
     }
 
     /// Returns true if the action has a lasting effect that can be undone.
@@ -477,25 +515,34 @@ impl Action {
             Self::Request(target, count) => format!("send {count} writes to {}", name(target)),
             Self::Ask(target, client, request) => describe_request(*client, *request, &name(target)),
             Self::Nothing => String::new(),
-            Self::Administer(target, AdminRequest::Transfer(to)) => {
-                format!("ask {} to transfer leadership to {}", name(target), describe_target(*to, 0))
-            }
-            Self::Administer(target, AdminRequest::Members(membership_change)) => {
-                format!("ask {} to {}", name(target), membership_change.describe())
-            }
-            Self::Administer(target, AdminRequest::Snapshot) => {
-                format!("ask {} to take a snapshot", name(target))
-            }
-            Self::Administer(target, AdminRequest::SwapDisk) => {
-                format!("give {} a new disk if it is safely removed", name(target))
-            }
-            Self::Administer(target, AdminRequest::ReplaceDisk) => {
-                format!("replace the disk of {}", name(target))
-            }
-            Self::Administer(_, AdminRequest::Annotated(annotated_action)) => {
-                annotated_action.action.describe(resolved_nodes)
-            }
+            Self::Administer(target, request) => request.describe(&name(target), resolved_nodes),
             Self::Traffic(traffic_action) => traffic_action.describe(resolved_nodes),
+        }
+    }
+}
+
+impl AdminRequest {
+    /// Describes the request to the nodes called `recipient`.
+    fn describe(&self, recipient: &str, resolved_nodes: u64) -> String {
+        match self {
+            Self::Transfer(to) => {
+                format!("ask {recipient} to transfer leadership to {}", describe_target(*to, 0))
+            }
+            Self::Members(membership_change) => {
+                format!("ask {recipient} to {}", membership_change.describe())
+            }
+            Self::Snapshot => format!("ask {recipient} to take a snapshot"),
+            Self::SwapDisk => format!("give {recipient} a new disk if it is safely removed"),
+            Self::ReplaceDisk => format!("replace the disk of {recipient}"),
+            Self::Backup => format!("back up the disk of {recipient}"),
+            Self::Restore(_) => format!("restore the disk of {recipient} from its backup"),
+            Self::Wipe(_) => format!("wipe the disk of {recipient}"),
+            Self::RestartWith(options) => {
+                let options: Vec<String> =
+                    options.iter().map(|(name, value)| format!("{name}={value}")).collect();
+                format!("restart {recipient} with {}", options.join(", "))
+            }
+            Self::Annotated(annotated_action) => annotated_action.action.describe(resolved_nodes),
         }
     }
 }

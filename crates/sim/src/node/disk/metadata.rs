@@ -6,7 +6,7 @@ use std::hash::{Hash, Hasher};
 use whitewater_check::types::{Entry, Index};
 
 /// The durable metadata of one disk.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Metadata {
     pub blob: Vec<u8>,
     pub named_values: BTreeMap<String, Vec<u8>>,

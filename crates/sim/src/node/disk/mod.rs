@@ -21,9 +21,10 @@
 //!   refuses to start: forgetting a vote or an acknowledged entry is worse than being down. The
 //!   node stays down permanently, so the nemesis never corrupts a majority.
 //! - **A wipe** leaves an empty disk that looks new. Raft does not tolerate a wipe: the node may
-//!   vote twice in a term, and an entry may remain on less than a majority. Only a scenario that
-//!   sets `beyond_raft` can wipe a disk.
+//!   vote twice in a term, and an entry may remain on less than a majority. Neither does it
+//!   tolerate a restored backup. Both need `beyond_raft`, or a system that detects the loss.
 
+pub(crate) mod image;
 pub(crate) mod metadata;
 mod partial;
 mod unsynced_log;

@@ -5,8 +5,9 @@ use crate::record::decoded::event::{RequestId, TraceEvent};
 use crate::record::decoded::message::{Payload, TracedMessage};
 use crate::record::decoded::partial_write::PartialWrite;
 use crate::record::decoded::partition::Partition;
-use crate::record::trace::{Record, RecordKind};
+use crate::record::trace::{DiskState, Record, RecordDetail, RecordKind};
 use whitewater_check::observe::Kind;
+use whitewater_check::types::{Index, Term};
 
 impl Record {
     /// Decodes the record into an event with named fields.
@@ -60,6 +61,9 @@ impl Record {
             RecordKind::Failed => TraceEvent::Failed,
             RecordKind::Halted => TraceEvent::Halted,
             RecordKind::DidNotStart => TraceEvent::DidNotStart,
+            RecordKind::Disk(DiskState::Wiped) if b == 1 => {
+                TraceEvent::BackupRestored { term, last_index: a }
+            }
             RecordKind::Disk(state) => TraceEvent::Disk { state },
             RecordKind::Clogged(direction) => TraceEvent::Clogged { direction },
             RecordKind::Unclogged => TraceEvent::Unclogged,
@@ -73,6 +77,11 @@ impl Record {
             RecordKind::Settling => TraceEvent::Settling { remaining: a },
         }
     }
+}
+
+/// The fields of the record that decodes to [`TraceEvent::BackupRestored`].
+pub(crate) fn restored_disk_detail(term: Term, last_index: Index) -> RecordDetail {
+    RecordDetail { term, a: last_index, b: 1, ..RecordDetail::default() }
 }
 
 fn decode_payload(kind: Kind, record: &Record) -> Payload {

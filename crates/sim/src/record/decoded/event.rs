@@ -126,6 +126,8 @@ pub enum TraceEvent {
     ChangeRefused,
     /// An administrator asked the node to take a snapshot.
     SnapshotAsked,
+    /// The disk was replaced with a backup, which holds `term` and a log up to `last_index`.
+    BackupRestored { term: u32, last_index: u32 },
     /// A crash interrupted a disk write, of which the `part` is durable. The `Crashed` event that follows
     /// counts the write as lost.
     PartialWrite { part: PartialWrite },

@@ -6,6 +6,7 @@
 
 pub(crate) mod nemesis;
 pub(crate) mod node;
+pub(crate) mod operator;
 pub(crate) mod targets;
 pub(crate) mod timeline;
 pub(crate) mod traffic;
@@ -20,6 +21,7 @@ use crate::record::decoded::Partition;
 use crate::record::trace::{PartitionShape, RecordDetail, RecordKind};
 use crate::replica::System;
 use crate::world::World;
+use crate::world::faults::operator::is_operator_action;
 use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, uniform_between};
 use whitewater_scenario::plan::{Action, Direction, Target};
@@ -54,6 +56,8 @@ pub(crate) enum FollowUp {
     RetryMembershipChange(u32),
     /// Deliver the message stored in this slot of the message pool, even if its link is stalled.
     DeliverMessage(u32),
+    /// Crash the nodes that still run with outdated disks.
+    StopOutdatedNodes,
     Nothing,
 }
 
@@ -74,6 +78,7 @@ impl FollowUp {
             Self::ContinueFlapping(nodes, ..) => (11, nodes),
             Self::RetryMembershipChange(change_id) => (12, u64::from(change_id)),
             Self::DeliverMessage(message_slot) => (13, u64::from(message_slot)),
+            Self::StopOutdatedNodes => (14, 0),
         }
     }
 }
@@ -110,6 +115,7 @@ impl PermanentFaults {
                 | FollowUp::ContinueFlapping(..)
                 | FollowUp::RetryMembershipChange(_)
                 | FollowUp::DeliverMessage(_)
+                | FollowUp::StopOutdatedNodes
                 | FollowUp::Nothing => {}
             }
         }
@@ -179,6 +185,7 @@ impl<S: System> World<S> {
             }
             FollowUp::RetryMembershipChange(change_id) => self.retry_membership_change(change_id),
             FollowUp::DeliverMessage(message_slot) => self.deliver_ignoring_clog(message_slot),
+            FollowUp::StopOutdatedNodes => self.stop_outdated_nodes(),
             FollowUp::Nothing => {}
         }
         // A follow-up can change any cluster state, so re-evaluate all watched conditions.
@@ -188,13 +195,16 @@ impl<S: System> World<S> {
 
     /// Returns a bitmask of the nodes that `action` affects: 0 if the action takes no target, and
     /// `None` if no node matches its target.
-    fn resolve_target(&self, action: &Action, key: Key) -> Option<u64> {
+    pub(crate) fn resolve_target(&self, action: &Action, key: Key) -> Option<u64> {
         // Crashing or pausing a node that is already down has no effect, and must not count as a fault.
         let needs_live_node =
             matches!(action, Action::Crash(_) | Action::CrashAfterEffects(..) | Action::Pause(_));
         match action.target() {
             None => Some(0),
             Some(target) if needs_live_node => self.select_live_nodes(target, key),
+            Some(target) if is_operator_action(action) => {
+                self.select_operator_targets(action, target, key).ok()
+            }
             Some(target) => self.select_nodes(target, key),
         }
     }
@@ -214,7 +224,8 @@ impl<S: System> World<S> {
                 | Action::Administer(..)
                 | Action::Traffic(_)
         );
-        (!is_logged_separately).then(|| action.with_target(Target::Nodes(nodes)))
+        (!is_logged_separately || is_operator_action(action))
+            .then(|| action.with_target(Target::Nodes(nodes)))
     }
 
     /// Applies an action to `nodes`. Returns `None` if it is not possible now, for example because

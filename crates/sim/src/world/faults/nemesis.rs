@@ -11,7 +11,7 @@ use crate::world::faults::FollowUp;
 use whitewater_check::types::Nanos;
 use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose, uniform_between};
-use whitewater_scenario::plan::{Action, Chaos, ChaosTrigger, Plan, TrafficAction};
+use whitewater_scenario::plan::{Action, AdminRequest, Chaos, ChaosTrigger, Plan, TrafficAction};
 use whitewater_scenario::predicate::{Condition, StateDependencies};
 
 /// Identifiers of the independent random numbers that one fault injection needs. Each identifier is
@@ -187,7 +187,19 @@ impl<S: System> World<S> {
 impl<S: System> World<S> {
     /// Returns true if the action leaves a majority of disks that were never corrupted or wiped.
     fn leaves_majority_of_disks_intact(&self, action: &Action, key: Key) -> bool {
-        let (Action::Damage(target) | Action::Wipe(target)) = action else { return true };
+        let (Action::Damage(target)
+        | Action::Wipe(target)
+        | Action::Administer(target, AdminRequest::Wipe(_) | AdminRequest::Restore(_))) = action
+        else {
+            return true;
+        };
+        // Nodes that detect their loss can be replaced, so only the current losses count.
+        if !matches!(action, Action::Damage(_))
+            && let Some(nodes) = self.resolve_target(action, key)
+            && nodes & !self.nodes_detecting(action) == 0
+        {
+            return self.keeps_quorums_without(nodes);
+        }
         let nodes_with_data_loss =
             self.nodes_where(|node| self.environment.processes[node.slot()].disk.ever_lost_data);
         let affected_nodes = nodes_with_data_loss | self.select_nodes(*target, key).unwrap_or(0);

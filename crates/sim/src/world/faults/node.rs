@@ -222,6 +222,7 @@ impl<S: System> World<S> {
     /// discarded, and the disk failure is the next event that the node handles.
     pub(crate) fn deliver_disk_failure(&mut self, node: NodeId) {
         self.discard_deferred_effects(node);
+        self.environment.lost_state.nodes_with_disk_errors |= node.bit();
         let process = &mut self.environment.processes[node.slot()];
         process.disk_failed_in_step = false;
         // Deliver the error before any queued event, as a failed system call would.
@@ -282,6 +283,7 @@ impl<S: System> World<S> {
             self.membership.committed_configs.members().all_nodes() | self.current_members().all_nodes();
         let is_member = member_nodes & node.bit() != 0;
         self.crash(node);
+        self.track_wipe(node);
         let environment = &mut self.environment;
         let disk = &mut environment.processes[node.slot()].disk;
         // Record the wipe only for a cluster member, because only then can it explain a later stall.

@@ -10,6 +10,7 @@ use crate::replica::System;
 use crate::world::World;
 use crate::world::expectations::format_duration;
 use crate::world::faults::FollowUp;
+use crate::world::faults::operator::is_operator_action;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose};
 use whitewater_scenario::internal::timeline_actions;
@@ -220,6 +221,7 @@ impl<S: System> World<S> {
             Some(_) if matches!(action, Action::Traffic(TrafficAction::CutQuorum(_))) => {
                 self.can_apply_traffic_action(action, key)
             }
+            Some(_) if is_operator_action(action) => self.resolve_target(action, key).is_some(),
             Some(target) => self.select_nodes(target, key).is_some() && self.admin_targets_exist(action),
             None => matches!(action, Action::Traffic(_)) && self.can_apply_traffic_action(action, key),
         };

@@ -7,6 +7,7 @@ pub(crate) mod delivery_times;
 pub(crate) mod diagnosis;
 pub(crate) mod health;
 pub(crate) mod livelock;
+mod lost_nodes;
 pub(crate) mod message_storm;
 pub(crate) mod passive_stages;
 pub(crate) mod probes;

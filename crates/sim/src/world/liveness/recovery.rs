@@ -108,6 +108,8 @@ impl<S: System> World<S> {
     /// Handles the timer that ends the fault phase, or that polls or ends a recovery stage.
     pub(crate) fn on_phase_timer(&mut self) {
         let Some(recovery) = self.recovery else { return self.end_faults() };
+        // A hibernating cluster takes no steps in which a wiped voter's time limit could be checked.
+        self.check_wiped_voters_halt();
         if self.probes.is_active() {
             self.poll_probe();
         } else if recovery.outcome.is_some() {
@@ -182,6 +184,7 @@ impl<S: System> World<S> {
         // Begin the first stage before restarting nodes, because a restarted node takes a step immediately.
         self.begin_under_load_stage();
         self.recover_nodes(&permanent_faults);
+        self.schedule_stop_of_outdated_nodes();
     }
 
     /// Ends all node faults except permanent ones, and restarts the nodes.
@@ -222,8 +225,9 @@ impl<S: System> World<S> {
         let (recoverable_nodes, key) =
             (self.recoverable_nodes(), self.environment.keys.key(KeyPurpose::Settle, 0));
         // With membership changes, keep all nodes, because a later configuration may need a different
-        // quorum.
-        if self.membership.initial_members.is_some() || key.draw(0) & 1 == 0 {
+        // quorum. Nodes that have lost their state already count as down.
+        let has_lost_nodes = self.environment.lost_state.lost_nodes() != 0;
+        if self.membership.initial_members.is_some() || has_lost_nodes || key.draw(0) & 1 == 0 {
             return recoverable_nodes;
         }
         let (quorum_sizes, node_count) = (&self.membership.quorum_sizes, u32::from(self.plan.nodes));
@@ -248,9 +252,10 @@ impl<S: System> World<S> {
     /// The nodes that can restart: their disks are intact and no permanent fault keeps them down.
     fn recoverable_nodes(&self) -> u64 {
         let permanent_faults = PermanentFaults::from_follow_ups(&self.timeline.permanent_faults);
+        let stopped_outdated_nodes = self.environment.lost_state.started_outdated_nodes & !self.live_nodes();
         self.nodes_where(|node| {
             !self.environment.processes[node.slot()].disk.is_corrupted
-                && permanent_faults.crashed_nodes & node.bit() == 0
+                && (permanent_faults.crashed_nodes | stopped_outdated_nodes) & node.bit() == 0
         })
     }
 
@@ -380,7 +385,7 @@ impl<S: System> World<S> {
         }
         let no_op_streak_start = self.no_op_streak_start(no_op_streak_start);
         self.recovery.iter_mut().for_each(|recovery| recovery.no_op_streak_start = no_op_streak_start);
-        self.has_converged() && self.end_stage(stage)
+        self.has_converged() && !self.check_wiped_voters_halt() && self.end_stage(stage)
     }
 
     /// Completes a recovery stage that the cluster has passed. Returns true if no stage remains.
