@@ -68,14 +68,20 @@ static void commit(uint64_t index)
     }
 }
 
-static void take_snapshot(void)
+static void take_snapshot(uint64_t min_entries)
 {
-    if (node.last_applied < node.snapshot.last_index + SNAPSHOT_EVERY) return;
+    if (node.last_applied < node.snapshot.last_index + min_entries) return;
     node.snapshot = (struct ww_snapshot){node.last_applied, node.log[node.last_applied].term, node.last_applied};
     ww_capture(&ww, node.snapshot.state);
     ww_keep(&ww, &node.snapshot, sizeof node.snapshot);
     ww_write(&ww, (struct ww_record){.snapshot = node.snapshot});
     ww_sync(&ww);
+}
+
+static void snapshot_requested(const struct ww_event *event)
+{
+    (void)event;
+    take_snapshot(1);
 }
 
 static void take_request(const struct ww_event *event)
@@ -98,7 +104,7 @@ static void take_event(const struct ww_event *event)
         break;
     case WW_NUMBERED_TIMER:
         check(event->number == TICK, "unexpected timer");
-        take_snapshot();
+        take_snapshot(SNAPSHOT_EVERY);
         ww_set_timer(&ww, TICK, node.heartbeat);
         break;
     case WW_ELECTION_TIMER:
@@ -121,6 +127,7 @@ static void take_event(const struct ww_event *event)
 int main(void)
 {
     const struct ww_event *event;
+    ww.snapshot_requested = snapshot_requested;
     while ((event = ww_next(&ww)) != NULL) {
         if (event->kind == WW_RUN) continue;
         take_event(event);

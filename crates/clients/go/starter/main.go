@@ -109,6 +109,10 @@ func (s *server) Apply(index uint64, command string) {
 	}
 }
 
+func (s *server) SnapshotRequested() {
+	s.node.Compact(s.applied, s.process.Do.Capture())
+}
+
 func (s *server) Restore(snapshot raft.Snapshot) {
 	s.process.Do.Restore(convert(snapshot))
 	s.applied = snapshot.Index

@@ -19,6 +19,13 @@ type Config struct {
 	InterleaveRuns bool
 	// Quorums are the quorum sizes that are not majorities.
 	Quorums []Quorum
+	// Snapshots is true if the nodes implement Snapshotter.
+	Snapshots bool
+	// DetectsEmptyDisk is true if a voter with an empty disk stays out of Raft and calls Effects.Halt.
+	DetectsEmptyDisk bool
+	// DetectsOutdatedDisk is true if a node with an outdated disk calls Effects.Halt on the first message from a
+	// peer that saw its later state.
+	DetectsOutdatedDisk bool
 
 	_ struct{}
 }
@@ -56,6 +63,15 @@ func (c *Config) declare(hello *line) {
 	}
 	if c.SkipsNoOps {
 		hello.truth("skips_no_ops", true)
+	}
+	if c.Snapshots {
+		hello.truth("snapshots", true)
+	}
+	if c.DetectsEmptyDisk {
+		hello.truth("detects_empty_disk", true)
+	}
+	if c.DetectsOutdatedDisk {
+		hello.truth("detects_outdated_disk", true)
 	}
 	if len(c.Quorums) > 0 {
 		hello.key("quorums")

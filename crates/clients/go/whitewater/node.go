@@ -81,6 +81,12 @@ type Changer interface {
 	ChangeMembers(members Members, do *Effects)
 }
 
+// Snapshotter is for nodes that take snapshots on request. Config.Snapshots must be true.
+type Snapshotter interface {
+	// SnapshotRequested takes a snapshot now, unless no entry was applied since the last one.
+	SnapshotRequested(do *Effects)
+}
+
 // Reconnecter is for nodes that rely on connections.
 type Reconnecter interface {
 	// Reconnected is called when messages to or from this peer may have been lost.

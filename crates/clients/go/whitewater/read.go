@@ -70,6 +70,8 @@ func (r *reader) field(event *event, name []byte) {
 		event.members = r.members()
 	case "values":
 		event.stored.values = r.values()
+	case "replacement_disk":
+		event.stored.isReplacement = r.skip()[0] == 't'
 	case "retained":
 		event.stored.retained = r.retained()
 	default:

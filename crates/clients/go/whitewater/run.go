@@ -207,6 +207,11 @@ func take(node Node, event *event, do *Effects) {
 		if changer, isTaken = node.(Changer); isTaken {
 			changer.ChangeMembers(event.members, do)
 		}
+	case "take_snapshot":
+		var snapshotter Snapshotter
+		if snapshotter, isTaken = node.(Snapshotter); isTaken {
+			snapshotter.SnapshotRequested(do)
+		}
 	case "reconnected":
 		if reconnecter, relies := node.(Reconnecter); relies {
 			reconnecter.Reconnected(event.peer, do)

@@ -8,8 +8,9 @@ type IndexedEntry struct {
 
 // stored is what a starting node's disk holds in addition to Start.
 type stored struct {
-	values   map[string][]byte
-	retained []IndexedEntry
+	values        map[string][]byte
+	retained      []IndexedEntry
+	isReplacement bool
 }
 
 // SetValue stores a named value with the next record, or in a record of its own if the node syncs first. The
@@ -41,6 +42,10 @@ func (e *Effects) Retain(entries []IndexedEntry) {
 	}
 	out.raw("]}")
 }
+
+// HasReplacementDisk reports whether the node's disk has been wiped, so that an operator would not bootstrap
+// it. Call it during Program.Start, in a program that sets Config.DetectsEmptyDisk or DetectsOutdatedDisk.
+func (e *Effects) HasReplacementDisk() bool { return e.atStart().isReplacement }
 
 // StoredValues returns the durable named values, or nil if there are none. Call it during Program.Start.
 func (e *Effects) StoredValues() map[string][]byte { return e.atStart().values }

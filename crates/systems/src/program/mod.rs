@@ -94,10 +94,8 @@ struct ExternalProgram {
     hello: &'static Hello,
 }
 
-impl System for ExternalProgram {
-    type Replica = ProgramNode;
-
-    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+impl ExternalProgram {
+    fn with_config(config: &SystemConfig) -> Result<Self, Unsupported> {
         let RegisteredProgram { hello, command_line, .. } = REGISTERED_PROGRAM
             .get()
             .ok_or_else(|| Unsupported("no program to test; pass --program".to_owned()))?;
@@ -107,16 +105,31 @@ impl System for ExternalProgram {
         if let Some(unknown_name) = config.options.keys().find(|name| !hello.options.contains(name)) {
             return Err(Unsupported(unknown_option_error(command_line, unknown_name, &hello.options)));
         }
-        begin_run();
         let has_dynamic_membership = config.options.get(MEMBERS_OPTION).is_some_and(|members| *members > 0);
         let abilities = [
             (hello.transfer, Ability::Transfer),
             (hello.leases, Ability::Leases),
             (has_dynamic_membership, Ability::Members),
+            (hello.snapshots, Ability::Snapshots),
+            (hello.detects_empty_disk, Ability::DetectsEmptyDisk),
+            (hello.detects_outdated_disk, Ability::DetectsOutdatedDisk),
         ];
         let abilities =
             abilities.into_iter().filter(|(is_enabled, _)| *is_enabled).map(|(_, ability)| ability).collect();
         Ok(Self { options: config.options.clone(), abilities, hello })
+    }
+}
+
+impl System for ExternalProgram {
+    type Replica = ProgramNode;
+
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        Self::with_config(config).inspect(|_| begin_run())
+    }
+
+    /// The program learns the new options from the node's next `start` event, within the same run.
+    fn reconfigure(&self, config: &SystemConfig) -> Result<Self, Unsupported> {
+        Self::with_config(config)
     }
 
     fn waives() -> &'static [Property] {
@@ -173,6 +186,9 @@ impl System for ExternalProgram {
                 .map(|(index, entry)| (*index, encode_entry(entry)))
                 .collect(),
             index_offset: (index_offset > 0).then_some(index_offset),
+            // Other programs may reject a field that they do not know.
+            replacement_disk: effects.has_replacement_disk()
+                && (self.hello.detects_empty_disk || self.hello.detects_outdated_disk),
         });
         server.exchange_with_program(&start_event, effects);
         server

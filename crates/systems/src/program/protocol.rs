@@ -62,6 +62,11 @@ pub(super) enum Line<'a> {
         now: Nanos,
         members: Members,
     },
+    /// Sent only if `hello` declares `snapshots`.
+    TakeSnapshot {
+        node: u8,
+        now: Nanos,
+    },
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -91,6 +96,9 @@ pub(super) struct Start<'a> {
     /// The offset declared in `hello`, unless it is 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) index_offset: Option<Index>,
+    /// Whether the node's disk has been wiped. Sent only if true, and if `hello` declares a detection.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) replacement_disk: bool,
 }
 
 /// A timer: "election", "interval" or a number from 0 to 255.
@@ -152,6 +160,15 @@ pub(super) struct Hello {
     pub(super) transfer: bool,
     #[serde(default)]
     pub(super) leases: bool,
+    /// Whether the program handles the `take_snapshot` event.
+    #[serde(default)]
+    pub(super) snapshots: bool,
+    /// Whether a voter with an empty disk stays out of Raft and halts.
+    #[serde(default)]
+    pub(super) detects_empty_disk: bool,
+    /// Whether a node with an outdated disk halts on a message from a peer that saw its later state.
+    #[serde(default)]
+    pub(super) detects_outdated_disk: bool,
     /// The protocol invariants that do not apply to this algorithm, each with the reason.
     #[serde(default)]
     pub(super) waives: BTreeMap<String, String>,
@@ -412,6 +429,7 @@ mod tests {
             values: BTreeMap::new(),
             retained: Vec::new(),
             index_offset: None,
+            replacement_disk: false,
         };
         let timer = Timer::Known(KnownTimer::Election);
         let lines = [

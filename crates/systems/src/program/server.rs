@@ -113,6 +113,13 @@ impl Replica for ProgramNode {
         );
     }
 
+    fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
+        self.exchange_with_program(
+            &Line::TakeSnapshot { node: encode_node(self.node), now: effects.clock() },
+            effects,
+        );
+    }
+
     fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
         let members = encode_members(target);
         self.exchange_with_program(

@@ -17,8 +17,8 @@ import (
 
 // Server adapts one node. Every call gets its own goroutine and, except for State, may block.
 //
-// A Server may also implement Elector, Transferrer, Changer, and whitewater's Tracker, QuorumChecker and
-// LeaseHolder. The last three may only read fields.
+// A Server may also implement Elector, Transferrer, Changer, Snapshotter, and whitewater's Tracker,
+// QuorumChecker and LeaseHolder. The last three may only read fields.
 type Server interface {
 	// Serve handles an RPC, and returns the reply with its description for the checks. A nil reply is not sent.
 	Serve(from int, request any) (reply any, description ww.Message)
@@ -40,11 +40,14 @@ type Transferrer interface{ Transfer(to int) }
 // Changer is for servers with the option "members". Report with Do.MembersChanged or Do.ChangeRefused.
 type Changer interface{ ChangeMembers(members ww.Members) }
 
+// Snapshotter is for servers that support the scenario action `snapshot`.
+type Snapshotter interface{ SnapshotRequested() }
+
 // Config describes the implementation under test.
 type Config struct {
 	// Program's Start and Transfer are set by Run.
 	Program ww.Program
-	// Client's ElectionTimer is set by Run.
+	// Client's ElectionTimer and Snapshots are set by Run.
 	Client ww.Config
 	// DropDuplicates serves a request at most once, like RPC over TCP.
 	DropDuplicates bool
@@ -102,6 +105,7 @@ func Run[S Server](config Config, boot func(*Process) S) {
 		client.ElectionTimer = ww.OwnTimer
 	}
 	_, program.Transfer = any(zero).(Transferrer)
+	_, client.Snapshots = any(zero).(Snapshotter)
 	program.Start = func(start ww.Start, do *ww.Effects) ww.Node {
 		p := clusters[do.Slot()].restart(start, do)
 		p.step(func() {
@@ -168,6 +172,10 @@ func (n node) Transfer(to int, _ *ww.Effects) {
 
 func (n node) ChangeMembers(members ww.Members, _ *ww.Effects) {
 	n.handle(func() { n.server.(Changer).ChangeMembers(members) })
+}
+
+func (n node) SnapshotRequested(_ *ww.Effects) {
+	n.handle(func() { n.server.(Snapshotter).SnapshotRequested() })
 }
 
 func (n node) LeadsUnheard() time.Duration {
