@@ -41,7 +41,7 @@ pub(super) fn adapt_scenario(
         let mut unsupported_actions = vec!["transfer", "snapshot"];
         unsupported_actions.retain(|action| !probe.supports_action(action));
         if !options.contains_key(MEMBERS_OPTION) {
-            unsupported_actions.extend(["add", "remove", "replace", "members"]);
+            unsupported_actions.extend(["add", "remove", "replace", "members", "replace_disk"]);
             // Some nodes start outside the cluster and join later. A system without membership changes would
             // make them all voters, leaving small clusters untested, so keep only the initial members.
             if let Some(initial_members) = scenario_json["system"][SYSTEM].get(MEMBERS_OPTION).cloned() {
@@ -50,6 +50,7 @@ pub(super) fn adapt_scenario(
         }
         scenario_json["system"] = json!({ probe.system_name: options });
         remove_actions(&mut scenario_json, &unsupported_actions);
+        adapt_operator_actions(&mut scenario_json, probe);
         // Replace the trigger "two leaders exist", which may never fire: with CheckQuorum, a leader may
         // step down before its successor is elected.
         for action in scenario_json.get_mut("timeline").and_then(Value::as_array_mut).into_iter().flatten() {
@@ -73,6 +74,31 @@ pub(crate) fn adapted_options(text: &str, system: &SystemEntry) -> Value {
         .map(|options| supported_options(options, &mut FeatureProbe::new(system)))
         .unwrap_or_default()
         .into()
+}
+
+/// Limits the options of each random `restart` to those that the system accepts, and removes the losses
+/// of state that the system does not detect.
+fn adapt_operator_actions(scenario_json: &mut Value, probe: &mut FeatureProbe) {
+    let fault_streams = scenario_json.get_mut("chaos").and_then(Value::as_array_mut).into_iter().flatten();
+    let choices = fault_streams.filter_map(|stream| stream.get_mut("pick")?.as_array_mut()).flatten();
+    let mut loses_state = false;
+    for choice in choices {
+        loses_state |= choice["do"].get("restore").is_some();
+        if let Some(options) = choice.pointer_mut("/do/restart/options") {
+            *options = supported_options(options, probe).into();
+        }
+    }
+    filter_nested_lists(scenario_json, "chaos", "/pick", |choice| {
+        choice.pointer("/do/restart/options") != Some(&json!({}))
+    });
+    let mut undetected_actions = Vec::new();
+    if loses_state && !probe.detects_loss("wipe") {
+        undetected_actions.push("wipe");
+    }
+    if loses_state && !probe.detects_loss("restore") {
+        undetected_actions.extend(["backup", "restore"]);
+    }
+    remove_actions(scenario_json, &undetected_actions);
 }
 
 /// Removes `actions` from the scenario's random fault streams (`chaos`), and drops any stream left

@@ -36,6 +36,8 @@ enum FeatureRequirement {
     AllOptions(&'static [&'static str]),
     AnyOption(&'static [&'static str]),
     Action(&'static str),
+    /// The system must detect an empty or an outdated disk.
+    LossDetection,
 }
 
 const NEEDS_MEMBERSHIP_CHANGES: FeatureRequirement = FeatureRequirement::AllOptions(&["members"]);
@@ -133,6 +135,7 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     // Raft guarantees progress despite one-way links only with both PreVote and CheckQuorum.
     randomized("campaign/lost-links", 350, 10)
         .requiring(FeatureRequirement::AllOptions(&["pre_vote", "check_quorum"])),
+    randomized("campaign/operations", 3_000, 60).requiring(FeatureRequirement::LossDetection),
     randomized("campaign/long", 54_000, 8).mark_optional(),
 ];
 
@@ -209,6 +212,9 @@ impl SuiteScenario {
             FeatureRequirement::Action(name) => {
                 (!probe.supports_action(name)).then(|| format!("the action `{name}`"))
             }
+            FeatureRequirement::LossDetection => (!probe.detects_loss("wipe")
+                && !probe.detects_loss("restore"))
+            .then(|| "detection of an empty or outdated disk".to_owned()),
         }
     }
 }

@@ -59,6 +59,17 @@ impl FeatureProbe {
         let action = json!({ "at": "1ms", "do": { name: { "node": "n1" } } });
         self.runner.refusal(&minimal_plan(self.system_name, &[action])).is_none()
     }
+
+    /// Returns true if the system detects the loss of state that the action `wipe` or `restore` causes,
+    /// at least with membership changes enabled.
+    pub(crate) fn detects_loss(&mut self, name: &str) -> bool {
+        let action = json!({ "at": "1ms", "do": { name: { "node": "n1" } } });
+        let mut plan = minimal_plan(self.system_name, &[action]);
+        if self.supports_option(MEMBERS_OPTION) {
+            plan.system.options.insert(MEMBERS_OPTION.to_owned(), 3);
+        }
+        self.runner.refusal(&plan).is_none()
+    }
 }
 
 fn minimal_plan(system: &str, timeline: &[Value]) -> Plan {
