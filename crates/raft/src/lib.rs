@@ -8,11 +8,13 @@
 //! | task | items |
 //! |---|---|
 //! | implement | [`StateMachine`](service::StateMachine), and [`Storage`](service::Storage) or use [`MemoryStorage`](service::MemoryStorage) |
-//! | start a node | [`Builder`](service::Builder), [`NodeId`] |
+//! | start a node | [`Builder::member`](service::Builder::member), [`NodeId`], [`Raft::bootstrap`](service::Raft::bootstrap), [`ClusterId`](service::ClusterId) |
 //! | pass it messages, requests and the time | [`Raft`](service::Raft), [`Envelope`](service::Envelope) |
 //! | handle the results | [`Output`](service::Output), [`RequestId`](service::RequestId), [`Error`](service::Error) |
 //! | store its state | [`Update`](service::Update), [`Saved`](service::Saved), [`SavedSnapshot`](service::SavedSnapshot), [`LogEntry`](service::LogEntry), [`HardState`] |
-//! | inspect its configuration | [`Members`], [`NodeSet`] |
+//! | keep a large state | [`SnapshotFiles`](service::SnapshotFiles), [`FrozenState`](service::FrozenState), [`Task`](service::Task) |
+//! | apply a retry once | [`Sessions`](service::Sessions), [`Session`](service::Session) |
+//! | monitor it | [`Status`](service::Status), [`Event`](service::Event), [`Members`], [`NodeSet`] |
 //!
 //! # The sans-I/O node
 //!
@@ -74,7 +76,8 @@
 //!   (thesis §4.1), with learners (thesis §4.2.1). [`Members`] is a configuration;
 //!   `rules/membership.rs` has the decisions.
 //! - **§8, clients.** [`Refused::NotLeader`] redirects a client. A leader's first entry is a no-op.
-//!   [`reply`](effects::Effects::reply) says that a command is done. Sessions belong to the state machine.
+//!   [`reply`](effects::Effects::reply) says that a command is done. Sessions belong to the state machine; see
+//!   [`Sessions`](service::Sessions).
 //! - **thesis §10.2.1, writing in parallel.** A leader sends entries while its disk still writes them.
 //!   `rules::own_match_index` counts only those that are durable.
 //!

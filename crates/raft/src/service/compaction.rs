@@ -4,7 +4,6 @@ use alloc::format;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::effects::Effects;
 use crate::members::Members;
 use crate::service::Raft;
 use crate::service::envelope::Envelope;
@@ -103,8 +102,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         if is_due && !self.node.snapshot_transfers.blocks_compaction() {
             self.start_snapshot();
         }
-        // A file is in use until the record that replaces it is durable.
-        if self.driver.snapshots.has_garbage && self.driver.persistence.is_synced() {
+        if self.driver.snapshots.has_garbage {
             self.delete_unused_files();
         }
     }
@@ -151,7 +149,6 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 members,
                 &mut self.driver,
             );
-            self.driver.sync();
         }
     }
 

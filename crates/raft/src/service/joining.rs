@@ -80,7 +80,6 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         self.driver.persistence.identity = Some(Identity::new(metadata, self.run_id(), self.settings.rules));
         self.driver.run_unless_stopped(|driver| {
             driver.persistence.write(Update::new().with_snapshot(&snapshot), None)?;
-            driver.persistence.sync()?;
             driver.persistence.reload().map(drop)
         });
     }

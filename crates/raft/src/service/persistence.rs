@@ -9,6 +9,7 @@ pub(super) struct Persistence<S> {
     pub(super) storage: S,
     /// `None` while a member's storage is empty, and for a node that was not started as a member.
     pub(super) identity: Option<Identity>,
+    /// The writes since the last sync, or since a later one that was counted.
     unsynced_write_count: u64,
 }
 
@@ -17,30 +18,29 @@ impl<S> Persistence<S> {
         Self { storage, identity, unsynced_write_count: 0 }
     }
 
-    pub(super) fn is_synced(&self) -> bool {
-        self.unsynced_write_count == 0
-    }
-
-    /// Writes an update. If it has a snapshot, `file` holds the snapshot's data, or else the update does.
+    /// Writes an update. If it has a snapshot, `file` holds the snapshot's data, or else the update does, and a
+    /// member syncs at once.
     #[inline]
     pub(super) fn write<C>(&mut self, update: Update<'_, C>, file: Option<SnapshotFile>) -> Result<(), Error>
     where
         S: Storage<C>,
     {
-        let is_first_since_sync = self.is_synced();
+        let is_snapshot = update.snapshot.is_some();
         self.unsynced_write_count += 1;
         // Whatever part of a batch survives a crash includes its first update, so that one is counted. The
         // others are counted together at the sync, which saves encoding the metadata for each proposal.
-        let identity = self.identity.as_mut().filter(|_| is_first_since_sync || update.snapshot.is_some());
-        let metadata = identity.map(|identity| {
-            if let Some(snapshot) = update.snapshot {
-                (identity.metadata.snapshot_index, identity.metadata.snapshot_file) =
-                    (snapshot.last_index, file);
-            }
-            identity.count_write();
-            identity.encode()
-        });
-        self.storage.write(Update { metadata, ..update }).map_err(Error::Storage)
+        let is_counted = self.unsynced_write_count == 1 || is_snapshot;
+        let Some(identity) = self.identity.as_mut().filter(|_| is_counted) else {
+            return self.storage.write(update).map_err(Error::Storage);
+        };
+        if let Some(snapshot) = update.snapshot {
+            (identity.metadata.snapshot_index, identity.metadata.snapshot_file) = (snapshot.last_index, file);
+        }
+        identity.count_write();
+        self.unsynced_write_count = 1;
+        self.storage.write(update.with_metadata(identity.encode())).map_err(Error::Storage)?;
+        // The file of the previous snapshot may be deleted as soon as this call returns.
+        if is_snapshot { self.sync_storage() } else { Ok(()) }
     }
 
     #[inline]
