@@ -84,6 +84,10 @@ impl Explainer<'_> {
             );
         }
         for (voter, pos) in replies.granted_votes {
+            // A voter that had lost its log may be why a node without a committed entry could win.
+            if !missing_entry_clause.is_empty() {
+                self.add_disk_loss_line(voter, pos);
+            }
             self.check_election_restriction(node, voter, term, pos);
             self.queue_explanation(ExplainTask::Votes(voter, term));
         }

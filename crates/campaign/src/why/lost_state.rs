@@ -30,13 +30,18 @@ impl Explainer<'_> {
                 self.add_line(Priority::VIOLATION_CONTEXT, witness_pos, "", (LineTopic::Other, text));
             }
         }
+        self.add_disk_loss_line(node, pos);
+        self.add_restart_line(node, pos);
+        self.blame_record(pos, "", text);
+        true
+    }
+
+    /// Adds a line for the last wipe or restore of `node`'s disk before trace position `pos`, if any.
+    pub(super) fn add_disk_loss_line(&mut self, node: NodeId, pos: usize) {
         if let Some(loss_pos) = self.last_record_pos(node, RecordKind::Disk(DiskState::Wiped), 0, pos) {
             let text = format!("{node}'s disk is {}", self.describe_disk_loss(loss_pos));
             self.add_line(Priority::LOST_NODE_STATE, loss_pos, "", (LineTopic::Crash, text));
         }
-        self.add_restart_line(node, pos);
-        self.blame_record(pos, "", text);
-        true
     }
 
     /// Says what happened to a disk in the wipe record at `pos`, which may stand for a restored backup.

@@ -146,6 +146,7 @@ impl Checks {
             configurations: &deferred.config_entries,
             log,
             initial_config: quorums.initial_config,
+            wiped_nodes: quorums.wiped_nodes,
         };
         for (at, check) in deferred.pending_checks.extract_if(.., |(at, _)| at.node == node) {
             match check {

@@ -139,6 +139,7 @@ impl Checks {
                 configurations: &deferred.config_entries,
                 log,
                 initial_config: quorums.initial_config,
+                wiped_nodes: quorums.wiped_nodes,
             };
             config_history.check_candidate(step, quorums.active_config(at.node), violations);
         }

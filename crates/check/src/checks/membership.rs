@@ -123,13 +123,13 @@ impl Checks {
             // Check each configuration entry once, on the leader that created it. Skip entries recovered at a
             // restart.
             if is_running && step.is_leader() && entry.term == step.after.term {
-                ConfigHistory { configurations: &deferred.config_entries, log, initial_config }.check_append(
-                    at,
-                    entry.term,
-                    (index, members),
-                    &quorums.sizes,
-                    violations,
-                );
+                ConfigHistory {
+                    configurations: &deferred.config_entries,
+                    log,
+                    initial_config,
+                    wiped_nodes: quorums.wiped_nodes,
+                }
+                .check_append(at, entry.term, (index, members), &quorums.sizes, violations);
             }
         }
         let members = quorums.active_config(at.node);
@@ -144,7 +144,12 @@ impl Checks {
         let is_leader_snapshot = snapshot_index > step.before.commit_index.max(step.before.last_applied);
         // A configuration may take effect one step after it is applied.
         let index = snapshot_index.max(step.before.last_applied.min(step.after.last_applied));
-        let history = ConfigHistory { configurations: &deferred.config_entries, log, initial_config };
+        let history = ConfigHistory {
+            configurations: &deferred.config_entries,
+            log,
+            initial_config,
+            wiped_nodes: quorums.wiped_nodes,
+        };
         // `member_changes.rs` checks for a reverted configuration if the log has no snapshot.
         let has_truncated = step.log_change.is_some_and(LogChange::removes_entries)
             || self.membership_changes.is_truncating(at.node);

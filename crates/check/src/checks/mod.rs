@@ -378,6 +378,7 @@ impl Checks {
     /// Records that the node's disk was wiped, losing its log, term and vote. The votes that it cast
     /// earlier still count.
     pub fn on_wipe(&mut self, at: At) {
+        self.quorums.wiped_nodes |= at.node.bit();
         self.on_durable(at, Some((0, None)), Some((1, &[])));
         self.monotonicity.on_wipe(at.node, self.term_monotonicity.on_wipe(at.node));
         self.check_acks_still_durable(at);

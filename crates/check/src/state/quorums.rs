@@ -29,6 +29,8 @@ pub(crate) struct QuorumTracker {
     committed_config_indexes: [Index; 2],
     /// The initial configuration, if membership changes are enabled.
     pub(crate) initial_config: Membership,
+    /// A bitmask of the nodes whose disks have been wiped, and which may not know the initial configuration.
+    pub(crate) wiped_nodes: u64,
 }
 
 impl QuorumTracker {
@@ -41,7 +43,7 @@ impl QuorumTracker {
         self.active_configs.clear();
         self.active_configs.resize(node_count as usize, [self.last_commit_config; 2]);
         self.known_configs.clear();
-        self.committed_config_indexes = [0; 2];
+        (self.committed_config_indexes, self.wiped_nodes) = ([0; 2], 0);
     }
 
     /// Enables membership changes and sets the initial configuration. Nodes outside it start with an

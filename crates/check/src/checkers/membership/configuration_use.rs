@@ -22,6 +22,8 @@ pub(crate) struct ConfigHistory<'a> {
     pub(crate) configurations: &'a ConfigEntries,
     pub(crate) log: &'a PrefixHashes,
     pub(crate) initial_config: Membership,
+    /// A bitmask of the nodes whose disks have been wiped.
+    pub(crate) wiped_nodes: u64,
 }
 
 impl ConfigHistory<'_> {
@@ -64,9 +66,11 @@ impl ConfigHistory<'_> {
     /// Returns true if a node that has applied or compacted its log up to `index` may use `members`.
     pub(crate) fn may_use_config(&self, at: At, index: Index, members: Membership) -> bool {
         let (applied_config_index, applied_config) = self.config_at(index);
-        // A joining node cannot learn the initial configuration from the log.
+        // A joining node cannot learn the initial configuration from the log. An initial member joins like
+        // any other node once its disk has been replaced.
         let is_joining = || {
-            applied_config_index == 0 && (index == 0 || self.initial_config.all_nodes() & at.node.bit() == 0)
+            let founders = self.initial_config.all_nodes() & !self.wiped_nodes;
+            applied_config_index == 0 && (index == 0 || founders & at.node.bit() == 0)
         };
         // A removed node may discard its configuration.
         let is_removed = || members.all_nodes() == 0 && applied_config.all_nodes() & at.node.bit() == 0;
