@@ -1,7 +1,7 @@
 //! How an empty member gets a cluster: it is bootstrapped, or a leader admits it.
 //!
 //! An empty node cannot tell whether it is new or has lost its state, so it ignores Raft's messages and asks their
-//! sender. A leader first confirms its leadership, as for a read, and then answers from its committed configuration:
+//! sender. A leader first confirms its leadership, as for a read, and then answers from its configuration:
 //! a learner is admitted, and a voter must stop.
 
 use alloc::boxed::Box;
@@ -164,12 +164,13 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     pub(super) fn answer_join_requests(&mut self) {
         while let Some(position) = self.driver.join_requests.iter().position(|request| request.is_confirmed) {
             let JoinRequest { node, run_id, token, .. } = self.driver.join_requests.remove(position);
-            // During a change, it is open whether the node is a voter. It asks again at the next heartbeat.
-            let Some(members) = self.node.committed_members().filter(|_| self.node.role() == Role::Leader)
-            else {
+            let (members, is_committed) = (self.members(), self.node.committed_members().is_some());
+            // Until a change is committed, a node that it has demoted or removed may turn out to be a voter. The node
+            // asks again at the next heartbeat.
+            if self.node.role() != Role::Leader || !is_committed && !members.is_voter(node) {
                 continue;
-            };
-            let reply = if (self.settings.rules.admits)(members, node) {
+            }
+            let reply = if is_committed && (self.settings.rules.admits)(members, node) {
                 let admission = (self.node.current_term(), token);
                 JoinReply::Admitted { admission, last_index: self.node.log().last_index() }
             } else if members.is_voter(node) {
