@@ -405,6 +405,15 @@ fn random_losses_leave_a_quorum_and_follow_the_declared_abilities() {
 }
 
 #[test]
+fn scripted_loss_with_if_detected_is_left_out_for_other_systems() {
+    let timeline = r#"{ at: "1ms", do: { wipe: { node: "n2", if_detected: true } } },
+        { when: "leader elected", do: { crash: { node: "n3" } } }"#;
+    let verdict = run("detects: 0", timeline, "settle: false");
+    assert_passed(&verdict);
+    assert_eq!([1, 2].map(|node| count(&verdict, node, RecordKind::Crashed)), [0, 1]);
+}
+
+#[test]
 fn recovery_check_is_skipped_if_lost_voters_leave_no_quorum() {
     let verdict = run("", r#"{ at: "200ms", do: { wipe: { node: ["n2", "n3"] } } }"#, "");
     assert_eq!(verdict.settling, RecoveryOutcome::Impossible);

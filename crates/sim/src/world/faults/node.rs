@@ -8,7 +8,7 @@ use crate::node::disk::DiskCondition;
 use crate::node::process::{DeferredEffect, InboxEvent, TimerState};
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::{DiskState, RecordDetail, RecordKind};
-use crate::replica::{ElectionTimer, System};
+use crate::replica::{Ability, ElectionTimer, System};
 use crate::world::World;
 use crate::world::faults::nemesis::DiskWipe;
 use whitewater_check::markers::Marker;
@@ -283,11 +283,13 @@ impl<S: System> World<S> {
             self.membership.committed_configs.members().all_nodes() | self.current_members().all_nodes();
         let is_member = member_nodes & node.bit() != 0;
         self.crash(node);
-        self.track_wipe(node);
+        let is_detected = self.systems.nodes_with(Ability::DetectsEmptyDisk) & node.bit() != 0;
+        self.track_wipe(node, is_detected);
         let environment = &mut self.environment;
         let disk = &mut environment.processes[node.slot()].disk;
-        // Record the wipe only for a cluster member, because only then can it explain a later stall.
-        if is_member {
+        // Record the wipe only for a cluster member, because only then can it explain a later stall. A node
+        // that detects the wipe counts as down instead, and must catch up once it has been replaced.
+        if is_member && !is_detected {
             self.nemesis.disk_wipes.push(DiskWipe {
                 node,
                 term: disk.hard_state().term,

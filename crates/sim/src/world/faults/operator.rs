@@ -76,6 +76,12 @@ impl<S: System> World<S> {
         detection_for(action).map_or(0, |(ability, _)| self.systems.nodes_with(ability))
     }
 
+    /// Returns true if `action` has `if_detected`, and no node declares the detection.
+    pub(crate) fn is_skipped_as_undetected(&self, action: &Action) -> bool {
+        matches!(detection_for(action), Some((_, LossDetection::SkipIfMissing)))
+            && self.nodes_detecting(action) == 0
+    }
+
     /// Returns true if `node` alone is a quorum of a configuration that it could use after a restore.
     fn may_be_quorum_by_itself(&self, node: NodeId) -> bool {
         let backup_log =
@@ -107,9 +113,9 @@ impl<S: System> World<S> {
             .all(|members| self.membership.quorum_sizes.can_elect_and_commit(members, !lost_nodes))
     }
 
-    /// Records that the disk of the stopped `node` is about to be wiped.
-    pub(super) fn track_wipe(&mut self, node: NodeId) {
-        let is_detected = self.systems.nodes_with(Ability::DetectsEmptyDisk) & node.bit() != 0;
+    /// Records that the disk of the stopped `node` is about to be wiped. `is_detected` says whether the
+    /// node declares that it detects this.
+    pub(super) fn track_wipe(&mut self, node: NodeId, is_detected: bool) {
         let was_lost = self.environment.lost_state.lost_nodes() & node.bit() != 0;
         if !is_detected && !self.environment.lost_state.is_tracking() {
             return;

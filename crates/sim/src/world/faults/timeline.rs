@@ -167,6 +167,12 @@ impl<S: System> World<S> {
         }
         let action_index = action_index as usize;
         let timeline_entry = self.plan.timeline[action_index].clone();
+        // The scenario allows this action to be left out, so later actions must not wait for it.
+        if self.is_skipped_as_undetected(&timeline_entry.act) {
+            self.timeline.mark_done(&self.plan, action_index);
+            self.environment.changed_condition_inputs = StateDependencies::ALL;
+            return self.after_event();
+        }
         let key = self.timeline.key.subkey(action_index as u64);
         let request_counts_before = self.request_counts();
         let Some(follow_up) = self.perform_action(&timeline_entry.act, timeline_entry.lasts, key) else {
