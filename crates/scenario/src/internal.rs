@@ -1,8 +1,8 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
 pub use crate::model::annotations::{
-    DecodedAction, DecodedEntry, chaos_actions, has_partial_writes, set_partial_writes, timeline_actions,
-    timeline_entries,
+    DecodedAction, DecodedEntry, chaos_actions, has_partial_writes, restart_options_mut, set_partial_writes,
+    timeline_actions, timeline_entries,
 };
 pub use crate::scenario::from_plan::from_plan;
 

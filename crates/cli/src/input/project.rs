@@ -7,7 +7,8 @@ use crate::suite::adapted_options;
 use serde_json::{Value, json};
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_scenario::plan::{CrashMode, Plan, SystemConfig};
+use whitewater_scenario::internal::{chaos_actions, timeline_actions};
+use whitewater_scenario::plan::{Action, AdminRequest, CrashMode, Plan, SystemConfig};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::SystemEntry;
 
@@ -53,6 +54,9 @@ impl ProjectAdaptation<'_> {
                 }
             }
         }
+        if self.is_built_in {
+            settings.extend(self.restart_option_settings());
+        }
         // `settle_within` is the time that the cluster has to recover after faults end. The project's value
         // never replaces the one in a user's own scenario, and can only raise that of a built-in scenario.
         let scenario_deadline = || self.original_scenario.plan(0).settle_within;
@@ -78,6 +82,29 @@ impl ProjectAdaptation<'_> {
         // A run in which no crash interrupts a write is the same with the setting.
         if !self.project.assumes_atomic_writes {
             settings.push("disk.partial_writes=true".to_owned());
+        }
+        settings
+    }
+
+    /// Returns the overrides that keep the options of each `restart` within the project's values.
+    fn restart_option_settings(&self) -> Vec<String> {
+        let plan = self.original_scenario.plan(0);
+        let mut actions: Vec<(String, &Action)> = timeline_actions(&plan)
+            .map(|entry| (format!("timeline.{}", entry.index), entry.action))
+            .collect();
+        let choice_paths = plan.chaos.iter().enumerate().flat_map(|(rule_index, rule)| {
+            (0..rule.pick.len()).map(move |index| format!("chaos.{rule_index}.pick.{index}"))
+        });
+        actions.extend(choice_paths.zip(chaos_actions(&plan).map(|(_, action)| action)));
+        let mut settings = Vec::new();
+        for (path, action) in actions {
+            let Action::Administer(_, AdminRequest::RestartWith(options)) = action else { continue };
+            let limited_options =
+                self.project.allowed_options.iter().filter(|(name, _)| options.contains_key(*name));
+            settings.extend(
+                limited_options
+                    .map(|(name, values)| format!("{path}.do.restart.options.{name}={}", values.to_json())),
+            );
         }
         settings
     }

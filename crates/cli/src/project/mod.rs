@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_scenario::internal::set_partial_writes;
+use whitewater_scenario::internal::{restart_options_mut, set_partial_writes};
 use whitewater_scenario::plan::{CrashMode, EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::Diagnostic;
 
@@ -101,11 +101,13 @@ impl Project {
         for name in self.allowed_options.keys() {
             plan.system.options.entry(name.clone()).or_default();
         }
-        for (name, value) in &mut plan.system.options {
+        let constrain_option = |(name, value): (&String, &mut u64)| {
             if let Some(allowed_values) = self.allowed_options.get(options::strip_node_prefix(name)) {
                 *value = allowed_values.nearest_allowed(*value);
             }
-        }
+        };
+        plan.system.options.iter_mut().for_each(constrain_option);
+        restart_options_mut(plan).for_each(constrain_option);
         // If the project has raised the recovery deadline, a saved liveness failure is checked against
         // the new one.
         plan.settle_within = plan.settle_within.max(self.recovery_deadline);

@@ -135,7 +135,7 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     // Raft guarantees progress despite one-way links only with both PreVote and CheckQuorum.
     randomized("campaign/lost-links", 350, 10)
         .requiring(FeatureRequirement::AllOptions(&["pre_vote", "check_quorum"])),
-    randomized("campaign/operations", 3_000, 60).requiring(FeatureRequirement::LossDetection),
+    randomized("campaign/operations", 1_500, 60).requiring(FeatureRequirement::LossDetection),
     randomized("campaign/long", 54_000, 8).mark_optional(),
 ];
 

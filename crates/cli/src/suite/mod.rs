@@ -60,7 +60,14 @@ mod tests {
     #[test]
     fn built_in_raft_passes_each_suite_scenario_in_about_the_estimated_steps() {
         for suite_scenario in SUITE_SCENARIOS {
-            let text = adapted_text(&suite_scenario.qualified_name(), &SYSTEMS[0], true).unwrap().unwrap();
+            let text = match adapted_text(&suite_scenario.qualified_name(), &SYSTEMS[0], true).unwrap() {
+                Ok(text) => text,
+                Err(reason) => {
+                    assert_eq!(suite_scenario.name(), "operations", "{reason}");
+                    assert!(reason.contains("detection of an empty or outdated disk"), "{reason}");
+                    continue;
+                }
+            };
             let scenario = Scenario::parse("fitted", &text).unwrap();
             let run_and_count_steps = |seed| {
                 let verdict = (SYSTEMS[0].runner)().run(scenario.plan(seed), &Settings::default()).unwrap();

@@ -201,6 +201,25 @@ fn assuming_ordered_links_is_equivalent_to_an_in_order_network() {
 }
 
 #[test]
+fn project_options_limit_the_restarts_of_built_in_scenarios() {
+    let folder = create_project("restart-options", "options.pre_vote = 0");
+    for scenario in ["process/rolling-options", "campaign/operations"] {
+        let sends_pre_vote = |flags: &str| {
+            let trace =
+                |seed| assert_exit(&folder, &format!("export ndjson {scenario} --seed {seed} -q {flags}"), 0);
+            (1..=5).any(|seed| trace(seed).contains("PreVote"))
+        };
+        assert_eq!([sends_pre_vote(""), sends_pre_vote("--no-project")], [false, true], "{scenario}");
+    }
+}
+
+#[test]
+fn test_says_why_it_skips_the_operations_campaign() {
+    let output = assert_exit(&create_project("operations", ""), "test -k first-leader --budget 1", 0);
+    assert_contains_all(&output, &["suite/operations skipped", "`Ability::DetectsEmptyDisk`"]);
+}
+
+#[test]
 fn assuming_ordered_writes_disables_reordering_of_unsynced_writes() {
     let folder = create_project("ordered-writes", "assume.ordered_writes = true");
     let export_trace =

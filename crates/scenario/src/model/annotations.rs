@@ -2,10 +2,11 @@
 //! are attached to actions because the plan's own fields cannot represent them.
 
 use crate::model::plan::{
-    Action, AnnotatedAction, Chaos, ChaosTrigger, Expect, FaultChoice, Plan, Quantifier, TimelineEntry,
-    Trigger,
+    Action, AdminRequest, AnnotatedAction, Chaos, ChaosTrigger, Expect, FaultChoice, Plan, Quantifier,
+    TimelineEntry, Trigger,
 };
 use crate::predicate::{Condition, StateDependencies};
+use std::collections::BTreeMap;
 
 /// What a timeline entry holds: an action to run, or an expectation or setting that is only stored there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +71,21 @@ pub fn chaos_actions(plan: &Plan) -> impl Iterator<Item = (&FaultChoice, &Action
         .iter()
         .flat_map(|chaos| &chaos.pick)
         .map(|fault_choice| (fault_choice, fault_choice.act.unannotated()))
+}
+
+/// Iterates over the options that the plan's `restart` actions set, with their values.
+pub fn restart_options_mut(plan: &mut Plan) -> impl Iterator<Item = (&String, &mut u64)> {
+    fn options_of(action: &mut Action) -> Option<&mut BTreeMap<String, u64>> {
+        if let Action::Administer(_, request) = action {
+            if let AdminRequest::Annotated(annotated_action) = request {
+                return options_of(&mut annotated_action.action);
+            } else if let AdminRequest::RestartWith(options) = request {
+                return Some(options);
+            }
+        }
+        None
+    }
+    plan.actions_mut().filter_map(options_of).flatten()
 }
 
 /// Returns true if a crash may leave part of a disk record (`disk.partial_writes`).

@@ -53,6 +53,7 @@ pub(super) fn record_untested_features(
             format!("if implemented, declare {enable_transfer_hint}"),
         );
     }
+    record_undetected_losses(suite, is_external_program, probe);
     if probe.rejects_forced_timeouts() {
         suite.add_coverage_gap("forced election timeouts", "the election timer is declared unforceable");
     }
@@ -70,6 +71,23 @@ pub(super) fn record_untested_features(
             "list values or a range under [options] in whitewater.toml",
         );
     }
+}
+
+/// Adds to the suite's report the losses of state that the system does not claim to detect.
+fn record_undetected_losses(suite: &mut Suite, is_external_program: bool, probe: &mut FeatureProbe) {
+    let (description, declaration) =
+        match (probe.detects_loss("wipe"), probe.detects_loss("restore"), is_external_program) {
+            (true, true, _) => return,
+            (false, false, true) => {
+                ("lost disks (suite/operations skipped)", "`detects_empty_disk` in `hello`")
+            }
+            (false, false, false) => ("lost disks (suite/operations skipped)", "`Ability::DetectsEmptyDisk`"),
+            (false, true, true) => ("empty disks", "`detects_empty_disk` in `hello`"),
+            (false, true, false) => ("empty disks", "`Ability::DetectsEmptyDisk`"),
+            (true, false, true) => ("outdated disks", "`detects_outdated_disk` in `hello`"),
+            (true, false, false) => ("outdated disks", "`Ability::DetectsOutdatedDisk`"),
+        };
+    suite.add_coverage_gap(description, format!("if detected, declare {declaration}"));
 }
 
 /// Returns the options that the system under test declares. An external program lists them in its

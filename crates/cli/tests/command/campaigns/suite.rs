@@ -72,7 +72,8 @@ fn test_profile_determines_the_seeds_and_scenarios_that_run() {
     let random_seed_json = run_json(&folder, command_line);
     let seed = random_seed_json["suite"]["first_seed"].as_str().unwrap();
     assert_ne!(seed, "1");
-    assert_eq!(random_seed_json["suite"]["not_tested"][0]["what"], "suite/reads");
+    let gaps = random_seed_json["suite"]["not_tested"].as_array().unwrap();
+    assert!(gaps.iter().any(|gap| gap["what"] == "suite/reads"), "{gaps:?}");
     assert_eq!(run_json(&folder, &format!("{command_line} --first-seed {seed}")), random_seed_json);
     std::fs::write(folder.join("own/calm.json"), FAULT_FREE_JSON.replace("2s", "1ms")).unwrap();
     assert_eq!(run_cli(&folder, "test -k calm").status.code(), Some(3));
