@@ -362,3 +362,30 @@ fn removed_leader_may_keep_leading_until_its_election_timeout() {
     append_entry(&mut harness, 1, None);
     harness.assert_only_violation(Property::OnlyVotersLead);
 }
+
+#[test]
+fn initial_voter_may_lack_a_configuration_only_after_a_wipe() {
+    for is_wiped in [false, true] {
+        let mut harness = cluster_led_by_n1();
+        append_config(&mut harness, 1, with_learners(voter_config(&[1, 2, 3]), &[4]));
+        harness.crash(3);
+        let log = harness.node(3).log.clone();
+        if is_wiped {
+            harness.wipe_disk(3);
+            harness.restart(3, 0, Vec::new());
+            harness.persist_term(3, 1, None);
+            harness.persist_log(3, 1, &log);
+            harness.crash(3);
+        }
+        harness.restart(3, 1, log);
+        harness.node(3).members = Some(Membership::default());
+        harness.node(3).last_applied = 1;
+        harness.commit(3, 1);
+        // A configuration may take effect one step after it is applied.
+        harness.set_role(3, Role::Follower, 2);
+        match is_wiped {
+            true => harness.assert_no_violation(),
+            false => _ = harness.assert_only_violation(Property::MembersFromLog),
+        }
+    }
+}

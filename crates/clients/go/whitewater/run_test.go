@@ -188,3 +188,27 @@ func TestHelloListsWaivers(t *testing.T) {
 		t.Errorf("hello is %s", got)
 	}
 }
+
+type snapshotter struct{ *recorder }
+
+func (snapshotter) SnapshotRequested(do *Effects) { do.Capture() }
+
+func TestOperatorActions(t *testing.T) {
+	var isReplacement bool
+	c := cluster{
+		program: Program{Start: func(_ Start, do *Effects) Node {
+			isReplacement = do.HasReplacementDisk()
+			return snapshotter{&recorder{}}
+		}},
+		config: Config{Snapshots: true, DetectsEmptyDisk: true, DetectsOutdatedDisk: true},
+	}
+	_, got, _ := strings.Cut(string(c.answered([]byte(`{"hello":{"protocol":1}}`))), `"leases":false,`)
+	expect(t, got, `"snapshots":true,"detects_empty_disk":true,"detects_outdated_disk":true}`+"\n")
+	for field, want := range map[string]bool{``: false, `,"replacement_disk":true`: true} {
+		c.answered([]byte(`{"start":{"node":2,"voters":3` + field + `}}`))
+		if isReplacement != want {
+			t.Errorf("HasReplacementDisk is %v with the field %q", isReplacement, field)
+		}
+	}
+	expect(t, string(c.answered([]byte(`{"take_snapshot":{"node":2,"now":6}}`))), `{"effects":[{"capture":"state 1"}]}`+"\n")
+}

@@ -9,6 +9,7 @@ mod leadership;
 mod liveness;
 mod noraft_deadlock;
 mod observer;
+mod operators;
 mod partial_writes;
 mod planted_bugs;
 mod regressions;
