@@ -118,7 +118,10 @@ pub const SYSTEMS: &[SystemEntry] = &[
         about: "The built-in Raft through the API that services use, with CheckQuorum always on.",
         version: env!("CARGO_PKG_VERSION"),
         supports: &[
-            "the options of whitewater, except single_changes, recover_wiped and planted bugs",
+            "the options of whitewater, except single_changes and recover_wiped",
+            "detection of empty and outdated disks (set members to the initial number of voters)",
+            "no_identity (1 starts nodes with Builder::new, without that detection)",
+            "planted bugs of its own, such as admits-empty-voter",
             "membership changes in which a new voter is a learner first (so membership/old-majority-lost fails)",
         ],
         runner: runner!(whitewater::service::ServiceApiSystem),

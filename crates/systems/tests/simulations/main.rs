@@ -15,5 +15,6 @@ mod planted_bugs;
 mod regressions;
 mod rule_mutations;
 mod runs;
+mod service;
 mod thesis;
 mod variants;

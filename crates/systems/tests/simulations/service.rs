@@ -1,0 +1,80 @@
+//! Tests that the simulator finds each planted bug of `whitewater-service`, and passes the service without them.
+
+use crate::runs::{load_scenario, run_plan};
+use whitewater_check::property::Property;
+use whitewater_scenario::plan::Plan;
+use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::run::Settings;
+use whitewater_sim::verdict::Outcome;
+
+/// Random faults rarely keep a node with an old configuration apart for so long.
+const REUSED_ID: &str = r#"{
+  version: 1, name: "reused-id", about: "A node with an old configuration asks a new node with the same ID for its vote.",
+  nodes: 4, run_for: "6s", system: { "whitewater-service": { members: 3 } },
+  network: { latency: "2ms" }, disk: { sync: "200us" },
+  timeline: [
+    { at: "10ms", do: { timeout: { node: "n1" } } },
+    { at: "200ms", do: { isolate: { node: "n3" } }, for: "2700ms" },
+    { at: "300ms", do: { members: { voters: ["n4"] } } },
+    { at: "2s", do: { wipe: { node: "n1" } }, for: "10ms" },
+    { at: "2s", do: { crash: { node: "n2" } } },
+    { at: "2100ms", note: "n1 is admitted, but gets no entries.", do: { drop: { kind: "append_entries", to: "n1", from_nth: 2 } } },
+    { at: "2200ms", do: { add: { node: "n1", learner: true } } },
+    { at: "3s", do: { partition: { groups: [["n1", "n3"]] } } },
+  ],
+}"#;
+
+fn on_service(mut plan: Plan, bug: Option<&str>) -> Plan {
+    "whitewater-service".clone_into(&mut plan.system.name);
+    plan.system.bug = bug.map(str::to_owned);
+    plan
+}
+
+fn violates(plan: Plan, property: Property) -> bool {
+    run_plan(plan, &Settings::default()).violations().any(|violation| violation.property == property)
+}
+
+fn assert_passes(plan: Plan) {
+    let verdict = run_plan(plan, &Settings::default());
+    assert_eq!(verdict.outcome(), Outcome::Held, "{:?}", verdict.violations().next());
+}
+
+#[test]
+fn operations_campaign_finds_the_planted_bugs() {
+    let scenario = load_scenario("campaign/operations.json");
+    for (bug, property) in [
+        ("admits-empty-voter", Property::PersistBeforeSend),
+        ("bootstraps-empty-disk", Property::PersistBeforeSend),
+        ("ignores-lost-writes", Property::PersistBeforeSend),
+        ("compares-only-write-counts", Property::PersistBeforeSend),
+        ("skips-snapshot-file-sync", Property::Panicked),
+        ("restore-forgets-sessions", Property::ExactlyOnce),
+    ] {
+        let seed = (1..=2_000).find(|seed| violates(on_service(scenario.plan(*seed), Some(bug)), property));
+        assert_passes(on_service(scenario.plan(seed.unwrap_or_else(|| panic!("{bug} was not found"))), None));
+    }
+}
+
+#[test]
+fn vote_of_a_node_with_a_reused_id_is_found() {
+    let scenario =
+        Scenario::parse("reused-id.json", REUSED_ID).unwrap_or_else(|errors| panic!("{}", errors[0]));
+    assert!(violates(
+        on_service(scenario.plan(1), Some("votes-before-catching-up")),
+        Property::LeaderCompleteness
+    ));
+    assert_passes(scenario.plan(1));
+}
+
+#[test]
+fn nodes_without_an_identity_pass() {
+    for name in ["campaign/default.json", "campaign/snapshots.json", "campaign/operations.json"] {
+        let scenario = load_scenario(name);
+        for seed in 1..=15 {
+            let mut plan = on_service(scenario.plan(seed), None);
+            plan.system.options.insert("no_identity".to_owned(), 1);
+            plan.system.options.remove("recover_wiped");
+            assert_passes(plan);
+        }
+    }
+}
