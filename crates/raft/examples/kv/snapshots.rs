@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use whitewater_raft::service::{BoxError, SnapshotFiles};
 
-/// A file is flushed in steps of this size. One large flush would delay the fsyncs of the log.
-const FLUSH_BYTES: u64 = 4 << 20;
+/// A file is flushed and deleted in steps of this size. Doing either at once would delay the fsyncs of the log.
+const STEP_BYTES: u64 = 8 << 20;
 
 #[derive(Clone)]
 pub(crate) struct SnapshotFolder(pub(crate) PathBuf);
@@ -32,7 +32,7 @@ impl SnapshotFiles for SnapshotFolder {
             fs::create_dir_all(&self.0)?;
             let mut file = File::options().create(true).append(true).open(path)?;
             file.write_all(data)?;
-            let has_passed_step = file.metadata()?.len() % FLUSH_BYTES < data.len() as u64;
+            let has_passed_step = file.metadata()?.len() % STEP_BYTES < data.len() as u64;
             if has_passed_step { file.sync_data() } else { Ok(()) }
         })
     }
@@ -62,7 +62,15 @@ impl SnapshotFiles for SnapshotFolder {
     }
 
     fn delete(&mut self, file: u64) -> Result<(), BoxError> {
-        self.with_path(file, |path| match fs::remove_file(path) {
+        let shrink_and_remove = |path: &Path| {
+            let file = File::options().write(true).open(path)?;
+            for step in (1..=file.metadata()?.len() / STEP_BYTES).rev() {
+                file.set_len(step * STEP_BYTES)?;
+                file.sync_all()?;
+            }
+            fs::remove_file(path)
+        };
+        self.with_path(file, |path| match shrink_and_remove(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             result => result,
         })

@@ -6,7 +6,7 @@ use crate::service::checksum::Checksum;
 use crate::service::error::BoxError;
 
 /// A node's snapshot files, which have numbers as names; see [`Storage::snapshot_files`]. Several handles are in use
-/// at once, on different threads, but never two for writing the same file. Any error stops the node.
+/// at once, on different threads. Only one appends to a file, but two may delete it. Any error stops the node.
 ///
 /// [`Storage::snapshot_files`]: crate::service::Storage::snapshot_files
 pub trait SnapshotFiles: Send + Sync {
