@@ -17,7 +17,7 @@ FAST := $(CURDIR)/target/fast
 
 .NOTPARALLEL:
 .PHONY: help run test test-all test-campaigns test-variants test-noraft test-libraries test-browser test-languages
-.PHONY: playground test-playground lint-javascript test-kv-store test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-machines bench-stores bench-file-systems bench-instructions
+.PHONY: playground test-playground lint-javascript test-kv-store test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-machines bench-stores bench-service bench-file-systems bench-instructions
 # A line that starts with "##@" names a group, and "##" after a target describes it.
 help:
 	@awk -F ':.*## ' '/^##@ / { print gap substr($$0, 5); gap = "\n" } /^[a-z-]+:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -120,5 +120,8 @@ bench-machines: ## measure the speed of state machine tests, and write the repor
 bench-stores: ## measure log store tests on the example's log, and write the report
 	cargo build --release --package whitewater-cli --package whitewater-store --bin whitewater --example wal
 	python3 crates/bench/benches/stores.py $(TARGET)/release/whitewater $(TARGET)/release/examples/wal >reports/log-stores.md
+bench-service: ## measure the kv example with 500 MB of state, and write the report; needs Linux and 6 GB of disk
+	cargo build --release --package whitewater-raft --features serde --example kv
+	python3 crates/bench/benches/service.py $(TARGET)/release/examples/kv >reports/service.md
 bench-file-systems: ## see what ext4 and XFS leave after a power failure, and write the report; needs root
 	python3 crates/bench/benches/file_systems.py >reports/file-systems.md

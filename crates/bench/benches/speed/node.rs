@@ -13,6 +13,7 @@ use whitewater_raft::service::{BoxError, Builder, Index, MemoryStorage, NodeId, 
 const ENTRIES_TO_COMMIT: u64 = 192_000;
 const COMMAND_PAYLOAD: [u8; 16] = [7; 16];
 const ENTRIES_PER_COMPACTION: u64 = 10_000;
+const CASES_PER_BATCH_SIZE: usize = 3;
 
 /// Builds a table of committed entries per CPU second, for both libraries and two batch sizes.
 pub(crate) fn commit_throughput_table() -> Table {
@@ -21,9 +22,10 @@ pub(crate) fn commit_throughput_table() -> Table {
         bench_cases.push(BenchCase::new(format!("raft-rs, {batch_size} per batch"), move || {
             run_raft_rs(batch_size)
         }));
-        bench_cases.push(BenchCase::new(format!("whitewater-raft, {batch_size} per batch"), move || {
-            run_whitewater_raft(batch_size)
-        }));
+        for (constructor, is_member) in [("member", true), ("new", false)] {
+            let name = format!("whitewater-raft (`Builder::{constructor}`), {batch_size} per batch");
+            bench_cases.push(BenchCase::new(name, move || run_whitewater_raft(batch_size, is_member)));
+        }
     }
     let measurements = measure_interleaved(&mut bench_cases, 5);
     let description = "Three nodes on one thread, each library with its own in-memory storage, PreVote and CheckQuorum, and no \
@@ -32,8 +34,8 @@ pub(crate) fn commit_throughput_table() -> Table {
                  whitewater-raft leaves to the next message.";
     let mut table = Table::new("The node without I/O", description, &["library", "entries/s", "relative"]);
     for (i, (bench_case, measurement)) in bench_cases.iter().zip(&measurements).enumerate() {
-        let relative_throughput =
-            measurement.events_per_second() / measurements[i / 2 * 2].events_per_second();
+        let relative_throughput = measurement.events_per_second()
+            / measurements[i / CASES_PER_BATCH_SIZE * CASES_PER_BATCH_SIZE].events_per_second();
         table.add_row([
             bench_case.name.clone(),
             format_number(measurement.events_per_second()),
@@ -66,15 +68,16 @@ impl StateMachine for ByteCounter {
     }
 }
 
-fn run_whitewater_raft(batch_size: u64) -> u64 {
+fn run_whitewater_raft(batch_size: u64, is_member: bool) -> u64 {
     let commit_entries = || -> Result<u64, BoxError> {
         let (node_ids, now) = ([0, 1, 2].map(NodeId), Duration::from_secs(5));
-        let start_node = |id| {
-            Builder::new(id, node_ids).snapshot_every(ENTRIES_PER_COMPACTION).start(
-                Duration::ZERO,
-                MemoryStorage::default(),
-                ByteCounter(0),
-            )
+        let start = |builder: Builder, storage| {
+            builder.snapshot_every(ENTRIES_PER_COMPACTION).start(Duration::ZERO, storage, ByteCounter(0))
+        };
+        let start_node = |id: NodeId| {
+            let node = start(Builder::new(id, node_ids), MemoryStorage::default())?;
+            // A member takes over the initial voters, which is shorter than adding them.
+            if is_member { start(Builder::member(id, 1), node.into_storage()) } else { Ok(node) }
         };
         let mut nodes = node_ids.into_iter().map(start_node).collect::<Result<Vec<_>, _>>()?;
         let mut in_flight = VecDeque::new();
