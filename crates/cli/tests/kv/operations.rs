@@ -72,6 +72,7 @@ fn voter_without_its_file_stops() {
             .any(|line| line.starts_with(&format!("  n{}:", empty + 1)) && line.contains("UNREACHABLE"))
     });
     assert!((0..3).any(|node| cluster.log(node).contains("has lost its state and must stop")));
+    assert!(cluster.run(&["add", &number(empty)]).unwrap_err().contains("remove it first"));
 
     // Without a leader to confirm the loss, the node still stops, and elects no one.
     cluster.kill(leader);

@@ -110,6 +110,13 @@ fn submit(
         Request::Put(ref put) => raft.propose(now, Command::new(None, put.clone())),
         Request::PutOnce(session, ref put) => raft.propose(now, Command::new(Some(session), put.clone())),
         Request::Get(_) | Request::Status | Request::CommitIndex => raft.read(now),
+        Request::AddLearner(node)
+            if raft.members().voters.contains(node) && is_reachable(raft, node) == Some(false) =>
+        {
+            Err(Error::Invalid(format!(
+                "{node} is already a voter, but unreachable; if it has lost its state, remove it first"
+            )))
+        }
         // Adding an existing voter must not demote it, so request the unchanged configuration.
         Request::AddLearner(node) if raft.members().voters.contains(node) => {
             raft.change_members(now, voters, learners)
@@ -142,10 +149,13 @@ fn success_response<S>(raft: &Node<S>, request: &Request) -> Response {
     })
 }
 
+/// Returns `None` unless this node leads, and `node` is one of its followers.
+fn is_reachable<S>(raft: &Node<S>, node: NodeId) -> Option<bool> {
+    raft.status().followers.iter().find(|follower| follower.id == node).map(|follower| follower.is_reachable)
+}
+
 fn error_response<S>(raft: &Node<S>, error: &Error) -> Response {
-    let is_reachable =
-        |node| raft.status().followers.iter().any(|follower| follower.id == node && follower.is_reachable);
-    if matches!(error, Error::LearnerBehind(node) if is_reachable(*node)) {
+    if matches!(error, Error::LearnerBehind(node) if is_reachable(raft, *node) == Some(true)) {
         Response::CatchingUp
     } else if matches!(
         error,

@@ -8,7 +8,7 @@ use whitewater_raft::service::{
     BoxError, FrozenState, Index, SessionCommand, SessionStateMachine, SnapshotReader, StateMachine,
 };
 
-/// The log, the messages and the map share these strings.
+/// The log and the messages share these strings.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct Put {
     pub(crate) key: Arc<str>,
@@ -26,7 +26,9 @@ impl StateMachine for Store {
     type Output = ();
 
     fn apply(&mut self, _: Index, Put { key, value }: &Put) {
-        self.0.insert(Arc::clone(key), Arc::clone(value));
+        // Copy the strings on the node's thread. Allocators keep freed memory per thread, so with strings from each
+        // connection's thread, the process would grow to several times the state.
+        self.0.insert(key[..].into(), value[..].into());
     }
 
     fn command_bytes(Put { key, value }: &Put) -> usize {

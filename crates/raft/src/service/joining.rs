@@ -174,8 +174,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 let admission = (self.node.current_term(), token);
                 JoinReply::Admitted { admission, last_index: self.node.log().last_index() }
             } else if members.is_voter(node) {
-                if !self.monitor.reported_lost.contains(node) {
-                    self.monitor.reported_lost = self.monitor.reported_lost.union(iter::once(node).collect());
+                if !self.monitor.lost_voters.contains(node) {
+                    self.monitor.lost_voters = self.monitor.lost_voters.union(iter::once(node).collect());
                     self.driver.report(Event::PeerLostState(node));
                 }
                 JoinReply::Voter

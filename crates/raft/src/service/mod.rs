@@ -178,6 +178,10 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             node.snapshot_transfers.incoming = None;
             return driver.report(Event::SnapshotRejected(from));
         }
+        if self.monitor.lost_voters.contains(from) {
+            self.monitor.lost_voters =
+                self.monitor.lost_voters.iter().filter(|voter| *voter != from).collect();
+        }
         if let Some(change) = &mut self.pending_change
             && message.body.is_reply_to_leader()
             && message.term == node.current_term()

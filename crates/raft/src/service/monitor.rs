@@ -17,8 +17,8 @@ pub(super) struct Monitor {
     leader: Option<(Term, NodeId)>,
     members: Members,
     unreachable: NodeSet,
-    /// The voters whose loss of state has been reported since they last replied.
-    pub(super) reported_lost: NodeSet,
+    /// The voters that have been found empty since they last sent a Raft message.
+    pub(super) lost_voters: NodeSet,
     next_contact_check: Time,
 }
 
@@ -62,7 +62,5 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             }
         }
         self.monitor.unreachable = unreachable;
-        self.monitor.reported_lost =
-            self.monitor.reported_lost.iter().filter(|peer| unreachable.contains(*peer)).collect();
     }
 }

@@ -76,8 +76,7 @@ pub enum Event {
     PeerLostState(NodeId),
     /// A snapshot up to this index has replaced the log. It was taken locally or received from the leader.
     SnapshotStored(Index),
-    /// A snapshot from this leader had the wrong checksum, and will be sent again. If that repeats, the leader's
-    /// file is damaged.
+    /// A snapshot from this leader had the wrong checksum, and will be sent again.
     SnapshotRejected(NodeId),
 }
 

@@ -4,6 +4,7 @@
 //! index alone could not distinguish their chunks.
 
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::vec::Vec;
 use core::mem;
 
@@ -32,16 +33,35 @@ pub(super) struct StoredSnapshot {
     pub(super) saved: SavedSnapshot,
     pub(super) file: Option<SnapshotFile>,
     pub(super) id: Snapshot,
+    /// The length and the checksum of the part of the file that has been sent in order.
+    sent: (u64, Checksum),
 }
 
 impl StoredSnapshot {
     pub(super) fn new(saved: SavedSnapshot, file: Option<SnapshotFile>) -> Self {
         let state = file.map_or_else(|| Checksum::of(&saved.data), |file| file.checksum).0;
-        Self { id: Snapshot { last_index: saved.last_index, last_term: saved.last_term, state }, saved, file }
+        Self {
+            id: Snapshot { last_index: saved.last_index, last_term: saved.last_term, state },
+            saved,
+            file,
+            sent: Default::default(),
+        }
     }
 
     pub(super) fn length(&self) -> u64 {
         self.file.map_or(self.saved.data.len() as u64, |file| file.length)
+    }
+
+    /// Checks the file as its chunks are sent. Otherwise a damaged one would be sent and rejected forever, and
+    /// the log could never be compacted.
+    fn verify_chunk(&mut self, file: SnapshotFile, offset: u64, data: &[u8]) -> Result<(), BoxError> {
+        if offset == self.sent.0 {
+            self.sent = (offset + data.len() as u64, self.sent.1.and(data));
+            if self.sent.0 == file.length && mem::take(&mut self.sent).1 != file.checksum {
+                return Err(format!("snapshot file {} differs from what was written", file.number).into());
+            }
+        }
+        Ok(())
     }
 }
 
@@ -106,7 +126,12 @@ impl SnapshotStore {
     pub(super) fn retain_current(&mut self, node: NodeId, id: Snapshot) -> Option<&StoredSnapshot> {
         let SnapshotChunk { members, data } = self.current_chunk.take()?;
         let saved = SavedSnapshot::new(node, (id.last_index, id.last_term), members, data);
-        self.retained.push(StoredSnapshot { saved, file: self.current_file.take(), id });
+        self.retained.push(StoredSnapshot {
+            saved,
+            file: self.current_file.take(),
+            id,
+            sent: Default::default(),
+        });
         self.retained.last()
     }
 
@@ -172,7 +197,7 @@ impl SnapshotStore {
         id: &Snapshot,
         chunk_index: u32,
     ) -> Result<Option<Box<SnapshotChunk>>, BoxError> {
-        let Some(snapshot) = self.retained.iter().find(|snapshot| snapshot.id == *id) else {
+        let Some(snapshot) = self.retained.iter_mut().find(|snapshot| snapshot.id == *id) else {
             return Ok(None);
         };
         // An empty snapshot has no chunks, but is still sent as one message.
@@ -180,14 +205,17 @@ impl SnapshotStore {
         let mut data = alloc::vec![0; (snapshot.length() - offset).min(self.chunk_bytes as u64) as usize];
         let length = data.len();
         match snapshot.file {
-            Some(file) => files_of(&mut self.files)?.read(file.number, offset, &mut data)?,
+            Some(file) => {
+                files_of(&mut self.files)?.read(file.number, offset, &mut data)?;
+                snapshot.verify_chunk(file, offset, &data)?;
+            }
             None => data.copy_from_slice(&snapshot.saved.data[offset as usize..][..length]),
         }
         Ok(Some(Box::new(SnapshotChunk { members: snapshot.saved.members, data })))
     }
 
     /// Returns false if a message lacks its chunk, or would complete a snapshot with the wrong checksum. That happens
-    /// if a new leader with another chunk size continues the same snapshot, or if the leader's file is damaged.
+    /// if a new leader with another chunk size continues the same snapshot.
     #[inline]
     pub(super) fn accepts_message<C>(&self, body: &Body<'_, C>, incoming: Option<PartialSnapshot>) -> bool {
         let Some((snapshot, chunk_index, chunk_count)) = chunk_info(body) else { return true };

@@ -52,6 +52,8 @@ pub struct FollowerStatus {
     pub match_index: Index,
     /// Whether it has acknowledged something to this leader, and has replied within the max election timeout.
     pub is_reachable: bool,
+    /// Whether it is a voter that has restarted with an empty storage. It must be removed, and can then be added again.
+    pub has_lost_state: bool,
     /// The time since its last reply, or since this leader was elected or added it.
     pub silent_for: Duration,
     /// If it is receiving a snapshot, the number of chunks that it has, and the total.
@@ -91,11 +93,15 @@ impl<M: StateMachine, S> Raft<M, S> {
             transfer.filter(|transfer| transfer.arrived > 0 && transfer.snapshot.last_index > match_index);
         let snapshot_chunks = transfer
             .map(|transfer| (transfer.arrived, self.driver.snapshots.count_chunks(&transfer.snapshot)));
+        let has_lost_state = self.monitor.lost_voters.contains(id) && self.members().is_voter(id);
         Some(FollowerStatus {
             id,
             match_index,
             // A new leader gives every member a timeout to reply, which is no evidence that it is running.
-            is_reachable: self.is_in_contact(id) && (match_index > 0 || snapshot_chunks.is_some()),
+            is_reachable: self.is_in_contact(id)
+                && (match_index > 0 || snapshot_chunks.is_some())
+                && !has_lost_state,
+            has_lost_state,
             silent_for: Duration::from_nanos(self.node.silence_of(id)?),
             snapshot_chunks,
         })
@@ -136,6 +142,9 @@ impl fmt::Display for FollowerStatus {
         write!(f, "{}: acknowledged up to {}", self.id, self.match_index)?;
         if let Some((received, total)) = self.snapshot_chunks {
             write!(f, ", has {received} of {total} snapshot chunks")?;
+        }
+        if self.has_lost_state {
+            f.write_str(", has LOST ITS STATE")?;
         }
         if self.is_reachable { Ok(()) } else { write!(f, ", UNREACHABLE for {:.1?}", self.silent_for) }
     }

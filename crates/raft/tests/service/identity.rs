@@ -45,12 +45,14 @@ fn empty_voter_stops_and_can_be_removed_and_added_again() {
     cluster.run_for(2 * HEARTBEAT);
     assert!(matches!(cluster.stopped[&1], Error::EmptyStorage { reported_by: NodeId(0) }));
     assert!(cluster.events.contains(&(0, Event::PeerLostState(NodeId(1)))));
+    assert!(cluster.node(0).status().followers[0].has_lost_state);
 
     cluster.change(0, &[0, 2], &[]).unwrap();
     cluster.restart(1);
     cluster.change(0, &[0, 2], &[1]).unwrap();
     cluster.change(0, &[0, 1, 2], &[]).unwrap();
     assert_eq!(cluster.node(1).state_machine().0, b"a");
+    assert!(cluster.node(0).status().followers[0].is_reachable);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Snapshots that are written in the background, and sent from files.
 
-use whitewater_raft::service::{Error, Event, NodeId, Raft, Storage};
+use whitewater_raft::service::{Error, Raft, Storage};
 
 use crate::cluster::{Cluster, Disk};
 
@@ -68,11 +68,12 @@ fn damaged_file_is_neither_installed_nor_restored() {
     cluster.write(0, b"abcdef").unwrap();
     cluster.call(0, Raft::compact).unwrap();
     cluster.disks[&0].content().files.values_mut().for_each(|data| data[3] ^= 1);
-    cluster.start(3, Disk::default());
     cluster.change(0, &[0, 1, 2], &[3]).unwrap();
+    cluster.start(3, Disk::default());
     cluster.run_for_seconds(1);
-    assert!(cluster.node(3).state_machine().0.is_empty());
-    assert!(cluster.events.contains(&(3, Event::SnapshotRejected(NodeId(0)))));
+    assert!(cluster.node(3).state_machine().0.is_empty() && matches!(cluster.stopped[&0], Error::Storage(_)));
+    cluster.run_for_seconds(5);
+    assert_eq!(cluster.node(3).state_machine().0, b"abcdef");
     let error = cluster.try_start(0, cluster.disks[&0].clone()).unwrap_err().to_string();
     assert!(error.ends_with("snapshot file 1 differs from what was written"), "{error}");
 }

@@ -289,3 +289,16 @@ fn node_with_wiped_disk_must_rejoin_as_non_voter_to_avoid_divergence() {
     }
     assert!(results.iter().any(|result| matches!(result, Err(Error::Diverged(2)))), "{results:?}");
 }
+
+#[cfg(feature = "serde")]
+#[test]
+fn serialized_form_of_a_message_is_stable() {
+    let builder = Builder::new(NODE_IDS[0], NODE_IDS);
+    let mut node =
+        builder.start(MILLISECOND, FaultyStorage::default(), ByteListStateMachine::default()).unwrap();
+    node.campaign(MILLISECOND).unwrap();
+    let Ok(Some(Output::Send(pre_vote))) = node.poll() else { panic!("nothing was sent") };
+    let bytes = [0, 1, 0, 5, 0, 0, 0, 0];
+    assert_eq!(postcard::to_stdvec(&pre_vote).unwrap(), bytes);
+    assert_eq!(postcard::from_bytes::<Envelope<u8>>(&bytes).unwrap(), pre_vote);
+}
