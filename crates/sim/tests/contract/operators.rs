@@ -296,6 +296,18 @@ fn each_broken_rule_is_reported() {
 }
 
 #[test]
+fn time_limit_to_halt_starts_with_the_leaders_first_commit() {
+    // The leader's first write is the simulator's, which comes only after the stages without load.
+    let verdict = run(
+        &format!("flaw: {NEVER_HALTS_WHILE_EMPTY}"),
+        r#"{ at: "200ms", do: { wipe: { node: "n2" } } }"#,
+        "",
+    );
+    let first_commit = verdict.trace.iter().find(|record| record.what == RecordKind::Committed).unwrap();
+    assert!(verdict.violations().next().unwrap().at.time > first_commit.time + 1_500 * MS);
+}
+
+#[test]
 fn checks_do_not_change_a_run_with_lost_state() {
     for (flaw, timeline) in [(0, WIPE), (0, RESTORE), (NEVER_HALTS_WHILE_EMPTY, WIPE)] {
         let plan = plan(&format!("flaw: {flaw}"), timeline, "");

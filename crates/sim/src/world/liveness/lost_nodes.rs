@@ -4,6 +4,7 @@
 use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::FollowUp;
+use whitewater_check::observe::Observe;
 use whitewater_check::statement::Statement;
 use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_scenario::plan::{Action, Target};
@@ -101,7 +102,14 @@ impl<S: System> World<S> {
     }
 
     fn is_working_leader(&self, leader: NodeId) -> bool {
-        self.describe_node_fault(leader).is_none()
+        // Until it commits an entry of its own term, a leader cannot know which configuration is committed
+        // (§8), and so cannot tell a wiped node whether it is a voter.
+        let has_committed_in_term = self.replicas[leader.slot()].as_ref().is_some_and(|replica| {
+            let state = replica.look();
+            replica.term(state.commit_index.min(state.last_index)) == Some(state.term)
+        });
+        has_committed_in_term
+            && self.describe_node_fault(leader).is_none()
             && self.can_commit_with(leader, self.healthy_nodes() & self.live_nodes())
     }
 
