@@ -76,6 +76,7 @@ def scenario(*actions: dict[str, Any], **fields: Any) -> str:
 
 
 def test_snapshot_on_request() -> None:
+    whitewater("run", "replication/snapshot-on-demand")
     whitewater("run", scenario({"snapshot": {"node": "leader"}}, expect=[{"sometimes": "snapshot_taken"}]))
 
 

@@ -1,7 +1,8 @@
 //! A batch: a scenario, its seeds, the system that runs it, and the user's overrides.
 
 use crate::jobs::seeds::SeedRange;
-use whitewater_scenario::plan::Plan;
+use whitewater_scenario::internal::timeline_actions;
+use whitewater_scenario::plan::{Action, AdminRequest, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
@@ -103,12 +104,15 @@ impl Batch<'_> {
 /// message order or snapshot options.
 fn why_plan_not_portable(plan: &Plan, other_system: &str) -> Option<String> {
     let system_name = &plan.system.name;
+    // Snapshots on request do not depend on an option of the original system.
+    let requests_snapshots = timeline_actions(plan)
+        .any(|entry| matches!(entry.action, Action::Administer(_, AdminRequest::Snapshot)));
     if plan.selects_nth_message() {
         Some(match system_name.as_str() {
             "whitewater" => "this scenario depends on the built-in Raft's message order".to_owned(),
             _ => format!("this scenario depends on the message order of the system `{system_name}`"),
         })
-    } else if plan.expects_snapshots() {
+    } else if plan.expects_snapshots() && !requests_snapshots {
         Some(format!(
             "this scenario needs snapshots; enable them with the system's own option, such as \
              `--set 'system={{\"{other_system}\":{{\"snapshot_every\":5}}}}'`"
