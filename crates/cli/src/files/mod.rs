@@ -19,7 +19,6 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use whitewater_scenario::scenario::encoding::decode;
-use whitewater_systems::SYSTEMS;
 
 /// The largest scenario file that is read, in bytes.
 const MAX_SCENARIO_BYTES: u64 = 1 << 20;
@@ -57,8 +56,7 @@ impl ScenarioSource {
     ///
     /// See [`read`].
     pub(crate) fn read(&self) -> Result<String, Box<FileError>> {
-        if let Some(Ok(text)) = suite::adapted_text(&self.path.to_string_lossy(), &SYSTEMS[0], true)
-            .filter(|_| !self.path.exists())
+        if let Some(text) = suite::default_text(&self.path.to_string_lossy()).filter(|_| !self.path.exists())
         {
             return Ok(text);
         }

@@ -11,7 +11,7 @@ pub(crate) use adapt::adapted_options;
 pub(crate) use catalog::{SUITE_SCENARIOS, SuiteScenario};
 pub(crate) use probe::FeatureProbe;
 
-use whitewater_systems::SystemEntry;
+use whitewater_systems::{SYSTEMS, SystemEntry};
 
 /// Finds a suite scenario by its full name, such as `suite/small`.
 pub(crate) fn find_scenario(name: &str) -> Option<&'static SuiteScenario> {
@@ -36,6 +36,13 @@ pub(crate) fn adapted_text(
     })
 }
 
+/// Returns a suite scenario's text, adapted to the built-in Raft if that can run it. Returns `None` if
+/// the name is unknown.
+pub(crate) fn default_text(name: &str) -> Option<String> {
+    let original_text = find_scenario(name)?.text();
+    Some(adapted_text(name, &SYSTEMS[0], true)?.unwrap_or_else(|_| original_text.to_owned()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -43,7 +50,6 @@ mod tests {
     use whitewater_scenario::scenario::Scenario;
     use whitewater_sim::run::Settings;
     use whitewater_sim::verdict::Outcome;
-    use whitewater_systems::SYSTEMS;
 
     #[test]
     fn every_bundled_system_supports_the_suite_scenarios_adapted_to_it() {

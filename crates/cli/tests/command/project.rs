@@ -217,6 +217,8 @@ fn project_options_limit_the_restarts_of_built_in_scenarios() {
 fn test_says_why_it_skips_the_operations_campaign() {
     let output = assert_exit(&create_project("operations", ""), "test -k first-leader --budget 1", 0);
     assert_contains_all(&output, &["suite/operations skipped", "`Ability::DetectsEmptyDisk`"]);
+    let output = assert_exit(&create_project("operations-by-name", ""), "fuzz suite/operations", 2);
+    assert_contains_all(&output, &["needs detection of an empty or outdated disk"]);
 }
 
 #[test]
