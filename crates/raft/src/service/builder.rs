@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 use core::time::Duration;
 
-use crate::service::cluster_id::ClusterId;
+use crate::service::identity::cluster_id::ClusterId;
 use crate::service::rules::ServiceRules;
 use crate::types::NodeId;
 

@@ -4,9 +4,9 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use crate::message::{Body, Extension, Message, Verdict};
-use crate::service::cluster_id::ClusterId;
+use crate::service::identity::cluster_id::ClusterId;
+use crate::service::identity::stamp::Stamp;
 use crate::service::snapshots::SnapshotChunk;
-use crate::service::stamp::Stamp;
 use crate::service::storage::{LogEntry, Payload};
 use crate::types::{Index, NodeId, Snapshot, Term};
 

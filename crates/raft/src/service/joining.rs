@@ -13,16 +13,16 @@ use core::time::Duration;
 use crate::features::Time;
 use crate::members::{Members, NodeSet};
 use crate::service::Raft;
-use crate::service::cluster_id::{ClusterId, ClusterName};
 use crate::service::driver::{JoinRequest, mix};
 use crate::service::error::Error;
 use crate::service::identity::Identity;
-use crate::service::metadata::Metadata;
+use crate::service::identity::cluster_id::{ClusterId, ClusterName};
+use crate::service::identity::metadata::Metadata;
+use crate::service::identity::stamp::{JoinReply, Note, Stamp};
+use crate::service::identity::version::StorageVersion;
 use crate::service::output::Event;
-use crate::service::stamp::{JoinReply, Note, Stamp};
 use crate::service::state_machine::StateMachine;
 use crate::service::storage::{SavedSnapshot, Storage, Update};
-use crate::service::version::StorageVersion;
 use crate::types::{NodeId, Role, Stored};
 
 /// For how many max election timeouts an empty node waits for a leader while other nodes have it as a voter.

@@ -27,7 +27,6 @@
 
 mod builder;
 mod checksum;
-mod cluster_id;
 mod compaction;
 mod driver;
 mod envelope;
@@ -36,7 +35,6 @@ mod identity;
 mod joining;
 mod log_sizes;
 mod membership;
-mod metadata;
 mod monitor;
 mod output;
 mod persistence;
@@ -46,14 +44,12 @@ mod screening;
 mod sessions;
 mod snapshot_files;
 mod snapshots;
-mod stamp;
 mod start;
 mod state_machine;
 mod status;
 mod storage;
 mod stream;
 mod task;
-mod version;
 
 use alloc::format;
 use core::fmt;
@@ -65,18 +61,18 @@ use crate::message::{Body, Extension, Message};
 use crate::node::Node;
 use crate::service::compaction::BackgroundSnapshot;
 use crate::service::driver::Driver;
+use crate::service::identity::stamp::{Note, Stamp};
 use crate::service::joining::Joining;
 use crate::service::membership::PendingChange;
 use crate::service::monitor::Monitor;
 use crate::service::screening::ClusterContact;
-use crate::service::stamp::{Note, Stamp};
 
 #[doc(inline)]
 pub use crate::members::{Members, NodeSet};
 pub use crate::service::builder::Builder;
-pub use crate::service::cluster_id::ClusterId;
 pub use crate::service::envelope::Envelope;
 pub use crate::service::error::{BoxError, Error};
+pub use crate::service::identity::cluster_id::ClusterId;
 pub use crate::service::output::{Event, Output, RequestId};
 pub use crate::service::sessions::{Session, SessionCommand, SessionError, SessionStateMachine, Sessions};
 pub use crate::service::snapshot_files::SnapshotFiles;

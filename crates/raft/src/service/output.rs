@@ -4,9 +4,9 @@ use alloc::boxed::Box;
 use core::fmt;
 
 use crate::members::Members;
-use crate::service::cluster_id::{ClusterId, ClusterName};
 use crate::service::envelope::Envelope;
 use crate::service::error::Error;
+use crate::service::identity::cluster_id::{ClusterId, ClusterName};
 use crate::service::task::Task;
 use crate::types::{Index, NodeId, Term};
 

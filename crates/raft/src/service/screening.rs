@@ -6,14 +6,14 @@ use alloc::format;
 use crate::features::Time;
 use crate::message::{Body, Extension};
 use crate::service::Raft;
-use crate::service::cluster_id::ClusterName;
 use crate::service::envelope::Envelope;
 use crate::service::error::Error;
 use crate::service::identity::SenderStorage;
-use crate::service::stamp::{Note, Stamp};
+use crate::service::identity::cluster_id::ClusterName;
+use crate::service::identity::stamp::{Note, Stamp};
+use crate::service::identity::version::StorageVersion;
 use crate::service::state_machine::StateMachine;
 use crate::service::storage::Storage;
-use crate::service::version::StorageVersion;
 use crate::types::{NodeId, Role};
 
 /// After how many max election timeouts a node that hears only from another cluster's leader stops.

@@ -48,19 +48,19 @@ pub trait SnapshotFiles: Send + Sync {
 
 /// A snapshot file, as far as it has been written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct SnapshotFile {
-    pub(super) number: u64,
-    pub(super) length: u64,
-    pub(super) checksum: Checksum,
+pub(crate) struct SnapshotFile {
+    pub(crate) number: u64,
+    pub(crate) length: u64,
+    pub(crate) checksum: Checksum,
 }
 
 impl SnapshotFile {
-    pub(super) fn create(files: &mut dyn SnapshotFiles, number: u64) -> Result<Self, BoxError> {
+    pub(crate) fn create(files: &mut dyn SnapshotFiles, number: u64) -> Result<Self, BoxError> {
         files.append(number, &[])?;
         Ok(Self { number, length: 0, checksum: Checksum::default() })
     }
 
-    pub(super) fn append(&mut self, files: &mut dyn SnapshotFiles, data: &[u8]) -> Result<(), BoxError> {
+    pub(crate) fn append(&mut self, files: &mut dyn SnapshotFiles, data: &[u8]) -> Result<(), BoxError> {
         self.length += data.len() as u64;
         self.checksum = self.checksum.and(data);
         files.append(self.number, data)

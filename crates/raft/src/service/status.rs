@@ -6,7 +6,7 @@ use core::time::Duration;
 
 use crate::members::Members;
 use crate::service::Raft;
-use crate::service::cluster_id::{ClusterId, ClusterName};
+use crate::service::identity::cluster_id::{ClusterId, ClusterName};
 use crate::service::state_machine::StateMachine;
 use crate::types::{Index, NodeId, Role, Term};
 

@@ -1,12 +1,17 @@
 //! A member's view of its own storage and of its peers': stamps outgoing messages, and checks incoming ones.
 
+pub(super) mod cluster_id;
+pub(super) mod metadata;
+pub(super) mod stamp;
+pub(super) mod version;
+
 use alloc::vec::Vec;
 
 use crate::features::Time;
-use crate::service::metadata::Metadata;
+use crate::service::identity::metadata::Metadata;
+use crate::service::identity::stamp::{Note, Stamp};
+use crate::service::identity::version::StorageVersion;
 use crate::service::rules::ServiceRules;
-use crate::service::stamp::{Note, Stamp};
-use crate::service::version::StorageVersion;
 use crate::types::{Index, NodeId, Term};
 
 /// What the version in a message says about its sender.

@@ -10,7 +10,7 @@ use crate::service::error::Error;
 /// printed and parsed as 16 hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct ClusterId(pub(super) u64);
+pub struct ClusterId(pub(crate) u64);
 
 impl From<u64> for ClusterId {
     fn from(id: u64) -> Self {
@@ -35,7 +35,7 @@ impl FromStr for ClusterId {
 }
 
 /// Names a cluster in a sentence.
-pub(super) struct ClusterName(pub(super) Option<ClusterId>);
+pub(crate) struct ClusterName(pub(crate) Option<ClusterId>);
 
 impl fmt::Display for ClusterName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

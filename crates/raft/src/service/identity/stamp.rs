@@ -4,24 +4,24 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use crate::members::Members;
-use crate::service::cluster_id::ClusterId;
-use crate::service::version::{Admission, StorageVersion};
+use crate::service::identity::cluster_id::ClusterId;
+use crate::service::identity::version::{Admission, StorageVersion};
 use crate::types::{Index, NodeId};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Stamp {
-    pub(super) cluster: Option<ClusterId>,
+pub(crate) struct Stamp {
+    pub(crate) cluster: Option<ClusterId>,
     /// The durable version of the sender's storage; `None` if it is empty.
-    pub(super) sender: Option<StorageVersion>,
+    pub(crate) sender: Option<StorageVersion>,
     /// The latest version of the recipient's storage that the sender has seen.
-    pub(super) recipient: Option<StorageVersion>,
-    pub(super) note: Option<Note>,
+    pub(crate) recipient: Option<StorageVersion>,
+    pub(crate) note: Option<Note>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) enum Note {
+pub(crate) enum Note {
     /// The versions that a leader has seen. Followers do not hear from each other, and need them after an election.
     Versions(Vec<(NodeId, StorageVersion)>),
     /// An empty node asks whether it may join.
@@ -32,7 +32,7 @@ pub(super) enum Note {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) enum JoinReply {
+pub(crate) enum JoinReply {
     /// From a leader: the node is a learner. `last_index` is the end of the leader's log.
     Admitted { admission: Admission, last_index: Index },
     /// From a leader: the node is a voter, so it has lost its state.

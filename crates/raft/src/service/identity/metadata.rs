@@ -9,35 +9,35 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use crate::service::checksum::Checksum;
-use crate::service::cluster_id::ClusterId;
 use crate::service::error::Error;
+use crate::service::identity::cluster_id::ClusterId;
+use crate::service::identity::version::{Run, StorageVersion};
 use crate::service::snapshot_files::SnapshotFile;
-use crate::service::version::{Run, StorageVersion};
 use crate::types::{Index, NodeId};
 
 const FORMAT: u64 = 1;
 const WORD_BYTES: usize = size_of::<u64>();
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Metadata {
+pub(crate) struct Metadata {
     /// `None` in a cluster that was started without an identity.
-    pub(super) cluster: Option<ClusterId>,
-    pub(super) version: StorageVersion,
+    pub(crate) cluster: Option<ClusterId>,
+    pub(crate) version: StorageVersion,
     /// The last index of the leader's log when it admitted this node.
-    pub(super) admission_index: Index,
+    pub(crate) admission_index: Index,
     /// The peer that has shown this storage to be outdated. No node starts from it again.
-    pub(super) outdated_by: Option<NodeId>,
+    pub(crate) outdated_by: Option<NodeId>,
     /// The last index of the stored snapshot, by which a storage is noticed that keeps only part of an update.
-    pub(super) snapshot_index: Index,
+    pub(crate) snapshot_index: Index,
     /// The file with the data of the stored snapshot.
-    pub(super) snapshot_file: Option<SnapshotFile>,
+    pub(crate) snapshot_file: Option<SnapshotFile>,
     /// The latest version seen of each other node, including removed ones.
-    pub(super) peers: Vec<(NodeId, StorageVersion)>,
+    pub(crate) peers: Vec<(NodeId, StorageVersion)>,
 }
 
 impl Metadata {
     /// Replaces the content of `bytes` with the encoding.
-    pub(super) fn encode(&self, bytes: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, bytes: &mut Vec<u8>) {
         bytes.clear();
         let mut encoder = Encoder { bytes, checksum: Checksum::default() };
         encoder.words([FORMAT]);
@@ -56,7 +56,7 @@ impl Metadata {
     }
 
     /// Returns `None` for a storage without metadata.
-    pub(super) fn decode(bytes: &[u8]) -> Result<Option<Self>, Error> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Option<Self>, Error> {
         if bytes.is_empty() {
             return Ok(None);
         }

@@ -10,32 +10,32 @@ use crate::service::rules::ServiceRules;
 use crate::types::Term;
 
 /// How many runs a version records. A loss is missed if the node has written in this many runs since.
-pub(super) const RECORDED_RUNS: usize = 4;
+pub(crate) const RECORDED_RUNS: usize = 4;
 
 /// Orders the nodes that have had the same ID: the term of the leader that admitted a node, and a number that grows
 /// within that term. It is zero for a node that founded the cluster or predates its identity.
-pub(super) type Admission = (Term, u64);
+pub(crate) type Admission = (Term, u64);
 
 /// A run of a node's process that has written to the storage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Run {
-    pub(super) id: u64,
-    pub(super) first_write: u64,
+pub(crate) struct Run {
+    pub(crate) id: u64,
+    pub(crate) first_write: u64,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct StorageVersion {
-    pub(super) admission: Admission,
-    pub(super) write_count: u64,
+pub(crate) struct StorageVersion {
+    pub(crate) admission: Admission,
+    pub(crate) write_count: u64,
     /// The latest runs, newest first.
-    pub(super) runs: [Run; RECORDED_RUNS],
+    pub(crate) runs: [Run; RECORDED_RUNS],
 }
 
 impl StorageVersion {
     /// Counts a write by the run `run_id`.
-    pub(super) fn advance(&mut self, run_id: u64) {
+    pub(crate) fn advance(&mut self, run_id: u64) {
         self.write_count += 1;
         if self.runs[0].id != run_id {
             self.runs.rotate_right(1);
@@ -44,7 +44,7 @@ impl StorageVersion {
     }
 
     /// Returns true if this version is `other` or a legitimate successor of it.
-    pub(super) fn includes(&self, other: &Self, rules: &ServiceRules) -> bool {
+    pub(crate) fn includes(&self, other: &Self, rules: &ServiceRules) -> bool {
         match self.admission.cmp(&other.admission) {
             // A node that was admitted later replaces the earlier one, and owes nothing to its writes.
             Ordering::Greater => true,
