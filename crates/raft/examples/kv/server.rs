@@ -1,7 +1,8 @@
 //! A server node. One thread owns the Raft state; each connection has a thread for network I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
+use std::fmt::Display;
+use std::io::{self, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Sender, SyncSender};
@@ -35,7 +36,7 @@ pub(crate) fn run(
 ) -> Result<(), BoxError> {
     let started_at = Instant::now();
     let mut raft = builder.start(started_at.elapsed(), storage, Sessions::new(Store::default()))?;
-    eprintln!("{}", raft.status());
+    log(raft.status());
     let peer_senders: Vec<_> = addresses.iter().copied().map(spawn_sender).collect();
     let (inbox, inputs) = mpsc::sync_channel(QUEUE_LENGTH);
     let connection_inbox = inbox.clone();
@@ -53,7 +54,7 @@ pub(crate) fn run(
                     Err(error) if error.is_fatal() => return Err(error.into()),
                     // A stray node repeats its messages, so log each complaint once.
                     Err(error) if logged_errors.insert(error.to_string()) => {
-                        eprintln!("{}: {error}", raft.id())
+                        log(format_args!("{}: {error}", raft.id()))
                     }
                     _ => {}
                 },
@@ -86,11 +87,16 @@ pub(crate) fn run(
                     let inbox = inbox.clone();
                     thread::spawn(move || _ = inbox.send(Input::TaskDone(task.run())));
                 }
-                Output::Event(event) => eprintln!("{}: {event}", raft.id()),
+                Output::Event(event) => log(format_args!("{}: {event}", raft.id())),
                 _ => {}
             }
         }
     }
+}
+
+/// Prints a line with one write, so that the lines of nodes in one terminal do not mix. A closed log is no reason to stop.
+fn log(line: impl Display) {
+    _ = io::stderr().write_all(format!("{line}\n").as_bytes());
 }
 
 /// Starts a request. Returns `None` if it is already complete.

@@ -149,6 +149,10 @@ impl<C> Envelope<C> {
         false
     }
 
+    pub(super) fn stamp_mut(&mut self) -> Option<&mut Stamp> {
+        if let OwnedBody::Stamped(stamped) = &mut self.content { Some(&mut stamped.0) } else { None }
+    }
+
     pub(super) fn stamp(&self) -> Option<&Stamp> {
         if let OwnedBody::Stamped(stamped) = &self.content { Some(&stamped.0) } else { None }
     }

@@ -146,7 +146,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     /// # Errors
     ///
     /// [`Error::Invalid`] if it is addressed to another node, and [`Error::WrongCluster`]. The node keeps running.
-    pub fn receive(&mut self, now: Duration, envelope: Envelope<M::Command>) -> Result<(), Error> {
+    pub fn receive(&mut self, now: Duration, mut envelope: Envelope<M::Command>) -> Result<(), Error> {
         let (to, id) = (envelope.to(), self.id());
         if to != id {
             return Err(Error::Invalid(format!(
@@ -154,21 +154,35 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             )));
         }
         self.step(now, |raft| {
-            raft.screen(&envelope).map(|is_accepted| is_accepted.then(|| raft.deliver(envelope)))
+            if raft.screen(&envelope)? && raft.throttle(&mut envelope) {
+                raft.deliver(envelope);
+            } else {
+                raft.note_ignored_message(&envelope);
+            }
+            Ok(())
         })?
-        .map(drop)
+    }
+
+    /// A leader whose messages this node ignores may still lead the others, so the node must not help to depose it.
+    fn note_ignored_message(&mut self, envelope: &Envelope<M::Command>) {
+        let Message { term, body } = envelope.message();
+        let is_raft_message = !matches!(body, Body::Extension(Extension::StorageCheck));
+        if is_raft_message && self.leader() == Some(envelope.from()) && term == self.node.current_term() {
+            self.node.last_contact.leader_contact_time = Some(self.driver.timers.now);
+        }
     }
 
     fn deliver(&mut self, mut envelope: Envelope<M::Command>) {
-        if !self.throttle(&mut envelope) {
-            return;
-        }
         let Self { node, driver, .. } = self;
         // The node sees only snapshot metadata, so hand the data to the driver for this step.
         if let Some(chunk) = envelope.chunk.take() {
             driver.snapshots.current_chunk = Some(*chunk);
         }
         let (from, message) = (envelope.from(), envelope.message());
+        // Otherwise this node could report more chunks than the new leader has, and the transfer would never end.
+        if driver.snapshots.is_split_differently(&message.body) && message.term >= node.current_term() {
+            node.snapshot_transfers.incoming = None;
+        }
         if !driver.snapshots.accepts_message(&message.body, node.snapshot_transfers.incoming) {
             // Discard the partial snapshot. The leader resends the chunk and learns that it must start over.
             node.snapshot_transfers.incoming = None;
@@ -281,7 +295,14 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             }
             self.end_step()?;
         }
-        Ok(self.driver.outputs.pop_front())
+        let mut output = self.driver.outputs.pop_front();
+        // Later steps may have synced since the message was queued. The more a peer has seen, the more it can detect.
+        if let (Some(Output::Send(envelope)), Some(identity)) =
+            (&mut output, &self.driver.persistence.identity)
+        {
+            envelope.stamp_mut().into_iter().for_each(|stamp| identity.refresh(stamp));
+        }
+        Ok(output)
     }
 
     /// Sends a message that has only a stamp.

@@ -75,6 +75,8 @@ pub(super) struct SnapshotStore {
     incoming_data: Vec<u8>,
     /// The chunks received before the current step, if there are files.
     incoming_file: Option<SnapshotFile>,
+    /// The number of chunks into which the sender of the first one has split the partial snapshot.
+    incoming_chunk_count: u32,
     /// The chunk received, or the snapshot taken, in the current step.
     pub(super) current_chunk: Option<SnapshotChunk>,
     /// The file that was completed in the current step. It has the data for `current_chunk`.
@@ -107,6 +109,7 @@ impl SnapshotStore {
             retained: alloc::vec![latest],
             incoming_data: Vec::new(),
             incoming_file: None,
+            incoming_chunk_count: 0,
             current_chunk: None,
             current_file: None,
             has_garbage: false,
@@ -214,6 +217,12 @@ impl SnapshotStore {
         Ok(Some(Box::new(SnapshotChunk { members: snapshot.saved.members, data })))
     }
 
+    /// Returns true for a chunk that cannot continue the partial snapshot, because its sender has another chunk size.
+    #[inline]
+    pub(super) fn is_split_differently<C>(&self, body: &Body<'_, C>) -> bool {
+        chunk_info(body).is_some_and(|(_, _, chunk_count)| chunk_count != self.incoming_chunk_count)
+    }
+
     /// Returns false if a message lacks its chunk, or would complete a snapshot with the wrong checksum. That happens
     /// if a new leader with another chunk size continues the same snapshot.
     #[inline]
@@ -238,6 +247,7 @@ impl SnapshotStore {
         // The first chunk starts a new snapshot, which replaces any partial one (figure 13).
         if chunk_index == 0 {
             self.incoming_data.clear();
+            self.incoming_chunk_count = chunk_count;
             self.has_garbage |= self.incoming_file.is_some();
             self.incoming_file = self.has_files().then(|| self.create_file()).transpose()?;
         }

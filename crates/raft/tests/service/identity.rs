@@ -184,6 +184,23 @@ fn follower_recognises_a_backup_after_all_nodes_have_restarted() {
 }
 
 #[test]
+fn backup_stops_when_a_message_of_its_lost_past_arrives_late() {
+    let mut cluster = Cluster::new(|builder| builder.pre_vote(false));
+    let backup = cluster.disks[&1].backup();
+    cluster.cut(1, &[0, 2]);
+    cluster.run_for_seconds(3);
+    let late_message =
+        cluster.sent.iter().rfind(|sent| (sent.from().0, sent.to().0) == (1, 0)).unwrap().clone();
+    cluster.start(1, backup);
+    cluster.heal();
+    cluster.write(0, b"a").unwrap();
+    assert!(cluster.stopped.is_empty());
+    cluster.deliver(late_message);
+    cluster.run_for(HEARTBEAT);
+    assert!(matches!(cluster.stopped[&1], Error::OutdatedStorage { .. }));
+}
+
+#[test]
 fn idle_cluster_stops_writing() {
     let mut cluster = Cluster::new(|builder| builder);
     let sync_counts = |cluster: &Cluster| [0, 1, 2].map(|id| cluster.disks[&id].content().sync_count);

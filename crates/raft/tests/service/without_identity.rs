@@ -302,3 +302,18 @@ fn serialized_form_of_a_message_is_stable() {
     assert_eq!(postcard::to_stdvec(&pre_vote).unwrap(), bytes);
     assert_eq!(postcard::from_bytes::<Envelope<u8>>(&bytes).unwrap(), pre_vote);
 }
+
+#[test]
+fn transfer_restarts_if_the_new_leader_has_fewer_chunks_than_have_arrived() {
+    let mut cluster = TestCluster::new(|builder, id| builder.snapshot_chunk_bytes(2 + 8 * usize::from(id.0)));
+    let is_not_for_n3 = |envelope: &Envelope<u8>| envelope.to() != NODE_IDS[2];
+    (0..18).for_each(|byte| _ = cluster.nodes[0].propose(cluster.now, byte).unwrap());
+    (0..2).for_each(|_| cluster.advance_and_heartbeat(0, is_not_for_n3));
+    (0..2).for_each(|node| cluster.nodes[node].compact(cluster.now).unwrap());
+    let mut chunk_counter = 0..;
+    cluster.advance_and_heartbeat(0, |envelope| is_not_for_n3(envelope) || chunk_counter.next() < Some(4));
+    cluster.nodes[0].transfer(cluster.now, NODE_IDS[1]).unwrap();
+    cluster.deliver_messages(is_not_for_n3);
+    (0..5).for_each(|_| cluster.advance_and_heartbeat(1, |_| true));
+    assert_eq!(cluster.nodes[2].state_machine().0, Vec::from_iter(0..18));
+}

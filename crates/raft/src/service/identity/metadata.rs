@@ -89,6 +89,7 @@ impl Encoder<'_> {
     fn version(&mut self, version: &StorageVersion) {
         self.words([version.admission.0, version.admission.1, version.write_count]);
         version.runs.iter().for_each(|run| self.words([run.id, run.first_write]));
+        self.words([version.is_forked.into()]);
     }
 }
 
@@ -138,7 +139,7 @@ impl Decoder<'_> {
         for run in &mut version.runs {
             *run = Run { id: self.word()?, first_write: self.word()? };
         }
-        Some(version)
+        Some(StorageVersion { is_forked: self.word()? != 0, ..version })
     }
 }
 
@@ -165,7 +166,7 @@ mod tests {
 
     #[test]
     fn format_1_is_stable() {
-        let version = [3, 4, 1, 9, 1, 0, 0, 0, 0, 0, 0];
+        let version = [3, 4, 1, 9, 1, 0, 0, 0, 0, 0, 0, 0];
         let mut words = [&[1, 1, 2][..], &version, &[5, 1, 6, 12, 1, 7, 8, 10, 1, 11], &version].concat();
         words.push(words.iter().copied().fold(Checksum::default(), Checksum::and_word).0);
         let (metadata, bytes) = example();

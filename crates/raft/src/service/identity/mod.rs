@@ -72,6 +72,12 @@ impl Identity {
         Stamp { cluster: self.metadata.cluster, sender: Some(self.durable_version), recipient, note }
     }
 
+    /// Puts the latest durable version into a stamp, unless that is from the time when the storage was empty.
+    #[inline]
+    pub(super) fn refresh(&self, stamp: &mut Stamp) {
+        stamp.sender.iter_mut().for_each(|version| *version = self.durable_version);
+    }
+
     /// Returns all known versions for a leader's message to `to`, at most once per `interval`.
     pub(super) fn gossip(&mut self, to: NodeId, now: Time, interval: Time) -> Option<Note> {
         let slot = usize::from(to.0);
@@ -102,10 +108,13 @@ impl Identity {
             self.has_unsaved_versions |= version.write_count != seen.write_count || !is_same_node;
             *seen = *version;
             if is_same_node { SenderStorage::Consistent } else { SenderStorage::Replaced }
-        } else if is_same_node && seen.includes(version, &self.rules) {
+        } else if is_same_node && !seen.is_forked && seen.includes(version, &self.rules) {
             // A backup that has not written yet looks like a delayed message. The stamp of the reply stops it.
             SenderStorage::Consistent
         } else {
+            // Either version may be the delayed one, but whichever the peer has now lacks a write of the other.
+            self.has_unsaved_versions |= is_same_node && !seen.is_forked;
+            seen.is_forked |= is_same_node;
             SenderStorage::Outdated
         }
     }

@@ -31,6 +31,8 @@ pub(crate) struct StorageVersion {
     pub(crate) write_count: u64,
     /// The latest runs, newest first.
     pub(crate) runs: [Run; RECORDED_RUNS],
+    /// Set by a peer that has seen two versions of which neither follows the other. No storage includes both.
+    pub(crate) is_forked: bool,
 }
 
 impl StorageVersion {
@@ -53,7 +55,7 @@ impl StorageVersion {
                 let writer = self.runs.iter().find(|run| run.first_write <= other.write_count);
                 // A write from before the recorded runs cannot be checked, and a healthy node must not stop.
                 let is_same_run = writer.is_none_or(|run| run.id == other.runs[0].id);
-                (rules.contains_write)(self.write_count, other.write_count, is_same_run)
+                (rules.contains_write)(self.write_count, other.write_count, is_same_run && !other.is_forked)
             }
         }
     }
