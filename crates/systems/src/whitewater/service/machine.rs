@@ -10,13 +10,14 @@ use whitewater_raft::service::{
 };
 use whitewater_scenario::draws::mix;
 
-const DUMMY_DATA_WORDS: u64 = 48;
+/// Large enough that many sessions do not multiply the number of chunks, which the scenario has chosen.
+const DUMMY_DATA_WORDS: u64 = 512;
 
 /// The size of a snapshot with a few sessions.
-pub(super) const TYPICAL_SNAPSHOT_BYTES: usize = 640;
+pub(super) const TYPICAL_SNAPSHOT_BYTES: usize = 4_400;
 
 /// Commands claim a size up to this one, for the limits in bytes.
-pub(super) const MAX_COMMAND_BYTES: u64 = 200;
+pub(super) const MAX_COMMAND_BYTES: u64 = 2_000;
 
 #[derive(Debug)]
 struct DummyState {
