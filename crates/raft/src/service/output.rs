@@ -72,7 +72,7 @@ pub enum Event {
     PeerUnreachable(NodeId),
     /// An unreachable member has replied.
     PeerReachable(NodeId),
-    /// A voter has restarted with an empty storage, and was told to stop.
+    /// A voter has restarted with an empty storage, and must stop.
     PeerLostState(NodeId),
     /// A snapshot up to this index has replaced the log. It was taken locally or received from the leader.
     SnapshotStored(Index),

@@ -42,7 +42,7 @@ pub(crate) struct LostState {
     pub started_outdated_nodes: u64,
     /// The nodes whose disks have changed since their backups.
     pub changed_since_backup: u64,
-    /// The nodes that have been told of a disk error since they started.
+    /// The nodes that have received a disk error since they started.
     pub nodes_with_disk_errors: u64,
     /// Empty until the first backup or detectable wipe, so that other runs skip all tracking.
     nodes: Vec<NodeRecord>,
