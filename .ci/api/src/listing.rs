@@ -98,7 +98,7 @@ impl Listing {
         for line in text.lines() {
             match (line.starts_with(' '), line.trim().strip_prefix(TRAITS)) {
                 (false, _) => path = line,
-                (true, None) => _ = lines.insert((path.to_owned(), line.trim().to_owned())),
+                (true, None) => _ = lines.insert((path.to_owned(), with_sorted_bounds(line.trim()))),
                 (true, Some(all)) => {
                     lines.extend(all.split(' ').map(|one| (path.to_owned(), format!("{TRAITS}{one}"))))
                 }
@@ -161,9 +161,28 @@ fn without_modules(text: &str) -> String {
     text.split_inclusive(|c| !is_in_path(c)).map(shorten).collect()
 }
 
+/// Sorts the `where` clause. For an auto trait, its order follows that of the type's private fields.
+fn with_sorted_bounds(text: &str) -> String {
+    let Some((head, clause)) = text.split_once(" where ") else { return text.to_owned() };
+    let (mut depth, mut previous) = (0, ' ');
+    let is_separator = |c: char| {
+        match c {
+            '<' | '(' => depth += 1,
+            '>' if previous == '-' => {}
+            '>' | ')' => depth -= 1,
+            _ => {}
+        }
+        previous = c;
+        c == ',' && depth == 0
+    };
+    let mut bounds = Vec::from_iter(clause.split(is_separator).map(str::trim));
+    bounds.sort_unstable();
+    format!("{head} where {}", bounds.join(", "))
+}
+
 /// The line for a declaration, unless nothing can depend on it.
 fn declaration(text: &str, item: &Value, trait_name: Option<&str>) -> Option<String> {
-    let (text, block) = (without_modules(text), &item["inner"]["impl"]);
+    let (text, block) = (with_sorted_bounds(&without_modules(text)), &item["inner"]["impl"]);
     if block.is_null() {
         // A method does not change when its block names a lifetime.
         return Some(text.replace("<'a>::", "<'_>::"));
@@ -214,6 +233,7 @@ mod tests {
         pub struct Plan { pub seed: u64 }
         #[non_exhaustive] pub enum Open { One }
         pub struct Opaque { hidden: u8 }
+        pub struct Pair<A, B> { a: A, b: B }
         impl Opaque { pub fn get(&self) -> u32 { 0 } }
         pub trait System { fn start(&self); }";
 
@@ -249,6 +269,9 @@ mod tests {
             ("pub mod a", "pub mod b", true),
             ("fn start(&self);", "fn start(&self); fn stop(&self);", true),
             ("fn start(&self);", "fn start(&self); fn stop(&self) {}", false),
+            ("fn start(&self);", "fn start(&self); fn size() {}", true),
+            ("a: A, b: B", "b: B, a: A", false),
+            ("a: A, b: B", "a: std::sync::Arc<A>, b: B", true),
             ("One", "One, Two", false),
             ("hidden: u8", "hidden: u8, pub more: u8", false),
             ("act: Act", "action: Act", false),

@@ -27,9 +27,12 @@ pub trait StateMachine {
     /// If the data cannot be read. That stops the node.
     fn restore(&mut self, data: &[u8]) -> Result<(), BoxError>;
 
-    /// The size of a command, for the limits in bytes. The default counts nothing on the heap, so **override it if
-    /// commands have strings or vectors**.
-    fn command_bytes(command: &Self::Command) -> usize {
+    /// The size of a command, for the limits in bytes. The default is the size of the type, without the content of
+    /// any string or vector, so **override it if commands have those**.
+    fn command_bytes(command: &Self::Command) -> usize
+    where
+        Self: Sized,
+    {
         size_of_val(command)
     }
 
