@@ -118,7 +118,10 @@ impl<S: ServiceSpec> Machine for Service<S> {
         let choice = data.iter().fold(self.last_index, |sum, byte| sum.wrapping_add(u64::from(*byte)));
         let result = match choice.is_multiple_of(2) {
             true => self.machine.restore(data),
-            false => self.machine.restore_from(&mut SnapshotReader::new(data)),
+            false => {
+                let mut reader = SnapshotReader::new(data);
+                self.machine.restore_from(&mut reader).and_then(|()| reader.finish())
+            }
         };
         result.map_err(|error| error as BoxError)
     }

@@ -59,7 +59,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         let (bytes, max_bytes) = (M::command_bytes(command) as u64, self.settings.max_message_bytes);
         if bytes.saturating_add(ENTRY_OVERHEAD_BYTES) > max_bytes {
             return Err(Error::Invalid(format!(
-                "the command has {bytes} bytes; max_message_bytes is {max_bytes}, including {ENTRY_OVERHEAD_BYTES} for the entry"
+                "the command has {bytes} bytes; with {ENTRY_OVERHEAD_BYTES} bytes of overhead, that exceeds max_message_bytes ({max_bytes})"
             )));
         }
         // The limits may be exceeded by one command, so that any command fits once the log has drained.

@@ -96,7 +96,7 @@ impl Error {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Invalid(reason) => f.write_str(reason),
+            Self::Invalid(reason) | Self::WrongStorage(reason) => f.write_str(reason),
             Self::ClockWentBack { by } => write!(f, "the time went back by {by:?}; use a monotonic clock"),
             &Self::NotLeader { hint } => Refused::NotLeader { hint }.fmt(f),
             Self::Busy => {
@@ -130,7 +130,6 @@ impl fmt::Display for Error {
                 f,
                 "ignored a message from {from}, which belongs to another cluster; check its storage and its addresses"
             ),
-            Self::WrongStorage(reason) => write!(f, "{reason}; start the node from its own storage"),
             Self::EmptyStorage { reported_by } => write!(
                 f,
                 "this node has lost its state: its storage is empty, but {reported_by} has it as a voter; start it \
@@ -167,9 +166,9 @@ impl From<MembershipError> for Error {
             MembershipError::NotLeader { hint } => Self::NotLeader { hint },
             MembershipError::TooEarly => Self::Busy,
             MembershipError::Behind(node) => Self::LearnerBehind(node),
-            MembershipError::Impossible => {
-                Self::Invalid("the voters are empty, or include one of the learners".into())
-            }
+            MembershipError::Impossible => Self::Invalid(
+                "a configuration needs at least one voter, and a voter cannot also be a learner".into(),
+            ),
         }
     }
 }

@@ -52,13 +52,17 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     pub fn bootstrap(&mut self, now: Duration) -> Result<ClusterId, Error> {
         self.step(now, |raft| {
             let (id, contacts) = (raft.id(), raft.joining.contacts);
-            let Some(random) = raft.settings.random.filter(|_| raft.is_empty() && raft.cluster().is_none())
-            else {
+            let Some(random) = raft.settings.random.filter(|_| raft.is_empty()) else {
                 return Err(Error::Invalid(format!(
                     "{id} already belongs to {}",
                     ClusterName(raft.cluster())
                 )));
             };
+            if let Some(cluster) = raft.cluster() {
+                return Err(Error::Invalid(format!(
+                    "{id} is configured for cluster {cluster}; add it to that, or start it without a cluster ID"
+                )));
+            }
             if !contacts.is_empty() {
                 return Err(Error::Invalid(format!(
                     "a cluster with {contacts} exists; add {id} to it instead"

@@ -150,7 +150,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         let (to, id) = (envelope.to(), self.id());
         if to != id {
             return Err(Error::Invalid(format!(
-                "{id} received a message for {to}; deliver it to `Envelope::to`"
+                "{id} received a message for {to}; check the addresses, and deliver each message to `Envelope::to`"
             )));
         }
         self.step(now, |raft| {

@@ -86,7 +86,7 @@ impl fmt::Display for Event {
             Self::Joined(cluster) => write!(f, "joined {}", ClusterName(*cluster)),
             Self::ElectionStarted(term) => write!(f, "started an election in term {term}"),
             Self::LeaderElected(term, leader) => write!(f, "{leader} is the leader in term {term}"),
-            Self::LeaderLost(leader) => write!(f, "{leader} is no longer known to be the leader"),
+            Self::LeaderLost(leader) => write!(f, "has no leader; the last one was {leader}"),
             Self::MembersChanged(members) => write!(f, "the configuration is now {members}"),
             Self::PeerUnreachable(peer) => write!(f, "{peer} is unreachable"),
             Self::PeerReachable(peer) => write!(f, "{peer} is reachable again"),

@@ -27,14 +27,16 @@ impl<S> Persistence<S> {
     {
         let is_snapshot = update.snapshot.is_some();
         self.unsynced_write_count += 1;
-        // Whatever part of a batch survives a crash includes its first update, so that one is counted. The
-        // others are counted together at the sync, which saves encoding the metadata for each proposal.
-        let is_counted = self.unsynced_write_count == 1 || is_snapshot;
+        let is_append =
+            self.identity.as_mut().is_some_and(|identity| identity.metadata.summary.apply(&update));
+        // Whatever part of a batch survives a crash includes its first update, so that one is counted. Later
+        // appends are counted together at the sync, which saves encoding the metadata for each proposal.
+        let is_counted = self.unsynced_write_count == 1 || !is_append;
         let Some(identity) = self.identity.as_mut().filter(|_| is_counted) else {
             return self.storage.write(update).map_err(Error::Storage);
         };
-        if let Some(snapshot) = update.snapshot {
-            (identity.metadata.snapshot_index, identity.metadata.snapshot_file) = (snapshot.last_index, file);
+        if is_snapshot {
+            identity.metadata.snapshot_file = file;
         }
         identity.count_write();
         self.unsynced_write_count = 1;

@@ -111,7 +111,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             ClusterContact::ForeignLeaderSince(since) if now - since >= FOREIGN_LEADER_TIMEOUTS * timeout => {
                 let (own, foreign) = (ClusterName(self.cluster()), ClusterName(envelope.cluster()));
                 self.driver.stop(Error::WrongStorage(format!(
-                    "the storage belongs to {own}, but only {}, the leader of {foreign}, talks to this node",
+                    "the storage belongs to {own}, but only {}, the leader of {foreign}, talks to this node; \
+                     start the node from its own storage, or with an empty one to join {foreign}",
                     envelope.from()
                 )));
             }

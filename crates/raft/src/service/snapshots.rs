@@ -174,7 +174,8 @@ impl SnapshotStore {
     pub(super) fn restore(&mut self, id: &Snapshot, machine: &mut impl StateMachine) -> Result<(), BoxError> {
         match self.retained.iter().find(|snapshot| snapshot.id == *id) {
             Some(StoredSnapshot { file: Some(file), .. }) => {
-                machine.restore_from(&mut SnapshotReader::of_file(files_of(&mut self.files)?, *file))
+                let mut reader = SnapshotReader::of_file(files_of(&mut self.files)?, *file);
+                machine.restore_from(&mut reader).and_then(|()| reader.finish())
             }
             Some(StoredSnapshot { saved, .. }) => machine.restore(&saved.data),
             None => Ok(()),

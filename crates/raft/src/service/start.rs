@@ -14,7 +14,7 @@ use crate::service::driver::{Driver, Timers, mix};
 use crate::service::error::Error;
 use crate::service::identity::Identity;
 use crate::service::identity::cluster_id::{ClusterId, ClusterName};
-use crate::service::identity::metadata::Metadata;
+use crate::service::identity::metadata::{Metadata, StateSummary};
 use crate::service::persistence::Persistence;
 use crate::service::snapshot_files::SnapshotFile;
 use crate::service::snapshots::{NO_FILES, SnapshotStore, StoredSnapshot};
@@ -22,7 +22,7 @@ use crate::service::state_machine::StateMachine;
 use crate::service::storage::{LogEntry, Payload, Saved, SavedSnapshot, Storage, Update};
 use crate::service::stream::SnapshotReader;
 use crate::service::{Raft, to_nanos};
-use crate::types::{Config, HardState, Index, Stored};
+use crate::types::{Config, HardState, Stored};
 
 /// The shift that moves the node ID into the top byte of the random seed, so that nodes with the same
 /// seed draw different election timeouts.
@@ -73,28 +73,28 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// If this is not a [member](Builder::member), or the storage is empty, cannot be loaded, or fails.
+    /// If this is not a [member](Builder::member), or the storage is empty, cannot be loaded, fails, or is not
+    /// that of the [configured](Builder::cluster) cluster.
     pub fn force_new_cluster<C>(self, mut storage: impl Storage<C>) -> Result<ClusterId, Error> {
         let invalid = |reason: &str| Error::Invalid(reason.into());
         let random = self.random.ok_or_else(|| invalid("force_new_cluster needs `Builder::member`"))?;
         let (saved, metadata) = self.read(&mut storage)?;
-        let snapshot = saved.snapshot.as_ref().filter(|_| has_state(&saved));
-        let snapshot =
-            snapshot.ok_or_else(|| invalid("the storage is empty; choose a node that has a log"))?;
-        let last_index = saved.entries.last().map_or(0, |(index, _)| *index).max(snapshot.last_index);
-        let (snapshot_index, snapshot_file) =
-            (snapshot.last_index, metadata.and_then(|metadata| metadata.snapshot_file));
+        if !has_state(&saved) {
+            return Err(invalid("the storage is empty; choose a node that has a log"));
+        }
+        metadata.as_ref().map_or(Ok(()), |metadata| self.check_cluster(metadata))?;
+        let (summary, snapshot_file) =
+            (StateSummary::of(&saved), metadata.and_then(|metadata| metadata.snapshot_file));
         snapshot_file.map_or(Ok(()), |file| verify_file(&storage, file))?;
         let term = saved.hard_state.current_term + 1;
         drop(saved);
         // The new ID keeps the old cluster's nodes out, if any of them return.
         let cluster = ClusterId(mix(random));
-        let metadata =
-            Metadata { cluster: Some(cluster), snapshot_index, snapshot_file, ..Metadata::default() };
+        let metadata = Metadata { cluster: Some(cluster), summary, snapshot_file, ..Metadata::default() };
         let mut persistence = Persistence::new(storage, Some(Identity::new(metadata, random, self.rules)));
         let entries = [LogEntry { term, command: Some(Payload::Members(Box::new(Members::of(&[self.id])))) }];
         let update = Update::new().with_hard_state(HardState { current_term: term, voted_for: None });
-        persistence.write(update.with_entries(last_index + 1, &entries), None)?;
+        persistence.write(update.with_entries(summary.last_index() + 1, &entries), None)?;
         persistence.sync()?;
         persistence.reload().map(|_| cluster)
     }
@@ -136,14 +136,9 @@ impl Builder {
     fn read<C>(&self, storage: &mut impl Storage<C>) -> Result<(Saved<C>, Option<Metadata>), Error> {
         let saved = storage.load().map_err(Error::Storage)?;
         saved.validate(self.id)?;
-        match (Metadata::decode(&saved.metadata)?, snapshot_index(&saved)) {
-            (Some(Metadata { snapshot_index: expected, .. }), stored) if expected != stored => {
-                Err(Error::Corrupt(format!(
-                    "the snapshot ends at index {stored}, but the metadata says {expected}; write each update atomically"
-                )))
-            }
-            (metadata, _) => Ok((saved, metadata)),
-        }
+        let metadata = Metadata::decode(&saved.metadata)?;
+        metadata.as_ref().map_or(Ok(()), |metadata| metadata.summary.check(&StateSummary::of(&saved)))?;
+        Ok((saved, metadata))
     }
 
     /// Loads the stored state, makes it durable, and gives a member that has any state its identity.
@@ -162,9 +157,8 @@ impl Builder {
         let Some(random) = self.random.filter(|_| has_state(&saved)) else { return Ok(saved) };
         let is_up_to_date =
             metadata.as_ref().is_some_and(|metadata| metadata.cluster.is_some() || self.cluster.is_none());
-        let metadata =
-            metadata.unwrap_or(Metadata { snapshot_index: snapshot_index(&saved), ..Metadata::default() });
-        let metadata = Metadata { cluster: metadata.cluster.or(self.cluster), ..metadata };
+        let (metadata, summary) = (metadata.unwrap_or_default(), StateSummary::of(&saved));
+        let metadata = Metadata { cluster: metadata.cluster.or(self.cluster), summary, ..metadata };
         persistence.identity = Some(Identity::new(metadata, random, self.rules));
         if is_up_to_date {
             return Ok(saved);
@@ -178,23 +172,26 @@ impl Builder {
 
     /// Returns an error if this node must not start from a storage with this metadata.
     fn check_owner(&self, metadata: &Metadata) -> Result<(), Error> {
-        let owner = ClusterName(metadata.cluster);
-        match (metadata.outdated_by, metadata.cluster.zip(self.cluster)) {
-            _ if self.random.is_none() => Err(Error::Invalid(format!(
+        if self.random.is_none() {
+            let owner = ClusterName(metadata.cluster);
+            return Err(Error::Invalid(format!(
                 "the storage is that of a member of {owner}; use `Builder::member`"
+            )));
+        }
+        self.check_cluster(metadata)?;
+        // The peer that knew may be down now, so the earlier verdict stands.
+        metadata.outdated_by.map_or(Ok(()), |reported_by| Err(Error::OutdatedStorage { reported_by }))
+    }
+
+    fn check_cluster(&self, metadata: &Metadata) -> Result<(), Error> {
+        match metadata.cluster.zip(self.cluster) {
+            Some((stored, expected)) if stored != expected => Err(Error::WrongStorage(format!(
+                "the storage belongs to cluster {stored}, but this node is configured for cluster {expected}; \
+                 correct that ID, or use the node's own storage"
             ))),
-            (_, Some((stored, expected))) if stored != expected => Err(Error::WrongStorage(format!(
-                "the storage belongs to {owner}, but this node is configured for cluster {expected}"
-            ))),
-            // The peer that knew may be down now, so the earlier verdict stands.
-            (Some(reported_by), _) => Err(Error::OutdatedStorage { reported_by }),
-            (None, _) => Ok(()),
+            _ => Ok(()),
         }
     }
-}
-
-fn snapshot_index<C>(saved: &Saved<C>) -> Index {
-    saved.snapshot.as_ref().map_or(0, |snapshot| snapshot.last_index)
 }
 
 /// Returns false for a storage that has never been part of a cluster.

@@ -51,7 +51,7 @@ pub trait StateMachine {
     ///
     /// # Errors
     ///
-    /// If the data cannot be read. That stops the node.
+    /// If the data cannot be read. That stops the node, as does leaving any of it unread.
     fn restore_from(&mut self, reader: &mut SnapshotReader<'_>) -> Result<(), BoxError> {
         self.restore(reader.read(reader.remaining().try_into()?)?)
     }

@@ -144,6 +144,18 @@ impl<'a> SnapshotReader<'a> {
         }
     }
 
+    /// Checks that the whole snapshot has been read, as a node does after a restore.
+    ///
+    /// # Errors
+    ///
+    /// If any bytes remain.
+    pub fn finish(self) -> Result<(), BoxError> {
+        match self.remaining() {
+            0 => Ok(()),
+            unread => Err(format!("`restore_from` left {unread} of {} bytes unread", self.length).into()),
+        }
+    }
+
     /// Skips `prefix` and returns true if the unread bytes begin with it.
     pub(super) fn skip_prefix(&mut self, prefix: &[u8]) -> Result<bool, BoxError> {
         let start = self.position;

@@ -43,7 +43,8 @@ pub(crate) struct DiskContent {
     pub(crate) storage: MemoryStorage<Vec<u8>>,
     pub(crate) files: BTreeMap<u64, Vec<u8>>,
     pub(crate) sync_count: u32,
-    pub(crate) drops_metadata: bool,
+    /// Changes what `load` returns, as a faulty storage would.
+    pub(crate) load_fault: Option<fn(&mut Saved<Vec<u8>>)>,
     pub(crate) is_full: bool,
 }
 
@@ -63,7 +64,7 @@ impl Disk {
 impl Storage<Vec<u8>> for Disk {
     fn load(&mut self) -> Result<Saved<Vec<u8>>, BoxError> {
         let mut saved = self.content().storage.load()?;
-        saved.metadata.retain(|_| !self.content().drops_metadata);
+        self.content().load_fault.inspect(|fault| fault(&mut saved));
         Ok(saved)
     }
 

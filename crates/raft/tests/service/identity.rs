@@ -240,11 +240,25 @@ fn storage_of_another_cluster_stops_the_node() {
 #[test]
 fn storage_that_drops_metadata_is_refused() {
     let (mut cluster, disk) = (Cluster::empty(|builder| builder), Disk::default());
-    disk.content().drops_metadata = true;
+    disk.content().load_fault = Some(|saved| saved.metadata.clear());
     cluster.start(0, disk.clone());
     let expected = "the storage failed: `load` must return the last `Update::metadata` as `Saved::metadata`";
     assert_eq!(cluster.call(0, Raft::bootstrap).unwrap_err().to_string(), expected);
     assert_eq!(cluster.try_start(0, disk).unwrap_err().to_string(), expected);
+}
+
+#[test]
+fn storage_that_keeps_the_metadata_but_not_the_state_is_refused() {
+    let mut cluster = Cluster::new(|builder| builder);
+    cluster.write(0, b"a").unwrap();
+    let mut start_with = |fault| {
+        let disk = cluster.disks[&0].backup();
+        disk.content().load_fault = Some(fault);
+        cluster.try_start(0, disk).unwrap_err().to_string()
+    };
+    assert!(start_with(|saved| _ = saved.entries.pop()).contains("the log ends at index"));
+    assert!(start_with(|saved| saved.hard_state.voted_for = None).contains("the vote of term 1"));
+    assert!(start_with(|saved| saved.hard_state.current_term += 1).contains("the term is 2, not 1"));
 }
 
 #[test]
@@ -275,6 +289,11 @@ fn forced_cluster_keeps_the_state_and_shuts_out_the_old_nodes() {
     b"abcde".iter().for_each(|byte| cluster.write(0, &[*byte]).unwrap());
     (0..3).for_each(|id| cluster.stop(id));
     assert!(Builder::member(NodeId(1), 99).force_new_cluster(Disk::default()).is_err());
+    let for_other_cluster = Builder::member(NodeId(1), 99).cluster(ClusterId::from(7));
+    assert!(matches!(
+        for_other_cluster.force_new_cluster(cluster.disks[&1].clone()),
+        Err(Error::WrongStorage(_))
+    ));
     let new_id = Builder::member(NodeId(1), 99).force_new_cluster(cluster.disks[&1].clone()).unwrap();
     (1..3).for_each(|id| cluster.restart(id));
     cluster.run_for_seconds(5);

@@ -33,7 +33,10 @@ fn messages_stay_within_their_limit() {
 
     cluster.write(0, &[0; 334]).unwrap();
     let error = cluster.write(0, &[0; 335]).unwrap_err().to_string();
-    assert_eq!(error, "the command has 335 bytes; max_message_bytes is 350, including 16 for the entry");
+    assert_eq!(
+        error,
+        "the command has 335 bytes; with 16 bytes of overhead, that exceeds max_message_bytes (350)"
+    );
 }
 
 #[test]

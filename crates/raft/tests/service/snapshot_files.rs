@@ -1,6 +1,10 @@
 //! Snapshots that are written in the background, and sent from files.
 
-use whitewater_raft::service::{Error, Raft, Storage};
+use std::time::Duration;
+
+use whitewater_raft::service::{
+    BoxError, Builder, Error, Index, NodeId, Raft, SnapshotReader, StateMachine, Storage,
+};
 
 use crate::cluster::{Cluster, Disk};
 
@@ -90,4 +94,30 @@ fn failed_task_stops_the_node_and_loses_nothing() {
     cluster.restart(1);
     cluster.run_for_seconds(1);
     assert_eq!(cluster.node(1).state_machine().0, b"a");
+}
+
+#[test]
+fn restore_that_leaves_bytes_unread_fails() {
+    struct ReadsOneByte;
+    impl StateMachine for ReadsOneByte {
+        type Command = Vec<u8>;
+        type Output = ();
+        fn apply(&mut self, _: Index, _: &Vec<u8>) {}
+        fn snapshot(&self) -> Vec<u8> {
+            Vec::new()
+        }
+        fn restore(&mut self, _: &[u8]) -> Result<(), BoxError> {
+            Ok(())
+        }
+        fn restore_from(&mut self, reader: &mut SnapshotReader<'_>) -> Result<(), BoxError> {
+            reader.read(1).map(drop)
+        }
+    }
+    let mut cluster = Cluster::new(|builder| builder.snapshot_every(2));
+    b"abc".iter().for_each(|byte| cluster.write(0, &[*byte]).unwrap());
+    cluster.run_for_seconds(1);
+    let error = Builder::member(NodeId(0), 9)
+        .start(Duration::ZERO, cluster.disks[&0].backup(), ReadsOneByte)
+        .unwrap_err();
+    assert!(error.to_string().contains("`restore_from` left"), "{error}");
 }

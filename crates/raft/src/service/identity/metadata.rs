@@ -13,7 +13,8 @@ use crate::service::error::Error;
 use crate::service::identity::cluster_id::ClusterId;
 use crate::service::identity::version::{Run, StorageVersion};
 use crate::service::snapshot_files::SnapshotFile;
-use crate::types::{Index, NodeId};
+use crate::service::storage::{Saved, Update};
+use crate::types::{HardState, Index, NodeId};
 
 const FORMAT: u64 = 1;
 const WORD_BYTES: usize = size_of::<u64>();
@@ -27,12 +28,62 @@ pub(crate) struct Metadata {
     pub(crate) admission_index: Index,
     /// The peer that has shown this storage to be outdated. No node starts from it again.
     pub(crate) outdated_by: Option<NodeId>,
-    /// The last index of the stored snapshot, by which a storage is noticed that keeps only part of an update.
-    pub(crate) snapshot_index: Index,
+    pub(crate) summary: StateSummary,
     /// The file with the data of the stored snapshot.
     pub(crate) snapshot_file: Option<SnapshotFile>,
     /// The latest version seen of each other node, including removed ones.
     pub(crate) peers: Vec<(NodeId, StorageVersion)>,
+}
+
+/// What the storage held when the metadata was written. It reveals a storage that keeps only part of an update.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct StateSummary {
+    hard_state: HardState,
+    snapshot_index: Index,
+    last_index: Index,
+}
+
+impl StateSummary {
+    pub(crate) fn of<C>(saved: &Saved<C>) -> Self {
+        let snapshot_index = saved.snapshot.as_ref().map_or(0, |snapshot| snapshot.last_index);
+        let last_index = saved.entries.last().map_or(0, |(index, _)| *index).max(snapshot_index);
+        Self { hard_state: saved.hard_state, snapshot_index, last_index }
+    }
+
+    pub(crate) fn last_index(&self) -> Index {
+        self.last_index
+    }
+
+    /// Applies an update. Returns true if it only appends, so that the stored summary remains a lower bound.
+    #[inline]
+    pub(crate) fn apply<C>(&mut self, update: &Update<'_, C>) -> bool {
+        let is_append = update.hard_state.is_none()
+            && update.snapshot.is_none()
+            && update.suffix.is_none_or(|suffix| suffix.from > self.last_index);
+        self.hard_state = update.hard_state.unwrap_or(self.hard_state);
+        self.snapshot_index = update.snapshot.map_or(self.snapshot_index, |snapshot| snapshot.last_index);
+        let log_end =
+            update.suffix.map(|suffix| (suffix.from + suffix.entries.len() as u64).saturating_sub(1));
+        self.last_index = log_end.unwrap_or(self.last_index).max(self.snapshot_index);
+        is_append
+    }
+
+    /// Returns an error if `loaded` lacks something that was written before this summary.
+    pub(crate) fn check(&self, loaded: &Self) -> Result<(), Error> {
+        let HardState { current_term, voted_for } = self.hard_state;
+        let difference = if loaded.snapshot_index != self.snapshot_index {
+            format!("the snapshot ends at index {}, not {}", loaded.snapshot_index, self.snapshot_index)
+        } else if loaded.hard_state.current_term != current_term {
+            format!("the term is {}, not {current_term}", loaded.hard_state.current_term)
+        } else if loaded.hard_state.voted_for != voted_for {
+            format!("the vote of term {current_term} is not the one that was written")
+        } else if loaded.last_index < self.last_index {
+            format!("the log ends at index {}, not {}", loaded.last_index, self.last_index)
+        } else {
+            return Ok(());
+        };
+        Err(Error::Corrupt(format!("{difference}; the storage must keep each update whole")))
+    }
 }
 
 impl Metadata {
@@ -45,7 +96,10 @@ impl Metadata {
         encoder.version(&self.version);
         encoder.words([self.admission_index]);
         encoder.optional(self.outdated_by.map(|node| [node.0.into()]));
-        encoder.words([self.snapshot_index]);
+        let StateSummary { hard_state, snapshot_index, last_index } = self.summary;
+        encoder.words([hard_state.current_term]);
+        encoder.optional(hard_state.voted_for.map(|node| [node.0.into()]));
+        encoder.words([snapshot_index, last_index]);
         encoder.optional(self.snapshot_file.map(|file| [file.number, file.length, file.checksum.0]));
         encoder.words([self.peers.len() as u64]);
         for (peer, version) in &self.peers {
@@ -106,7 +160,11 @@ impl Decoder<'_> {
             version: self.version()?,
             admission_index: self.word()?,
             outdated_by: self.optional(Self::node)?,
-            snapshot_index: self.word()?,
+            summary: StateSummary {
+                hard_state: HardState { current_term: self.word()?, voted_for: self.optional(Self::node)? },
+                snapshot_index: self.word()?,
+                last_index: self.word()?,
+            },
             snapshot_file: self.optional(Self::snapshot_file)?,
             peers: (0..self.word()?).map(|_| self.node().zip(self.version())).collect::<Option<_>>()?,
         };
@@ -155,7 +213,11 @@ mod tests {
             version,
             admission_index: 5,
             outdated_by: Some(NodeId(6)),
-            snapshot_index: 12,
+            summary: StateSummary {
+                hard_state: HardState { current_term: 13, voted_for: Some(NodeId(14)) },
+                snapshot_index: 12,
+                last_index: 15,
+            },
             snapshot_file: Some(SnapshotFile { number: 7, length: 8, checksum: Checksum(10) }),
             peers: alloc::vec![(NodeId(11), version)],
         };
@@ -167,7 +229,8 @@ mod tests {
     #[test]
     fn format_1_is_stable() {
         let version = [3, 4, 1, 9, 1, 0, 0, 0, 0, 0, 0, 0];
-        let mut words = [&[1, 1, 2][..], &version, &[5, 1, 6, 12, 1, 7, 8, 10, 1, 11], &version].concat();
+        let mut words =
+            [&[1, 1, 2][..], &version, &[5, 1, 6, 13, 1, 14, 12, 15, 1, 7, 8, 10, 1, 11], &version].concat();
         words.push(words.iter().copied().fold(Checksum::default(), Checksum::and_word).0);
         let (metadata, bytes) = example();
         assert_eq!(bytes, Vec::from_iter(words.into_iter().flat_map(u64::to_le_bytes)));
