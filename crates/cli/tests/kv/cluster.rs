@@ -125,8 +125,13 @@ impl Cluster {
     }
 
     pub(crate) fn restart(&mut self, node_index: usize) {
+        self.spawn(node_index, &["serve", &(node_index + 1).to_string()]);
+    }
+
+    /// Replaces the node's process with a run of the example.
+    pub(crate) fn spawn(&mut self, node_index: usize, arguments: &[&str]) {
         self.kill(node_index);
-        let mut command = self.example_command(&["serve", &(node_index + 1).to_string()]);
+        let mut command = self.example_command(arguments);
         let log =
             fs::File::options().create(true).append(true).open(self.file(node_index).with_extension("log"));
         command.stderr(log.expect("the folder is writable"));

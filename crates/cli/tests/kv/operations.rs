@@ -15,7 +15,10 @@ use crate::kv::store::Put;
 use crate::kv::wire::Request;
 use crate::retry_until_some;
 
-pub(crate) const TESTS: [(&str, fn()); 8] = [
+pub(crate) const TESTS: [(&str, fn()); 11] = [
+    ("clients_can_tell_two_clusters_apart", clients_can_tell_two_clusters_apart),
+    ("local_cluster_outlives_one_lost_file", local_cluster_outlives_one_lost_file),
+    ("damaged_file_gives_a_remedy", damaged_file_gives_a_remedy),
     ("replaced_founders_rejoin_instead_of_founding", replaced_founders_rejoin_instead_of_founding),
     ("voter_without_its_file_stops", voter_without_its_file_stops),
     ("removal_that_loses_the_quorum_needs_force", removal_that_loses_the_quorum_needs_force),
@@ -128,6 +131,45 @@ fn backup_stops_a_member_but_can_found_a_cluster() {
     cluster.run(&["force-new-cluster", &number(node)]).unwrap();
     cluster.restart(node);
     assert_eq!(cluster.retry(&["get", "a"]), "old");
+}
+
+fn clients_can_tell_two_clusters_apart() {
+    let mut cluster = Cluster::start("disk");
+    let status = cluster.retry(&["status"]);
+    let old_id = &status.split_once("cluster ").unwrap().1[..16];
+    cluster.kill(0);
+    assert!(cluster.run(&["force-new-cluster", "4"]).is_err() && !cluster.file(3).exists());
+    let output = cluster.run(&["force-new-cluster", "1"]).unwrap();
+    let new_id = &output.split_once("cluster ").unwrap().1[..16];
+    // A leader never stops for another cluster's messages, so n1 must lead before it hears any.
+    [1, 2].into_iter().for_each(|node| cluster.kill(node));
+    cluster.restart(0);
+    cluster.retry(&["put", "a", "new", "--cluster-id", new_id]);
+    [1, 2].into_iter().for_each(|node| cluster.restart(node));
+    cluster.retry(&["put", "a", "old", "--cluster-id", old_id]);
+    assert_eq!(cluster.retry(&["get", "a", "--cluster-id", new_id]), "new");
+    await_status(&cluster, |status| status.contains(&format!("n1 is in cluster {new_id}")));
+}
+
+fn local_cluster_outlives_one_lost_file() {
+    let mut cluster = Cluster::start("disk");
+    cluster.retry(&["put", "a", "1"]);
+    (0..3).for_each(|node| cluster.kill(node));
+    cluster.wipe(1).unwrap();
+    cluster.spawn(0, &["cluster"]);
+    retry_until_some("n2 to stop", || cluster.log(0).contains("n2 has stopped").then_some(()));
+    cluster.retry(&["remove", "2"]);
+    cluster.restart(1);
+    cluster.retry(&["add", "2"]);
+    assert_eq!(cluster.retry(&["get", "a"]), "1");
+}
+
+fn damaged_file_gives_a_remedy() {
+    let mut cluster = Cluster::start("disk");
+    cluster.kill(1);
+    fs::File::options().write(true).open(cluster.file(1)).unwrap().set_len(5_000).unwrap();
+    cluster.restart(1);
+    assert!(cluster.await_exit(1).contains("run `kv remove 2`") && !cluster.log(1).contains("panicked"));
 }
 
 fn file_of_another_cluster_is_refused() {

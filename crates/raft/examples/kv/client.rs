@@ -1,10 +1,11 @@
 //! A client that follows redirects to the leader. It writes in a session, so it can retry whatever the outcome was.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use whitewater_raft::service::{NodeId, Session};
+use whitewater_raft::service::{ClusterId, NodeId, Session};
 
 use super::store::Put;
 use super::wire::{self, Frame, Request, Response};
@@ -16,28 +17,34 @@ pub(crate) struct Client {
     /// The position in `addresses` of the node to try first. After a successful request, this is the
     /// node that replied.
     pub(crate) next_node: usize,
+    /// If set, only the nodes of this cluster answer.
+    pub(crate) cluster: Option<ClusterId>,
     /// The session of the last successful write.
     session: Option<Session>,
 }
 
-fn exchange(address: SocketAddr, request: &Request) -> io::Result<Response> {
+fn exchange(address: SocketAddr, frame: &Frame) -> io::Result<Response> {
     let stream = wire::connect(address)?;
-    wire::write(&stream, &Frame::Client(request.clone()))?;
+    wire::write(&stream, frame)?;
     wire::read(&stream)
 }
 
 impl Client {
     pub(crate) fn new(addresses: Vec<SocketAddr>) -> Self {
-        Self { addresses, next_node: 0, session: None }
+        Self { addresses, next_node: 0, cluster: None, session: None }
     }
 
     /// Repeats a request until a leader answers it, so it must be safe to repeat.
     pub(crate) fn call(&mut self, request: &Request) -> Result<Option<String>, String> {
         let mut deadline = Instant::now() + wire::TIMEOUT;
         let (mut last_refusal, mut may_take_effect) = (None, false);
+        let frame = match self.cluster {
+            Some(cluster) => Frame::ClientOf(cluster, request.clone()),
+            None => Frame::Client(request.clone()),
+        };
         while Instant::now() < deadline {
             let (address, mut leader) = (self.addresses[self.next_node], None);
-            match exchange(address, request) {
+            match exchange(address, &frame) {
                 Ok(Response::Ok(value)) => return Ok(value),
                 Ok(Response::Error(reason)) => return Err(reason),
                 // A large snapshot takes as long as it takes.
@@ -45,8 +52,10 @@ impl Client {
                     (deadline, leader) = (Instant::now() + wire::TIMEOUT, Some(self.next_node))
                 }
                 Ok(Response::Retry { leader: hint, reason }) => {
-                    (leader, last_refusal) =
-                        (hint.map(|node| node.0.into()), Some(format!("{address}: {reason}")))
+                    (leader, last_refusal) = (
+                        hint.map(|node| node.0.into()),
+                        Some(format!("{address}: {reason} (see `kv status`)")),
+                    )
                 }
                 Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {}
                 Ok(Response::OutcomeUnknown(_)) | Err(_) => may_take_effect = true,
@@ -76,15 +85,30 @@ impl Client {
 
     /// Returns the leader's status. Without a leader, the error has the status of each node.
     pub(crate) fn status(&mut self) -> Result<String, String> {
-        let describe = |(node, address)| match exchange(address, &Request::LocalStatus) {
+        let describe = |(node, address)| match exchange(address, &Frame::Client(Request::LocalStatus)) {
             Ok(Response::Ok(status)) => {
                 status.unwrap_or(format!("{node} is empty, and waits for `kv init` or `kv add`"))
             }
             _ => format!("{node} does not answer at {address}"),
         };
-        self.call(&Request::Status).map(Option::unwrap_or_default).map_err(|_| {
-            format!("there is no leader\n{}", Vec::from_iter(self.nodes().map(describe)).join("\n"))
-        })
+        let status = self.call(&Request::Status).map_err(|_| {
+            let nodes = Vec::from_iter(self.nodes().map(describe)).join("\n");
+            format!(
+                "there is no leader\n{nodes}\nIf a majority is lost for good, use `kv force-new-cluster`."
+            )
+        })?;
+        let mut status = status.unwrap_or_default();
+        let cluster_of = |(node, address)| match exchange(address, &Frame::Client(Request::LocalCluster)) {
+            Ok(Response::Ok(cluster)) => Some((cluster?, node)),
+            _ => None,
+        };
+        let clusters = BTreeMap::from_iter(self.nodes().filter_map(cluster_of));
+        if clusters.len() > 1 {
+            status += "\nWARNING: clients without --cluster-id can reach several clusters:";
+            status
+                .extend(clusters.iter().map(|(cluster, node)| format!("\n  {node} is in cluster {cluster}")));
+        }
+        Ok(status)
     }
 
     pub(crate) fn add(&mut self, node: NodeId) -> Result<(), String> {
@@ -97,7 +121,7 @@ impl Client {
     pub(crate) fn init(&mut self, nodes: &[NodeId]) -> Result<(), String> {
         self.check_all_empty(nodes)?;
         let (founder, others) = nodes.split_first().ok_or("name at least one node")?;
-        match exchange(self.addresses[usize::from(founder.0)], &Request::Bootstrap) {
+        match exchange(self.addresses[usize::from(founder.0)], &Frame::Client(Request::Bootstrap)) {
             Ok(Response::Ok(_)) => others.iter().try_for_each(|node| self.add(*node)),
             Ok(Response::Error(reason)) => Err(reason),
             _ => Err(format!("{founder} did not answer; see `kv status`")),
@@ -109,7 +133,7 @@ impl Client {
         let deadline = Instant::now() + wire::TIMEOUT;
         for (node, address) in self.nodes() {
             loop {
-                match exchange(address, &Request::LocalStatus) {
+                match exchange(address, &Frame::Client(Request::LocalStatus)) {
                     Ok(Response::Ok(None)) => break,
                     Ok(_) => {
                         return Err(format!(

@@ -1,7 +1,9 @@
 //! The node's storage, in a redb file. Updates collect in one transaction, and `sync` commits it with an fsync.
 
+use std::cell::Cell;
 use std::path::Path;
-use std::{fs, io};
+use std::sync::Once;
+use std::{fs, io, panic};
 
 use postcard::{from_bytes, to_stdvec};
 use redb::backends::FileBackend;
@@ -24,6 +26,10 @@ const CACHE_BYTES: usize = 8 << 20;
 /// From redb's file format.
 const HEADER_FLAGS_OFFSET: usize = 9;
 const RECOVERY_REQUIRED_FLAG: u8 = 2;
+
+thread_local! {
+    static IS_OPENING: Cell<bool> = const { Cell::new(false) };
+}
 
 pub(crate) struct Disk {
     // Declared before `database`, so that it is dropped first: dropping a database blocks until the
@@ -76,9 +82,21 @@ fn open_database(path: &Path) -> Result<Database, BoxError> {
     if backend.len()? == 0 {
         return Err("the file is empty".into());
     }
-    // redb panics on some corrupt files, so convert the panic into an error.
+    // redb panics on some corrupt files, so convert the panic into an error, and do not print it.
+    static SILENCE_HOOK: Once = Once::new();
+    SILENCE_HOOK.call_once(|| {
+        let print = panic::take_hook();
+        panic::set_hook(Box::new(move |info| {
+            if !IS_OPENING.get() {
+                print(info)
+            }
+        }));
+    });
     let open = || Database::builder().set_cache_size(CACHE_BYTES).create_with_backend(backend);
-    Ok(std::panic::catch_unwind(open).map_err(|_| "the file is damaged")??)
+    IS_OPENING.set(true);
+    let result = panic::catch_unwind(open);
+    IS_OPENING.set(false);
+    Ok(result.map_err(|_| "the file is damaged")??)
 }
 
 /// A database file that avoids the ways in which a crash can leave redb 2.6 unable to open it.

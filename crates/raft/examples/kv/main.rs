@@ -14,16 +14,16 @@ pub(crate) mod snapshots;
 pub(crate) mod store;
 pub(crate) mod wire;
 
+use std::fmt::Display;
 use std::hash::{BuildHasher, RandomState};
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand, value_parser};
-use whitewater_raft::service::{BoxError, Builder, ClusterId, NodeId, Storage};
+use whitewater_raft::service::{BoxError, Builder, ClusterId, Error, NodeId, Storage};
 
 use self::client::Client;
 use self::disk::Disk;
@@ -57,7 +57,7 @@ struct Arguments {
     /// Max size of the log in MiB; a snapshot starts at half of it
     #[arg(long, global = true, default_value_t = 64, value_parser = value_parser!(u32).range(1..))]
     max_log_mib: u32,
-    /// The ID from `kv status`, so that a node refuses the files of any other cluster
+    /// The ID from `kv status`, so that nodes and clients refuse any other cluster
     #[arg(long, global = true)]
     cluster_id: Option<ClusterId>,
 }
@@ -124,14 +124,21 @@ impl Arguments {
         let (address, path) = (self.addresses[usize::from(id.0)], self.path(id));
         let listener =
             TcpListener::bind(address).map_err(|error| format!("cannot listen on {address}: {error}"))?;
-        let storage =
-            open_storage(&path).map_err(|error| format!("cannot open {}: {error}", path.display()))?;
+        let remedy = format!(
+            "if its files are damaged, run `kv remove {node_number}`, delete them, start it, and run `kv add {node_number}`"
+        );
+        let storage = open_storage(&path)
+            .map_err(|error| format!("cannot open {}: {error}; {remedy}", path.display()))?;
         eprintln!(
             "{id} is listening on {address}, without authentication; its data is in {}",
             path.display()
         );
         let result = server::run(self.builder(id), storage, listener, &self.addresses);
-        result.map_err(|error| format!("{id} has stopped ({}): {error}", path.display()).into())
+        result.map_err(|error| {
+            let is_damaged = matches!(error, Error::Storage(_) | Error::Corrupt(_) | Error::Restore(_));
+            let remedy = if is_damaged { format!("; {remedy}") } else { String::new() };
+            format!("{id} has stopped ({}): {error}{remedy}", path.display()).into()
+        })
     }
 
     fn node_ids(&self, node_numbers: &[u8]) -> Result<Vec<NodeId>, String> {
@@ -145,24 +152,38 @@ pub(crate) fn random() -> u64 {
     RandomState::new().hash_one(0)
 }
 
-fn run<S: Storage<Command> + 'static>(open_storage: OpenStorage<S>) -> Result<(), BoxError> {
-    let arguments = Arc::new(Arguments::parse());
-    let mut client = Client::new(arguments.addresses.clone());
-    match &arguments.action {
-        Action::Cluster => {
-            let (nodes, (exit_sender, exit_receiver)) = (arguments.node_ids(&LOCAL_NODES)?, mpsc::channel());
-            for node in LOCAL_NODES {
-                let (arguments, exit_sender) = (Arc::clone(&arguments), exit_sender.clone());
-                thread::spawn(move || exit_sender.send(arguments.serve(node, open_storage)));
-            }
-            thread::spawn(move || {
-                // At every start but the first, a cluster exists.
-                if client.check_all_empty(&nodes).is_ok() {
-                    _ = client.init(&nodes).inspect_err(|error| eprintln!("error: {error}"));
-                }
-            });
-            exit_receiver.recv()??;
+/// Runs the local nodes until all of them have stopped.
+fn run_cluster<S: Storage<Command> + 'static>(
+    arguments: &Arguments,
+    mut client: Client,
+    open_storage: OpenStorage<S>,
+) -> Result<(), BoxError> {
+    let nodes = arguments.node_ids(&LOCAL_NODES)?;
+    let has_snapshots = nodes.iter().any(|id| arguments.path(*id).with_extension("snapshots").exists());
+    let log_error = |error: &dyn Display| eprintln!("error: {error}");
+    thread::spawn(move || match (client.check_all_empty(&nodes), has_snapshots) {
+        // At every start but the first, a cluster exists.
+        (Err(_), _) => {}
+        (Ok(()), true) => {
+            log_error(&"only snapshots remain; restore the databases, or run `kv init` to start over")
         }
+        (Ok(()), false) => _ = client.init(&nodes).inspect_err(|error| log_error(error)),
+    });
+    thread::scope(|scope| {
+        for node in LOCAL_NODES {
+            scope
+                .spawn(move || _ = arguments.serve(node, open_storage).inspect_err(|error| log_error(error)));
+        }
+    });
+    Err("all nodes have stopped".into())
+}
+
+fn run<S: Storage<Command> + 'static>(open_storage: OpenStorage<S>) -> Result<(), BoxError> {
+    let arguments = Arguments::parse();
+    let mut client = Client::new(arguments.addresses.clone());
+    client.cluster = arguments.cluster_id;
+    match &arguments.action {
+        Action::Cluster => run_cluster(&arguments, client, open_storage)?,
         Action::Serve { node } => arguments.serve(*node, open_storage)?,
         Action::Init { nodes } => client.init(&arguments.node_ids(nodes)?)?,
         Action::Put { key, value } => {
@@ -178,11 +199,12 @@ fn run<S: Storage<Command> + 'static>(open_storage: OpenStorage<S>) -> Result<()
         Action::ForceNewCluster { node } => {
             let id = arguments.node_id(*node)?;
             let path = arguments.path(id);
-            let storage =
-                open_storage(&path).map_err(|error| format!("cannot open {}: {error}", path.display()))?;
+            let storage = if path.exists() { open_storage(&path) } else { Err("no such file".into()) };
+            let storage = storage.map_err(|error| format!("cannot open {}: {error}", path.display()))?;
             let cluster = arguments.builder(id).force_new_cluster(storage)?;
             println!(
-                "{id} is the only voter of cluster {cluster}; start it, and add the others without their files"
+                "{id} is the only voter of the new cluster {cluster}. Any write that it lacked is lost.\n\
+                 Stop the other nodes, delete their files, and add them. Use the new ID for --cluster-id."
             );
         }
     }

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io::{self, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::Arc;
 use std::sync::mpsc::{self, Sender, SyncSender};
+use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use whitewater_raft::service::{
-    BoxError, Builder, Envelope, Error, NodeId, Output, Raft, RequestId, Sessions, Storage, TaskResult,
+    Builder, Envelope, Error, NodeId, Output, Raft, RequestId, Sessions, Storage, TaskResult,
 };
 
 use super::store::{Command, Store};
@@ -33,14 +33,15 @@ pub(crate) fn run(
     storage: impl Storage<Command>,
     listener: TcpListener,
     addresses: &[SocketAddr],
-) -> Result<(), BoxError> {
+) -> Result<(), Error> {
     let started_at = Instant::now();
     let mut raft = builder.start(started_at.elapsed(), storage, Sessions::new(Store::default()))?;
     log(raft.status());
     let peer_senders: Vec<_> = addresses.iter().copied().map(spawn_sender).collect();
     let (inbox, inputs) = mpsc::sync_channel(QUEUE_LENGTH);
-    let connection_inbox = inbox.clone();
-    thread::spawn(move || accept_connections(&listener, connection_inbox));
+    let (connection_inbox, running) = (inbox.clone(), Arc::new(()));
+    let is_running = Arc::downgrade(&running);
+    thread::spawn(move || accept_connections(&listener, connection_inbox, &is_running));
     let mut pending_requests: BTreeMap<RequestId, (Request, Sender<Response>)> = BTreeMap::new();
     let mut logged_errors = BTreeSet::new();
     loop {
@@ -51,19 +52,25 @@ pub(crate) fn run(
             match input {
                 Input::TaskDone(result) => raft.finish_task(now, result)?,
                 Input::Frame(Frame::Raft(envelope), _) => match raft.receive(now, envelope) {
-                    Err(error) if error.is_fatal() => return Err(error.into()),
+                    Err(error) if error.is_fatal() => return Err(error),
                     // A stray node repeats its messages, so log each complaint once.
                     Err(error) if logged_errors.insert(error.to_string()) => {
                         log(format_args!("{}: {error}", raft.id()))
                     }
                     _ => {}
                 },
-                Input::Frame(Frame::Client(request), responder) => match submit(&mut raft, now, &request) {
-                    Err(error) if error.is_fatal() => return Err(error.into()),
-                    Err(error) => _ = responder.send(error_response(&raft, &error)),
-                    Ok(Some(id)) => _ = pending_requests.insert(id, (request, responder)),
-                    Ok(None) => _ = responder.send(success_response(&raft, &request)),
-                },
+                Input::Frame(Frame::ClientOf(cluster, _), responder) if raft.cluster() != Some(cluster) => {
+                    let reason = format!("{} is not in cluster {cluster}", raft.id());
+                    _ = responder.send(Response::Retry { leader: None, reason });
+                }
+                Input::Frame(Frame::Client(request) | Frame::ClientOf(_, request), responder) => {
+                    match submit(&mut raft, now, &request) {
+                        Err(error) if error.is_fatal() => return Err(error),
+                        Err(error) => _ = responder.send(error_response(&raft, &error)),
+                        Ok(Some(id)) => _ = pending_requests.insert(id, (request, responder)),
+                        Ok(None) => _ = responder.send(success_response(&raft, &request)),
+                    }
+                }
             }
         }
         raft.tick(started_at.elapsed())?;
@@ -137,7 +144,7 @@ fn submit(
         Request::ForceRemove(node) => {
             raft.force_members(now, voters.filter(other_than(node)), learners.filter(other_than(node)))
         }
-        Request::LocalStatus => return Ok(None),
+        Request::LocalStatus | Request::LocalCluster => return Ok(None),
         Request::Bootstrap => return raft.bootstrap(now).map(|_| None),
     };
     id.map(Some)
@@ -149,6 +156,7 @@ fn success_response<S>(raft: &Node<S>, request: &Request) -> Response {
         Request::Status | Request::LocalStatus => {
             Some(raft.status()).filter(|status| !status.is_empty).map(|status| status.to_string())
         }
+        Request::LocalCluster => raft.cluster().map(|cluster| cluster.to_string()),
         Request::CommitIndex => Some(raft.status().commit_index.to_string()),
         Request::Put(_) | Request::PutOnce(..) | Request::Bootstrap => None,
         Request::AddLearner(_) | Request::Promote(_) | Request::Remove(_) | Request::ForceRemove(_) => None,
@@ -161,23 +169,22 @@ fn is_reachable<S>(raft: &Node<S>, node: NodeId) -> Option<bool> {
 }
 
 fn error_response<S>(raft: &Node<S>, error: &Error) -> Response {
-    if matches!(error, Error::LearnerBehind(node) if is_reachable(raft, *node) == Some(true)) {
-        Response::CatchingUp
-    } else if matches!(
-        error,
-        Error::NotLeader { .. } | Error::Busy | Error::LearnerBehind(_) | Error::Overloaded
-    ) {
-        Response::Retry { leader: raft.leader(), reason: error.to_string() }
-    } else if matches!(error, Error::OutcomeUnknown) {
-        Response::OutcomeUnknown(error.to_string())
-    } else {
-        Response::Error(error.to_string())
+    let retry = |reason| Response::Retry { leader: raft.leader(), reason };
+    match error {
+        Error::LearnerBehind(node) if is_reachable(raft, *node) == Some(true) => Response::CatchingUp,
+        Error::LearnerBehind(node) => {
+            retry(format!("{node} does not reply; check that it runs, without the files of another cluster"))
+        }
+        Error::NotLeader { .. } | Error::Busy | Error::Overloaded => retry(error.to_string()),
+        Error::OutcomeUnknown => Response::OutcomeUnknown(error.to_string()),
+        _ => Response::Error(error.to_string()),
     }
 }
 
-fn accept_connections(listener: &TcpListener, inbox: SyncSender<Input>) {
+fn accept_connections(listener: &TcpListener, inbox: SyncSender<Input>, is_running: &Weak<()>) {
     let inbox = Arc::new(inbox);
-    for stream in listener.incoming().flatten() {
+    // Free the port when the node has stopped, so that another process can start it again.
+    for stream in listener.incoming().flatten().take_while(|_| is_running.strong_count() > 0) {
         // Each connection thread holds a clone of the `Arc`, so the reference count tracks the number of
         // open connections.
         if Arc::strong_count(&inbox) <= MAX_CONNECTIONS {
@@ -193,7 +200,7 @@ fn serve_connection(stream: &TcpStream, inbox: &SyncSender<Input>) -> io::Result
     wire::configure(stream)?;
     loop {
         let (frame, (response_sender, response_receiver)) = (wire::read(stream)?, mpsc::channel());
-        let is_request = matches!(frame, Frame::Client(_));
+        let is_request = !matches!(frame, Frame::Raft(_));
         inbox
             .send(Input::Frame(frame, response_sender))
             .map_err(|_| io::Error::other("the node has stopped"))?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use whitewater_raft::service::{Envelope, NodeId, Session};
+use whitewater_raft::service::{ClusterId, Envelope, NodeId, Session};
 
 use super::store::{Command, Put};
 
@@ -23,6 +23,8 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) enum Frame {
     Raft(Envelope<Command>),
     Client(Request),
+    /// A request that only a node of this cluster may answer.
+    ClientOf(ClusterId, Request),
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -42,6 +44,8 @@ pub(crate) enum Request {
     /// The status of the node that receives this, or no value if it is empty.
     LocalStatus,
     Bootstrap,
+    /// The cluster ID of the node that receives this.
+    LocalCluster,
 }
 
 #[derive(Debug, Deserialize, Serialize)]
