@@ -90,8 +90,8 @@ def test_restart_with_options() -> None:
 def test_campaign_passes_and_finds_each_flaw() -> None:
     whitewater("fuzz", "suite/operations", "--seeds", "30")
     for flaw, heading in [
-        ("ignores-empty-disk", "voter ran on after losing its disk"),
-        ("ignores-witness", "node ran on with an outdated disk"),
+        ("ignores-empty-disk", "voter kept running after losing its disk"),
+        ("ignores-witness", "node kept running with an outdated disk"),
         ("halts-on-snapshot", "node halted although its disk is intact"),
     ]:
         output = whitewater("fuzz", "suite/operations", "--seeds", "8", "--no-shrink", flaw=flaw, status=1)

@@ -19,8 +19,8 @@ const WITHOUT_LOSS: &str = ", although its disk is intact and has reported no er
 #[must_use]
 pub fn specific_heading(sentence: &str) -> Option<&'static str> {
     let headings = [
-        (AFTER_WIPE, "voter ran on after losing its disk"),
-        (AFTER_RESTORE, "node ran on with an outdated disk"),
+        (AFTER_WIPE, "voter kept running after losing its disk"),
+        (AFTER_RESTORE, "node kept running with an outdated disk"),
         (WITHOUT_LOSS, "node halted although its disk is intact"),
     ];
     headings.into_iter().find(|(ending, _)| sentence.ends_with(ending)).map(|(_, heading)| heading)

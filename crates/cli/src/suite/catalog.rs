@@ -38,6 +38,7 @@ enum FeatureRequirement {
     Action(&'static str),
     /// The system must detect an empty or an outdated disk.
     LossDetection,
+    OutdatedDiskDetection,
 }
 
 const NEEDS_MEMBERSHIP_CHANGES: FeatureRequirement = FeatureRequirement::AllOptions(&["members"]);
@@ -88,6 +89,12 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
         .requiring(NEEDS_MEMBERSHIP_CHANGES),
     scripted_scenario("replication/snapshot-on-demand", 2_200)
         .requiring(FeatureRequirement::Action("snapshot")),
+    scripted_scenario("disk/backup-writes-alone", 400)
+        .forcing_timeout()
+        .requiring(FeatureRequirement::OutdatedDiskDetection),
+    scripted_scenario("disk/backup-lacks-vote", 400)
+        .forcing_timeout()
+        .requiring(FeatureRequirement::OutdatedDiskDetection),
     scripted_scenario("client/hot-key", 5_400).mark_optional(),
     scripted_scenario("clock/drift", 6_800).mark_optional(),
     scripted_scenario("disk/damaged-log", 2_500).mark_optional(),
@@ -211,6 +218,9 @@ impl SuiteScenario {
             }
             FeatureRequirement::Action(name) => {
                 (!probe.supports_action(name)).then(|| format!("the action `{name}`"))
+            }
+            FeatureRequirement::OutdatedDiskDetection => {
+                (!probe.detects_loss("restore")).then(|| "detection of an outdated disk".to_owned())
             }
             FeatureRequirement::LossDetection => (!probe.detects_loss("wipe")
                 && !probe.detects_loss("restore"))

@@ -69,8 +69,12 @@ mod tests {
             let text = match adapted_text(&suite_scenario.qualified_name(), &SYSTEMS[0], true).unwrap() {
                 Ok(text) => text,
                 Err(reason) => {
-                    assert_eq!(suite_scenario.name(), "operations", "{reason}");
-                    assert!(reason.contains("detection of an empty or outdated disk"), "{reason}");
+                    let name = suite_scenario.name();
+                    assert!(name == "operations" || name.starts_with("backup-"), "{reason}");
+                    assert!(
+                        reason.contains("detection of an") && reason.contains("outdated disk"),
+                        "{reason}"
+                    );
                     continue;
                 }
             };

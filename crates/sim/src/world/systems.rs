@@ -155,7 +155,8 @@ impl<S: System> NodeSystems<S> {
 }
 
 fn missing_ability_error(system_name: &str, ability: Ability, required_by: &ActionLocation) -> Unsupported {
-    let remedy = "; the action is then outside Raft's fault model, so set `\"beyond_raft\": true` at the top level to allow it";
+    let remedy = "; declare it (whitewater-service does with the option `members`), or set `\"beyond_raft\": true` at the top level to \
+                  allow an action outside Raft's fault model";
     let (feature, remedy) = match ability {
         Ability::Transfer => ("leadership transfer", ""),
         Ability::Leases => ("lease reads", ""),

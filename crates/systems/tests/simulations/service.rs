@@ -56,6 +56,18 @@ fn operations_campaign_finds_the_planted_bugs() {
 }
 
 #[test]
+fn scripted_restores_find_incomplete_detection_at_once() {
+    for (name, bug) in [
+        ("disk/backup-writes-alone.json", "compares-only-write-counts"),
+        ("disk/backup-lacks-vote.json", "ignores-lost-writes"),
+    ] {
+        let plan = load_scenario(name).plan(1);
+        assert!(violates(on_service(plan.clone(), Some(bug)), Property::PersistBeforeSend), "{name}");
+        assert_passes(on_service(plan, None));
+    }
+}
+
+#[test]
 fn vote_of_a_node_with_a_reused_id_is_found() {
     let scenario =
         Scenario::parse("reused-id.json", REUSED_ID).unwrap_or_else(|errors| panic!("{}", errors[0]));
