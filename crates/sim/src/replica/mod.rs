@@ -111,6 +111,12 @@ pub trait System: Sized {
         &[]
     }
 
+    /// The kinds of membership change that the system cannot make. The simulator does not request them, and counts
+    /// a scenario's request for one as refused.
+    fn unsupported_changes(&self) -> &[UnsupportedChange] {
+        &[]
+    }
+
     /// How many voters are needed to elect a leader and to commit an entry; a majority by default. The
     /// safety and liveness checks use these sizes. All nodes of a cluster must declare the same sizes.
     fn quorum_sizes(&self) -> QuorumSizes {
@@ -143,6 +149,20 @@ pub enum ElectionTimer {
     /// scripted scenarios with a `timeout` action are rejected. In a scenario with random faults
     /// (`chaos`), the trace marks each `timeout` action as having no effect.
     Unforceable,
+}
+
+/// A kind of membership change that a system may lack; see [`System::unsupported_changes`].
+#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UnsupportedChange {
+    /// Making a node a voter that is no learner yet. The simulator adds it as a learner first.
+    AddVoter,
+    /// Having learners.
+    AddLearner,
+    /// Making a voter a learner.
+    Demote,
+    /// Adding a node again after its removal.
+    ReuseId,
 }
 
 /// An optional feature beyond basic Raft that a scenario can require.

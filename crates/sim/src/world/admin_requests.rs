@@ -151,11 +151,15 @@ impl<S: System> World<S> {
 
     fn send_membership_change(&mut self, node: NodeId, change_id: u32) {
         self.record_admin_responses();
+        let change = self.admin_requests.membership_changes[change_id as usize].change;
+        if self.configuration_to_request(node, change).is_none() {
+            self.admin_requests.membership_changes[change_id as usize].refused = true;
+            return;
+        }
         self.admin_requests.record_change_sent(node, change_id as usize);
         let term = self.term_if_leader(node);
         let request = &mut self.admin_requests.membership_changes[change_id as usize];
         request.last_leader_term = term.or(request.last_leader_term);
-        let change = request.change;
         self.request_membership_change(node, change);
         self.record_admin_responses();
     }
@@ -328,10 +332,16 @@ impl<S: System> World<S> {
         Some(change_id)
     }
 
+    /// The next configuration for `change` at `node`. `None` if its system does not support the change.
+    fn configuration_to_request(&self, node: NodeId, change: MembershipChange) -> Option<Membership> {
+        let current_members = self.membership_of_node(node);
+        self.supported_request(node, current_members, change.apply_to(current_members))
+    }
+
     /// Asks `node` to switch to the configuration that results from applying `change` to the node's
     /// current configuration.
     pub(crate) fn request_membership_change(&mut self, node: NodeId, change: MembershipChange) {
-        let target_members = change.apply_to(self.membership_of_node(node));
+        let Some(target_members) = self.configuration_to_request(node, change) else { return };
         let Some(command) =
             target_members.to_command().filter(|_| self.environment.processes[node.slot()].is_up)
         else {

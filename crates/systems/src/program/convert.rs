@@ -2,7 +2,7 @@
 
 use crate::program::errors::fail_step;
 use crate::program::link::cluster_size;
-use crate::program::protocol::{self, Members, Sent};
+use crate::program::protocol::{self, CommandName, Members, Sent};
 use std::collections::BTreeMap;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, MessageName};
@@ -28,15 +28,12 @@ pub(super) fn decode_node(id: u8) -> NodeId {
     NodeId(id - 1)
 }
 
-/// Formats a command as in traces: client 1's fifth request is `c1#5`.
-pub(super) fn encode_command(command: Command) -> String {
-    format!("c{}#{}", command.client() + 1, command.serial())
-}
-
 pub(super) fn decode_command(text: &str) -> Command {
-    let client_and_serial = text.strip_prefix('c').and_then(|text| text.split_once('#'));
+    let client_and_serial = text
+        .strip_prefix('c')
+        .and_then(|text| text.split_at_checked(text.bytes().position(|byte| byte == b'#')?));
     let parsed_numbers = client_and_serial
-        .and_then(|(client, serial)| Some((client.parse::<u32>().ok()?, serial.parse().ok()?)));
+        .and_then(|(client, serial)| Some((client.parse::<u32>().ok()?, serial[1..].parse().ok()?)));
     let valid_numbers = parsed_numbers
         .filter(|(client, serial)| *client <= MAX_CLIENT_NUMBER && (1..1 << 40).contains(serial));
     let (client, serial) = valid_numbers.unwrap_or_else(|| {
@@ -69,8 +66,9 @@ pub(super) fn encode_entry(entry: &Entry) -> protocol::Entry<'static> {
     let command = entry.command.filter(|_| members.is_none());
     protocol::Entry {
         term: entry.term,
-        command: command.map(|command| encode_command(command).into()),
-        members: members.map(encode_members),
+        command: command.map(|command| CommandName(command).to_string().into()),
+        members: members.map(encode_members).map(Box::new),
+        payload: None,
     }
 }
 

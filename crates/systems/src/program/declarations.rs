@@ -1,12 +1,14 @@
 //! Validates what an external program declares in its `hello` (handshake) response: the invariant
-//! checks that it opts out of, and its quorum sizes.
+//! checks that it opts out of, its quorum sizes, its membership changes and its time scale.
 
 use crate::program::errors::sanitize_line;
-use crate::program::protocol::Hello;
+use crate::program::protocol::{ChangeKind, Hello};
+use crate::program::time_scale::MAX_TIME_SCALE;
 use std::fmt::Display;
 use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::predicate::closest_match;
+use whitewater_sim::replica::UnsupportedChange;
 
 /// The invariants whose checks the program opts out of, or an error if it may not opt out of one.
 pub(super) fn waived_properties(hello: &Hello) -> Result<Vec<Property>, String> {
@@ -32,6 +34,33 @@ pub(super) fn declared_quorum_sizes(hello: &Hello) -> Result<QuorumSizes, String
             .map_err(|reason| format_error(&reason))?;
     }
     Ok(quorum_sizes)
+}
+
+pub(super) fn unsupported_changes(hello: &Hello) -> Result<Vec<UnsupportedChange>, String> {
+    let kinds = &hello.unsupported_changes;
+    if kinds.contains(&ChangeKind::AddVoter) && kinds.contains(&ChangeKind::AddLearner) {
+        return Err(
+            "invalid `unsupported_changes` in the response to `hello`: without both `add_voter` and \
+                    `add_learner`, no node can join; remove one"
+                .to_owned(),
+        );
+    }
+    let convert = |kind: &ChangeKind| match kind {
+        ChangeKind::AddVoter => UnsupportedChange::AddVoter,
+        ChangeKind::AddLearner => UnsupportedChange::AddLearner,
+        ChangeKind::Demote => UnsupportedChange::Demote,
+        ChangeKind::ReuseId => UnsupportedChange::ReuseId,
+    };
+    Ok(kinds.iter().map(convert).collect())
+}
+
+pub(super) fn validate_time_scale(hello: &Hello) -> Result<(), String> {
+    match hello.time_scale {
+        None | Some(1..=MAX_TIME_SCALE) => Ok(()),
+        Some(scale) => Err(format!(
+            "invalid `time_scale` in the response to `hello`: {scale}; use 1 to {MAX_TIME_SCALE}"
+        )),
+    }
 }
 
 fn parse_invariant(name: &str) -> Result<Property, String> {

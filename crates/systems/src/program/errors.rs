@@ -1,7 +1,7 @@
 //! Error messages for an external program's invalid responses: the location, what was expected, and a
 //! suggested fix.
 
-use crate::program::protocol::{Answer, is_json_object};
+use crate::program::protocol::is_json_object;
 use serde::Deserialize;
 use std::panic::resume_unwind;
 use whitewater_scenario::predicate::closest_match;
@@ -20,12 +20,8 @@ pub(super) fn fail_step(message: String) -> ! {
 /// The prefix of the `panic` field when a client library has interrupted a hung step.
 const HUNG_STEP_PREFIX: &str = "TimeoutError: step took over";
 
-/// Returns a failure message if `response` says that the client library interrupted a hung step.
-pub(super) fn hung_step_message(response: &str) -> Option<String> {
-    if !response.contains(HUNG_STEP_PREFIX) {
-        return None;
-    }
-    let panic_message = serde_json::from_str::<Answer<'_>>(response).ok()?.panic?;
+/// Returns a failure message if the `panic` of a response says that the client library interrupted a hung step.
+pub(super) fn hung_step_message(panic_message: &str) -> Option<String> {
     let details = panic_message.strip_prefix(HUNG_STEP_PREFIX)?;
     let (timeout_text, traceback) = details.split_at(details.find('\n').unwrap_or(details.len()));
     let advice = "check for an endless loop, or raise --step-timeout";

@@ -3,16 +3,16 @@
 //! Each thread has its own child process, which is started on first use and restarted if it exits.
 //! The CLI decides how processes are started and monitored.
 
-use crate::program::errors::{MAX_QUOTE_CHARS, fail_step, hung_step_message, parse_response, sanitize_line};
+use crate::program::errors::{MAX_QUOTE_CHARS, fail_step, parse_response, sanitize_line};
+use crate::program::fast::write_event;
 use crate::program::protocol::{Hello, Line};
+use crate::program::stored::RunStore;
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::Property;
-use whitewater_sim::contract_types::StateName;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::replica::Replica;
+use whitewater_sim::replica::{Replica, UnsupportedChange};
 
 /// The version of the JSON line protocol, sent in the `hello` event.
 const PROTOCOL_VERSION: u32 = 1;
@@ -69,6 +69,7 @@ pub(super) struct RegisteredProgram {
     pub(super) hello: Hello,
     pub(super) waived_properties: Vec<Property>,
     pub(super) quorum_sizes: QuorumSizes,
+    pub(super) unsupported_changes: Vec<UnsupportedChange>,
 }
 
 pub(super) static REGISTERED_PROGRAM: OnceLock<RegisteredProgram> = OnceLock::new();
@@ -83,6 +84,13 @@ pub fn is_registered() -> bool {
 #[must_use]
 pub fn declared_options() -> &'static [String] {
     REGISTERED_PROGRAM.get().map_or(&[], |program| &program.hello.options)
+}
+
+/// Returns true if the program declares that it is compiled, and interleaves its runs.
+#[doc(hidden)]
+#[must_use]
+pub fn has_fast_steps() -> bool {
+    REGISTERED_PROGRAM.get().is_some_and(|program| program.hello.compiled && program.hello.slots > 1)
 }
 
 thread_local! {
@@ -108,9 +116,7 @@ pub(super) struct ProcessConnection {
     response: String,
     /// Number of events sent in this run. `None` until the run has been announced to the process.
     event_count: Option<u32>,
-    /// The ID of each state machine copy made for a snapshot in this run, keyed by the name that the
-    /// program gave the copy in its `capture` effect.
-    captured_states: BTreeMap<String, StateName>,
+    store: RunStore,
     /// The number of nodes in this run.
     node_count: u8,
     /// Whether [`ProcessConnection::responses_match_events`] is called after the run. If so, the check that responses match
@@ -123,6 +129,14 @@ pub(super) fn begin_run() {
     THREAD_CONNECTION.with_borrow_mut(|link| link.iter_mut().for_each(|link| link.event_count = None));
 }
 
+/// Calls `read` with what the program has stored in this thread's current run.
+pub(super) fn with_run_store<T>(read: impl FnOnce(&RunStore) -> T) -> T {
+    THREAD_CONNECTION.with_borrow(|link| match link.as_ref().filter(|link| link.event_count.is_some()) {
+        Some(link) => read(&link.store),
+        None => read(&RunStore::default()),
+    })
+}
+
 /// Sends an event to this thread's child process, records the process's log output, and passes
 /// the response to `on_response`.
 ///
@@ -132,14 +146,14 @@ pub(super) fn begin_run() {
 pub(super) fn send_event<R: Replica, T>(
     event: &Line<'_>,
     effects: &mut Effects<'_, R>,
-    on_response: impl FnOnce(&str, &mut BTreeMap<String, StateName>, &mut Effects<'_, R>) -> T,
+    on_response: impl FnOnce(&str, &mut RunStore, &mut Effects<'_, R>) -> T,
 ) -> T {
     // An interleaved run is suspended while it waits for the response, so take the link out of the
     // thread-local meanwhile. The link is restored only after a valid response; after a failure,
     // the next run starts a new process.
     let mut link = take_connection().unwrap_or_else(|error| fail_step(error));
     let event_count = link.event_count.unwrap_or_else(|| {
-        link.captured_states.clear();
+        link.store = RunStore::default();
         link.announce_run().unwrap_or_else(|error| fail_step(error));
         0
     });
@@ -163,14 +177,9 @@ pub(super) fn send_event<R: Replica, T>(
         effects.log(link.peer.log());
     }
     send_result.unwrap_or_else(|error| fail_step(error));
-    // How far a hung step got before it was interrupted depends on timing, so discard both the
-    // step's effects and the process.
-    if let Some(hang_message) = hung_step_message(&link.response) {
-        fail_step(hang_message);
-    }
     CLUSTER_SIZE.set(link.node_count);
-    let ProcessConnection { response, captured_states, .. } = &mut *link;
-    let result = on_response(response, captured_states, effects);
+    let ProcessConnection { response, store, .. } = &mut *link;
+    let result = on_response(response, store, effects);
     THREAD_CONNECTION.set(Some(link));
     result
 }
@@ -219,7 +228,7 @@ impl ProcessConnection {
             request_buffer: Vec::new(),
             response: String::new(),
             event_count: None,
-            captured_states: BTreeMap::new(),
+            store: RunStore::default(),
             node_count: 0,
             checks_responses_after_run: false,
         }
@@ -263,7 +272,7 @@ impl ProcessConnection {
     /// Sends a line and reads the response.
     fn round_trip(&mut self, event: &Line<'_>) -> Result<(), String> {
         self.request_buffer.clear();
-        serde_json::to_writer(&mut self.request_buffer, event).map_err(|error| error.to_string())?;
+        write_event(&mut self.request_buffer, event).map_err(|error| error.to_string())?;
         self.request_buffer.push(b'\n');
         self.response.clear();
         self.peer.ask(&self.request_buffer, &mut self.response)

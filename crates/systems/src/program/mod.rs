@@ -5,23 +5,31 @@
 //!
 //! [`Event`]: whitewater_sim::replica::Event
 
+mod change_step;
 mod convert;
 mod declarations;
 mod errors;
+mod fast;
 mod interleave;
 mod link;
 mod no_ops;
 mod offset;
 mod protocol;
 mod server;
+mod stored;
+mod time_scale;
 
 use crate::SystemEntry;
 use crate::program::convert::{encode_entry, encode_node};
 use crate::program::errors::unknown_option_error;
 use crate::program::interleave::MaxConcurrentRuns;
-use crate::program::link::{ProcessConnection, REGISTERED_PROGRAM, RegisteredProgram, begin_run};
+use crate::program::link::{
+    ProcessConnection, REGISTERED_PROGRAM, RegisteredProgram, begin_run, with_run_store,
+};
 use crate::program::protocol::{Hello, Line, OwnTimer, Start};
 use crate::program::server::ProgramNode;
+use crate::program::stored::{EntryPlace, RunStore};
+use crate::program::time_scale::TimeScale;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use whitewater_check::membership::{Membership, QuorumSizes};
@@ -31,10 +39,12 @@ use whitewater_scenario::plan::{EXTERNAL_SYSTEM, MEMBERS_OPTION, SystemConfig};
 use whitewater_sim::contract_types::Snapshot;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::interleave::Interleaver;
-use whitewater_sim::replica::{Ability, ElectionTimer, StartState, System, Unsupported};
+use whitewater_sim::replica::{Ability, ElectionTimer, StartState, System, Unsupported, UnsupportedChange};
 use whitewater_sim::run::Simulation;
 
-pub use crate::program::link::{Peer, Starter, declared_options, is_registered, pause_at_next_event};
+pub use crate::program::link::{
+    Peer, Starter, declared_options, has_fast_steps, is_registered, pause_at_next_event,
+};
 pub use crate::program::protocol::schema;
 
 #[doc(hidden)]
@@ -61,6 +71,8 @@ pub fn register(command_line: &str, start_process: Starter) -> Result<SystemEntr
     let (_, hello) = ProcessConnection::connect(&start_process)?;
     let (waived_properties, quorum_sizes) =
         (declarations::waived_properties(&hello)?, declarations::declared_quorum_sizes(&hello)?);
+    let unsupported_changes = declarations::unsupported_changes(&hello)?;
+    declarations::validate_time_scale(&hello)?;
     let version: &str = format!("{} {}", hello.name, hello.version).trim_end().to_owned().leak();
     let program = REGISTERED_PROGRAM.get_or_init(|| RegisteredProgram {
         command_line: command_line.to_owned(),
@@ -68,6 +80,7 @@ pub fn register(command_line: &str, start_process: Starter) -> Result<SystemEntr
         hello,
         waived_properties,
         quorum_sizes,
+        unsupported_changes,
     });
     if program.command_line != command_line {
         return Err(format!(
@@ -118,6 +131,56 @@ impl ExternalProgram {
             abilities.into_iter().filter(|(is_enabled, _)| *is_enabled).map(|(_, ability)| ability).collect();
         Ok(Self { options: config.options.clone(), abilities, hello })
     }
+
+    fn start_event<'a>(
+        &'a self,
+        start_state: &StartState<'_>,
+        extra_durable_state: &'a str,
+        store: &RunStore,
+        effects: &Effects<'_, ProgramNode>,
+    ) -> Start<'a> {
+        let (node, time_scale) = (start_state.node, TimeScale::of(self.hello));
+        let index_offset = Index::from(self.hello.index_offset);
+        let Snapshot { last_index, last_term, state } = start_state.snapshot;
+        // The program refers to a snapshot by the name it chose in `capture`, which is stored with the snapshot.
+        let state = String::from_utf8_lossy(effects.attached(state)).into_owned().into();
+        let snapshot = protocol::Snapshot { last_index, last_term, state, members: None, payload: None };
+        let snapshot = protocol::Snapshot {
+            last_index: last_index.saturating_add(index_offset),
+            ..store.complete_snapshot(node, snapshot)
+        };
+        let entry_at = |place, entry| store.complete_entry(node, place, encode_entry(entry));
+        let to_strings =
+            |(name, value): (&str, &[u8])| (name.to_owned(), String::from_utf8_lossy(value).into_owned());
+        Start {
+            node: encode_node(node),
+            now: time_scale.to_program(effects.clock()),
+            voters: start_state.voters,
+            heartbeat: time_scale.to_program(start_state.heartbeat),
+            election_timeout: <[_; 2]>::from(start_state.election_timeout)
+                .map(|time| time_scale.to_program(time)),
+            luck: start_state.luck >> SEED_DROPPED_BITS,
+            options: &self.options,
+            term: start_state.hard_state.term,
+            vote: start_state.hard_state.vote.map(encode_node),
+            snapshot: (last_index > 0).then_some(snapshot),
+            log: (last_index + 1..)
+                .zip(start_state.log)
+                .map(|(index, entry)| entry_at(EntryPlace::Log(index), entry))
+                .collect(),
+            kept: Some(extra_durable_state).filter(|text| !text.is_empty()),
+            values: effects.stored_values().map(to_strings).collect(),
+            retained: effects
+                .retained_entries()
+                .iter()
+                .map(|(index, entry)| (*index, entry_at(EntryPlace::Retained(*index), entry)))
+                .collect(),
+            index_offset: (index_offset > 0).then_some(index_offset),
+            // Other programs may reject a field that they do not know.
+            replacement_disk: effects.has_replacement_disk()
+                && (self.hello.detects_empty_disk || self.hello.detects_outdated_disk),
+        }
+    }
 }
 
 impl System for ExternalProgram {
@@ -154,48 +217,19 @@ impl System for ExternalProgram {
             }
         });
         let mut server = ProgramNode::new(&start_state, members, self.hello);
-        let index_offset = Index::from(self.hello.index_offset);
-        // The program refers to a snapshot by the name it chose in `capture`, which is stored with the snapshot.
-        let state_name = String::from_utf8_lossy(effects.attached(start_state.snapshot.state)).into_owned();
         let extra_durable_state = String::from_utf8_lossy(effects.kept()).into_owned();
-        let Snapshot { last_index, last_term, .. } = start_state.snapshot;
-        let to_strings =
-            |(name, value): (&str, &[u8])| (name.to_owned(), String::from_utf8_lossy(value).into_owned());
-        let snapshot = protocol::Snapshot {
-            last_index: last_index.saturating_add(index_offset),
-            last_term,
-            state: state_name.as_str().into(),
-        };
-        let start_event = Line::Start(Start {
-            node: encode_node(start_state.node),
-            now: effects.clock(),
-            voters: start_state.voters,
-            heartbeat: start_state.heartbeat,
-            election_timeout: start_state.election_timeout.into(),
-            luck: start_state.luck >> SEED_DROPPED_BITS,
-            options: &self.options,
-            term: start_state.hard_state.term,
-            vote: start_state.hard_state.vote.map(encode_node),
-            snapshot: (last_index > 0).then_some(snapshot),
-            log: start_state.log.iter().map(encode_entry).collect(),
-            kept: Some(extra_durable_state.as_str()).filter(|text| !text.is_empty()),
-            values: effects.stored_values().map(to_strings).collect(),
-            retained: effects
-                .retained_entries()
-                .iter()
-                .map(|(index, entry)| (*index, encode_entry(entry)))
-                .collect(),
-            index_offset: (index_offset > 0).then_some(index_offset),
-            // Other programs may reject a field that they do not know.
-            replacement_disk: effects.has_replacement_disk()
-                && (self.hello.detects_empty_disk || self.hello.detects_outdated_disk),
-        });
-        server.exchange_with_program(&start_event, effects);
+        let start_event =
+            with_run_store(|store| self.start_event(&start_state, &extra_durable_state, store, effects));
+        server.exchange_with_program(&Line::Start(start_event), effects);
         server
     }
 
     fn abilities(&self) -> &[Ability] {
         &self.abilities
+    }
+
+    fn unsupported_changes(&self) -> &[UnsupportedChange] {
+        REGISTERED_PROGRAM.get().map_or(&[], |program| &program.unsupported_changes)
     }
 
     fn quorum_sizes(&self) -> QuorumSizes {

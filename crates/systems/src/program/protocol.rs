@@ -3,11 +3,12 @@
 use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
 use serde::de::IgnoredAny;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use whitewater_check::types::{Index, Nanos, Term};
+use std::fmt;
+use whitewater_check::types::{Command, Index, Nanos, Term};
 
 /// An event sent to the program. Node IDs start at 1, and times are in nanoseconds.
 #[derive(Serialize, JsonSchema)]
@@ -30,12 +31,13 @@ pub(super) enum Line<'a> {
         now: Nanos,
         from: u8,
         #[schemars(with = "serde_json::Value")]
-        message: &'a RawValue,
+        message: RawJson<'a>,
     },
     Request {
         node: u8,
         now: Nanos,
-        command: String,
+        #[schemars(with = "String")]
+        command: CommandName,
         read_only: bool,
     },
     Durable {
@@ -61,12 +63,64 @@ pub(super) enum Line<'a> {
         node: u8,
         now: Nanos,
         members: Members,
+        /// The next single change towards `members`. Sent only if `hello` declares `change_steps`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        step: Option<ChangeStep>,
     },
     /// Sent only if `hello` declares `snapshots`.
     TakeSnapshot {
         node: u8,
         now: Nanos,
     },
+}
+
+/// The text of a valid JSON value.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RawJson<'a>(pub(super) &'a str);
+
+impl Serialize for RawJson<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serde_json::from_str::<&RawValue>(self.0).map_err(serde::ser::Error::custom)?.serialize(serializer)
+    }
+}
+
+impl<'de: 'a, 'a> Deserialize<'de> for RawJson<'a> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        <&RawValue>::deserialize(deserializer).map(|value| Self(value.get()))
+    }
+}
+
+/// A command as traces show it: client 1's fifth request is `c1#5`.
+#[derive(Clone, Copy)]
+pub(super) struct CommandName(pub(super) Command);
+
+impl fmt::Display for CommandName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "c{}#{}", self.0.client() + 1, self.0.serial())
+    }
+}
+
+impl Serialize for CommandName {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+/// A change of one node.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct ChangeStep {
+    pub(super) kind: StepKind,
+    pub(super) node: u8,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum StepKind {
+    AddLearner,
+    AddVoter,
+    Promote,
+    Demote,
+    Remove,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -102,31 +156,34 @@ pub(super) struct Start<'a> {
 }
 
 /// A timer: "election", "interval" or a number from 0 to 255.
-#[derive(Clone, Copy, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected \"election\", \"interval\" or a number from 0 to 255")]
 pub(super) enum Timer {
     Known(KnownTimer),
     Numbered(u8),
 }
 
-#[derive(Clone, Copy, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum KnownTimer {
     Election,
     Interval,
 }
 
-#[derive(Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Entry<'a> {
     pub(super) term: Term,
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub(super) command: Option<Cow<'a, str>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) members: Option<Members>,
+    pub(super) members: Option<Box<Members>>,
+    /// Any text. `start` returns it with the entry, and the checks ignore it.
+    #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
+    pub(super) payload: Option<Cow<'a, str>>,
 }
 
-#[derive(Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Snapshot<'a> {
     pub(super) last_index: Index,
@@ -134,10 +191,16 @@ pub(super) struct Snapshot<'a> {
     /// The name given to `capture`.
     #[serde(borrow)]
     pub(super) state: Cow<'a, str>,
+    /// The configuration as of `last_index`. `start` returns it as it was written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) members: Option<Box<Members>>,
+    /// Any text. `start` returns it with the snapshot, and the checks ignore it.
+    #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
+    pub(super) payload: Option<Cow<'a, str>>,
 }
 
 /// A cluster configuration. It is joint if `outgoing`, the set of old voters, is not empty.
-#[derive(Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Members {
     pub(super) voters: Vec<u8>,
@@ -189,6 +252,31 @@ pub(super) struct Hello {
     /// The quorum sizes that are not majorities.
     #[serde(default)]
     pub(super) quorums: Vec<Quorum>,
+    /// Whether a `message` may be a handle that has a meaning only within its run.
+    #[serde(default)]
+    pub(super) message_references: bool,
+    /// Whether each `change_members` event names the next single change.
+    #[serde(default)]
+    pub(super) change_steps: bool,
+    /// The kinds of membership change that the program cannot make.
+    #[serde(default)]
+    pub(super) unsupported_changes: Vec<ChangeKind>,
+    /// How many times as fast as the simulator's the program's clock runs.
+    #[schemars(range(min = 1, max = 1_000_000))]
+    pub(super) time_scale: Option<u64>,
+    /// Whether the program is compiled. `test` then gives it a larger budget.
+    #[serde(default)]
+    pub(super) compiled: bool,
+}
+
+/// A kind of membership change that a program may lack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum ChangeKind {
+    AddVoter,
+    AddLearner,
+    Demote,
+    ReuseId,
 }
 
 /// How many of `voters` voters elect a leader, and how many commit an entry.
@@ -209,7 +297,7 @@ pub(super) enum OwnTimer {
 }
 
 /// The response to any event other than `hello`. Effects happen in the order listed.
-#[derive(Default, Deserialize, JsonSchema)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Answer<'a> {
     #[serde(borrow, default)]
@@ -220,7 +308,7 @@ pub(super) struct Answer<'a> {
     pub(super) panic: Option<String>,
 }
 
-#[derive(Deserialize, JsonSchema)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Effect<'a> {
     #[serde(borrow)]
@@ -257,19 +345,19 @@ pub(super) enum Effect<'a> {
     ChangeRefused,
 }
 
-#[derive(Deserialize, JsonSchema)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Record<'a> {
     pub(super) term: Option<Term>,
     pub(super) vote: Option<u8>,
     #[serde(borrow)]
-    pub(super) snapshot: Option<Snapshot<'a>>,
+    pub(super) snapshot: Option<Box<Snapshot<'a>>>,
     pub(super) from: Option<Index>,
     #[serde(borrow, default)]
     pub(super) entries: Vec<Entry<'a>>,
 }
 
-#[derive(Deserialize, JsonSchema)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Sent<'a> {
     pub(super) to: u8,
@@ -286,10 +374,10 @@ pub(super) struct Sent<'a> {
     /// The payload: any JSON value. It is delivered unchanged, and the checkers do not read it.
     #[serde(borrow)]
     #[schemars(with = "serde_json::Value")]
-    pub(super) message: &'a RawValue,
+    pub(super) message: RawJson<'a>,
 }
 
-#[derive(Deserialize, JsonSchema)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Applied<'a> {
     pub(super) from: Index,
@@ -297,7 +385,7 @@ pub(super) struct Applied<'a> {
     pub(super) commands: Vec<Option<Cow<'a, str>>>,
 }
 
-#[derive(Deserialize, JsonSchema)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Replied<'a> {
     #[serde(borrow)]
@@ -305,7 +393,7 @@ pub(super) struct Replied<'a> {
     pub(super) index: Index,
 }
 
-#[derive(Deserialize, JsonSchema)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Refused<'a> {
     #[serde(borrow)]
@@ -313,14 +401,14 @@ pub(super) struct Refused<'a> {
     pub(super) leader: Option<u8>,
 }
 
-#[derive(Deserialize, JsonSchema)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Transferred {
     pub(super) to: u8,
     pub(super) outcome: Outcome,
 }
 
-#[derive(Deserialize, JsonSchema)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Outcome {
     Elected,
@@ -330,7 +418,7 @@ pub(super) enum Outcome {
 }
 
 /// A chunk of the snapshot that ends at `last_index`. Chunks are numbered from 1 to `count`.
-#[derive(Deserialize, JsonSchema)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Chunk {
     pub(super) last_index: Index,
@@ -339,7 +427,7 @@ pub(super) struct Chunk {
 }
 
 /// A node's state after a step. Omit it if unchanged.
-#[derive(Deserialize, JsonSchema)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct State<'a> {
     pub(super) role: Role,
@@ -356,16 +444,17 @@ pub(super) struct State<'a> {
     pub(super) members: Option<Members>,
 }
 
-#[derive(Clone, Copy, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Role {
+    #[default]
     Follower,
     Candidate,
     Leader,
 }
 
 /// A suffix of the in-memory log. Needed only if it differs from what the node has written.
-#[derive(Deserialize, JsonSchema)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Tail<'a> {
     pub(super) from: Index,
@@ -411,8 +500,7 @@ mod tests {
         let message = example_session_lines("    > ")[5]
             .split_once("\"message\":{\"node\"")
             .and_then(|(_, rest)| rest.split_once("\"message\":"));
-        let message: &RawValue =
-            serde_json::from_str(message.unwrap().1.strip_suffix("}}").unwrap()).unwrap();
+        let message = RawJson(message.unwrap().1.strip_suffix("}}").unwrap());
         let start_event = Start {
             node: 1,
             now: 0,

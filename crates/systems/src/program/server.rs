@@ -1,28 +1,29 @@
 //! One node of the external program under test. Forwards the node's events to the program,
 //! executes the effects in the responses, and tracks the node's state.
 
+use crate::program::change_step::next_step;
 use crate::program::convert::{
-    decode_command, decode_entry, decode_members, decode_node, decode_snapshot, encode_command,
-    encode_members, encode_node, message_info,
+    decode_command, decode_entry, decode_members, decode_node, decode_snapshot, encode_members, encode_node,
+    message_info,
 };
-use crate::program::errors::{MAX_QUOTE_CHARS, fail_step, parse_response};
+use crate::program::errors::{MAX_QUOTE_CHARS, fail_step, hung_step_message, parse_response};
+use crate::program::fast::parse_answer;
 use crate::program::link::send_event;
 use crate::program::no_ops::{LogView, NoOpTracker};
 use crate::program::offset::IndexOffset;
 use crate::program::protocol::{
-    self, Answer, Effect, Hello, KnownTimer, Line, Outcome, Record, State, Tail, Timer as SimTimer,
+    self, Answer, CommandName, Effect, Hello, KnownTimer, Line, Outcome, RawJson, Record, Sent, State, Tail,
+    Timer as SimTimer,
 };
-use serde_json::value::RawValue;
-use std::collections::BTreeMap;
+use crate::program::stored::{EntryPlace, RunStore};
+use crate::program::time_scale::TimeScale;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
 use whitewater_check::types::{Entry, Index, Nanos, NodeId, Term};
-use whitewater_sim::contract_types::{HardState, NotLeader, Snapshot, StateName, Timer, Transferred};
+use whitewater_sim::contract_types::{HardState, NotLeader, Snapshot, Timer, Transferred};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::explore::fingerprint;
 use whitewater_sim::replica::{Event, Replica, StartState};
-
-type CapturedStates = BTreeMap<String, StateName>;
 
 /// The simulator's view of one node: the state that it last reported, and the log that it has written.
 #[derive(Debug)]
@@ -39,7 +40,9 @@ pub(super) struct ProgramNode {
     /// The last term that the program has written to disk during the current step.
     written_term: Option<Term>,
     node_count: u8,
+    hello: &'static Hello,
     index_offset: IndexOffset,
+    time_scale: TimeScale,
     /// Tracks the no-op entries that the adapter applies on the program's behalf. `None` unless the
     /// program declares `skips_no_ops`.
     no_op_tracker: Option<NoOpTracker>,
@@ -49,17 +52,18 @@ pub(super) struct ProgramNode {
 #[derive(Clone, Default)]
 pub(super) struct ProgramMessage {
     info: MessageInfo,
-    payload: Option<Box<RawValue>>,
-    /// Whether the payload may contain a snapshot name chosen by the program. Such names can differ
+    /// JSON text.
+    payload: String,
+    /// Whether the payload may contain a snapshot name or a handle chosen by the program. Those can differ
     /// between runs, so the payload is then not fingerprinted.
-    may_contain_snapshot_name: bool,
+    may_contain_reference: bool,
 }
 
 impl Replica for ProgramNode {
     type Message = ProgramMessage;
 
     fn handle(&mut self, event: Event<'_, ProgramMessage>, effects: &mut Effects<'_, Self>) {
-        let (node, now) = (encode_node(self.node), effects.clock());
+        let (node, now) = (encode_node(self.node), self.now(effects));
         let protocol_event = match event {
             Event::Timer(Timer::Election) => {
                 Line::Timer { node, now, timer: SimTimer::Known(KnownTimer::Election) }
@@ -68,11 +72,11 @@ impl Replica for ProgramNode {
                 Line::Timer { node, now, timer: SimTimer::Known(KnownTimer::Interval) }
             }
             Event::Message { from, message } => {
-                let message = message.payload.as_deref().unwrap_or(RawValue::NULL);
+                let message = RawJson(if message.payload.is_empty() { "null" } else { &message.payload });
                 Line::Message { node, now, from: encode_node(from), message }
             }
             Event::Request { command, read_only } => {
-                Line::Request { node, now, command: encode_command(command), read_only }
+                Line::Request { node, now, command: CommandName(command), read_only }
             }
             Event::Durable(token) => Line::Durable { node, now, token },
             Event::DiskFailed => Line::DiskFailed { node, now },
@@ -85,14 +89,13 @@ impl Replica for ProgramNode {
     }
 
     fn fingerprint_of(message: &ProgramMessage) -> Option<u64> {
-        (!message.may_contain_snapshot_name)
-            .then(|| fingerprint(&message.payload.as_deref().map(RawValue::get)))
+        (!message.may_contain_reference).then(|| fingerprint(&Some(message.payload.as_str())))
     }
 
     fn timer(&mut self, id: u8, effects: &mut Effects<'_, Self>) {
         let timer = SimTimer::Numbered(id);
         self.exchange_with_program(
-            &Line::Timer { node: encode_node(self.node), now: effects.clock(), timer },
+            &Line::Timer { node: encode_node(self.node), now: self.now(effects), timer },
             effects,
         );
     }
@@ -100,7 +103,7 @@ impl Replica for ProgramNode {
     fn reconnected(&mut self, peer: NodeId, effects: &mut Effects<'_, Self>) {
         let peer = encode_node(peer);
         self.exchange_with_program(
-            &Line::Reconnected { node: encode_node(self.node), now: effects.clock(), peer },
+            &Line::Reconnected { node: encode_node(self.node), now: self.now(effects), peer },
             effects,
         );
     }
@@ -108,29 +111,35 @@ impl Replica for ProgramNode {
     fn transfer(&mut self, to: NodeId, effects: &mut Effects<'_, Self>) {
         let to = encode_node(to);
         self.exchange_with_program(
-            &Line::Transfer { node: encode_node(self.node), now: effects.clock(), to },
+            &Line::Transfer { node: encode_node(self.node), now: self.now(effects), to },
             effects,
         );
     }
 
     fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
         self.exchange_with_program(
-            &Line::TakeSnapshot { node: encode_node(self.node), now: effects.clock() },
+            &Line::TakeSnapshot { node: encode_node(self.node), now: self.now(effects) },
             effects,
         );
     }
 
     fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
-        let members = encode_members(target);
+        let current = self.members.filter(|_| self.hello.change_steps);
+        let (members, step) =
+            (encode_members(target), current.and_then(|current| next_step(current, target, self.node)));
         self.exchange_with_program(
-            &Line::ChangeMembers { node: encode_node(self.node), now: effects.clock(), members },
+            &Line::ChangeMembers { node: encode_node(self.node), now: self.now(effects), members, step },
             effects,
         );
     }
 }
 
 impl ProgramNode {
-    pub(super) fn new(start_state: &StartState<'_>, members: Option<Membership>, hello: &Hello) -> Self {
+    pub(super) fn new(
+        start_state: &StartState<'_>,
+        members: Option<Membership>,
+        hello: &'static Hello,
+    ) -> Self {
         Self {
             node: start_state.node,
             observation: Observation {
@@ -148,9 +157,15 @@ impl ProgramNode {
             has_strict_lease: false,
             written_term: None,
             node_count: start_state.voters,
+            hello,
             index_offset: IndexOffset(hello.index_offset.into()),
+            time_scale: TimeScale::of(hello),
             no_op_tracker: hello.skips_no_ops.then(NoOpTracker::default),
         }
+    }
+
+    fn now(&self, effects: &Effects<'_, Self>) -> Nanos {
+        self.time_scale.to_program(effects.clock())
     }
 
     /// Sends an event to the program and executes the effects in its response.
@@ -159,18 +174,24 @@ impl ProgramNode {
         protocol_event: &Line<'_>,
         effects: &mut Effects<'_, Self>,
     ) {
-        let panic_message = send_event(protocol_event, effects, |text, captured_states, effects| {
-            let mut response: Answer<'_> = parse_response(text).unwrap_or_else(|error| {
-                let event_json = serde_json::to_string(protocol_event).unwrap_or_default();
-                fail_step(format!(
-                    "{error}\n        in response to {}",
-                    event_json.chars().take(MAX_QUOTE_CHARS).collect::<String>()
-                ))
-            });
+        let panic_message = send_event(protocol_event, effects, |text, store, effects| {
+            let mut response: Answer<'_> =
+                parse_answer(text).map_or_else(|| parse_response(text), Ok).unwrap_or_else(|error| {
+                    let event_json = serde_json::to_string(protocol_event).unwrap_or_default();
+                    fail_step(format!(
+                        "{error}\n        in response to {}",
+                        event_json.chars().take(MAX_QUOTE_CHARS).collect::<String>()
+                    ))
+                });
+            // How far a hung step got before it was interrupted depends on timing, so discard both the
+            // step's effects and the process.
+            if let Some(hang_message) = response.panic.as_deref().and_then(hung_step_message) {
+                fail_step(hang_message);
+            }
             self.index_offset.subtract_from(&mut response);
             for mut effect in response.effects {
                 self.apply_no_ops(Some(&mut effect), response.state.as_ref(), effects);
-                self.execute_effect(effect, captured_states, effects);
+                self.execute_effect(effect, store, effects);
             }
             self.apply_no_ops(None, response.state.as_ref(), effects);
             match (response.state, self.written_term.take()) {
@@ -212,35 +233,17 @@ impl ProgramNode {
             .for_each(|index| effects.apply(index, None));
     }
 
-    fn execute_effect(
-        &mut self,
-        effect: Effect<'_>,
-        captured_states: &mut CapturedStates,
-        effects: &mut Effects<'_, Self>,
-    ) {
+    fn execute_effect(&mut self, effect: Effect<'_>, store: &mut RunStore, effects: &mut Effects<'_, Self>) {
         match effect {
-            Effect::Write(record) => self.write_record(record, captured_states, effects),
+            Effect::Write(record) => self.write_record(record, store, effects),
             Effect::Sync => effects.sync(),
             Effect::SyncAsync(token) => effects.sync_async(token),
-            Effect::Send(sent_message) => {
-                let (to, info) = (decode_node(sent_message.to), message_info(&sent_message));
-                if to == self.node || to.0 >= self.node_count {
-                    fail_step(format!(
-                        "cannot send to node {}; `to` must be another node, from 1 to {}",
-                        sent_message.to, self.node_count
-                    ));
-                }
-                effects.send_with(to, &info, |message_buffer| {
-                    *message_buffer = ProgramMessage {
-                        info,
-                        payload: Some(sent_message.message.to_owned()),
-                        may_contain_snapshot_name: !captured_states.is_empty(),
-                    };
-                });
-            }
+            Effect::Send(sent_message) => self.send(&sent_message, store, effects),
             Effect::SetElectionTimer => effects.set_election_timer(),
-            Effect::SetIntervalTimer(delay) => effects.set_interval_timer(delay),
-            Effect::SetTimer((id, delay)) => effects.set_timer(id, delay),
+            Effect::SetIntervalTimer(delay) => {
+                effects.set_interval_timer(self.time_scale.to_simulator(delay))
+            }
+            Effect::SetTimer((id, delay)) => effects.set_timer(id, self.time_scale.to_simulator(delay)),
             Effect::CancelTimer(SimTimer::Known(KnownTimer::Election)) => {
                 effects.cancel_timer(Timer::Election)
             }
@@ -265,16 +268,19 @@ impl ProgramNode {
                     effects.capture()
                 };
                 effects.attach(state, name.as_bytes());
-                if captured_states.insert(name.clone().into_owned(), state).is_some() {
+                if store.captured_states.insert(name.clone().into_owned(), state).is_some() {
                     fail_step(format!(
                         "duplicate `capture` name `{name}`; names must be unique within a run"
                     ));
                 }
             }
-            Effect::Restore(snapshot) => effects.restore(decode_snapshot(&snapshot, captured_states)),
+            Effect::Restore(snapshot) => effects.restore(decode_snapshot(&snapshot, &store.captured_states)),
             Effect::Keep(text) => effects.keep(text.as_bytes()),
             Effect::SetValue((name, value)) => effects.set_value(&name, value.as_deref().map(str::as_bytes)),
             Effect::Retain(entries) => {
+                entries.iter().for_each(|(index, entry)| {
+                    store.record_entry(self.node, EntryPlace::Retained(*index), entry)
+                });
                 effects.retain(entries.iter().map(|(index, entry)| (*index, decode_entry(entry))))
             }
             Effect::Halt => effects.halt(),
@@ -290,13 +296,24 @@ impl ProgramNode {
         }
     }
 
+    fn send(&self, sent_message: &Sent<'_>, store: &RunStore, effects: &mut Effects<'_, Self>) {
+        let (to, info) = (decode_node(sent_message.to), message_info(sent_message));
+        if to == self.node || to.0 >= self.node_count {
+            fail_step(format!(
+                "cannot send to node {}; `to` must be another node, from 1 to {}",
+                sent_message.to, self.node_count
+            ));
+        }
+        effects.send_with(to, &info, |message_buffer| {
+            message_buffer.info = info;
+            sent_message.message.0.clone_into(&mut message_buffer.payload);
+            message_buffer.may_contain_reference =
+                self.hello.message_references || !store.captured_states.is_empty();
+        });
+    }
+
     /// Writes a record to the simulated disk, and updates the adapter's copy of the node's log.
-    fn write_record(
-        &mut self,
-        record: Record<'_>,
-        captured_states: &CapturedStates,
-        effects: &mut Effects<'_, Self>,
-    ) {
+    fn write_record(&mut self, record: Record<'_>, store: &mut RunStore, effects: &mut Effects<'_, Self>) {
         let hard_state = match (record.term, record.vote) {
             (Some(term), vote) => Some(HardState { term, vote: vote.map(decode_node) }),
             (None, None) => None,
@@ -308,13 +325,17 @@ impl ProgramNode {
             fail_step("`write` has `entries` but no `from`; set it to the first entry's index".to_owned());
         }
         let suffix = record.from.map(|from| (from, entries.as_slice()));
-        let snapshot = record.snapshot.map(|snapshot| decode_snapshot(&snapshot, captured_states));
+        record.snapshot.iter().for_each(|snapshot| store.record_snapshot(self.node, snapshot));
+        let snapshot = record.snapshot.map(|snapshot| decode_snapshot(&snapshot, &store.captured_states));
         // Update the log copy first, so that a gap in the log is reported as a protocol error.
         if let Some(snapshot) = snapshot {
             self.compact_log(snapshot);
         }
         if let Some((from, entries)) = suffix {
             self.replace_suffix(from, entries);
+            (from..)
+                .zip(&record.entries)
+                .for_each(|(index, entry)| store.record_entry(self.node, EntryPlace::Log(index), entry));
         }
         match snapshot {
             Some(snapshot) => effects.write_snapshot(hard_state, snapshot, suffix),
@@ -366,7 +387,7 @@ impl ProgramNode {
         self.observation.term = state.term;
         self.observation.commit_index = state.commit_index;
         self.observation.last_applied = state.last_applied;
-        self.step_down_timeout = state.leads_unheard;
+        self.step_down_timeout = state.leads_unheard.map(|time| self.time_scale.to_simulator(time));
         self.has_strict_lease = state.strict_lease;
         if let Some(members) = &state.members {
             self.members = Some(decode_members(members));

@@ -71,6 +71,13 @@ impl CommittedConfigs {
         self.superseded_configs.iter().any(|(members, ..)| members.has_quorum(node.bit()))
     }
 
+    /// A bitmask of the nodes that have been in any committed configuration.
+    pub(crate) fn past_and_present_members(&self) -> u64 {
+        self.superseded_configs
+            .iter()
+            .fold(self.members().all_nodes(), |nodes, (members, ..)| nodes | members.all_nodes())
+    }
+
     /// Scans the entries that `replica` has committed before any other node. Returns true if they
     /// include a configuration entry.
     #[inline(never)]

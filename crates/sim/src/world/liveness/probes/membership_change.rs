@@ -64,6 +64,7 @@ impl<S: System> World<S> {
             let target_config = request.change.apply_to(committed_config);
             // Require every node involved to be available, so that a probe failure must be a system bug.
             let is_feasible = target_config.voters != 0
+                && self.is_supported_change(target_config)
                 && (target_config.all_nodes() | committed_config.all_nodes()) & !capable_nodes == 0;
             (is_feasible && target_config != committed_config).then_some(target_config)
         })?;
@@ -164,9 +165,16 @@ impl<S: System> World<S> {
     fn fallback_config(&self, leader: NodeId, round: u64) -> Option<Membership> {
         let Membership { voters, learners, .. } = self.membership.committed_configs.members();
         // Do not remove the leader, because a system may refuse that, and do not remove the only voter.
+        let toggle = |node: NodeId| Membership {
+            voters: voters ^ node.bit(),
+            outgoing: 0,
+            learners: learners & !node.bit(),
+        };
         let nodes = self.available_nodes_with(Ability::Members)
-            & self.nodes_where(|node| node != leader && node.bit() != voters);
+            & self.nodes_where(|node| {
+                node != leader && node.bit() != voters && self.is_supported_change(toggle(node))
+            });
         let node = nodes_in_mask(nodes).nth(round.checked_rem(u64::from(nodes.count_ones()))? as usize)?;
-        Some(Membership { voters: voters ^ node.bit(), outgoing: 0, learners: learners & !node.bit() })
+        Some(toggle(node))
     }
 }
