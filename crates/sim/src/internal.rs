@@ -1,6 +1,7 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
+pub use crate::world::liveness::message_storm::MESSAGE_STORM;
 pub use crate::world::liveness::passive_stages::SILENT_LEADER_REASON;
 
 /// Functions that report whether a run ran out of memory, and whether there is enough memory to

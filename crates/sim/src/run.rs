@@ -432,6 +432,8 @@ impl<S: System> World<S> {
             || self.stop_requested
             || self.exceeds_limits(settings)
             || self.environment.step_count >= self.livelock_detector.next_check_step && self.detect_livelock()
+            || self.environment.step_count >= self.storm_detector.next_check_step
+                && self.storm_detector.check(&self.environment)
             || self.is_finished()
     }
 
@@ -475,7 +477,11 @@ impl<S: System> World<S> {
             };
             if is_message_storm { describe_message_storm(&self.environment, &description) } else { description }
         });
-        self.livelock_detector.diagnosis.clone().or(limit_message)
+        self.livelock_detector
+            .diagnosis
+            .clone()
+            .or(limit_message)
+            .or_else(|| self.storm_detector.diagnosis(&self.environment))
     }
 
     /// Runs the slow, exhaustive checks over the full state of all running nodes.

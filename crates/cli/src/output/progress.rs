@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use whitewater_campaign::fuzz;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_report::format::format_number;
+use whitewater_sim::internal::MESSAGE_STORM;
 
 /// The delay before the first plain progress line. Each later line is printed when the elapsed
 /// time has doubled.
@@ -208,8 +209,11 @@ impl CampaignProgress {
     /// Records a failed run. If it is the first failure of its kind, the next update announces it.
     pub(crate) fn record_failure(&mut self, failure: &FailureGroup) {
         let FailureGroup { property, seed, scenario, capsule, .. } = failure;
-        let failure_kind =
-            if failure.is_unmet_expectation() { "an unmet expectation" } else { property.name() };
+        let failure_kind = match failure.is_unmet_expectation() {
+            true if failure.facts.iter().any(|fact| fact.contains(MESSAGE_STORM)) => "a message storm",
+            true => "an unmet expectation",
+            false => property.name(),
+        };
         self.failure_messages.entry(failure_kind).or_insert_with(|| {
             let saved_file_text = capsule.as_ref().map_or(String::new(), |file| format!(", saved as {file}"));
             Some(format!("  found {failure_kind} in seed {seed} of {scenario}{saved_file_text}"))

@@ -6,6 +6,7 @@
 
 pub(crate) mod action_logging;
 pub(crate) mod admin_requests;
+mod change_limits;
 pub mod expectations;
 pub(crate) mod failures;
 pub(crate) mod faults;
@@ -36,6 +37,7 @@ use crate::world::faults::nemesis::Nemesis;
 use crate::world::faults::timeline::Timeline;
 use crate::world::liveness::delivery_times::DeliveryTimes;
 use crate::world::liveness::livelock::LivelockDetector;
+use crate::world::liveness::message_storm::StormDetector;
 use crate::world::liveness::passive_stages::PassiveStageState;
 use crate::world::liveness::probes::LivenessProbeState;
 use crate::world::liveness::recovery::RecoveryState;
@@ -74,6 +76,7 @@ pub(crate) struct World<S: System> {
     pub admin_requests: AdminRequestLog,
     pub membership: MembershipTracker,
     pub livelock_detector: LivelockDetector,
+    pub storm_detector: StormDetector,
     /// Whether the fault phase is over. Set only in a run without a recovery phase, where that ends the
     /// run.
     pub has_fault_phase_ended: bool,
@@ -119,6 +122,7 @@ impl<S: System> World<S> {
             admin_requests: AdminRequestLog::default(),
             membership: MembershipTracker::new(&plan, quorum_sizes),
             livelock_detector: LivelockDetector::default(),
+            storm_detector: StormDetector::new(&plan),
             has_fault_phase_ended: false,
             is_in_system_code: false,
             current_node: NodeId(0),
@@ -190,6 +194,8 @@ impl<S: System> World<S> {
         if environment.connections.are_enabled() && !environment.accept_or_postpone(message_slot) {
             return;
         }
+        environment.counters.delivered_message_count =
+            environment.counters.delivered_message_count.wrapping_add(1);
         if environment.lost_state.outdated_nodes & to.bit() != 0
             && environment.drop_unless_from_witness(message_slot)
         {

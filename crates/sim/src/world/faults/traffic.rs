@@ -57,6 +57,10 @@ impl<S: System> World<S> {
                 self.log_action(Action::Traffic(TrafficAction::Deliver(selector)), None);
                 Some(FollowUp::Nothing)
             }
+            // An ordered connection never duplicates a message.
+            TrafficAction::DeliverCopy(_) if self.environment.connections.are_enabled() => {
+                Some(FollowUp::Nothing)
+            }
             TrafficAction::DeliverCopy(selector) => {
                 let selector = self.resolve_sender_and_receiver(selector, key)?;
                 let message_slots = self.matching_message_slots(&selector);

@@ -1,10 +1,82 @@
-//! Describes a message storm: the in-flight messages of a run that has exceeded a resource limit.
+//! Detects and describes a message storm: messages that cause ever more messages.
 
 use crate::environment::Environment;
 use crate::environment::node_messages::Envelope;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use whitewater_check::observe::Kind;
+use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Plan};
+
+/// How the reason for ending a run begins if it is a message storm.
+pub const MESSAGE_STORM: &str = "message storm";
+
+const STEPS_PER_WINDOW: u32 = 5_000;
+
+/// A window is part of a storm if it has more messages than this for each timer, request and other event.
+const MAX_MESSAGES_PER_OTHER_EVENT: u32 = 100;
+
+/// A leader that answers each reply at once also has few other events, but only one message on each link.
+const MAX_CALM_MESSAGES_PER_NODE: usize = 40;
+
+/// Catching up can look like a storm for a while.
+const WINDOWS_PER_STORM: u32 = 4;
+
+/// Ends an external program's storm long before the general resource limits would, because its steps are slow.
+#[derive(Debug)]
+pub(crate) struct StormDetector {
+    pub(crate) next_check_step: u32,
+    delivered_before_window: u32,
+    in_flight_before_storm: usize,
+    stormy_window_count: u32,
+}
+
+impl StormDetector {
+    pub(crate) fn new(plan: &Plan) -> Self {
+        let next_check_step = if plan.system.name == EXTERNAL_SYSTEM { STEPS_PER_WINDOW } else { u32::MAX };
+        Self {
+            next_check_step,
+            delivered_before_window: 0,
+            in_flight_before_storm: 0,
+            stormy_window_count: 0,
+        }
+    }
+
+    /// Ends the current window. Returns true if the run is in a storm.
+    #[cold]
+    pub(crate) fn check(&mut self, environment: &Environment) -> bool {
+        let (delivered, in_flight) =
+            (environment.counters.delivered_message_count, environment.messages.used_slot_count());
+        let other_events =
+            STEPS_PER_WINDOW.saturating_sub(delivered.wrapping_sub(self.delivered_before_window));
+        // When a clog ends, many messages arrive too, but then fewer and fewer are in flight.
+        let is_stormy = other_events < STEPS_PER_WINDOW / MAX_MESSAGES_PER_OTHER_EVENT
+            && in_flight > MAX_CALM_MESSAGES_PER_NODE * environment.processes.len()
+            && in_flight >= self.in_flight_before_storm;
+        if is_stormy {
+            self.stormy_window_count += 1;
+        } else {
+            (self.stormy_window_count, self.in_flight_before_storm) = (0, in_flight);
+        }
+        self.delivered_before_window = delivered;
+        self.next_check_step = environment.step_count.saturating_add(STEPS_PER_WINDOW);
+        self.has_found_storm()
+    }
+
+    fn has_found_storm(&self) -> bool {
+        self.stormy_window_count >= WINDOWS_PER_STORM
+    }
+
+    pub(crate) fn diagnosis(&self, environment: &Environment) -> Option<String> {
+        self.has_found_storm().then(|| {
+            let description = format!(
+                "over {MAX_MESSAGES_PER_OTHER_EVENT} messages per timer or request for {} steps, and {} in flight",
+                WINDOWS_PER_STORM * STEPS_PER_WINDOW,
+                environment.messages.used_slot_count()
+            );
+            describe_message_storm(environment, &description) + "; check the leader's flow control"
+        })
+    }
+}
 
 /// The maximum number of (message kind, link) pairs that the description of a message storm lists.
 const MAX_LISTED_LINKS: usize = 3;
@@ -24,7 +96,7 @@ pub(crate) fn describe_message_storm(environment: &Environment, limit_descriptio
             false => format!("{count} {} from {from} to {to}", kind.name()),
         });
     format!(
-        "message storm: {limit_description}; busiest links: {}",
+        "{MESSAGE_STORM}: {limit_description}; busiest links: {}",
         busiest_links.collect::<Vec<_>>().join(", ")
     )
 }
