@@ -106,6 +106,9 @@ impl Explainer<'_> {
             (MatchIndex { index: old_index, .. }, MatchIndex { index, peer, .. }) => {
                 format!("{node} lowers matchIndex for {peer} from {old_index} to {index}{trigger_text}")
             }
+            (_, Statement::CountedStaleReply { peer, reply_term, index, entry_term }) => format!(
+                "{node} counts {peer}'s reply from term {reply_term} for entry {index}, which is from term {entry_term}"
+            ),
             (MatchIndex { index: match_index, .. }, NextIndex { index, peer, .. }) => {
                 format!(
                     "{node} sets nextIndex for {peer} to {index}{trigger_text}, although matchIndex is {match_index}"

@@ -1,6 +1,6 @@
 //! Monotonicity (figure 2): commit and applied indexes never decrease between a node's start and its
 //! next crash. A matchIndex never decreases during a leader's term. Also, matchIndex < nextIndex and
-//! applied <= commit <= last.
+//! applied <= commit <= last, and a reply does not advance matchIndex to an entry of a later term.
 //!
 //! The checker compares a node's state before and after each step, and remembers the highest
 //! matchIndex for each leader and peer. After a step it checks only the peers that the leader
@@ -10,7 +10,7 @@
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::internal::exercised::OptionalCheck;
-use crate::observe::{Observation, Observe, Role};
+use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use crate::property::Property;
 use crate::state::observations::ObservedStep;
 use crate::types::{At, Index, NodeId, Term};
@@ -25,6 +25,16 @@ pub(crate) struct MonotonicityChecker {
     contacted_peers: Vec<u64>,
     /// The nodes whose disks were wiped, and their terms at the time.
     wiped_nodes: Vec<(NodeId, Term)>,
+    /// The latest acknowledgement that a node has received from an earlier term than its own.
+    stale_reply: Option<StaleReply>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct StaleReply {
+    at: At,
+    peer: NodeId,
+    term: Term,
+    index: Index,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,6 +49,7 @@ impl MonotonicityChecker {
         self.match_indexes.clear();
         self.match_indexes.resize(node_count * node_count, ObservedMatchIndex::default());
         self.wiped_nodes.clear();
+        self.stale_reply = None;
         self.contacted_peers.clear();
         self.contacted_peers.resize(node_count, 0);
     }
@@ -49,6 +60,16 @@ impl MonotonicityChecker {
         // The system under test supplies the peer's id, so the id may be outside the cluster.
         if peer.slot() < self.node_count {
             self.contacted_peers[node.slot()] |= peer.bit();
+        }
+    }
+
+    /// Records that a node is about to handle a message from an earlier term.
+    #[cold]
+    pub(crate) fn on_stale_message(&mut self, at: At, peer: NodeId, info: &MessageInfo) {
+        if let (Kind::AppendEntriesReply, Some(true), Some(index)) =
+            (info.kind, info.granted, info.acknowledged)
+        {
+            self.stale_reply = Some(StaleReply { at, peer, term: info.term, index });
         }
     }
 
@@ -170,6 +191,11 @@ impl MonotonicityChecker {
         }
         if match_index > highest_match.index {
             *highest_match = ObservedMatchIndex { index: match_index, at };
+            let is_cause =
+                |reply: &StaleReply| (reply.at.step, reply.peer, reply.index) == (at.step, peer, match_index);
+            if let Some(reply) = self.stale_reply.filter(is_cause) {
+                check_stale_reply(reply, replica, violations);
+            }
         }
     }
 
@@ -186,6 +212,17 @@ impl MonotonicityChecker {
         violations.report(Property::Monotonicity, at, || {
             vec![Evidence::new(at, previous_log_end), Evidence::new(at, reported_log_end)]
         });
+    }
+}
+
+/// Checks a reply from an earlier term that has advanced matchIndex. A design that identifies the entry by its term
+/// may use such a reply, so it fails only if the entry is newer than the reply.
+#[cold]
+fn check_stale_reply(reply: StaleReply, replica: &(impl Observe + ?Sized), violations: &mut Findings) {
+    let StaleReply { at, peer, term: reply_term, index } = reply;
+    if let Some(entry_term) = replica.term(index).filter(|entry_term| *entry_term > reply_term) {
+        let statement = Statement::CountedStaleReply { peer, reply_term, index, entry_term };
+        violations.report(Property::Monotonicity, at, || vec![Evidence::new(at, statement)]);
     }
 }
 

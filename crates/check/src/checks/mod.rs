@@ -244,6 +244,8 @@ impl Checks {
         // Adopting a received term must not be mistaken for an election without a pre-vote.
         if info.term > term {
             self.deferred.pre_vote_quorum.on_higher_term(at.node, info);
+        } else if info.term < term {
+            self.monotonicity.on_stale_message(at, from, info);
         }
         if let Kind::Named(_) = info.kind {
             let before = &self.nodes.last_observed[at.node.slot()].state;

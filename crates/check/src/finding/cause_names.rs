@@ -110,6 +110,7 @@ pub(super) fn statement_name(statement: &Statement) -> &'static str {
         SawStateAfterBackup { .. } => "SawStateAfterBackup",
         IgnoredWitness { .. } => "IgnoredWitness",
         HaltedWithIntactDisk => "HaltedWithIntactDisk",
+        CountedStaleReply { .. } => "CountedStaleReply",
     }
 }
 
@@ -231,6 +232,7 @@ mod tests {
             (SawStateAfterBackup { peer: NODE }, "SawStateAfterBackup"),
             (IgnoredWitness { witness: NODE }, "IgnoredWitness"),
             (HaltedWithIntactDisk, "HaltedWithIntactDisk"),
+            (CountedStaleReply { peer: NODE, reply_term: 0, index: 0, entry_term: 0 }, "CountedStaleReply"),
         ];
         for (statement, name) in released_names {
             assert_eq!(statement_name(&statement), name, "{statement:?}");

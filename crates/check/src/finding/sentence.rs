@@ -14,6 +14,8 @@ const AFTER_WIPE: &str = ", although it is a voter that lost its disk";
 const AFTER_RESTORE: &str = ", which saw state that its restored disk lacks";
 const WITHOUT_LOSS: &str = ", although its disk is intact and has reported no error";
 
+const STALE_REPLY: &str = ", before that entry existed";
+
 /// Returns a heading for a violation with this sentence, if its property's heading would mislead. Saved
 /// failures and failure groups keep only sentences, so the heading cannot be derived from a [`Statement`].
 #[must_use]
@@ -22,6 +24,7 @@ pub fn specific_heading(sentence: &str) -> Option<&'static str> {
         (AFTER_WIPE, "voter kept running after losing its disk"),
         (AFTER_RESTORE, "node kept running with an outdated disk"),
         (WITHOUT_LOSS, "node halted although its disk is intact"),
+        (STALE_REPLY, "reply from an earlier term counted"),
     ];
     headings.into_iter().find(|(ending, _)| sentence.ends_with(ending)).map(|(_, heading)| heading)
 }
@@ -98,6 +101,10 @@ impl fmt::Display for Evidence {
             MatchIndex { term, index, peer } => {
                 write!(f, "{node}, leader of term {term}, has matchIndex {index} for {peer}")
             }
+            CountedStaleReply { peer, reply_term, index, entry_term } => write!(
+                f,
+                "{node} advanced matchIndex for {peer} to entry {index} (term {entry_term}) on a reply from term {reply_term}{STALE_REPLY}"
+            ),
             NextIndex { term, index, peer } => {
                 write!(
                     f,

@@ -258,6 +258,8 @@ pub enum Statement {
     IgnoredWitness { witness: NodeId },
     /// The node halted although its disk is intact, is not empty, and has reported no error.
     HaltedWithIntactDisk,
+    /// The leader advanced its matchIndex for `peer` to an entry from `entry_term`, on a reply from an earlier term.
+    CountedStaleReply { peer: NodeId, reply_term: Term, index: Index, entry_term: Term },
 }
 
 /// The part of its state that a node wrongly changed while handling a pre-vote request.

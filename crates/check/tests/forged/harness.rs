@@ -84,7 +84,7 @@ pub(crate) fn entries(term_serial_pairs: &[(Term, u64)]) -> Vec<Entry> {
 pub(crate) struct Harness {
     pub(crate) checks: Checks,
     pub(crate) nodes: Vec<FakeNode>,
-    current_step: u32,
+    pub(crate) current_step: u32,
     /// The number of operations that each client has invoked.
     invocation_counts: Vec<u64>,
 }

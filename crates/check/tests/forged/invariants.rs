@@ -375,6 +375,24 @@ fn applied_commit_and_last_log_indexes_must_be_in_order() {
 }
 
 #[test]
+fn reply_must_not_advance_match_index_to_an_entry_of_a_later_term() {
+    for (reply_term, index, is_violation) in [(1, 2, true), (3, 2, false), (1, 1, false)] {
+        let mut harness = Harness::new(3);
+        harness.set_durable_log(1, 1, &[(1, 1)]);
+        harness.elect(1, 3, &[2]);
+        harness.set_durable_log(1, 2, &[(3, 2)]);
+        harness.finish_step(1);
+        harness.receive(1, 2, append_ack(reply_term, index));
+        // The step that receives the reply also ends with the new progress.
+        harness.current_step -= 1;
+        harness.node(1).peer_progress = vec![None, Some((index, 3)), None];
+        harness.finish_step(1);
+        let violation = harness.checks.findings().violation_of(Property::Monotonicity);
+        assert_eq!(violation.is_some(), is_violation, "term {reply_term}, index {index}");
+    }
+}
+
+#[test]
 fn match_index_must_not_decrease_or_reach_next_index() {
     let leader_with_progress = |match_and_next_index| {
         let mut harness = Harness::new(3);
