@@ -109,13 +109,21 @@ pub struct FailureFrequency {
     pub runs: u64,
     /// The total number of simulation steps that the test suite was allowed when `runs` was counted.
     pub budget: u64,
+    /// The version of the suite for external programs in which `runs` was counted; `None` for the first.
+    pub suite_version: Option<u64>,
 }
 
 impl FailureFrequency {
     /// Creates a failure frequency from the number of failing runs and the suite's step budget.
     #[must_use]
     pub fn new(failing_runs: u64, step_budget: u64) -> Self {
-        Self { runs: failing_runs, budget: step_budget }
+        Self { runs: failing_runs, budget: step_budget, suite_version: None }
+    }
+
+    /// Also sets the version of the suite.
+    #[must_use]
+    pub fn with_suite_version(self, suite_version: Option<u64>) -> Self {
+        Self { suite_version, ..self }
     }
 }
 

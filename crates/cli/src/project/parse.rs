@@ -38,7 +38,7 @@ const TOP_LEVEL_KEYS: [&str; 16] = [
 ];
 
 /// The keys that record how often a known failure occurs.
-const FAILURE_FREQUENCY_KEYS: [&str; 2] = ["runs", "budget"];
+const FAILURE_FREQUENCY_KEYS: [&str; 3] = ["runs", "budget", "suite"];
 
 /// The default folder for regression tests.
 const DEFAULT_REGRESSIONS_DIR: &str = "whitewater-regressions";
@@ -223,7 +223,8 @@ impl<'a> TomlReader<'a> {
         FAILURE_FREQUENCY_KEYS.iter().find_map(|key| item.get_ref().get(*key))?;
         let runs = self.read_required(item, "runs").and_then(|runs| self.read_number(runs, 0));
         let budget = self.read_required(item, "budget").and_then(|budget| self.read_number(budget, 1));
-        Some(FailureFrequency::new(runs?, budget?))
+        let suite_version = item.get_ref().get("suite").and_then(|version| self.read_number(version, 1));
+        Some(FailureFrequency::new(runs?, budget?).with_suite_version(suite_version))
     }
 
     /// Reads the string values of a table's required `keys`. The table may also contain the `optional_keys`

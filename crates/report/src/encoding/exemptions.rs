@@ -41,6 +41,8 @@ pub(crate) struct KnownFailureJson {
 struct FailureFrequencyJson {
     runs: u64,
     budget: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    suite: Option<u64>,
 }
 
 impl KnownFailureJson {
@@ -50,8 +52,9 @@ impl KnownFailureJson {
         Self {
             property: cause.property().name().to_owned(),
             cause: cause.text().to_owned(),
-            recorded: recorded_frequency
-                .map(|FailureFrequency { runs, budget, .. }| FailureFrequencyJson { runs, budget }),
+            recorded: recorded_frequency.map(|FailureFrequency { runs, budget, suite_version, .. }| {
+                FailureFrequencyJson { runs, budget, suite: suite_version }
+            }),
             source: source.name().to_owned(),
             reason: reason.clone(),
         }
@@ -92,8 +95,9 @@ impl ExemptionsJson {
             let mut known_failure =
                 KnownFailure::new(&json.property, &json.cause, &json.reason, parse_source(&json.source)?)
                     .map_err(invalid_report_error)?;
-            known_failure.recorded =
-                json.recorded.map(|frequency| FailureFrequency::new(frequency.runs, frequency.budget));
+            known_failure.recorded = json.recorded.map(|frequency| {
+                FailureFrequency::new(frequency.runs, frequency.budget).with_suite_version(frequency.suite)
+            });
             Ok::<_, String>(known_failure)
         };
         let exemptions = Exemptions::new(

@@ -110,6 +110,9 @@ pub(crate) fn known_failure_toml(cause: &Cause, frequency: Option<FailureFrequen
     toml_text.extend(
         frequency.map(|FailureFrequency { runs, budget, .. }| format!("\nruns = {runs}\nbudget = {budget}")),
     );
+    toml_text.extend(
+        frequency.and_then(|frequency| frequency.suite_version).map(|version| format!("\nsuite = {version}")),
+    );
     let mut output = StyledText::new();
     toml_text
         .lines()

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, TableLike, Value};
 use whitewater_campaign::atomic_file;
 use whitewater_campaign::fuzz::CauseCounts;
-use whitewater_check::exemptions::Cause;
+use whitewater_check::exemptions::{Cause, FailureFrequency};
 use whitewater_report::format::{pluralize, printable};
 use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::test_report::TestReport;
@@ -32,7 +32,7 @@ pub(super) fn record_known_failures(report: &TestReport, project: &Project) -> R
     // Read the project file again: it may have been edited while the suite ran, which can take hours.
     let text = read(&project.file).map_err(|error| CliError::diagnostics([error]))?;
     let (text, change_messages) =
-        update_known_failure_tables(&text, &report.causes, |cause| report.budget_of(cause))
+        update_known_failure_tables(&text, &report.causes, |cause, runs| report.frequency_of(cause, runs))
             .map_err(|error| CliError::usage(format!("cannot update {file}: {error}")))?;
     // If the project file is a symbolic link, write to its target, so that the link is not replaced.
     let resolved_path = project.file.canonicalize().unwrap_or_else(|_| project.file.clone());
@@ -47,7 +47,7 @@ pub(super) fn record_known_failures(report: &TestReport, project: &Project) -> R
 fn update_known_failure_tables(
     text: &str,
     cause_counts: &CauseCounts,
-    budget_of: impl Fn(&Cause) -> Option<u64>,
+    frequency_of: impl Fn(&Cause, u64) -> Option<FailureFrequency>,
 ) -> Result<(String, Vec<String>), String> {
     let text_without_bom = text.trim_start_matches('\u{feff}');
     let mut document: DocumentMut =
@@ -73,8 +73,8 @@ fn update_known_failure_tables(
         let Some(cause) = parse_cause(table) else { continue };
         unlisted_causes.remove(&cause);
         // The command may have tested only the cluster, or only a component.
-        let Some(step_budget) = budget_of(&cause) else { continue };
         let runs = runs_by_cause.get(&cause).copied();
+        let Some(frequency) = frequency_of(&cause, runs.unwrap_or(0)) else { continue };
         if superseded_causes.contains(&cause) {
             change_messages.push(format!("replaced {cause}"));
             superseded_reasons.insert(
@@ -87,7 +87,7 @@ fn update_known_failure_tables(
         let removal_hint = if runs.is_none() { "; remove the entry if the bug is fixed" } else { "" };
         change_messages
             .push(format!("updated {cause} ({}{removal_hint})", pluralize(runs.unwrap_or(0), "run")));
-        set_runs_and_budget(table, runs.unwrap_or(0), step_budget);
+        set_frequency(table, frequency);
     }
     tables.retain(|table| parse_cause(table).is_none_or(|cause| !superseded_causes.contains(&cause)));
     for (cause, runs) in unlisted_causes.into_iter().filter(|(cause, _)| !superseded_causes.contains(cause)) {
@@ -102,9 +102,7 @@ fn update_known_failure_tables(
         table["property"] = cause.property().name().into();
         table["cause"] = cause.text().into();
         table["reason"] = if reason.is_empty() { DEFAULT_REASON } else { &reason }.into();
-        budget_of(cause)
-            .into_iter()
-            .for_each(|step_budget| set_runs_and_budget(&mut table, runs, step_budget));
+        frequency_of(cause, runs).into_iter().for_each(|frequency| set_frequency(&mut table, frequency));
         tables.push(table);
         change_messages.push(format!("added {cause} ({})", pluralize(runs, "run")));
     }
@@ -141,8 +139,11 @@ fn parse_cause(table: &Table) -> Option<Cause> {
     Cause::parse(table.get("property")?.as_str()?, table.get("cause")?.as_str()?).ok()
 }
 
-fn set_runs_and_budget(table: &mut dyn TableLike, runs: u64, step_budget: u64) {
-    for (key, number) in [("runs", runs), ("budget", step_budget)] {
+fn set_frequency(table: &mut dyn TableLike, frequency: FailureFrequency) {
+    let suite_version = frequency.suite_version.map(|version| ("suite", version));
+    for (key, number) in
+        [("runs", frequency.runs), ("budget", frequency.budget)].into_iter().chain(suite_version)
+    {
         let mut value = Value::from(i64::try_from(number).unwrap_or(i64::MAX));
         match table.get_mut(key).and_then(Item::as_value_mut) {
             // Update the value in place, to preserve its trailing comment and the formatting of an unchanged
@@ -177,7 +178,7 @@ mod tests {
         let (new_text, change_messages) = update_known_failure_tables(
             &text.replace('\n', "\r\n"),
             &cause_counts(&[("a", 4), ("say \"b\"", 2)]),
-            |_| Some(5_000),
+            |_, runs| Some(FailureFrequency::new(runs, 5_000)),
         )
         .unwrap();
         let added_table = "\n[[known_failure]]\nproperty = \"progress\"\ncause = 'say \"b\"'\nreason = \"not fixed yet\"\n\
@@ -193,7 +194,10 @@ mod tests {
     fn converting_inline_known_failure_list_to_tables_keeps_its_comments() {
         let text = "# one\nknown_failure = [\n  # two\n  { property = 'progress', cause = 'a', reason = 'r' }, # three\n]\n\
                     [options]\n# pre_vote = 1\n";
-        let (new_text, _) = update_known_failure_tables(text, &cause_counts(&[]), |_| Some(7)).unwrap();
+        let (new_text, _) = update_known_failure_tables(text, &cause_counts(&[]), |_, runs| {
+            Some(FailureFrequency::new(runs, 7))
+        })
+        .unwrap();
         assert!(
             new_text.contains("[options]\n# pre_vote = 1\n\n# one\n# two\n# three\n[[known_failure]]\n"),
             "{new_text}"
@@ -204,8 +208,10 @@ mod tests {
     fn known_failure_that_did_not_occur_is_kept_with_zero_runs() {
         let text =
             "known_failure = [{ property = 'progress', cause = 'a', reason = 'mine' }]\nprogram = 'x'\n";
-        let (new_text, change_messages) =
-            update_known_failure_tables(text, &cause_counts(&[]), |_| Some(7)).unwrap();
+        let (new_text, change_messages) = update_known_failure_tables(text, &cause_counts(&[]), |_, runs| {
+            Some(FailureFrequency::new(runs, 7))
+        })
+        .unwrap();
         let document: DocumentMut = new_text.parse().unwrap();
         assert_eq!(
             (document["program"].as_str(), document[KNOWN_FAILURE_KEY][0]["runs"].as_integer()),

@@ -11,7 +11,7 @@ use serde::Serialize;
 use std::collections::BTreeSet;
 use whitewater_campaign::fuzz::CauseOccurrences;
 use whitewater_campaign::shard::Shard;
-use whitewater_check::exemptions::{Cause, ExemptionSource, FailureFrequency, KnownFailure, Waiver};
+use whitewater_check::exemptions::{Cause, ExemptionSource, KnownFailure, Waiver};
 use whitewater_check::property::{Property, PropertyClass};
 
 /// The maximum number of suggested `[[known_failure]]` entries printed without `-v`.
@@ -71,11 +71,9 @@ impl TestReport {
         for (cause, occurrences) in causes.into_iter().filter(|_| !has_too_many) {
             // Include a failure count only if the whole suite ran. A count from part of the suite would be
             // too low, so the whole suite would later exceed the limit derived from it.
-            let budget = self.budget_of(cause).filter(|_| self.has_counted_all_runs(cause));
-            output.append(known_failure_toml(
-                cause,
-                budget.map(|budget| FailureFrequency::new(occurrences.runs, budget)),
-            ));
+            let frequency =
+                self.frequency_of(cause, occurrences.runs).filter(|_| self.has_counted_all_runs(cause));
+            output.append(known_failure_toml(cause, frequency));
         }
         output
     }
@@ -202,6 +200,7 @@ impl TestReport {
             notes.push(known_failure_note(known, &status));
         }
         notes.extend(self.missing_run_limit_note());
+        notes.extend(self.outdated_frequency_note());
         notes
     }
 

@@ -12,11 +12,19 @@ use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::StyledText;
 use whitewater_check::exemptions::{FailureFrequency, KnownFailure};
+use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 
 /// The lower bound on the step budget (total simulation steps) in `max_matching_runs`. Every
 /// required scenario runs at least once, so a smaller budget does not give proportionally fewer
 /// runs.
 const MIN_STEP_BUDGET: u64 = 900_000;
+
+/// Raise this when a change of the suite makes failures of external programs more frequent within the same budget.
+const PROGRAM_SUITE_VERSION: u64 = 2;
+
+/// By how much a failure may be more frequent than it was in an earlier version of the suite, whose runs were
+/// fewer and longer.
+const OUTDATED_FREQUENCY_FACTOR: u64 = 10;
 
 /// Returns the maximum number of runs that may match a known failure in a suite with this budget.
 ///
@@ -51,8 +59,38 @@ impl TestReport {
     /// file records no frequency for it, or if the command is not `whitewater test`.
     pub(super) fn known_failure_run_limit(&self, known: &KnownFailure) -> Option<u64> {
         // No limit applies while known failures are being recorded: the new counts replace the old.
-        let budget = self.budget_of(&known.cause).filter(|_| !self.exemptions.accepts_all_causes())?;
-        Some(max_matching_runs(known.recorded?, budget))
+        let current = self.frequency_of(&known.cause, 0).filter(|_| !self.exemptions.accepts_all_causes())?;
+        let mut recorded = known.recorded?;
+        if self.has_outdated_frequency(known) {
+            recorded.runs = recorded.runs.max(1).saturating_mul(OUTDATED_FREQUENCY_FACTOR);
+        }
+        Some(max_matching_runs(recorded, current.budget))
+    }
+
+    /// The version of the suite, if it has run on an external program.
+    pub(super) fn program_suite_version(&self) -> Option<u64> {
+        let subject = self.record.subjects.first()?;
+        let system =
+            subject.asked.overrides.system.clone().unwrap_or_else(|| subject.scenario.plan(1).system.name);
+        (system == EXTERNAL_SYSTEM).then_some(PROGRAM_SUITE_VERSION)
+    }
+
+    fn has_outdated_frequency(&self, known: &KnownFailure) -> bool {
+        let frequencies = known.recorded.zip(self.frequency_of(&known.cause, 0));
+        frequencies.is_some_and(|(recorded, current)| recorded.suite_version < current.suite_version)
+    }
+
+    /// Returns a warning about the known failures that were counted in an earlier version of the suite.
+    pub(super) fn outdated_frequency_note(&self) -> Option<String> {
+        let count =
+            self.known_failures().into_iter().filter(|known| self.has_outdated_frequency(known)).count();
+        (count > 0 && !self.exemptions.accepts_all_causes()).then(|| {
+            format!(
+                "an earlier suite counted {}, so {OUTDATED_FREQUENCY_FACTOR} times as many runs may match; run \
+                 `{RECORD_KNOWN_FAILURES_COMMAND}`",
+                pluralize(count as u64, "known failure")
+            )
+        })
     }
 
     /// Returns the known failures that matched significantly more runs than were recorded.

@@ -13,7 +13,7 @@ use whitewater_campaign::internal::{
     ComponentDetails, ComponentFailure, ComponentKind, ComponentResults, RunCounts,
 };
 use whitewater_campaign::shard::Shard;
-use whitewater_check::exemptions::Cause;
+use whitewater_check::exemptions::{Cause, FailureFrequency};
 
 /// Access to the components' results for the `whitewater` command, kept out of the stable API.
 pub trait ComponentReportExt {
@@ -26,8 +26,8 @@ pub trait ComponentReportExt {
     /// Adds the results of a component. `command_prefix` starts the commands that reproduce failures.
     fn add_component(&mut self, results: ComponentResults, command_prefix: &str);
 
-    /// The step budget to which the number of runs with this cause relates, if the command has one.
-    fn budget_of(&self, cause: &Cause) -> Option<u64>;
+    /// How `runs` runs with this cause are recorded in a known failure, if the command has a step budget.
+    fn frequency_of(&self, cause: &Cause, runs: u64) -> Option<FailureFrequency>;
 }
 
 impl ComponentReportExt for TestReport {
@@ -46,13 +46,15 @@ impl ComponentReportExt for TestReport {
         self.components.push(ComponentResults { command, flags, ..results });
     }
 
-    fn budget_of(&self, cause: &Cause) -> Option<u64> {
+    fn frequency_of(&self, cause: &Cause, runs: u64) -> Option<FailureFrequency> {
         match ComponentKind::of_cause(cause) {
             Some(kind) => self
                 .component(kind)
                 .filter(|results| !results.scenarios.is_empty())
-                .map(|results| results.budget),
-            None => self.suite.as_ref().map(|suite| suite.budget()),
+                .map(|results| FailureFrequency::new(runs, results.budget)),
+            None => self.suite.as_ref().map(|suite| {
+                FailureFrequency::new(runs, suite.budget()).with_suite_version(self.program_suite_version())
+            }),
         }
     }
 }
