@@ -2,8 +2,8 @@
 //! budget.
 //!
 //! The shares of the randomized scenarios roughly minimise the expected number of missed planted
-//! bugs, as measured in `reports/zoo.json`. Cheap scenarios get extra share, because they find the
-//! most bugs within the small step budget of an external program.
+//! bugs, as measured in `reports/zoo.json`. An external program has a far smaller budget, so its shares
+//! favour short runs that combine features over the long ones that find the rarest bugs.
 
 use crate::suite::probe::FeatureProbe;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
@@ -14,13 +14,18 @@ use whitewater_systems::bugs::SYSTEM;
 pub(crate) struct SuiteScenario {
     /// The name of the built-in scenario from which this suite scenario is derived.
     source_name: &'static str,
+    /// The text of a scenario that is not among the built-in ones.
+    own_text: Option<&'static str>,
     /// The mean number of steps in a run of the built-in Raft.
     steps_per_run: u64,
     /// Whether client requests pile up in this scenario. A leader without flow control then resends
     /// many entries, so runs take more steps.
     has_request_backlog: bool,
     /// The scenario's share of the step budget, relative to the other scenarios of the suite.
-    pub(crate) budget_share: u64,
+    budget_share: u64,
+    /// The mean number of steps in a run of the example programs, and the share for any program.
+    program_steps_per_run: u64,
+    program_share: u64,
     /// Whether the scenario is omitted when its budget share is too small for one run. Other scenarios
     /// always run at least once.
     pub(crate) is_optional: bool,
@@ -31,7 +36,7 @@ pub(crate) struct SuiteScenario {
 
 /// The options or the action that a system must support. Otherwise the suite skips the scenario.
 #[derive(Debug)]
-enum FeatureRequirement {
+pub(super) enum FeatureRequirement {
     Nothing,
     AllOptions(&'static [&'static str]),
     AnyOption(&'static [&'static str]),
@@ -55,9 +60,12 @@ const fn randomized(source_name: &'static str, steps_per_run: u64, budget_share:
     let requirement = FeatureRequirement::Nothing;
     SuiteScenario {
         source_name,
+        own_text: None,
         steps_per_run,
         has_request_backlog: false,
         budget_share,
+        program_steps_per_run: steps_per_run,
+        program_share: budget_share,
         is_optional: false,
         requirement,
         forces_timeout: false,
@@ -66,7 +74,7 @@ const fn randomized(source_name: &'static str, steps_per_run: u64, budget_share:
 
 /// All scenarios of the suite, in the order in which they start.
 pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
-    scripted_scenario("reads", 1_000),
+    SuiteScenario::with_text("reads", include_str!("reads.json")),
     scripted_scenario("election/first-leader", 1_200),
     scripted_scenario("election/split-vote", 950).forcing_timeout(),
     scripted_scenario("election/stale-log", 240).forcing_timeout(),
@@ -95,6 +103,7 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     scripted_scenario("disk/backup-lacks-vote", 400)
         .forcing_timeout()
         .requiring(FeatureRequirement::OutdatedDiskDetection),
+    scripted_scenario("network/reply-from-earlier-term", 320).forcing_timeout(),
     scripted_scenario("client/hot-key", 5_400).mark_optional(),
     scripted_scenario("clock/drift", 6_800).mark_optional(),
     scripted_scenario("disk/damaged-log", 2_500).mark_optional(),
@@ -118,41 +127,57 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     scripted_scenario("process/full-inbox", 8_100).mark_optional(),
     scripted_scenario("process/rolling-restarts", 6_600).mark_optional(),
     scripted_scenario("replication/slow-follower", 16_000).mark_optional(),
-    randomized("campaign/small", 720, 50),
-    randomized("campaign/default", 2_000, 45),
-    randomized("campaign/snapshots", 940, 30).requiring(FeatureRequirement::AllOptions(&["snapshot_every"])),
-    randomized("campaign/disorder", 3_000, 65),
-    randomized("campaign/sizes", 3_300, 18),
-    randomized("campaign/one-node", 250, 3),
-    randomized("campaign/aged", 1_100, 12),
-    randomized("campaign/membership", 3_900, 40).requiring(NEEDS_MEMBERSHIP_CHANGES),
-    randomized("campaign/liveness", 11_000, 25),
-    randomized("campaign/mixed", 9_400, 115).with_request_backlog(),
-    randomized("campaign/late", 12_000, 180).with_request_backlog(),
+    randomized("campaign/small", 720, 50).for_programs(750, 70),
+    randomized("campaign/default", 2_000, 45).for_programs(2_300, 60),
+    randomized("campaign/snapshots", 940, 30)
+        .for_programs(1_200, 60)
+        .requiring(FeatureRequirement::AllOptions(&["snapshot_every"])),
+    randomized("campaign/disorder", 3_000, 65).for_programs(3_400, 90),
+    randomized("campaign/sizes", 3_300, 18).for_programs(2_500, 30),
+    randomized("campaign/one-node", 250, 3).for_programs(100, 2),
+    randomized("campaign/aged", 1_100, 12).for_programs(1_600, 25),
+    randomized("campaign/membership", 3_900, 40).for_programs(4_000, 100).requiring(NEEDS_MEMBERSHIP_CHANGES),
+    randomized("campaign/liveness", 11_000, 25).for_programs(12_000, 20),
+    randomized("campaign/mixed", 9_400, 115).for_programs(14_000, 50).with_request_backlog(),
+    randomized("campaign/late", 12_000, 180).for_programs(16_000, 50).with_request_backlog(),
     randomized("campaign/leases", 8_500, 25)
+        .for_programs(10_000, 20)
         .with_request_backlog()
         .requiring(FeatureRequirement::AllOptions(&["lease_reads", "lease_drift"])),
     randomized("campaign/production", 18_000, 180)
+        .for_programs(26_000, 70)
         .with_request_backlog()
         .requiring(NEEDS_ANY_OPTIONAL_FEATURE),
     // The steps per run are overstated here, because this scenario's many actions and checks make each
     // step slower.
-    randomized("campaign/combined", 6_500, 160).with_request_backlog(),
-    randomized("campaign/lost-node", 600, 20).requiring(NEEDS_MEMBERSHIP_CHANGES),
+    randomized("campaign/combined", 6_500, 160).for_programs(5_000, 220).with_request_backlog(),
+    randomized("campaign/lost-node", 600, 20).for_programs(350, 40).requiring(NEEDS_MEMBERSHIP_CHANGES),
     // Raft guarantees progress despite one-way links only with both PreVote and CheckQuorum.
     randomized("campaign/lost-links", 350, 10)
+        .for_programs(250, 10)
         .requiring(FeatureRequirement::AllOptions(&["pre_vote", "check_quorum"])),
+    randomized("campaign/replays", 600, 30).for_programs(550, 150),
+    randomized("campaign/fading-leader", 170, 2).for_programs(160, 6),
     randomized("campaign/operations", 1_500, 60).requiring(FeatureRequirement::LossDetection),
     randomized("campaign/long", 54_000, 8).mark_optional(),
 ];
 
 impl SuiteScenario {
+    /// A short scripted scenario that exists only in the suite.
+    pub(super) const fn with_text(name: &'static str, text: &'static str) -> Self {
+        Self { own_text: Some(text), ..scripted_scenario(name, 1_000) }
+    }
+
     const fn mark_optional(self) -> Self {
         Self { is_optional: true, ..self }
     }
 
-    const fn requiring(self, requirement: FeatureRequirement) -> Self {
+    pub(super) const fn requiring(self, requirement: FeatureRequirement) -> Self {
         Self { requirement, ..self }
+    }
+
+    const fn for_programs(self, program_steps_per_run: u64, program_share: u64) -> Self {
+        Self { program_steps_per_run, program_share, ..self }
     }
 
     const fn forcing_timeout(self) -> Self {
@@ -163,12 +188,16 @@ impl SuiteScenario {
         Self { has_request_backlog: true, ..self }
     }
 
-    /// Estimates the number of steps in one run on `system`. The multipliers for scenarios with a
-    /// request backlog were measured with the Python example Raft and the noraft library.
+    pub(crate) fn budget_share(&self, system: &str) -> u64 {
+        if system == EXTERNAL_SYSTEM { self.program_share } else { self.budget_share }
+    }
+
+    /// Estimates the number of steps in one run on `system`. The multiplier for scenarios with a
+    /// request backlog was measured with the noraft library.
     pub(crate) fn estimated_steps(&self, system: &str) -> u64 {
         match (self.has_request_backlog, system) {
+            (_, EXTERNAL_SYSTEM) => self.program_steps_per_run,
             (false, _) | (true, SYSTEM) => self.steps_per_run,
-            (true, EXTERNAL_SYSTEM) => 6 * self.steps_per_run,
             (true, _) => 3 * self.steps_per_run,
         }
     }
@@ -191,8 +220,8 @@ impl SuiteScenario {
 
     /// The text of the built-in scenario, before it is adapted to a system.
     pub(super) fn text(&self) -> &'static str {
-        if self.source_name == "reads" {
-            return include_str!("reads.json");
+        if let Some(text) = self.own_text {
+            return text;
         }
         whitewater_built_in::ALL
             .iter()

@@ -5,6 +5,7 @@
 
 mod adapt;
 mod catalog;
+pub(crate) mod features;
 mod probe;
 
 pub(crate) use adapt::adapted_options;
@@ -15,7 +16,12 @@ use whitewater_systems::{SYSTEMS, SystemEntry};
 
 /// Finds a suite scenario by its full name, such as `suite/small`.
 pub(crate) fn find_scenario(name: &str) -> Option<&'static SuiteScenario> {
-    SUITE_SCENARIOS.iter().find(|suite_scenario| suite_scenario.qualified_name() == name)
+    let name = name.strip_prefix("suite/")?;
+    let feature_checks = features::FEATURE_CHECKS.into_iter().chain([&features::BASIC_CHECK]);
+    SUITE_SCENARIOS
+        .iter()
+        .chain(feature_checks.map(|check| &check.scenario))
+        .find(|scenario| scenario.name() == name)
 }
 
 /// Returns true if the suite has a scenario with this name.

@@ -13,7 +13,7 @@ pub(super) type OptionValues = BTreeMap<String, u64>;
 
 /// Asks one system whether it supports an option or an action.
 pub(crate) struct FeatureProbe {
-    pub(super) system_name: &'static str,
+    pub(crate) system_name: &'static str,
     runner: Box<dyn Runner>,
     plan: Plan,
     /// Whether the system accepts even a made-up option. If so, acceptance does not show that an

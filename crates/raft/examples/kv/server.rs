@@ -168,6 +168,7 @@ fn is_reachable<S>(raft: &Node<S>, node: NodeId) -> Option<bool> {
     raft.status().followers.iter().find(|follower| follower.id == node).map(|follower| follower.is_reachable)
 }
 
+#[allow(clippy::wildcard_enum_match_arm, reason = "any other error is final")]
 fn error_response<S>(raft: &Node<S>, error: &Error) -> Response {
     let retry = |reason| Response::Retry { leader: raft.leader(), reason };
     match error {

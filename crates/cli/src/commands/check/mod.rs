@@ -1,5 +1,7 @@
-//! `check`: validates scenario files or a project and reports all errors, without testing the system.
+//! `check`: validates scenario files or a project and reports all errors. It gives a program only short runs.
 
+mod features;
+mod interleaving;
 mod machine;
 mod protocol;
 mod store;
@@ -7,7 +9,7 @@ mod store;
 use crate::args::choices::OutputFormat;
 use crate::args::{CheckArgs, GlobalArgs};
 use crate::commands::check::machine::check_machine;
-use crate::commands::check::protocol::check_protocol;
+use crate::commands::check::protocol::ProgramCheck;
 use crate::commands::check::store::check_store;
 use crate::component::Components;
 use crate::error::CliError;
@@ -51,7 +53,16 @@ pub(crate) fn check(
     if let (Some(project), OutputFormat::Human) = (project, args.results.format) {
         output.write_text(&format!("  ok   {}\n", printable(&project.file.display().to_string())));
     }
-    let cluster_result = external_system.map(|system| check_protocol(&overrides, system, stop_flag));
+    let cluster_result = external_system.map(|system| {
+        let project = global_args.project.as_ref();
+        check_program(&ProgramCheck {
+            system,
+            overrides: &overrides,
+            project,
+            command: program_name,
+            stop_flag,
+        })
+    });
     let component_results =
         components.machine.iter().map(check_machine).chain(components.store.iter().map(check_store));
     match cluster_result.into_iter().chain(component_results).collect::<Result<String, _>>() {
@@ -86,20 +97,35 @@ pub(crate) fn check(
     } else {
         Exit::of_files(files.len(), invalid_count, is_interrupted())
     };
-    match args.results.format {
+    write_results(&mut output, &files, exit, args.results.format, global_args.quiet);
+    output.finish_with_exit(exit)
+}
+
+fn write_results(
+    output: &mut Output,
+    files: &[CheckedFile],
+    exit: Exit,
+    format: OutputFormat,
+    is_quiet: bool,
+) {
+    match format {
         OutputFormat::Human => {
-            if !global_args.quiet {
-                output.write_styled(&lines(&files));
+            if !is_quiet {
+                output.write_styled(&lines(files));
             }
-            output.write_styled(&summary_line(&files));
+            output.write_styled(&summary_line(files));
         }
-        OutputFormat::Json => output.write_text(&document(&files, exit.code())),
+        OutputFormat::Json => output.write_text(&document(files, exit.code())),
         OutputFormat::Ndjson => {
             files.iter().for_each(|file| output.write_text(&file.json_line()));
-            output.write_text(&json_summary_line(&files, exit.code()));
+            output.write_text(&json_summary_line(files, exit.code()));
         }
     }
-    output.finish_with_exit(exit)
+}
+
+fn check_program(check: &ProgramCheck<'_>) -> Result<String, CliError> {
+    let (report, runs) = check.check_protocol()?;
+    Ok(report + &check.check_interleaving(&runs)? + &check.check_features()?)
 }
 
 /// Checks that the available systems support the features that the scenario needs.

@@ -9,12 +9,16 @@ use whitewater_campaign::internal::ComponentKind;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Expect};
 use whitewater_scenario::scenario::Scenario;
+use whitewater_systems::program;
 
 /// The number of simulated steps that `test` runs with the default profile.
 const DEFAULT_STEP_BUDGET: u64 = 28_000_000;
 
 /// The default budget for an external program, where every step is a round trip to another process.
 const DEFAULT_EXTERNAL_STEP_BUDGET: u64 = 900_000;
+
+/// The default budget for a compiled program that interleaves its runs.
+const DEFAULT_COMPILED_STEP_BUDGET: u64 = 5_000_000;
 
 /// The number of runs of a component under the default budget. Other budgets scale it.
 fn default_runs(kind: ComponentKind) -> u64 {
@@ -74,8 +78,11 @@ impl TestBudget {
         }
         let TestProfile { step_budget: budget, component_runs, uses_random_seeds, skipped_scenarios } =
             find_profile(name).cloned().unwrap_or_default();
-        let built_in_steps =
-            if system == EXTERNAL_SYSTEM { DEFAULT_EXTERNAL_STEP_BUDGET } else { DEFAULT_STEP_BUDGET };
+        let built_in_steps = match system {
+            EXTERNAL_SYSTEM if program::has_fast_steps() => DEFAULT_COMPILED_STEP_BUDGET,
+            EXTERNAL_SYSTEM => DEFAULT_EXTERNAL_STEP_BUDGET,
+            _ => DEFAULT_STEP_BUDGET,
+        };
         let default_steps =
             find_profile("default").and_then(|profile| profile.step_budget).unwrap_or(built_in_steps);
         let steps =

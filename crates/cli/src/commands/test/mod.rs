@@ -122,7 +122,8 @@ fn load_cluster_scenarios(
 ) -> Result<(Vec<LoadedScenario>, SuiteSize), CliError> {
     let mut suite_entries: Vec<&SuiteScenario> =
         SUITE_SCENARIOS.iter().filter(|suite_entry| suite_entry.missing_feature(probe).is_none()).collect();
-    let total_budget_shares = suite_entries.iter().map(|suite_entry| suite_entry.budget_share).sum();
+    let total_budget_shares =
+        suite_entries.iter().map(|suite_entry| suite_entry.budget_share(probe.system_name)).sum();
     let supported_scenario_count = suite_entries.len();
     // With `--set`, load only the selected scenarios, because the override may be invalid for the
     // others.
@@ -263,7 +264,7 @@ fn assign_seeds(
                 (Seeds::Free(_), Some(suite_entry)) => {
                     match budget.runs_within_budget_share(
                         suite_entry.estimated_steps(budget.system),
-                        suite_entry.budget_share,
+                        suite_entry.budget_share(budget.system),
                         total_budget_shares,
                     ) {
                         0 if suite_entry.is_optional && may_drop_optional => return false,

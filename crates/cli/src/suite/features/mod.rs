@@ -1,0 +1,106 @@
+//! The scenarios of `whitewater check`: one short run for each feature of a program, with at most one kind of fault.
+//!
+//! They are too simple for most bugs of a Raft library, so a failure points to the adapter.
+
+use crate::suite::catalog::{FeatureRequirement, SuiteScenario};
+
+/// A scenario that exercises one feature.
+pub(crate) struct FeatureCheck {
+    pub(crate) scenario: SuiteScenario,
+    pub(crate) feature: &'static str,
+    /// What adapters most often get wrong about the feature.
+    pub(crate) likely_bug: &'static str,
+}
+
+macro_rules! feature_check {
+    ($name:literal, $requirement:expr, $feature:literal, $likely_bug:literal) => {
+        FeatureCheck {
+            scenario: SuiteScenario::with_text($name, include_str!(concat!($name, ".json")))
+                .requiring($requirement),
+            feature: $feature,
+            likely_bug: $likely_bug,
+        }
+    };
+}
+
+/// The other checks depend on this one.
+pub(crate) static BASIC_CHECK: FeatureCheck = feature_check!(
+    "check-basics",
+    FeatureRequirement::Nothing,
+    "elections and writes",
+    "a timer is not set again, `state` is not reported, or a write is not followed by `sync`"
+);
+
+pub(crate) static PRELOADED_DISK_CHECK: FeatureCheck = feature_check!(
+    "check-preloaded-disk",
+    FeatureRequirement::Nothing,
+    "a preloaded disk",
+    "the adapter ignores `term` and `log` at a node's first start; load them even without a marker of your own"
+);
+
+/// Its number of messages shows whether the leader has flow control.
+pub(crate) static LOAD_CHECK: FeatureCheck = feature_check!(
+    "check-load",
+    FeatureRequirement::Nothing,
+    "catching up under load",
+    "the leader sends AppendEntries for every reply or request; keep one in flight for each follower"
+);
+
+pub(crate) static FEATURE_CHECKS: [&FeatureCheck; 11] = [
+    &feature_check!(
+        "check-restart",
+        FeatureRequirement::Nothing,
+        "restarts",
+        "`start` does not load the term, the vote and the log, or state survives in a global variable"
+    ),
+    &PRELOADED_DISK_CHECK,
+    &feature_check!(
+        "check-snapshots",
+        FeatureRequirement::AllOptions(&["snapshot_every"]),
+        "snapshots",
+        "a snapshot is not restored at `start`, or its `last_index` is not the last entry applied before `capture`"
+    ),
+    &feature_check!(
+        "check-snapshot-request",
+        FeatureRequirement::Action("snapshot"),
+        "snapshots on request",
+        "`take_snapshot` does not write the snapshot as the library's own threshold does"
+    ),
+    &feature_check!(
+        "check-membership",
+        FeatureRequirement::AllOptions(&["members"]),
+        "membership changes",
+        "`members` is missing from an entry, a snapshot or `state`, or `unsupported_changes` is not declared"
+    ),
+    &feature_check!(
+        "check-transfer",
+        FeatureRequirement::Action("transfer"),
+        "leadership transfer",
+        "the target ignores TimeoutNow, or `transferred` reports another outcome than the real one"
+    ),
+    &feature_check!(
+        "check-read-index",
+        FeatureRequirement::AllOptions(&["read_index"]),
+        "ReadIndex",
+        "`answer` is missing, or comes before the read is confirmed and its index is applied"
+    ),
+    &feature_check!(
+        "check-lease-reads",
+        FeatureRequirement::AllOptions(&["lease_reads"]),
+        "lease reads",
+        "`answer` is missing, or the lease is not measured with `now`"
+    ),
+    &feature_check!(
+        "check-pre-vote",
+        FeatureRequirement::AllOptions(&["pre_vote"]),
+        "PreVote",
+        "pre-votes are described as `request_vote`; give them the kinds `PreVote` and `PreVoteReply`"
+    ),
+    &feature_check!(
+        "check-quorum",
+        FeatureRequirement::AllOptions(&["check_quorum"]),
+        "CheckQuorum",
+        "`leads_unheard` is shorter than the library's limit, which is often two election timeouts"
+    ),
+    &LOAD_CHECK,
+];
