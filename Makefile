@@ -114,7 +114,7 @@ bench: ## measure speed, CPU time per bug and scaling, and write the report
 bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go and cc
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/commands.py $(TARGET)/release/whitewater --report reports/shrinking.md
-bench-machines: ## measure the speed of state machine tests, and write the report; needs Python and Go 1.25 or 1.26
+bench-machines: ## measure the speed of state machine tests, and write the report; needs Python and Go 1.21 or later
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/machines.py $(TARGET)/release/whitewater >reports/state-machines.md
 bench-stores: ## measure log store tests on the example's log, and write the report

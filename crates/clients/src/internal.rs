@@ -41,6 +41,7 @@ pub const GO_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/goroutines/storage.go",
     "whitewater/simbuild/main.go",
     "whitewater/simbuild/patches.go",
+    "whitewater/simbuild/toolchain.go",
     "whitewater/simbuild/overlay/maps.go.txt",
     "whitewater/simbuild/overlay/os.go.txt",
     "whitewater/simbuild/overlay/runtime.go.txt",

@@ -41,7 +41,7 @@ const GO_TEMPLATE: ProjectTemplate = ProjectTemplate {
     files: &[go_files::STARTER, go_files::CLIENT],
     project_config: "program = \"./raft-sim\"\nbuild = \"go run whitewater/simbuild -o raft-sim .\"",
     gitignore_lines: &["/raft-sim"],
-    next_step_hint: "to run it with Go 1.25 or 1.26",
+    next_step_hint: "to run it with Go 1.21 or later",
 };
 
 const MIT_LAB_TEMPLATE: ProjectTemplate = ProjectTemplate {
@@ -53,14 +53,14 @@ const MIT_LAB_TEMPLATE: ProjectTemplate = ProjectTemplate {
               [profile.ci]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]\n\
               [profile.nightly]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]",
     gitignore_lines: &["/raft-sim"],
-    next_step_hint: "complete its raft1/whitewater.go, then run it with Go 1.25 or 1.26",
+    next_step_hint: "complete its raft1/whitewater.go, then run it with Go 1.21 or later",
 };
 
 const HASHICORP_TEMPLATE: ProjectTemplate = ProjectTemplate {
     files: &[go_files::HASHICORP, go_files::CLIENT],
     project_config: go_files::HASHICORP_PROJECT,
     gitignore_lines: &["/raft-sim"],
-    next_step_hint: "choose the library's version in go.mod, then run it with Go 1.25 or 1.26",
+    next_step_hint: "choose the library's version in go.mod, then run it with Go 1.21 or later",
 };
 
 const PYTHON_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
@@ -82,7 +82,7 @@ const GO_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
     ],
     project_config: clients::GO_MACHINE_PROJECT,
     gitignore_lines: &["/machine.test", "/.gopath"],
-    next_step_hint: "to run it with Go 1.25 or 1.26",
+    next_step_hint: "to run it with Go 1.21 or later",
 };
 
 const RUST_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {

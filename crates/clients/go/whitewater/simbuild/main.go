@@ -6,6 +6,8 @@
 //
 // It passes patched copies of some standard library files to `go build -overlay`. The Go installation is not
 // modified. Arguments after `--` go to `go build`.
+//
+// If it cannot patch the selected Go release, it has the go command download one that it can, as GOTOOLCHAIN allows.
 package main
 
 import (
@@ -13,7 +15,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -36,50 +37,21 @@ func main() {
 	}
 }
 
-// toolchain is part of the output of `go env`.
-type toolchain struct{ GOVERSION, GOROOT, GOMODCACHE, GOARCH string }
-
-func (t toolchain) release() (release, error) {
-	major, rest, _ := strings.Cut(t.GOVERSION, ".")
-	minor, _, _ := strings.Cut(rest, ".")
-	found, ok := releases[major+"."+minor]
-	switch {
-	case !ok:
-		return found, fmt.Errorf("%s in %s is not supported: testing goroutines needs the runtime of %s; "+
-			"install one from https://go.dev/dl and put it first on PATH", t.GOVERSION, t.GOROOT, supported)
-	case t.GOMODCACHE != "" && strings.HasPrefix(t.GOROOT, t.GOMODCACHE+string(filepath.Separator)):
-		return found, fmt.Errorf("%s is in the module cache, where Go forbids overlays; "+
-			"install %s from https://go.dev/dl and put it first on PATH", t.GOROOT, supported)
-	case t.GOARCH != "amd64" && t.GOARCH != "arm64":
-		return found, fmt.Errorf("GOARCH=%s is not supported; use amd64 or arm64", t.GOARCH)
-	}
-	return found, nil
-}
-
-func goCommand(arguments ...string) *exec.Cmd {
-	command := exec.Command("go", arguments...)
-	command.Env, command.Stderr = append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
-	if *cgo {
-		command.Env = append(command.Env, "CGO_ENABLED=1")
-	}
-	return command
-}
-
 func build() error {
-	var tools toolchain
-	text, err := goCommand("env", "-json", "GOVERSION", "GOROOT", "GOMODCACHE", "GOARCH").Output()
-	if err == nil {
-		err = json.Unmarshal(text, &tools)
-	}
-	if err != nil {
-		return fmt.Errorf("go env: %w", err)
-	}
 	folder, err := os.MkdirTemp("", "whitewater-overlay")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(folder)
-	overlay, err := writeOverlay(tools, folder)
+	tools, files, err := chooseToolchain(folder)
+	if err != nil {
+		return err
+	}
+	root, err := tools.overlayRoot(folder)
+	if err != nil {
+		return err
+	}
+	overlay, err := writeOverlay(filepath.Join(root, "src"), files, folder)
 	if err != nil {
 		return err
 	}
@@ -89,7 +61,12 @@ func build() error {
 	}
 	arguments = append(arguments, "-buildvcs=false", "-overlay", overlay, "-tags", "whitewater,"+*tags)
 	arguments = append(append(arguments, "-o", *output), flag.Args()...)
-	if err := goCommand(arguments...).Run(); err != nil {
+	command := tools.command(root, arguments...)
+	command.Env, command.Stderr = append(command.Environ(), "CGO_ENABLED=0"), os.Stderr
+	if *cgo {
+		command.Env = append(command.Env, "CGO_ENABLED=1")
+	}
+	if err := command.Run(); err != nil {
 		return fmt.Errorf("go %s: %w", arguments[0], err)
 	}
 	// For a package without tests, go test succeeds and writes nothing.
@@ -100,16 +77,7 @@ func build() error {
 }
 
 // writeOverlay returns the file for `go build -overlay`. Go's build cache depends on contents, not on folder.
-func writeOverlay(tools toolchain, folder string) (string, error) {
-	release, err := tools.release()
-	if err != nil {
-		return "", err
-	}
-	src := filepath.Join(tools.GOROOT, "src")
-	files, err := release.patchedFiles(src)
-	if err != nil {
-		return "", err
-	}
+func writeOverlay(src string, files map[string]string, folder string) (string, error) {
 	replace, err := includedFiles()
 	if err != nil {
 		return "", err

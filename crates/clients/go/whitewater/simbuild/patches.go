@@ -19,19 +19,41 @@ var (
 
 const mapsPackage = "internal/runtime/maps/"
 
-// release describes how a Go release differs from the latest supported one.
+// release describes what differs between Go releases.
 type release struct {
 	// mapsSuffix ends the names of some files in mapsPackage.
 	mapsSuffix string
-	// renames adapts the added files.
-	renames *strings.Replacer
+	// hashInit is the function that chooses the hash function and its keys.
+	hashInit patch
+	// hash64 is the start of a call that hashes an 8-byte key, and simHash64 replaces it.
+	hash64, simHash64 string
+	// renames adapts the added files, as pairs of old and new text.
+	renames []string
 }
 
-const supported = "Go 1.25 or 1.26"
+const supported = "Go 1.25 to 1.27"
 
-var releases = map[string]release{
-	"go1.25": {"_swiss.go", strings.NewReplacer(".get()", "", ".set(nil)", " = nil", ".MapType", ".SwissMapType")},
-	"go1.26": {".go", strings.NewReplacer()},
+const hasher, simHasher = "typ.Hasher(", "m.simHash(typ, "
+
+// fixHash sets fixed keys, and keeps the hash function that does not depend on the processor's features.
+const fixHash = "for i := range hashkey { hashkey[i] = 0x9e3779b97f4a7c15 * uintptr(2*i+1) }; if true { return }"
+
+// releases has an entry for each supported Go 1.N.
+var releases = map[int]release{
+	25: {
+		mapsSuffix: "_swiss",
+		hashInit:   patch{"runtime/alg.go", "func alginit(", "", fixHash},
+		hash64:     hasher, simHash64: simHasher,
+		renames: []string{".get()", "", ".set(nil)", " = nil", ".MapType", ".SwissMapType"},
+	},
+	26: {
+		hashInit: patch{"runtime/alg.go", "func alginit(", "", fixHash},
+		hash64:   hasher, simHash64: simHasher,
+	},
+	27: {
+		hashInit: patch{mapsPackage + "runtime_alg.go", "func AlgInit(", "", fixHash},
+		hash64:   "memHash64Fallback(", simHash64: "m.simHash64(typ, ",
+	},
 }
 
 // patch edits a file of the standard library without changing its line numbers.
@@ -81,12 +103,32 @@ var commonPatches = []patch{
 	{"sync/pool.go", "func (p *Pool) Get(", "",
 		"if runtime.InSim() { if p.New == nil { return nil }; return p.New() }"},
 
-	// Map order: fixed keys for a hash function that does not depend on the processor's features.
-	{"runtime/alg.go", "func alginit(", "",
-		"for i := range hashkey { hashkey[i] = 0x9e3779b97f4a7c15 * uintptr(2*i+1) }; if true { return }"},
-	{"runtime/rand.go", "func rand(", "", "if s := simOf(getg()); s != nil { return s.mapSeed }"},
-	{"runtime/rand.go", "func maps_rand(", "", "if !InSim() { return 1 }"},
-	{mapsPackage + "table.go", "func (t *table) split(", "", "simCheckSplit(t)"},
+	// Finalizers and cleanups.
+	{"runtime/mfinal.go", "func SetFinalizer(", "", "if simDropsFinalizer(finalizer) { return }"},
+	{"runtime/mcleanup.go", "func AddCleanup[", "", "if simDropsFinalizer(cleanup) { return Cleanup{} }"},
+}
+
+// mapPatches make the order of a map depend only on the seed.
+func (r release) mapPatches() []patch {
+	const maps, table = mapsPackage + "map.go", mapsPackage + "table.go"
+	generic, fast64 := mapsPackage+"runtime"+r.mapsSuffix+".go", mapsPackage+"runtime_fast64"+r.mapsSuffix+".go"
+	return []patch{
+		r.hashInit,
+		{"runtime/rand.go", "func rand(", "", "if s := simOf(getg()); s != nil { return s.mapSeed }"},
+		{"runtime/rand.go", "func maps_rand(", "", "if !InSim() { return 1 }"},
+
+		// Keys that contain addresses.
+		{maps, "", hasher, simHasher},
+		{table, "", hasher, simHasher},
+		{generic, "", hasher, simHasher},
+		{fast64, "", r.hash64, r.simHash64},
+		{maps, "func (m *Map) PutSlot(", "", "m.simBeforeAssign(typ, key)"},
+		{generic, "func runtime_mapassign(", "", "m.simBeforeAssign(typ, key)"},
+		{fast64, "func runtime_mapassign_fast64ptr(", "", "m.simBeforeAssignPointer(typ, key)"},
+		{table, "type table struct", "", "sim *simIndex"},
+		{maps, "func (m *Map) replaceTable(", "", "if nt.index == 0 { nt.sim = m.directoryAt(0).sim }"},
+		{table, "func (t *table) split(", "", "simCheckSplit(t)"},
+	}
 }
 
 // filePatches report each file change before it happens. They give a state machine its crash points.
@@ -119,13 +161,11 @@ func filePatches() []patch {
 
 // patchedFiles returns the contents of the changed and added files, by their path below the folder src.
 func (r release) patchedFiles(src string) (map[string]string, error) {
-	patches := append(filePatches(), commonPatches...)
-	for _, file := range []string{"map.go", "table.go", "runtime" + r.mapsSuffix, "runtime_fast64" + r.mapsSuffix} {
-		patches = append(patches, patch{mapsPackage + file, "", "typ.Hasher(", "simHash(typ, "})
-	}
+	patches := append(append(filePatches(), commonPatches...), r.mapPatches()...)
+	renames := strings.NewReplacer(r.renames...)
 	files := map[string]string{
-		"runtime/sim.go":       r.renames.Replace(runtimeSource),
-		mapsPackage + "sim.go": r.renames.Replace(mapsSource),
+		"runtime/sim.go":       renames.Replace(runtimeSource),
+		mapsPackage + "sim.go": renames.Replace(mapsSource),
 		"os/sim.go":            osSource,
 	}
 	for _, p := range patches {
@@ -139,8 +179,7 @@ func (r release) patchedFiles(src string) (map[string]string, error) {
 		}
 		text, ok := p.apply(files[p.file])
 		if !ok {
-			return nil, fmt.Errorf("%s: cannot find %q; use an unmodified release of %s, or update Whitewater",
-				path, strings.TrimSpace(p.declaration+" "+p.old), supported)
+			return nil, fmt.Errorf("cannot patch %s: it lacks %q", path, strings.TrimSpace(p.declaration+" "+p.old))
 		}
 		files[p.file] = text
 	}
