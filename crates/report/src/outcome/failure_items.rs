@@ -8,7 +8,7 @@ use crate::outcome::status::Status;
 use crate::sections::exemptions::{failure_group_hint, waiver_hint};
 use crate::sections::failure::describe_divergence;
 use crate::sections::headline::{
-    UNMET_EXPECTATION_HEADING, failure_group_details, heading_for_details, short_property_heading,
+    failure_group_details, heading_for_details, short_property_heading, unmet_heading,
 };
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
@@ -159,7 +159,7 @@ impl FailureItemBuilder<'_> {
         FailureItem {
             status: Status::of_failure(group.property),
             title: if group.is_unmet_expectation() {
-                UNMET_EXPECTATION_HEADING.to_owned()
+                unmet_heading(&group.facts)
             } else {
                 heading_for_details(group.property, &group.facts)
                     .unwrap_or_else(|| short_property_heading(group.property))
@@ -226,7 +226,7 @@ impl FailureItemBuilder<'_> {
 
     fn unmet_expectation_item(&self, verdict: &Verdict) -> FailureItem {
         FailureItem {
-            title: UNMET_EXPECTATION_HEADING.to_owned(),
+            title: unmet_heading(verdict.unmet().map(ExpectationResult::sentence)),
             details: verdict.unmet().map(ExpectationResult::sentence).collect(),
             ..self.base_item(
                 Status::Unmet,

@@ -3,8 +3,8 @@
 use crate::encoding::big_numbers::{DecimalString, Digest};
 use crate::encoding::tagged::{TaggedDocument, TaggedLine, json_document, json_line};
 use crate::sections::headline::{
-    UNMET_EXPECTATION_HEADING, fail_line, property_heading, replay_line, system_line,
-    unmet_expectation_lines, violation_detail_lines, violation_heading,
+    fail_line, property_heading, replay_line, system_line, unmet_expectation_lines, unmet_heading,
+    violation_detail_lines, violation_heading,
 };
 use crate::sections::shrunk::{required_faults_text, scenario_seed_caption};
 use crate::subject::Subject;
@@ -15,7 +15,7 @@ use whitewater_campaign::why::{Explanation, Line};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId};
-use whitewater_sim::verdict::Verdict;
+use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
 #[doc(hidden)]
 pub use crate::compat::explanation::*;
@@ -180,10 +180,10 @@ fn run_passed(verdict: &Verdict) -> bool {
 
 /// Formats a failure heading followed by one line for each unmet expectation.
 fn unmet_expectations_section(verdict: &Verdict) -> StyledText {
-    let title = verdict
-        .stalled
-        .as_ref()
-        .map_or(UNMET_EXPECTATION_HEADING.to_owned(), |stall| property_heading(stall.property));
+    let title = verdict.stalled.as_ref().map_or_else(
+        || unmet_heading(verdict.unmet().map(ExpectationResult::sentence)),
+        |stall| property_heading(stall.property),
+    );
     let mut output = fail_line(&title, "");
     output.append(unmet_expectation_lines(verdict));
     output

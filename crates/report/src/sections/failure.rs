@@ -4,7 +4,8 @@ use crate::sections::exemptions::{SLOW_RECOVERY_HINT, hint_line, waiver_hint};
 use crate::sections::explanation;
 use crate::sections::headline::{
     Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, join_by_severity, property_heading,
-    replay_line, short_property_heading, unmet_expectation_lines, violation_detail_lines, violation_heading,
+    replay_line, short_property_heading, unmet_expectation_lines, unmet_heading, violation_detail_lines,
+    violation_heading,
 };
 use crate::sections::shrunk::scenario_seed_caption;
 use crate::subject::Subject;
@@ -18,7 +19,7 @@ use whitewater_campaign::why::Explanation;
 use whitewater_check::finding::InvariantViolation;
 use whitewater_check::property::Property;
 use whitewater_sim::trace::NodeLog;
-use whitewater_sim::verdict::Verdict;
+use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
 #[doc(hidden)]
 pub use crate::compat::failure::*;
@@ -183,7 +184,7 @@ impl ScenarioFailures<'_> {
         let explanation = self.summary.stories.get(&verdict.seed).unwrap_or(&empty_explanation);
         let (severity, title) = match &verdict.stalled {
             Some(stall) => (Severity::Liveness, property_heading(stall.property)),
-            None => (Severity::Expectation, UNMET_EXPECTATION_HEADING.to_owned()),
+            None => (Severity::Expectation, unmet_heading(verdict.unmet().map(ExpectationResult::sentence))),
         };
         let stalled_runs = self.summary.totals.stalled.min(self.summary.unmet);
         let runs = if verdict.stalled.is_some() { stalled_runs } else { self.summary.unmet };

@@ -9,6 +9,7 @@ use crate::sections::failure::{ScenarioFailures, TraceMode};
 use crate::sections::headline::{
     Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, failure_group_details, heading_for_details,
     join_by_severity, property_heading, replay_line, short_property_heading, should_print_detail,
+    unmet_heading,
 };
 use crate::sections::scenario::{Verbosity, scenario_result};
 use crate::sections::scenario_line::Columns;
@@ -283,7 +284,7 @@ impl RepresentativeGroup<'_> {
         let title = if is_violation {
             heading_for_details(*property, &self.group.facts).unwrap_or_else(|| property_heading(*property))
         } else {
-            UNMET_EXPECTATION_HEADING.to_owned()
+            unmet_heading(&self.group.facts)
         };
         let mut output = fail_line(&title, &self.heading_suffix());
         let details = failure_group_details(self.group)

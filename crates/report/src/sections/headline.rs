@@ -10,11 +10,17 @@ use whitewater_check::finding::Finding;
 use whitewater_check::finding::specific_heading;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, MESSAGE_STORM};
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
 /// The failure heading for a run that did not meet one of the scenario's `expect` assertions.
 pub(crate) const UNMET_EXPECTATION_HEADING: &str = "expectation not met";
+
+/// The heading of a run that has failed without a violation or a stall, given the sentences that describe it.
+pub(crate) fn unmet_heading(sentences: impl IntoIterator<Item: AsRef<str>>) -> String {
+    let is_storm = sentences.into_iter().any(|sentence| sentence.as_ref().contains(MESSAGE_STORM));
+    if is_storm { MESSAGE_STORM } else { UNMET_EXPECTATION_HEADING }.to_owned()
+}
 
 /// The severity of a failure, in ascending order. The order is consistent with the exit codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -63,8 +63,6 @@ pub(crate) struct ResponseInFlight {
 pub(crate) struct RunCounters {
     /// Events taken from the queue.
     pub event_count: u64,
-    /// Messages that have reached a node. The count wraps around.
-    pub delivered_message_count: u32,
     /// Scenario actions executed.
     pub action_count: u32,
     /// Actions that injected a fault.

@@ -194,8 +194,6 @@ impl<S: System> World<S> {
         if environment.connections.are_enabled() && !environment.accept_or_postpone(message_slot) {
             return;
         }
-        environment.counters.delivered_message_count =
-            environment.counters.delivered_message_count.wrapping_add(1);
         if environment.lost_state.outdated_nodes & to.bit() != 0
             && environment.drop_unless_from_witness(message_slot)
         {
@@ -387,6 +385,7 @@ impl<S: System> World<S> {
         let event = match input {
             InboxEvent::Message(message_slot) => {
                 let from = environment.record_message_received(at, message_slot);
+                self.storm_detector.message_step_count += 1;
                 self.delivery_times.record_if_enabled(
                     from,
                     at.node,

@@ -25,7 +25,8 @@ const WINDOWS_PER_STORM: u32 = 4;
 #[derive(Debug)]
 pub(crate) struct StormDetector {
     pub(crate) next_check_step: u32,
-    delivered_before_window: u32,
+    /// The steps of the current window that have handled a message.
+    pub(crate) message_step_count: u32,
     in_flight_before_storm: usize,
     stormy_window_count: u32,
 }
@@ -33,21 +34,14 @@ pub(crate) struct StormDetector {
 impl StormDetector {
     pub(crate) fn new(plan: &Plan) -> Self {
         let next_check_step = if plan.system.name == EXTERNAL_SYSTEM { STEPS_PER_WINDOW } else { u32::MAX };
-        Self {
-            next_check_step,
-            delivered_before_window: 0,
-            in_flight_before_storm: 0,
-            stormy_window_count: 0,
-        }
+        Self { next_check_step, message_step_count: 0, in_flight_before_storm: 0, stormy_window_count: 0 }
     }
 
     /// Ends the current window. Returns true if the run is in a storm.
     #[cold]
     pub(crate) fn check(&mut self, environment: &Environment) -> bool {
-        let (delivered, in_flight) =
-            (environment.counters.delivered_message_count, environment.messages.used_slot_count());
-        let other_events =
-            STEPS_PER_WINDOW.saturating_sub(delivered.wrapping_sub(self.delivered_before_window));
+        let in_flight = environment.messages.used_slot_count();
+        let other_events = STEPS_PER_WINDOW.saturating_sub(std::mem::take(&mut self.message_step_count));
         // When a clog ends, many messages arrive too, but then fewer and fewer are in flight.
         let is_stormy = other_events < STEPS_PER_WINDOW / MAX_MESSAGES_PER_OTHER_EVENT
             && in_flight > MAX_CALM_MESSAGES_PER_NODE * environment.processes.len()
@@ -57,7 +51,6 @@ impl StormDetector {
         } else {
             (self.stormy_window_count, self.in_flight_before_storm) = (0, in_flight);
         }
-        self.delivered_before_window = delivered;
         self.next_check_step = environment.step_count.saturating_add(STEPS_PER_WINDOW);
         self.has_found_storm()
     }

@@ -7,6 +7,7 @@
 
 mod admin;
 mod catalog;
+mod change_limits;
 mod clients;
 mod election;
 mod log;
@@ -26,7 +27,8 @@ use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::Outcome;
 
-const CAMPAIGN_NAMES: [&str; 5] = ["combined", "small", "snapshots", "membership", "production"];
+const CAMPAIGN_NAMES: [&str; 7] =
+    ["combined", "small", "snapshots", "membership", "production", "replays", "fading-leader"];
 const PERMANENT_FAULT_SCENARIOS: [&str; 2] = ["campaign/lost-node.json", "campaign/lost-links.json"];
 
 /// Sets of Raft variants that are enabled together, modelled on etcd, hashicorp/raft and openraft.
