@@ -44,11 +44,11 @@ class SharesNodes(Raft):
 
 
 class AnswersEveryReply(Raft):
-    """Has no flow control: each heartbeat starts an exchange that never ends."""
+    """Has no flow control: each reply causes two more messages."""
 
     def append_entries_reply(self, sender: int, term: int, granted: bool, acknowledged: int = 0, try_from: int = 0) -> None:
         super().append_entries_reply(sender, term, granted, acknowledged, try_from)
-        if self.role == "leader":
+        for _ in range(2 if self.role == "leader" else 0):
             self.send_entries(sender)
 
 

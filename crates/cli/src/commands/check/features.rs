@@ -14,6 +14,9 @@ use whitewater_sim::verdict::{Outcome, Verdict};
 /// The second seed varies the leader and the options.
 const SEED_COUNT: u64 = 2;
 
+/// Several times as many as a scenario needs with a library that ticks every millisecond.
+const MAX_EVENTS: u64 = 100_000;
+
 /// With three nodes, a write needs four messages, and four more to spread the commit index at once.
 const MAX_MESSAGES_PER_WRITE: u64 = 25;
 
@@ -68,7 +71,7 @@ impl ProgramCheck<'_> {
         let name = check.scenario.qualified_name();
         let (loaded, mut runner, mut verdicts) = (self.load(&name)?, (self.system.runner)(), Vec::new());
         runner.exempt(loaded.scenario.exemptions());
-        let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
+        let settings = Settings { keep: TraceRetention::All, max_events: MAX_EVENTS, ..Settings::default() };
         for seed in (1..=SEED_COUNT).filter(|_| loaded.skip_reason.is_none()) {
             let Ok(verdict) = runner.run(self.plan(&loaded.scenario, seed)?, &settings) else { continue };
             if verdict.outcome() != Outcome::Held {

@@ -18,8 +18,12 @@ const MAX_MESSAGES_PER_OTHER_EVENT: u32 = 100;
 /// A leader that answers each reply at once also has few other events, but only one message on each link.
 const MAX_CALM_MESSAGES_PER_NODE: usize = 40;
 
-/// Catching up can look like a storm for a while.
-const WINDOWS_PER_STORM: u32 = 4;
+/// A correct leader that works off a backlog can look like a storm for tens of thousands of steps.
+const WINDOWS_PER_STORM: u32 = 30;
+
+/// With more messages in flight, or more entries in logs and messages, one stormy window is enough.
+const MAX_MESSAGES_IN_STORMY_WINDOW: usize = 50_000;
+const MAX_ENTRIES_IN_STORMY_WINDOW: u64 = 2_000_000;
 
 /// Ends an external program's storm long before the general resource limits would, because its steps are slow.
 #[derive(Debug)]
@@ -29,12 +33,19 @@ pub(crate) struct StormDetector {
     pub(crate) message_step_count: u32,
     in_flight_before_storm: usize,
     stormy_window_count: u32,
+    has_found_storm: bool,
 }
 
 impl StormDetector {
     pub(crate) fn new(plan: &Plan) -> Self {
         let next_check_step = if plan.system.name == EXTERNAL_SYSTEM { STEPS_PER_WINDOW } else { u32::MAX };
-        Self { next_check_step, message_step_count: 0, in_flight_before_storm: 0, stormy_window_count: 0 }
+        Self {
+            next_check_step,
+            message_step_count: 0,
+            in_flight_before_storm: 0,
+            stormy_window_count: 0,
+            has_found_storm: false,
+        }
     }
 
     /// Ends the current window. Returns true if the run is in a storm.
@@ -52,18 +63,17 @@ impl StormDetector {
             (self.stormy_window_count, self.in_flight_before_storm) = (0, in_flight);
         }
         self.next_check_step = environment.step_count.saturating_add(STEPS_PER_WINDOW);
-        self.has_found_storm()
-    }
-
-    fn has_found_storm(&self) -> bool {
-        self.stormy_window_count >= WINDOWS_PER_STORM
+        let is_large = in_flight > MAX_MESSAGES_IN_STORMY_WINDOW
+            || environment.stored_entry_count > MAX_ENTRIES_IN_STORMY_WINDOW;
+        self.has_found_storm = self.stormy_window_count >= WINDOWS_PER_STORM || is_stormy && is_large;
+        self.has_found_storm
     }
 
     pub(crate) fn diagnosis(&self, environment: &Environment) -> Option<String> {
-        self.has_found_storm().then(|| {
+        self.has_found_storm.then(|| {
             let description = format!(
                 "over {MAX_MESSAGES_PER_OTHER_EVENT} messages per timer or request for {} steps, and {} in flight",
-                WINDOWS_PER_STORM * STEPS_PER_WINDOW,
+                self.stormy_window_count * STEPS_PER_WINDOW,
                 environment.messages.used_slot_count()
             );
             describe_message_storm(environment, &description) + "; check the leader's flow control"
