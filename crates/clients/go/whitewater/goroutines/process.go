@@ -31,6 +31,8 @@ type Process struct {
 	spareTimers []*time.Timer
 	// The clock starts at offset and runs at rate/normalRate. wakeAt is the time on it for which wakeTimer is set.
 	offset, rate, wakeAt time.Duration
+	// nextTimer is the time of the earliest timer, or 0. MinWakeInterval keeps wakeAt from preceding nextWake.
+	nextTimer, nextWake time.Duration
 	storage
 }
 
@@ -53,6 +55,9 @@ func (c *cluster) restart(start ww.Start, do *ww.Effects) *Process {
 	}
 	p.recoverStorage()
 	p.scheduler = newScheduler(start.Luck^p.restarts<<40, p.recordPanic)
+	if c.config.LargeStacks {
+		p.scheduler.SetStackSize(16 << 10)
+	}
 	c.processes[start.Node] = p
 	return p
 }
@@ -86,6 +91,7 @@ func (p *Process) handle(f func()) {
 
 // step starts f unless it is nil, runs all goroutines until they block, and reads the resulting state.
 func (p *Process) step(f func()) {
+	p.catchUp()
 	now := p.now()
 	for _, receive := range p.deferred {
 		p.runUntilBlocked(now, receive)
@@ -96,16 +102,15 @@ func (p *Process) step(f func()) {
 		now, p.wakeAt = p.now(), 0
 		p.runUntilBlocked(now, nil)
 	}
-	if p.wroteTerm {
-		// A node may adopt a term only after persisting it. The protocol then needs the unchanged state, which
-		// the client omits unless it has a log to report.
-		p.Do.ShowLog(p.lastIncluded(p.written)+uint64(len(p.written.Log))+1, nil)
-		p.wroteTerm = false
-	}
 	returned := false
-	wakeAt := p.runUntilBlocked(now, func() { p.state, returned = p.readState(), true })
+	p.nextTimer = p.runUntilBlocked(now, func() { p.state, returned = p.readState(), true })
 	if !returned {
 		panic("Server.State blocked; read the fields without locking, because no other goroutine is running")
+	}
+	p.wroteTerm = false
+	wakeAt := p.nextTimer
+	if wakeAt != 0 && wakeAt < p.nextWake {
+		wakeAt = p.nextWake
 	}
 	if wakeAt != 0 && wakeAt != p.wakeAt {
 		delay := wakeAt - now
@@ -115,6 +120,14 @@ func (p *Process) step(f func()) {
 		p.Do.SetTimer(wakeTimer, p.toScenario(delay))
 	}
 	p.wakeAt = wakeAt
+}
+
+// catchUp fires the timers that MinWakeInterval has postponed, each at its own time, so that a Raft that counts
+// its sleeps keeps its pace. Timers that are late because of a pause or a clock jump fire together, as usual.
+func (p *Process) catchUp() {
+	for p.nextTimer != 0 && p.nextTimer < p.wakeAt && p.nextTimer < p.now() {
+		p.nextTimer = p.runUntilBlocked(p.nextTimer, nil)
+	}
 }
 
 func (p *Process) runUntilBlocked(now time.Duration, f func()) (nextTimer time.Duration) {

@@ -104,7 +104,7 @@ func TestPreVoteWaitsForOverdueTimers(t *testing.T) {
 		c := &cluster{}
 		started(c).Go(ww.Message{Kind: test.kind}, "a")
 		n := node{started(c)}
-		n.scheduler, n.offset, n.wakeAt = inline{}, 2, test.wakeAt
+		n.scheduler, n.offset, n.nextTimer = inline{}, 2, test.wakeAt
 		n.Message(1, []byte("0"), nil)
 		if waits := len(n.server.(*echo).served) == 0; waits != test.waits {
 			t.Errorf("%+v: waits = %v", test, waits)
@@ -112,5 +112,41 @@ func TestPreVoteWaitsForOverdueTimers(t *testing.T) {
 		n.Timer(wakeTimer, nil)
 		n.Timer(wakeTimer, nil)
 		deliver(t, n.Process, "[a]")
+	}
+}
+
+// poller is a scheduler with one goroutine that sleeps for 10 ns at a time.
+type poller struct {
+	inline
+	next  int64
+	woken []int64
+}
+
+func (p *poller) Step(now int64, f func()) int64 {
+	if now >= p.next {
+		p.next, p.woken = now+10, append(p.woken, now)
+	}
+	p.inline.Step(now, f)
+	return p.next
+}
+
+func TestPostponedTimersFireAtTheirOwnTimes(t *testing.T) {
+	for _, test := range []struct {
+		interval, now, wakeAt time.Duration
+		woken                 string
+	}{
+		{0, 10, 10, "[0 10]"},
+		{35, 35, 35, "[0 10 20 30]"},
+		{35, 1000, 35, "[0 10 20 30 1000]"}, // After a pause, the missed sleeps are not made up.
+	} {
+		n, sleeper := node{started(&cluster{config: Config{MinWakeInterval: test.interval}})}, &poller{}
+		n.scheduler, n.rate = sleeper, normalRate
+		if n.Timer(wakeTimer, nil); n.wakeAt != test.wakeAt {
+			t.Errorf("%+v: wakes at %d", test, n.wakeAt)
+		}
+		n.offset = test.now
+		if n.Timer(wakeTimer, nil); fmt.Sprint(sleeper.woken) != test.woken {
+			t.Errorf("%+v: woken at %v", test, sleeper.woken)
+		}
 	}
 }

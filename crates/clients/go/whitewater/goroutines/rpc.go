@@ -130,6 +130,9 @@ func (p *Process) receive(from int, in *packet) {
 		call.stream.receive(p, in)
 	default:
 		p.serve(from, in)
+		if p.cluster.config.DropDuplicates {
+			in.value = nil // The packet stays until the run ends, and its entries can be many.
+		}
 	}
 }
 

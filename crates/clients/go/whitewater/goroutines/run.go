@@ -54,11 +54,19 @@ type Config struct {
 	// MaxElectionTimeout is for a Raft whose timeouts are constants. If it is set, clocks run at a rate that
 	// makes it equal to the scenario's max election timeout.
 	MaxElectionTimeout time.Duration
+	// MinWakeInterval is for a Raft that polls, whose sleeps would otherwise cost a step each. Timers cause at
+	// most one step in this time on the process's clock. They still fire at their own times on that clock, but
+	// what they send or write is late by up to this much.
+	MinWakeInterval time.Duration
+	// LargeStacks starts goroutines with 16 KiB of stack. That is faster if most of them make deep calls, as
+	// into encoding/gob.
+	LargeStacks bool
 }
 
 // scheduler is the type Sim that simbuild adds to package runtime.
 type scheduler interface {
 	Step(now int64, f func()) (nextTimer int64)
+	SetStackSize(size uint32)
 	Kill()
 }
 
@@ -142,7 +150,8 @@ func (n node) Timer(timer ww.Timer, _ *ww.Effects) {
 		n.handle(func() { n.server.(Elector).ForceTimeout() })
 		return
 	}
-	n.wakeAt = 0
+	n.catchUp()
+	n.wakeAt, n.nextWake = 0, n.now()+n.cluster.config.MinWakeInterval
 	n.step(nil)
 }
 
@@ -151,7 +160,7 @@ func (n node) Message(from int, body []byte, _ *ww.Effects) {
 	receive := func() { n.receive(from, in) }
 	// A step that receives a PreVote must change nothing, but any step fires the timers that are overdue, as
 	// after a pause. So the request waits for the next step, which is at the latest that of wakeTimer.
-	if in.isPreVote && n.wakeAt != 0 && n.wakeAt <= n.now() {
+	if in.isPreVote && n.nextTimer != 0 && n.nextTimer <= n.now() {
 		n.deferred = append(n.deferred, receive)
 		return
 	}

@@ -84,6 +84,11 @@ func (p *Process) Write(disk Disk, values ...Value) {
 	p.Do.Write(record)
 	disk.Log = append(p.written.Log[:0], disk.Log...)
 	p.written = disk
+	if p.wroteTerm {
+		// A node may adopt a term only after persisting it. The protocol then needs the unchanged state, which
+		// the client omits unless it has a log to report.
+		p.Do.ShowLog(p.lastIncluded(disk)+uint64(len(disk.Log))+1, nil)
+	}
 }
 
 // Sync blocks the calling goroutine until all earlier writes are durable. A disk error halts the node.
