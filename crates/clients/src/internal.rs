@@ -58,11 +58,16 @@ pub const GO_STARTER: &[(&str, &str)] = embed! { "go/starter/":
 /// The files that connect a solution of the MIT 6.5840 Raft lab to the simulator.
 pub const GO_LAB: &[(&str, &str)] = embed! { "go/lab/":
     "go.mod" + ".txt",
+    "copy.go",
     "main.go",
+    "messages.go",
+    "names.go",
     "network.go",
+    "service.go",
     "storage.go",
     "labrpc/labrpc.go",
     "raft1/whitewater.go",
+    "tester1/annotation.go",
     "tester1/persister.go",
 };
 

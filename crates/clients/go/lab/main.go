@@ -1,10 +1,8 @@
-// The adapter for the Raft lab of MIT 6.5840. This file is the service above the Raft.
+// The adapter for the Raft lab of MIT 6.5840. This file starts a node and reports its state.
 // See mit-6.5840.md in the manual.
 package main
 
 import (
-	"fmt"
-
 	raft "6.5840/raft1"
 	"6.5840/raftapi"
 	ww "whitewater"
@@ -14,15 +12,21 @@ import (
 func main() {
 	config := goroutines.Config{
 		Program:            ww.Program{Name: "lab-raft", Version: "0.1", Options: []string{"snapshot_every"}},
-		Client:             ww.Config{NewRun: func() { saves = nil }},
+		Client:             ww.Config{NewRun: newRun},
 		DropDuplicates:     true,
 		MaxElectionTimeout: raft.WhitewaterMaxElectionTimeout,
+		MinWakeInterval:    raft.WhitewaterMaxElectionTimeout / 15,
+		LargeStacks:        true,
 	}
 	if _, ok := any(&raft.Raft{}).(goroutines.Elector); ok {
 		goroutines.Run(config, func(p *goroutines.Process) elector { return elector{boot(p)} })
 	} else {
 		goroutines.Run(config, boot)
 	}
+}
+
+func newRun() {
+	saves, noOps, snapshotTerms = nil, map[uint64]bool{}, map[uint64]uint64{}
 }
 
 // elector is the server for a Raft that has the optional method ForceTimeout.
@@ -32,89 +36,54 @@ func (e elector) ForceTimeout() { any(e.raft).(goroutines.Elector).ForceTimeout(
 
 type server struct {
 	*goroutines.Process
-	raft    *raft.Raft
-	applied uint64
-	// pending has the commands whose clients are waiting for this node.
-	pending map[string]bool
-	// unsavedLog is true if the log in memory differed from the saved one after the previous step.
-	unsavedLog bool
+	raft *raft.Raft
+	// commitIndex is the highest that this process has had at an inspection.
+	commitIndex uint64
+	service
+	storage
 }
 
 func boot(p *goroutines.Process) *server {
-	s := &server{Process: p, applied: p.Disk().Snapshot.LastIndex, pending: map[string]bool{}}
+	s := &server{Process: p}
+	persister := s.openPersister()
+	s.startService(persister.ReadSnapshot())
 	messages := make(chan raftapi.ApplyMsg)
-	s.raft = any(raft.Make(s.peers(), p.Start.Node-1, s.openPersister(), messages)).(*raft.Raft)
+	s.raft = any(raft.Make(s.peers(), p.Start.Node-1, persister, messages)).(*raft.Raft)
 	s.checkRecovery()
 	go func() {
 		for message := range messages {
-			if message.SnapshotValid {
-				s.restore(decodeSnapshot(message.Snapshot, message.SnapshotIndex, message.SnapshotTerm))
-			} else if message.CommandValid {
-				s.apply(message.CommandIndex, message.Command)
-			}
+			s.receive(message)
 		}
 	}()
 	return s
 }
 
-func (s *server) Request(command string, _ bool) {
-	s.pending[command] = true
-	if _, _, isLeader := s.raft.Start(command); !isLeader {
-		delete(s.pending, command)
-		s.Do.Refuse(command, 0)
+// inspect returns the Raft's state, whose log is valid until the next call on any node.
+func (s *server) inspect() raft.Inspection {
+	v := s.raft.Inspect()
+	// No election has term 0, so any initial votedFor means none.
+	if v.Term == 0 || v.VotedFor < 0 || v.VotedFor >= s.Start.Voters {
+		v.VotedFor = -1
 	}
+	if v.SnapshotIndex <= 0 {
+		v.SnapshotIndex, v.SnapshotTerm = 0, 0
+	}
+	// In figure 2, commitIndex restarts at 0 despite a snapshot, and a late AppendEntries can lower it.
+	v.CommitIndex = max(v.CommitIndex, v.SnapshotIndex, int(s.commitIndex))
+	s.commitIndex = uint64(v.CommitIndex)
+	return v
 }
 
 func (s *server) State() ww.State {
-	v := s.raft.Inspect()
+	s.flush()
+	v := s.inspect()
 	s.showUnsavedLog(v)
-	// A snapshot is committed, even if commitIndex restarts at 0 as in figure 2.
-	commitIndex := uint64(max(v.CommitIndex, v.SnapshotIndex))
-	state := ww.State{Term: uint64(v.Term), CommitIndex: commitIndex, LastApplied: s.applied}
+	s.applyNoOps(v)
+	state := ww.State{Term: uint64(v.Term), CommitIndex: s.commitIndex, LastApplied: s.applied}
 	if v.Leader {
 		state.Role = ww.Leader
 	} else if v.Candidate {
 		state.Role = ww.Candidate
 	}
 	return state
-}
-
-func (s *server) apply(index int, value any) {
-	command, _ := value.(string)
-	s.applied = uint64(index)
-	s.Do.Apply(s.applied, []ww.Entry{{Command: command}})
-	if s.pending[command] {
-		delete(s.pending, command)
-		s.Do.Reply(command, s.applied)
-	}
-	if every := s.Option("snapshot_every", 0); every > 0 && s.applied%every == 0 {
-		s.raft.Snapshot(index, fmt.Appendf(nil, snapshotFormat, index, s.Do.Capture()))
-	}
-}
-
-func (s *server) restore(snapshot ww.Snapshot) {
-	// Some solutions deliver the snapshot that the service has already loaded at its start.
-	if snapshot.LastIndex != s.applied {
-		s.Do.Restore(snapshot)
-		s.applied = snapshot.LastIndex
-	}
-}
-
-// snapshotFormat encodes the last applied index and the handle from Do.Capture.
-const snapshotFormat = "%d %q"
-
-func decodeSnapshot(data []byte, index, term int) (snapshot ww.Snapshot) {
-	if index == 0 && len(data) == 0 {
-		return snapshot
-	}
-	if _, err := fmt.Sscanf(string(data), snapshotFormat, &snapshot.LastIndex, &snapshot.State); err != nil {
-		panic(fmt.Sprintf("the snapshot at index %d has lost its data; "+
-			"pass it to every Save, and read it back in Make", index))
-	}
-	if snapshot.LastIndex != uint64(index) {
-		panic(fmt.Sprintf("the snapshot at index %d has the data of index %d; update both together",
-			index, snapshot.LastIndex))
-	}
-	snapshot.LastTerm = uint64(term)
-	return snapshot
 }

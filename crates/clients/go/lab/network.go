@@ -1,8 +1,8 @@
+// labrpc's connection to the simulated network.
+
 package main
 
 import (
-	"bytes"
-	"encoding/gob"
 	"fmt"
 	"reflect"
 	"strings"
@@ -12,59 +12,32 @@ import (
 	ww "whitewater"
 )
 
-// describeRequest tells the checks what a request means. It expects the names of figures 2 and 13.
-func describeRequest(method string, args any) ww.Message {
-	message := ww.Message{Term: number(args, "Term")}
-	switch method {
-	case "RequestVote":
-		message.Kind = ww.RequestVote
-	case "AppendEntries":
-		message.Kind, message.PrevLogIndex = ww.AppendEntries, number(args, "PrevLogIndex")
-		message.Entries, message.CommitIndex = field(args, "Entries").Len(), number(args, "LeaderCommit")
-	case "InstallSnapshot":
-		message.Kind, message.PrevLogIndex = ww.InstallSnapshot, number(args, "LastIncludedIndex")
-	default:
-		panic(fmt.Sprintf("unknown RPC %s; add it to describeRequest in network.go", method))
-	}
-	return message
-}
-
-// describeReply does the same for a reply that a node sends in the given term.
-func describeReply(request ww.Message, reply any, term uint64) ww.Message {
-	message := ww.Message{Term: term}
-	switch request.Kind {
-	case ww.RequestVote:
-		message.Kind, message.Granted = ww.RequestVoteReply, field(reply, "VoteGranted").Bool()
-	case ww.AppendEntries:
-		message.Kind, message.Granted = ww.AppendEntriesReply, field(reply, "Success").Bool()
-		message.Acknowledged = request.PrevLogIndex + uint64(request.Entries)
-	case ww.InstallSnapshot:
-		// In figure 13, any reply in the leader's term acknowledges the snapshot.
-		message.Kind, message.Granted = ww.AppendEntriesReply, term == request.Term
-		message.Acknowledged = request.PrevLogIndex
-	default:
-		message.Kind = request.Kind + "Response"
-	}
-	return message
-}
-
-func field(message any, name string) reflect.Value {
-	value := reflect.Indirect(reflect.ValueOf(message)).FieldByName(name)
-	if !value.IsValid() {
-		panic(fmt.Sprintf("%T has no field %s; put your name for it in network.go", message, name))
-	}
-	return value
-}
-
-func number(message any, name string) uint64 {
-	return field(message, name).Convert(reflect.TypeFor[uint64]()).Uint()
-}
-
 // rpcTimeout is long, so that replies from earlier terms can arrive.
 const rpcTimeout = 5 * raft.WhitewaterMaxElectionTimeout
 
+// method is an RPC handler of the Raft.
+type method struct {
+	handler reflect.Value
+	reply   reflect.Type
+	layout
+}
+
+var methods = map[string]*method{}
+
+func findMethod(name string) *method {
+	if methods[name] == nil {
+		found, ok := reflect.TypeFor[*raft.Raft]().MethodByName(strings.TrimPrefix(name, "Raft."))
+		if !ok || found.Type.NumIn() != 3 || found.Type.In(2).Kind() != reflect.Pointer {
+			panic(fmt.Sprintf("there is no method %s(args, *reply); check the name passed to Call", name))
+		}
+		args, reply := found.Type.In(1), found.Type.In(2).Elem()
+		methods[name] = &method{found.Func, reply, inferLayout(found.Name, args, reply)}
+	}
+	return methods[name]
+}
+
 type rpc struct {
-	method      string
+	*method
 	args        reflect.Value
 	description ww.Message
 }
@@ -73,14 +46,16 @@ func (s *server) peers() []*labrpc.ClientEnd {
 	peers := make([]*labrpc.ClientEnd, s.Start.Voters)
 	for i := range peers {
 		peers[i] = &labrpc.ClientEnd{Call: func(method string, args, reply any) bool {
-			return s.call(i+1, strings.TrimPrefix(method, "Raft."), args, reply)
+			return s.call(i+1, findMethod(method), args, reply)
 		}}
 	}
 	return peers
 }
 
-func (s *server) call(to int, method string, args, reply any) bool {
-	request := rpc{method, clone(args), describeRequest(method, args)}
+func (s *server) call(to int, method *method, args, reply any) bool {
+	s.flush()
+	request := &rpc{method: method, args: clone(args, method.handler.Type().In(1))}
+	request.description = s.describeRequest(&method.layout, request.args)
 	request.description.To = to
 	var result any
 	if to == s.Start.Node {
@@ -92,39 +67,10 @@ func (s *server) call(to int, method string, args, reply any) bool {
 	return true
 }
 
-func (s *server) Serve(_ int, value any) (any, ww.Message) {
-	request := value.(rpc)
-	handler := reflect.ValueOf(s.raft).MethodByName(request.method)
-	if !handler.IsValid() || handler.Type().NumIn() != 2 {
-		panic(fmt.Sprintf("Raft has no method %s(args, reply); check the name passed to Call", request.method))
-	}
-	reply := reflect.New(handler.Type().In(1).Elem())
-	handler.Call([]reflect.Value{request.args, reply})
-	result := clone(reply.Interface()).Interface()
-	return result, describeReply(request.description, result, uint64(s.raft.Inspect().Term))
-}
-
-// One gob stream serves all RPCs, because a new one would compile each type again.
-var (
-	wire             bytes.Buffer
-	encoder, decoder = gob.NewEncoder(&wire), gob.NewDecoder(&wire)
-)
-
-// transfer copies a value through gob, which drops private fields and does not overwrite with zero values.
-func transfer(from, to any) {
-	err := encoder.Encode(from)
-	if err == nil {
-		err = decoder.Decode(to)
-	}
-	if err != nil {
-		wire.Reset()
-		encoder, decoder = gob.NewEncoder(&wire), gob.NewDecoder(&wire)
-		panic(fmt.Sprintf("cannot send %T: %v", from, err))
-	}
-}
-
-func clone(value any) reflect.Value {
-	pointer := reflect.New(reflect.TypeOf(value))
-	transfer(value, pointer.Interface())
-	return pointer.Elem()
+func (s *server) Serve(from int, value any) (any, ww.Message) {
+	request := value.(*rpc)
+	reply := reflect.New(request.reply)
+	request.handler.Call([]reflect.Value{reflect.ValueOf(s.raft), request.args, reply})
+	s.flush()
+	return clone(reply.Interface(), reply.Type()).Interface(), s.describeReply(from, request, reply)
 }

@@ -15,7 +15,7 @@ func (rf *Raft) Inspect() (v Inspection) {
 	//	v.Term, v.VotedFor, v.CommitIndex = rf.currentTerm, rf.votedFor, rf.commitIndex
 	//	v.SnapshotIndex, v.SnapshotTerm = rf.lastIncludedIndex, rf.log[0].Term
 	//	for _, entry := range rf.log[1:] {
-	//		v.Log = append(v.Log, InspectedEntry{entry.Term, entry.Command})
+	//		v.Append(entry.Term, entry.Command)
 	//	}
 	//	return v
 	panic("Inspect is not implemented; complete it in raft1/whitewater.go")
@@ -26,7 +26,7 @@ func (rf *Raft) Inspect() (v Inspection) {
 //
 //	func (rf *Raft) ForceTimeout() { rf.startElection() }
 
-// Inspection is the state of figure 2, as it is in memory.
+// Inspection is the state of figure 2, as it is in memory. Its first entry ever has index 1, as in the paper.
 type Inspection struct {
 	Leader, Candidate bool
 	Term, CommitIndex int
@@ -38,7 +38,20 @@ type Inspection struct {
 	Log []InspectedEntry
 }
 
-// InspectedEntry is a log entry.
+// Append adds an entry to v.Log. Inspect runs after every step, so all calls reuse one buffer.
+func (v *Inspection) Append(term int, command any) {
+	if len(v.Log) == cap(v.Log) {
+		if len(v.Log) == len(whitewaterBuffer) {
+			whitewaterBuffer = make([]InspectedEntry, 2*len(v.Log)+64)
+		}
+		v.Log = append(whitewaterBuffer[:0], v.Log...)
+	}
+	v.Log = append(v.Log, InspectedEntry{term, command})
+}
+
+var whitewaterBuffer []InspectedEntry
+
+// InspectedEntry is a log entry. Command is the argument of Start, or any other value for a no-op.
 type InspectedEntry struct {
 	Term    int
 	Command any

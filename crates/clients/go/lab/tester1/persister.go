@@ -1,4 +1,4 @@
-// Package tester replaces the course's storage with Whitewater's.
+// Package tester replaces the course's storage and annotations with Whitewater's.
 package tester
 
 import "bytes"
@@ -24,6 +24,3 @@ func (p *Persister) ReadRaftState() []byte { return bytes.Clone(p.state) }
 func (p *Persister) ReadSnapshot() []byte  { return bytes.Clone(p.snapshot) }
 func (p *Persister) RaftStateSize() int    { return len(p.state) }
 func (p *Persister) SnapshotSize() int     { return len(p.snapshot) }
-
-// Annotate writes to the log of the current step.
-func Annotate(tag, summary, details string) { println(tag, summary, details) }

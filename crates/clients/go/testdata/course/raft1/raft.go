@@ -3,6 +3,7 @@ package raft
 
 import (
 	"bytes"
+	"os"
 	"reflect"
 	"time"
 
@@ -18,6 +19,7 @@ type Raft struct {
 	peers     []*labrpc.ClientEnd
 	persister *tester.Persister
 	applyCh   chan raftapi.ApplyMsg
+	numbering numbering
 }
 
 type Reply struct {
@@ -32,6 +34,7 @@ func Make(peers []*labrpc.ClientEnd, me int, persister *tester.Persister, applyC
 	}
 	state.Snapshot.Data = string(persister.ReadSnapshot())
 	rf := &Raft{peers: peers, persister: persister, applyCh: applyCh}
+	rf.numbering.restore(state.Snapshot)
 	rf.node = core.Start(core.Config{
 		ID: me + 1, Nodes: len(peers), Heartbeat: 100 * time.Millisecond,
 		MinTimeout: 300 * time.Millisecond, MaxTimeout: 600 * time.Millisecond,
@@ -44,12 +47,17 @@ func (rf *Raft) Start(command any) (int, int, bool) {
 	return int(index), int(rf.node.Term), ok
 }
 
-func (rf *Raft) Snapshot(index int, data []byte) { rf.node.Compact(uint64(index), string(data)) }
+func (rf *Raft) Snapshot(index int, data []byte) {
+	rf.node.Compact(rf.numbering.compact(index, string(data)), string(data))
+}
 
 func (rf *Raft) RequestVote(args *core.RequestVote, reply *Reply) {
 	reply.Reply = rf.node.Handle(*args)
 	reply.VoteGranted = reply.Success
 }
+
+// PreVote is an RPC that is not in the paper.
+func (rf *Raft) PreVote(_ *core.RequestVote, reply *Reply) { reply.VoteGranted = true }
 
 func (rf *Raft) AppendEntries(args core.AppendEntries, reply *Reply) {
 	reply.Reply = rf.node.Handle(args)
@@ -63,6 +71,9 @@ func (rf *Raft) Call(to int, request any) (core.Reply, bool) {
 	method := "Raft." + reflect.TypeOf(request).Name()
 	if vote, ok := request.(core.RequestVote); ok { // Arguments may be pointers or values.
 		request = &vote
+		if os.Getenv("EXTRA_RPC") != "" && !rf.peers[to-1].Call("Raft.PreVote", &vote, &Reply{}) {
+			return core.Reply{}, false
+		}
 	}
 	var reply Reply
 	ok := rf.peers[to-1].Call(method, request, &reply)
@@ -76,13 +87,18 @@ func (rf *Raft) Persist(state core.Persistent) {
 }
 
 func (rf *Raft) Apply(index uint64, command string) {
-	rf.applyCh <- raftapi.ApplyMsg{CommandValid: true, CommandIndex: int(index), Command: command}
+	if command == "" && (noOp == "omitted" || noOp == "uncounted") {
+		return
+	}
+	rf.applyCh <- raftapi.ApplyMsg{
+		CommandValid: command != "" || noOp != "invalid",
+		CommandIndex: rf.numbering.next(index), Command: value(command),
+	}
 }
 
 func (rf *Raft) Restore(s core.Snapshot) {
-	rf.applyCh <- raftapi.ApplyMsg{
-		SnapshotValid: true, SnapshotIndex: int(s.Index), SnapshotTerm: int(s.Term), Snapshot: []byte(s.Data),
-	}
+	// Like the course's service, the kit must not rely on SnapshotTerm.
+	rf.applyCh <- raftapi.ApplyMsg{SnapshotValid: true, SnapshotIndex: rf.numbering.restore(s), Snapshot: []byte(s.Data)}
 }
 
 func (rf *Raft) inspect() (v Inspection) {
@@ -91,7 +107,7 @@ func (rf *Raft) inspect() (v Inspection) {
 	v.Term, v.VotedFor, v.CommitIndex = int(n.Term), n.VotedFor-1, int(n.CommitIndex)
 	v.SnapshotIndex, v.SnapshotTerm = int(n.Snapshot.Index), int(n.Snapshot.Term)
 	for _, entry := range n.Log {
-		v.Log = append(v.Log, InspectedEntry{int(entry.Term), entry.Command})
+		v.Append(int(entry.Term), value(entry.Command))
 	}
 	return v
 }

@@ -1,0 +1,74 @@
+// Copies of RPC arguments and replies, as labrpc makes them with gob.
+
+package main
+
+import (
+	"bytes"
+	"encoding/gob"
+	"fmt"
+	"reflect"
+)
+
+// One gob stream serves all RPCs, because a new one would compile each type again.
+var (
+	wire             bytes.Buffer
+	encoder, decoder = gob.NewEncoder(&wire), gob.NewDecoder(&wire)
+)
+
+// transfer copies a value through gob, which drops private fields and does not overwrite with zero values.
+func transfer(from, to any) {
+	err := encoder.Encode(from)
+	if err == nil {
+		err = decoder.Decode(to)
+	}
+	if err != nil {
+		wire.Reset()
+		encoder, decoder = gob.NewEncoder(&wire), gob.NewDecoder(&wire)
+		panic(fmt.Sprintf("cannot send %T: %v", from, err))
+	}
+}
+
+// clone is transfer into a new value. It avoids gob where it can, because a leader resends its whole backlog
+// with every new entry.
+func clone(value any, as reflect.Type) reflect.Value {
+	if from := reflect.Indirect(reflect.ValueOf(value)); from.IsValid() && reflect.TypeOf(value) == as {
+		to := reflect.New(from.Type())
+		if to.Elem().Set(from); detach(to.Elem()) {
+			if as.Kind() == reflect.Pointer {
+				return to
+			}
+			return to.Elem()
+		}
+	}
+	to := reflect.New(as)
+	transfer(value, to.Interface())
+	return to.Elem()
+}
+
+// detach replaces the slices in a shallow copy with copies. It returns false if gob might give another result.
+func detach(value reflect.Value) bool {
+	if !value.CanSet() { // A private field.
+		return false
+	}
+	switch value.Kind() {
+	case reflect.Interface:
+		return value.IsNil() || value.Elem().Type() == reflect.TypeFor[string]()
+	case reflect.Struct:
+		for i := range value.NumField() {
+			if !detach(value.Field(i)) {
+				return false
+			}
+		}
+		return true
+	case reflect.Slice:
+		// An empty slice becomes nil.
+		value.Set(reflect.AppendSlice(reflect.Zero(value.Type()), value))
+		for i := range value.Len() {
+			if !detach(value.Index(i)) {
+				return false
+			}
+		}
+		return true
+	}
+	return value.CanInt() || value.CanUint() || value.Kind() == reflect.Bool || value.Kind() == reflect.String
+}

@@ -1,0 +1,40 @@
+// The test script copies this file into the kit.
+
+package main
+
+import (
+	"reflect"
+	"testing"
+)
+
+func TestCloneEqualsTransfer(t *testing.T) {
+	type entry struct{ Command any }
+	type args struct {
+		Entries  []entry
+		Pointers []*entry
+		Data     []byte
+	}
+	type private struct{ Term, index int }
+	for _, value := range []any{
+		&args{Entries: []entry{{"a"}, {nil}}, Data: []byte("b")},
+		args{Entries: []entry{{1}}, Data: []byte{}},
+		args{Entries: []entry{}, Pointers: []*entry{{"a"}}},
+		&private{1, 2},
+		7,
+	} {
+		want := reflect.New(reflect.TypeOf(value))
+		transfer(value, want.Interface())
+		if got := clone(value, reflect.TypeOf(value)).Interface(); !reflect.DeepEqual(got, want.Elem().Interface()) {
+			t.Errorf("got %#v, want %#v", got, want.Elem())
+		}
+	}
+}
+
+func TestCloneSharesNoEntries(t *testing.T) {
+	type args struct{ Entries []entry }
+	original := &args{[]entry{{Term: 1}}}
+	copied := clone(original, reflect.TypeOf(original)).Interface().(*args)
+	if original.Entries[0].Term = 2; copied.Entries[0].Term != 1 {
+		t.Errorf("the copy changed to %+v", copied)
+	}
+}
