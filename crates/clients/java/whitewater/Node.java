@@ -116,6 +116,11 @@ public abstract class Node {
         return random;
     }
 
+    /** Draws an election timeout from the scenario's range, for a node that times its own elections. */
+    public final long randomElectionTimeout() {
+        return random().nextLong(start.minElectionTimeout(), start.maxElectionTimeout() + 1);
+    }
+
     // Effects: storage
 
     /** Writes one atomic record. A crash may lose it until the next sync. */

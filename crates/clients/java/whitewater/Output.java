@@ -3,12 +3,11 @@ package whitewater;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
+import java.util.concurrent.TimeUnit;
 
 /** Sends responses. If a step hangs, it responds in that step's place with the stack of the stuck thread. */
 final class Output {
     private static final int SAMPLES_PER_TIMEOUT = 20;
-    // The rest of the timeout is left for the report to arrive.
-    private static final int SAMPLES_UNTIL_HUNG = 15;
 
     private final OutputStream stream;
     private long steps;
@@ -49,16 +48,18 @@ final class Output {
     }
 
     private void watch(Thread watched, long timeoutMillis) throws IOException, InterruptedException {
-        long period = Math.max(1, timeoutMillis / SAMPLES_PER_TIMEOUT);
+        // The rest of the timeout is left for the report to arrive.
+        long limit = timeoutMillis * 3 / 4;
         long lastStep = 0;
-        int samples = 0;
+        long firstSeen = 0;
         while (true) {
-            Thread.sleep(period);
+            Thread.sleep(Math.max(1, timeoutMillis / SAMPLES_PER_TIMEOUT));
             synchronized (this) {
-                samples = isInStep && steps == lastStep ? samples + 1 : 0;
-                lastStep = steps;
-                if (samples == SAMPLES_UNTIL_HUNG) {
-                    sendHang(watched, samples * period);
+                if (steps != lastStep) {
+                    lastStep = steps;
+                    firstSeen = System.nanoTime();
+                } else if (isInStep && TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - firstSeen) >= limit) {
+                    sendHang(watched, limit);
                     // Whitewater ends the process. Until then, the lock keeps a slow step from responding too.
                     Thread.sleep(timeoutMillis);
                     return;
