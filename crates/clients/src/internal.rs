@@ -86,6 +86,42 @@ pub const GO_HASHICORP: &[(&str, &str)] = embed! { "go/hashicorp/":
 /// The `whitewater.toml` for [`GO_HASHICORP`], which lists hashicorp/raft's known failures.
 pub const GO_HASHICORP_PROJECT: &str = include_str!("../go/hashicorp/whitewater.toml");
 
+/// The Java client library.
+pub const JAVA_CLIENT: &[(&str, &str)] = embed! { "java/":
+    "whitewater/Change.java",
+    "whitewater/Chunks.java",
+    "whitewater/Entry.java",
+    "whitewater/Fields.java",
+    "whitewater/JsonReader.java",
+    "whitewater/JsonWriter.java",
+    "whitewater/Members.java",
+    "whitewater/Metadata.java",
+    "whitewater/Node.java",
+    "whitewater/Output.java",
+    "whitewater/Program.java",
+    "whitewater/References.java",
+    "whitewater/Response.java",
+    "whitewater/Role.java",
+    "whitewater/Run.java",
+    "whitewater/Scheduler.java",
+    "whitewater/Session.java",
+    "whitewater/Snapshot.java",
+    "whitewater/Stacks.java",
+    "whitewater/Start.java",
+    "whitewater/State.java",
+    "whitewater/Task.java",
+    "whitewater/TransferOutcome.java",
+    "whitewater/Write.java",
+    "whitewater/package-info.java",
+};
+
+/// A small Raft implementation in Java, with snapshots.
+pub const JAVA_STARTER: &[(&str, &str)] = embed! { "java/":
+    "Log.java",
+    "Message.java",
+    "Raft.java",
+};
+
 /// The Go client for state machines.
 pub const GO_MACHINE_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/internal/program/program.go",

@@ -1,5 +1,5 @@
-//! Embeds the line protocol reference and the Python and Go files that `whitewater new` writes, so that an
-//! installed command needs no checkout.
+//! Embeds the line protocol reference and the Python, Go and Java files that `whitewater new` writes,
+//! so that an installed command needs no checkout.
 //!
 //! This crate has no stable API. Use `whitewater_systems::program` to read the reference or the Python files.
 

@@ -70,6 +70,7 @@ pub(crate) enum SchemaKind {
 pub(crate) enum Language {
     Python,
     Go,
+    Java,
     Rust,
 }
 

@@ -172,6 +172,27 @@ fn go_project_template_is_created_but_never_overwritten() {
     }
 }
 
+#[test]
+fn java_project_template_has_every_source_file_and_no_kits() {
+    let folder = temp_dir("program-new-java");
+    let run_new =
+        |args: &[&str]| split_output(&cli_command(args).current_dir(&folder).output().expect("it starts"));
+    for (kit, expected) in [("machine", "not Java"), ("store", "not Java"), ("6.5840", "written in Go")] {
+        let (exit_code, _, errors) = run_new(&["new", "mine", "--language", "java", "--kit", kit]);
+        assert!(exit_code == Some(2) && errors.contains(expected), "{errors}");
+    }
+    assert!(!folder.join("mine").exists());
+    assert_eq!(run_new(&["new", "mine", "--language", "java"]).0, Some(0));
+    for subfolder in ["", "whitewater"] {
+        let sources = format!("{}/../clients/java/{subfolder}", env!("CARGO_MANIFEST_DIR"));
+        for entry in std::fs::read_dir(sources).expect("the client exists") {
+            let name = entry.expect("the folder is readable").file_name();
+            let is_written = folder.join("mine").join(subfolder).join(&name).is_file();
+            assert!(is_written || !name.to_string_lossy().ends_with(".java"), "{name:?} is not embedded");
+        }
+    }
+}
+
 /// Extracts the external program's debug output from a text trace, as (step number, line) pairs.
 fn debug_output_lines(trace: &str) -> Vec<(u64, String)> {
     let parse_line = |line: &str| {

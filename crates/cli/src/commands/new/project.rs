@@ -63,6 +63,15 @@ const HASHICORP_TEMPLATE: ProjectTemplate = ProjectTemplate {
     next_step_hint: "choose the library's version in go.mod, then run it with Go 1.25 or 1.26",
 };
 
+// A JVM lives for one campaign, which is usually too short for its optimizing compiler to pay off.
+const JAVA_TEMPLATE: ProjectTemplate = ProjectTemplate {
+    files: &[clients::JAVA_STARTER, clients::JAVA_CLIENT],
+    project_config: "program = \"java -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp classes Raft\"\n\
+              build = \"javac -d classes Raft.java\"",
+    gitignore_lines: &["/classes"],
+    next_step_hint: "to run it with JDK 17 or later",
+};
+
 const PYTHON_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
     files: &[clients::PYTHON_MACHINE_STARTER, clients::PYTHON_MACHINE_CLIENT],
     project_config: "machine = \"python3 machine_check.py\"",
@@ -132,6 +141,12 @@ fn select_template(
     match (language, kit) {
         (Language::Python, None) => Ok(PYTHON_TEMPLATE),
         (Language::Go, None) => Ok(GO_TEMPLATE),
+        (Language::Java, None) => Ok(JAVA_TEMPLATE),
+        (Language::Java, Some(kit @ (MACHINE_KIT | STORE_KIT))) => {
+            let help = format!("omit --kit to test a Raft, or implement `{program} schema {kit}` yourself");
+            Err(CliError::usage(format!("`--kit {kit}` supports Python, Go and Rust, but not Java"))
+                .with_help(help))
+        }
         (Language::Rust, None) => {
             Err(CliError::usage("a project in Rust needs `--kit machine` or `--kit store`")
                 .with_help(format!("to test a Raft in Rust, run `{program} init NAME`")))
@@ -144,7 +159,7 @@ fn select_template(
         (Language::Rust, Some(STORE_KIT)) => Ok(RUST_STORE_TEMPLATE),
         (Language::Go, Some("hashicorp")) => Ok(HASHICORP_TEMPLATE),
         (Language::Go, Some(_)) => Ok(MIT_LAB_TEMPLATE),
-        (Language::Python | Language::Rust, Some(kit)) => {
+        (Language::Python | Language::Java | Language::Rust, Some(kit)) => {
             Err(CliError::usage(format!("the kit for {kit} is written in Go; pass --language go")))
         }
     }
