@@ -43,7 +43,7 @@ static void start(const struct ww_event *event)
     node.snapshot = disk->snapshot;
     node.last_applied = disk->snapshot.last_index;
     node.last_index = disk->snapshot.last_index + disk->n_log;
-    memcpy(&node.log[node.last_applied + 1], disk->log, disk->n_log * sizeof *disk->log);
+    memcpy(&node.log[disk->first_index], disk->log, disk->n_log * sizeof *disk->log);
     if (disk->snapshot.last_index > 0) ww_restore(&ww, disk->snapshot);
     ww_set_election_timer(&ww);
 }
@@ -71,8 +71,7 @@ static void commit(uint64_t index)
 static void take_snapshot(uint64_t min_entries)
 {
     if (node.last_applied < node.snapshot.last_index + min_entries) return;
-    node.snapshot = (struct ww_snapshot){node.last_applied, node.log[node.last_applied].term, node.last_applied};
-    ww_capture(&ww, node.snapshot.state);
+    node.snapshot = (struct ww_snapshot){node.last_applied, node.log[node.last_applied].term, ww_capture_new(&ww)};
     ww_keep(&ww, &node.snapshot, sizeof node.snapshot);
     ww_write(&ww, (struct ww_record){.snapshot = node.snapshot});
     ww_sync(&ww);
