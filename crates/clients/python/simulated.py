@@ -1,6 +1,6 @@
 """A simulated clock and seeded randomness for libraries that call `time` and `random` themselves.
 
-Derive the adapter from `SimulatedNode`, and name the library's modules once, after importing them:
+Derive the adapter from `SimulatedLibraryNode`, and name the library's modules once, after importing them:
 
     simulated.install(library.election, library.replication)
 
@@ -16,7 +16,7 @@ from collections.abc import Callable
 from types import ModuleType, SimpleNamespace
 from typing import Any
 
-from whitewater import Node
+from whitewater import LibraryNode, Node
 
 SECOND = 1_000_000_000
 EPOCH = 1_700_000_000 * SECOND
@@ -40,7 +40,7 @@ class SimulatedNode(Node):
         `metadata` is only for the checks. Unlike in `send`, `entries` is the number of entries.
         """
         message = [kind, self.term, {"body": body}]
-        self._do("send", {"to": to, "kind": kind, "term": self.term, "message": message, **metadata})
+        self._do("send", {"to": to, "kind": kind, "term": self.term, **metadata, "message": message})
 
     def _step(self, event: str, fields: dict[str, Any]) -> None:
         SimulatedNode._current = self
@@ -48,6 +48,10 @@ class SimulatedNode(Node):
             super()._step(event, fields)
         finally:
             SimulatedNode._current = None
+
+
+class SimulatedLibraryNode(SimulatedNode, LibraryNode):
+    """A `SimulatedNode` with the helpers of `LibraryNode`. It is also `current()` in tasks and in `update_state`."""
 
 
 def current() -> SimulatedNode:

@@ -14,12 +14,14 @@ import sys
 import tempfile
 from collections.abc import Iterable
 from pathlib import Path
+from typing import Any
 
 from raft import Raft
-from whitewater import Entry, Snapshot, play
+from whitewater import Entry, LibraryNode, Snapshot, StoredEntry, StoredSnapshot, play
 
 VARIANT = sys.argv[-1]
 OFFSET = 7
+TIME_SCALE = 20
 booted: set[int] = set()
 
 
@@ -76,6 +78,48 @@ class Passive(Raft):
         pass
 
 
+class Helped(Raft, LibraryNode):
+    """Sends objects, sends snapshots in chunks, stores payloads, and sends heartbeats from a task."""
+
+    CHUNKS = 3
+
+    def started(self) -> None:
+        assert self.heartbeat == 50_000_000 * TIME_SCALE
+        assert all(self.dereference(entry.payload or "") == index for index, entry in self.stored_log.items())
+        if stored := self.stored_snapshot:
+            assert (stored.payload, stored.members and stored.members["voters"]) == (f'"{stored.state}"', [1, 2, 3])
+        self.next_heartbeat = self.after(0, lambda: None)
+        super().started()
+
+    def set_interval_timer(self, delay: int) -> None:
+        self.next_heartbeat.cancel()
+        self.next_heartbeat = self.after(delay, lambda: self.timer("interval"))
+
+    def write(self, **record: Any) -> None:
+        entries = enumerate(record.get("entries", ()), record.get("first", 0))
+        record["entries"] = [StoredEntry(entry.term, entry.command, None, self.reference(i)) for i, entry in entries]
+        if "snapshot" in record:
+            index, term, state = record["snapshot"]
+            record["snapshot"] = StoredSnapshot(index, term, state, f'"{state}"', {"voters": [1, 2, 3]})
+        super().write(**record)
+
+    def send(self, to: int, kind: str, **fields: Any) -> None:
+        checked = ("granted", "acknowledged", "commit_index", "prev_log_index")
+        metadata = {name: fields[name] for name in checked if name in fields}
+        for number in range(self.CHUNKS if kind == "install_snapshot" else 1, 0, -1):
+            self.send_object(to, kind, (number, fields), **metadata, entries=len(fields.get("entries", ())))
+
+    def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        number, fields = fields["body"]
+        if kind == "install_snapshot":
+            snapshot = Snapshot(fields["prev_log_index"], fields["prev_log_term"], fields["state"])
+            missing, data = self.add_chunk(snapshot, number, self.CHUNKS, b"%d" % number)
+            if missing:
+                return
+            assert data == b"123"
+        super().message(sender, kind, term, fields)
+
+
 def check(variant: str, arguments: str, status: int, expected: str = "") -> str:
     """Runs Whitewater on a variant, verifies the exit status and the output, and returns the output."""
     program = shlex.join([sys.executable, str(Path(__file__).resolve()), "--node", variant])
@@ -97,6 +141,7 @@ def main() -> None:
     assert plain and plain == shifted, "an index offset must not change a run"
 
     check("wrapped", f"fuzz {snapshots} --no-shrink --seeds 10", 0)
+    check("helped", f"fuzz {snapshots} --no-shrink --seeds 10", 0)
     for bug in ("skips-command", "early-snapshot"):
         check(bug, f"fuzz {snapshots} --no-shrink --seeds 2", 1, "state_machine_safety")
 
@@ -118,6 +163,8 @@ if __name__ == "__main__":
         play(Raft, options=["snapshot_every"])
     elif VARIANT == "shifted":
         play(Shifted, options=["snapshot_every"], index_offset=OFFSET)
+    elif VARIANT == "helped":
+        play(Helped, options=["snapshot_every"], message_references=True, time_scale=TIME_SCALE, interleave_runs=True)
     elif VARIANT == "own":
         play(Passive, election_timer="own")
     elif VARIANT == "unforceable":
