@@ -34,7 +34,7 @@ from pysyncobj.node import Node as Peer
 from pysyncobj.transport import Transport
 from whitewater import Role, play
 
-from storage import DUMP, INDEX_OFFSET, Storage
+from storage import INDEX_OFFSET, Storage
 
 ROLES: tuple[Role, ...] = ("follower", "candidate", "leader")
 MIN_BATCH_BYTES = 40
@@ -51,7 +51,7 @@ class StateMachine(SyncObj):
         return index
 
 
-class PySyncObj(simulated.SimulatedNode):
+class PySyncObj(simulated.SimulatedLibraryNode):
     def started(self) -> None:
         self.storage = Storage(self)
         self.transport = Transport(None, None, None)
@@ -70,7 +70,7 @@ class PySyncObj(simulated.SimulatedNode):
             raftMaxTimeout=max(longest, shortest * 1.001),
             connectionTimeout=2 * longest,
             appendEntriesPeriod=min(self.heartbeat / simulated.SECOND, shortest / 3.1),
-            fullDumpFile=DUMP,
+            fullDumpFile="dump",
             serializer=self.storage.serialize,
             deserializer=self.storage.deserialize,
         )
@@ -112,10 +112,12 @@ class PySyncObj(simulated.SimulatedNode):
 
     def tick(self) -> None:
         """Does what the library's thread does after each event, or after half a heartbeat without one."""
-        raft = self.raft
-        raft.doTick()
+        self.raft.doTick()
         self.storage.flush()
-        self.set_interval_timer(round(raft.conf.appendEntriesPeriod * simulated.SECOND / 2) + 1)
+        self.set_interval_timer(round(self.raft.conf.appendEntriesPeriod * simulated.SECOND / 2) + 1)
+
+    def update_state(self) -> None:
+        raft = self.raft
         self.role = ROLES[raft._SyncObj__raftState]
         self.commit_index, self.last_applied = raft.raftCommitIndex, raft.raftLastApplied
         if self.role == "leader":
@@ -165,7 +167,7 @@ def redirect_io() -> None:
     syncobj.monotonicTime = simulated.monotonic
     syncobj.createPoller = lambda _kind: SimpleNamespace(poll=lambda _timeout: None)
     syncobj.createJournal = lambda _name: current().storage
-    syncobj.os = SimpleNamespace(path=SimpleNamespace(isfile=lambda name: current().storage.exists(name)))
+    syncobj.os = SimpleNamespace(path=SimpleNamespace(isfile=lambda _name: bool(current().storage.dump)))
     serializer.open = lambda name, mode: current().storage.open(name, mode)
     serializer.atomicReplace = lambda temporary, name: current().storage.rename(temporary, name)
 

@@ -16,11 +16,10 @@ from typing import Any
 
 from pysyncobj import pickle
 from pysyncobj.journal import MemoryJournal
-from whitewater import Entry, Node, Snapshot
+from whitewater import Entry, LibraryNode, Snapshot, StoredEntry, StoredSnapshot
 
 INDEX_OFFSET = 1
 """Every node creates a no-op of term 0 at index 1, so the first replicated entry has index 2."""
-DUMP = "dump"
 REGULAR, NO_OP = b"\x00", b"\x01"
 METHOD_ID = 0
 """The library's number for the only replicated method."""
@@ -38,7 +37,7 @@ def decode(entry: JournalEntry) -> Entry:
     return Entry(term, command)
 
 
-def encode(index: int, entry: Entry) -> JournalEntry:
+def encode(index: int, entry: Entry | StoredEntry) -> JournalEntry:
     data = NO_OP if entry.command is None else REGULAR + pickle.dumps((METHOD_ID, (entry.command,)))
     return data, index, entry.term
 
@@ -51,23 +50,21 @@ class _TemporaryFile(io.BytesIO):
 class Storage(MemoryJournal):
     """Replaces `FileJournal` and the file operations of `Serializer` for one node."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: LibraryNode) -> None:
         super().__init__()
         self.node = node
-        self.values = {"commit_index": str(INDEX_OFFSET), **node.stored_values}
-        self.commit_index = int(self.values["commit_index"])
+        self.dump = (node.stored_snapshot.payload if node.stored_snapshot else None) or ""
+        self.commit_index = self.stored_commit_index = int(node.stored_values.get("commit_index", INDEX_OFFSET))
         self.temporary_files: dict[str, _TemporaryFile] = {}
         self.pending: dict[str, Any] = {}
         """The arguments of the next `write`."""
         self.changed_from: int | None = None
         """The lowest journal index that has changed since the last `flush`."""
         super().setCurrentTerm(node.term, node.vote)
-        log = list(enumerate(node.log[1:], node.snapshot.last_index + 1))
-        retained = node.retained_entries
-        if log and not self.exists(DUMP):
-            # A scenario's initial log lacks the library's first entry, which only a dump can replace.
-            retained = {INDEX_OFFSET: Entry(0)}
-        for index, entry in [*sorted(retained.items()), *log]:
+        # A scenario's initial log lacks the library's first entry, which only a dump can replace.
+        retained = {INDEX_OFFSET: Entry(0)} if node.stored_log and not self.dump else node.retained_entries
+        entries: dict[int, Entry | StoredEntry] = {**retained, **node.stored_log}
+        for index, entry in sorted(entries.items()):
             super().add(*encode(index, entry))
 
     def flush(self) -> None:
@@ -93,10 +90,6 @@ class Storage(MemoryJournal):
 
     def _changed(self, index: int) -> None:
         self.changed_from = index if self.changed_from is None else min(self.changed_from, index)
-
-    def _set_value(self, name: str, value: str) -> None:
-        if self.values.get(name) != value:
-            self.values[name] = self.pending.setdefault("values", {})[name] = value
 
     # ---- The journal ----
 
@@ -131,23 +124,23 @@ class Storage(MemoryJournal):
         return self.commit_index
 
     def onOneSecondTimer(self) -> None:
-        self._set_value("commit_index", str(self.commit_index))
+        if self.commit_index != self.stored_commit_index:
+            self.stored_commit_index = self.commit_index
+            self.pending["values"] = {"commit_index": str(self.commit_index)}
 
-    # ---- The dump: a state handle and the last two applied entries ----
-
-    def exists(self, name: str) -> bool:
-        return name in self.values
+    # ---- The dump: a state handle and the last two applied entries, stored as the snapshot's payload ----
 
     def open(self, name: str, mode: str) -> io.BytesIO:
         if mode == "rb":
-            return io.BytesIO(self.values[name].encode())
+            return io.BytesIO(self.dump.encode())
         self.temporary_files[name] = _TemporaryFile()
         return self.temporary_files[name]
 
-    def rename(self, temporary: str, name: str) -> None:
-        self._set_value(name, self.temporary_files.pop(temporary).getvalue().decode())
-        state, index, last, _previous = json.loads(self.values[name])
-        self.pending["snapshot"] = self.node.snapshot = Snapshot(index, Entry(*last).term, state)
+    def rename(self, temporary: str, _name: str) -> None:
+        self.dump = self.temporary_files.pop(temporary).getvalue().decode()
+        state, index, last, _previous = json.loads(self.dump)
+        self.node.snapshot = Snapshot(index, Entry(*last).term, state)
+        self.pending["snapshot"] = StoredSnapshot(*self.node.snapshot, payload=self.dump)
 
     def serialize(self, name: str, data: tuple[JournalEntry, JournalEntry, object]) -> None:
         last, previous, _members = data
@@ -155,8 +148,8 @@ class Storage(MemoryJournal):
         dump = [self.node.capture(), last[1], decode(last), decode(previous)]
         self.open(name, "wb").write(json.dumps(dump).encode())
 
-    def deserialize(self, name: str) -> tuple[JournalEntry, JournalEntry, object]:
-        state, index, last, previous = json.loads(self.values[name])
+    def deserialize(self, _name: str) -> tuple[JournalEntry, JournalEntry, object]:
+        state, index, last, previous = json.loads(self.dump)
         self.node.restore(Snapshot(index, Entry(*last).term, state))
         # The library reads the third item, the members, only with `dynamicMembershipChange`.
         return encode(index, Entry(*last)), encode(index - 1, Entry(*previous)), None
