@@ -85,11 +85,12 @@ func (e *Effects) Slot() int { return e.slot }
 
 // Write writes a record. It is durable after the next Sync.
 func (e *Effects) Write(record Record) {
-	out := e.object("write")
+	out := e.next()
+	out.raw(`{"write":{`)
 	if record.Term > 0 {
-		out.number("term", record.Term)
+		out.field(`"term":`, record.Term)
 		if record.Vote > 0 {
-			out.number("vote", uint64(record.Vote))
+			out.field(`,"vote":`, uint64(record.Vote))
 		}
 	}
 	if record.Snapshot != nil {
@@ -97,44 +98,22 @@ func (e *Effects) Write(record Record) {
 		out.snapshot(record.Snapshot)
 	}
 	if record.From > 0 {
-		out.number("from", record.From)
+		out.comma()
+		out.field(`"from":`, record.From)
 		out.entries(record.Entries)
 	}
 	out.raw("}}")
 }
 
 // Sync is a blocking fsync: all earlier writes become durable before any later effect happens.
-func (e *Effects) Sync() { e.word("sync") }
+func (e *Effects) Sync() { e.next().raw(`"sync"`) }
 
 // SyncAsync is a non-blocking fsync. Waiter.Durable reports its completion; later effects do not wait.
-func (e *Effects) SyncAsync(token uint64) { e.single("sync_async", token) }
+func (e *Effects) SyncAsync(token uint64) { e.single(`{"sync_async":`, token) }
 
 // Send sends a message. Sync first: the term, and any vote or entries that it confirms, must be durable.
 func (e *Effects) Send(message Message) {
-	out := e.object("send")
-	out.number("to", uint64(message.To))
-	out.text("kind", string(message.Kind))
-	if message.Term > 0 {
-		out.number("term", message.Term)
-	}
-	switch message.Kind {
-	case RequestVote:
-	case AppendEntries:
-		out.number("commit_index", message.CommitIndex)
-		out.number("prev_log_index", message.PrevLogIndex)
-		out.number("entries", uint64(message.Entries))
-	case InstallSnapshot:
-		out.number("prev_log_index", message.PrevLogIndex)
-	default:
-		// Replies to PreVote also go by names such as RequestPreVoteResponse and MsgPreVoteResp.
-		if kind := string(message.Kind); strings.HasSuffix(kind, "eply") || strings.Contains(kind, "VoteRes") {
-			out.truth("granted", message.Granted)
-		}
-		if message.Granted && message.Acknowledged > 0 {
-			out.number("acknowledged", message.Acknowledged)
-		}
-	}
-	out.key("message")
+	out := e.beginSend(&message)
 	if len(message.Body) == 0 {
 		out.raw("null")
 	}
@@ -142,8 +121,55 @@ func (e *Effects) Send(message Message) {
 	out.raw("}}")
 }
 
+// beginSend adds a message up to its body. The caller adds the body and two closing braces.
+func (e *Effects) beginSend(message *Message) *line {
+	out := e.next()
+	out.field(`{"send":{"to":`, uint64(message.To))
+	switch message.Kind {
+	case AppendEntries:
+		out.raw(`,"kind":"append_entries"`)
+		out.nonzero(`,"term":`, message.Term)
+		out.field(`,"commit_index":`, message.CommitIndex)
+		out.nonzero(`,"prev_log_index":`, message.PrevLogIndex)
+		out.nonzero(`,"entries":`, uint64(message.Entries))
+	case AppendEntriesReply:
+		out.raw(`,"kind":"append_entries_reply"`)
+		out.result(message, true)
+	case RequestVote:
+		out.raw(`,"kind":"request_vote"`)
+		out.nonzero(`,"term":`, message.Term)
+	case RequestVoteReply:
+		out.raw(`,"kind":"request_vote_reply"`)
+		out.result(message, true)
+	case InstallSnapshot:
+		out.raw(`,"kind":"install_snapshot"`)
+		out.nonzero(`,"term":`, message.Term)
+		out.nonzero(`,"prev_log_index":`, message.PrevLogIndex)
+	default:
+		kind := string(message.Kind)
+		out.text("kind", kind)
+		// Replies to PreVote also go by names such as RequestPreVoteResponse and MsgPreVoteResp.
+		out.result(message, strings.HasSuffix(kind, "eply") || strings.Contains(kind, "VoteRes"))
+	}
+	out.raw(`,"message":`)
+	return out
+}
+
+// result writes the term of a message, and what it grants or acknowledges.
+func (l *line) result(message *Message, isReply bool) {
+	l.nonzero(`,"term":`, message.Term)
+	if isReply && message.Granted {
+		l.raw(`,"granted":true`)
+	} else if isReply {
+		l.raw(`,"granted":false`)
+	}
+	if message.Granted {
+		l.nonzero(`,"acknowledged":`, message.Acknowledged)
+	}
+}
+
 // SetElectionTimer starts or resets the Election timer with a new random timeout.
-func (e *Effects) SetElectionTimer() { e.word("set_election_timer") }
+func (e *Effects) SetElectionTimer() { e.next().raw(`"set_election_timer"`) }
 
 // SetTimer starts or resets a timer, which fires once. For Election, use SetElectionTimer.
 func (e *Effects) SetTimer(timer Timer, delay time.Duration) {
@@ -151,15 +177,16 @@ func (e *Effects) SetTimer(timer Timer, delay time.Duration) {
 	case Election:
 		panic("SetTimer cannot set the election timer; use SetElectionTimer")
 	case Interval:
-		e.single("set_interval_timer", uint64(delay))
+		e.single(`{"set_interval_timer":`, uint64(delay))
 	default:
-		out := e.begin("set_timer")
-		out.raw("[")
-		out.value(uint64(timer))
-		out.raw(",")
-		out.value(uint64(delay))
-		out.raw("]}")
+		e.next().setTimer(timer, delay)
 	}
+}
+
+func (l *line) setTimer(timer Timer, delay time.Duration) {
+	l.field(`{"set_timer":[`, uint64(timer))
+	l.field(",", uint64(delay))
+	l.raw("]}")
 }
 
 // CancelTimer stops a timer.
@@ -170,16 +197,15 @@ func (e *Effects) CancelTimer(timer Timer) {
 	case Interval:
 		e.named("cancel_timer", "interval")
 	default:
-		e.single("cancel_timer", uint64(timer))
+		e.single(`{"cancel_timer":`, uint64(timer))
 	}
 }
 
 // Apply applies committed entries starting at index from. Apply every entry in order, with no gaps.
 func (e *Effects) Apply(from uint64, entries []Entry) {
-	out := e.object("apply")
-	out.number("from", from)
-	out.key("commands")
-	out.raw("[")
+	out := e.next()
+	out.field(`{"apply":{"from":`, from)
+	out.raw(`,"commands":[`)
 	for i := range entries {
 		out.comma()
 		if entries[i].Command == "" {
@@ -193,18 +219,20 @@ func (e *Effects) Apply(from uint64, entries []Entry) {
 
 // Reply reports success to the client. The entry at index must be committed and applied first.
 func (e *Effects) Reply(command string, index uint64) {
-	out := e.object("reply")
-	out.text("command", command)
-	out.number("index", index)
+	out := e.next()
+	out.raw(`{"reply":{"command":`)
+	out.quoted(command)
+	out.field(`,"index":`, index)
 	out.raw("}}")
 }
 
 // Refuse rejects a request because this node is not the leader. leader is a hint, or 0 if unknown.
 func (e *Effects) Refuse(command string, leader int) {
-	out := e.object("refuse")
-	out.text("command", command)
+	out := e.next()
+	out.raw(`{"refuse":{"command":`)
+	out.quoted(command)
 	if leader > 0 {
-		out.number("leader", uint64(leader))
+		out.field(`,"leader":`, uint64(leader))
 	}
 	out.raw("}}")
 }
@@ -244,7 +272,7 @@ func (e *Effects) StoreChunk(lastIndex uint64, number, count int) {
 func (e *Effects) Keep(text string) { e.named("keep", text) }
 
 // Halt stops the node until the simulator restarts it.
-func (e *Effects) Halt() { e.word("halt") }
+func (e *Effects) Halt() { e.next().raw(`"halt"`) }
 
 // Transferred reports the outcome of a leadership transfer.
 func (e *Effects) Transferred(to int, outcome Outcome) {
@@ -262,7 +290,7 @@ func (e *Effects) MembersChanged(members Members) {
 }
 
 // ChangeRefused rejects a membership change request.
-func (e *Effects) ChangeRefused() { e.word("change_refused") }
+func (e *Effects) ChangeRefused() { e.next().raw(`"change_refused"`) }
 
 // ShowLog reports a suffix of the in-memory log. It is needed only if that differs from what was written.
 func (e *Effects) ShowLog(from uint64, entries []Entry) {
@@ -272,16 +300,17 @@ func (e *Effects) ShowLog(from uint64, entries []Entry) {
 	e.log.raw("}")
 }
 
-// word adds an effect without a value.
-func (e *Effects) word(name string) {
-	e.list.comma()
-	e.list.quoted(name)
+// next returns the list, ready for another effect.
+func (e *Effects) next() *line {
+	if len(e.list) > 0 {
+		e.list = append(e.list, ',')
+	}
+	return &e.list
 }
 
 // begin adds an effect up to its value. The caller adds the value and a closing brace.
 func (e *Effects) begin(name string) *line {
-	e.list.comma()
-	e.list.raw("{")
+	e.next().raw("{")
 	e.list.key(name)
 	return &e.list
 }
@@ -294,9 +323,9 @@ func (e *Effects) object(name string) *line {
 }
 
 // single adds an effect whose value is a number.
-func (e *Effects) single(name string, value uint64) {
-	out := e.begin(name)
-	out.value(value)
+func (e *Effects) single(prefix string, value uint64) {
+	out := e.next()
+	out.field(prefix, value)
 	out.raw("}")
 }
 

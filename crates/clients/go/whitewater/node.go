@@ -131,25 +131,6 @@ type Snapshot struct {
 	State string
 }
 
-// Members is a configuration of the cluster. It is joint if there are outgoing voters.
-type Members struct {
-	Voters   []int
-	Outgoing []int
-	Learners []int
-}
-
-// includes reports whether a node is a voter, an outgoing voter or a learner.
-func (m *Members) includes(node int) bool {
-	for _, nodes := range [...][]int{m.Voters, m.Outgoing, m.Learners} {
-		for _, member := range nodes {
-			if member == node {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // Role is the role of a node in its term.
 type Role int
 

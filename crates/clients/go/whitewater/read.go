@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// event is a parsed line from Whitewater. Only the fields that apply to its name are set.
+// event is a parsed line from Whitewater. Only the fields that apply to its name are valid.
 type event struct {
-	name   []byte
+	name   string
 	start  Start
 	stored stored
 
@@ -32,11 +32,15 @@ type reader struct {
 	at   int
 }
 
-func (r *reader) event(event *event) {
+func (r *reader) event(into *event) {
+	if r.frequentEvent(into) {
+		return
+	}
+	r.at, *into = 0, event{}
 	r.open('{')
-	event.name = r.word()
+	into.name = string(r.word())
 	for r.open('{'); r.more('}'); {
-		r.field(event, r.word())
+		r.field(into, r.word())
 	}
 }
 
@@ -116,15 +120,13 @@ func (r *reader) setting(start *Start, name []byte) {
 }
 
 func (r *reader) timer() Timer {
-	switch value := r.skip(); string(value) {
-	case `"election"`:
-		return Election
-	case `"interval"`:
+	switch r.next(); {
+	case r.literal(`"interval"`):
 		return Interval
-	default:
-		number, _ := strconv.Atoi(string(value))
-		return Timer(number)
+	case r.literal(`"election"`):
+		return Election
 	}
+	return Timer(r.number())
 }
 
 func (r *reader) entry() (entry Entry) {
@@ -206,12 +208,14 @@ func (r *reader) more(bracket byte) bool {
 	return false
 }
 
-func (r *reader) number() uint64 {
-	number, first := uint64(0), r.next()
-	if first < '0' || first > '9' {
-		r.fail("a number")
-	}
+func (r *reader) number() (number uint64) {
 	line, at := r.line, r.at
+	if at >= len(line) || line[at]-'0' > 9 {
+		if r.next()-'0' > 9 {
+			r.fail("a number")
+		}
+		at = r.at
+	}
 	for ; at < len(line) && line[at]-'0' <= 9; at++ {
 		number = 10*number + uint64(line[at]-'0')
 	}
@@ -258,9 +262,11 @@ func (r *reader) skip() []byte {
 	case '{', '[':
 		r.skipNested()
 	default:
-		for r.at < len(r.line) && !endsValue(r.line[r.at]) {
-			r.at++
+		line, at := r.line, r.at
+		for at < len(line) && !endsValue(line[at]) {
+			at++
 		}
+		r.at = at
 	}
 	return r.line[from:r.at]
 }

@@ -2,7 +2,6 @@ package whitewater
 
 import (
 	"bufio"
-	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -16,8 +15,11 @@ import (
 type process struct {
 	node   Node
 	voters int
-	// state and progress are the last reported values, as JSON.
-	state, progress line
+	shown  shown
+	// These are the node's optional interfaces that every step needs, or nil.
+	tracker Tracker
+	checker QuorumChecker
+	holder  LeaseHolder
 }
 
 // slots is the number of runs that a process can host at a time.
@@ -38,9 +40,10 @@ type cluster struct {
 	runs    [slots]run
 	event   event
 	effects Effects
-	answer  line
-	// seen is a scratch buffer for encoding state and progress.
-	seen line
+	// answer has the responses that are not written yet.
+	answer line
+	// progress is a scratch buffer.
+	progress line
 }
 
 // Run runs the event loop for all nodes until stdin is closed. Call it from main.
@@ -62,14 +65,14 @@ func RunWith(program Program, config Config) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(1000)
 	}
-	if err := serve(program, os.Stdin, output, config); err != nil {
+	if err := serve(program, openPipe(os.Stdin), openPipe(output), config); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
 func serve(program Program, input io.Reader, output io.Writer, config Config) error {
-	lines, responses := bufio.NewReaderSize(input, 1<<16), bufio.NewWriterSize(output, 1<<16)
+	lines := bufio.NewReaderSize(input, 1<<16)
 	cluster := cluster{program: program, config: config}
 	for {
 		text, err := lines.ReadSlice('\n')
@@ -85,32 +88,31 @@ func serve(program Program, input io.Reader, output io.Writer, config Config) er
 		if err != nil {
 			return err
 		}
-		if _, err = responses.Write(cluster.answered(text)); err == nil && !cluster.event.more {
-			err = responses.Flush()
+		if cluster.answered(text); cluster.event.more {
+			continue
 		}
-		if err != nil {
+		if _, err = output.Write(cluster.answer); err != nil {
 			return err
 		}
+		cluster.answer = cluster.answer[:0]
 	}
 }
 
-// answered returns the response to a line. The result is valid until the next call.
+// answered appends the response to a line to c.answer, and returns that response.
 func (c *cluster) answered(text []byte) (answer []byte) {
+	from := len(c.answer)
 	defer func() {
 		if why := recover(); why != nil {
-			c.answer = c.answer[:0]
-			c.answer.raw("{")
+			c.answer = append(c.answer[:from], '{')
 			c.answer.text("panic", strings.ToValidUTF8(fmt.Sprint(why), "?")+place())
 			c.answer.raw("}\n")
-			answer = c.answer
+			answer = c.answer[from:]
 		}
 	}()
-	c.event = event{}
 	reader := reader{line: text}
 	reader.event(&c.event)
-	c.answer = c.answer[:0]
-	c.answer.raw("{")
-	switch string(c.event.name) {
+	c.answer = append(c.answer, '{')
+	switch c.event.name {
 	case "hello":
 		c.hello()
 	case "run":
@@ -124,8 +126,8 @@ func (c *cluster) answered(text []byte) (answer []byte) {
 	default:
 		c.step()
 	}
-	c.answer.raw("}\n")
-	return c.answer
+	c.answer = append(c.answer, '}', '\n')
+	return c.answer[from:]
 }
 
 func (c *cluster) hello() {
@@ -148,16 +150,14 @@ func (c *cluster) step() {
 	event, do := &c.event, &c.effects
 	do.run, do.slot = &c.runs[event.slot], event.slot
 	do.now, do.list, do.log, do.stored = event.now, do.list[:0], do.log[:0], nil
-	if string(event.name) == "start" {
+	if event.name == "start" {
 		c.start()
 	} else {
 		take(do.run.nodes[event.node].node, event, do)
 	}
 	if len(do.list) > 0 {
-		c.answer.key("effects")
-		c.answer.raw("[")
-		c.answer = append(c.answer, do.list...)
-		c.answer.raw("]")
+		c.answer.raw(`"effects":[`)
+		c.answer = append(append(c.answer, do.list...), ']')
 	}
 	c.show(do.run.nodes[event.node])
 }
@@ -171,19 +171,22 @@ func (c *cluster) start() {
 		before.CommitIndex, before.LastApplied = start.Snapshot.LastIndex, start.Snapshot.LastIndex
 		c.effects.Restore(*start.Snapshot)
 	}
-	process.state.state(&before)
+	process.shown.state = before
 	run := c.effects.run
 	for len(run.nodes) <= start.Node {
 		run.nodes = append(run.nodes, nil)
 	}
 	run.nodes[start.Node] = process
 	process.node = c.program.Start(*start, &c.effects)
+	process.tracker, _ = process.node.(Tracker)
+	process.checker, _ = process.node.(QuorumChecker)
+	process.holder, _ = process.node.(LeaseHolder)
 }
 
 // take passes an event to a node.
 func take(node Node, event *event, do *Effects) {
 	isTaken := true
-	switch string(event.name) {
+	switch event.name {
 	case "message":
 		node.Message(event.from, event.message, do)
 	case "timer":
@@ -222,47 +225,6 @@ func take(node Node, event *event, do *Effects) {
 	if !isTaken {
 		panic(fmt.Sprintf("%T has no method for the event %s", node, event.name))
 	}
-}
-
-// show writes the state and the progress of a node, each only if it has changed.
-func (c *cluster) show(process *process) {
-	state, log := process.node.State(), c.effects.log
-	c.seen = c.seen[:0]
-	c.seen.state(&state)
-	if checker, checks := process.node.(QuorumChecker); checks && checker.LeadsUnheard() > 0 {
-		c.seen.number("leads_unheard", uint64(checker.LeadsUnheard()))
-	}
-	if holder, holds := process.node.(LeaseHolder); holds && holder.HasStrictLease() {
-		c.seen.truth("strict_lease", true)
-	}
-	if isNew(c.seen, &process.state) || len(log) > 0 {
-		c.answer.key("state")
-		c.answer = append(c.answer, c.seen...)
-		if len(log) > 0 {
-			c.answer.key("log")
-			c.answer = append(c.answer, log...)
-		}
-		c.answer.raw("}")
-	}
-	tracker, tracks := process.node.(Tracker)
-	if !tracks || state.Role != Leader {
-		return
-	}
-	c.seen = c.seen[:0]
-	c.seen.progress(tracker, c.event.node, process.voters, state.Members)
-	if isNew(c.seen, &process.progress) {
-		c.answer.key("progress")
-		c.answer = append(c.answer, c.seen...)
-	}
-}
-
-// isNew reports whether seen differs from before, and updates before.
-func isNew(seen line, before *line) bool {
-	if bytes.Equal(seen, *before) {
-		return false
-	}
-	*before = append((*before)[:0], seen...)
-	return true
 }
 
 // place formats the stack frames between a node's panic and this package.

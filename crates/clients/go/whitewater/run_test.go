@@ -95,7 +95,7 @@ func TestEffects(t *testing.T) {
 		`{"store_chunk":{"last_index":4,"number":1,"count":3}}`: func(do *Effects) { do.StoreChunk(4, 1, 3) },
 		`{"transferred":{"to":2,"outcome":"elected"}}`:          func(do *Effects) { do.Transferred(2, Elected) },
 		`{"transferred":{"to":2,"outcome":"gave_up"}}`:          func(do *Effects) { do.Transferred(2, GaveUp) },
-		`{"members_changed":{"voters":[1,2],"outgoing":[],"learners":[]}},"change_refused"`: func(do *Effects) {
+		`{"members_changed":{"voters":[1,2]}},"change_refused"`: func(do *Effects) {
 			do.MembersChanged(members)
 			do.ChangeRefused()
 		},
@@ -140,8 +140,8 @@ func (leaseHolder) HasStrictLease() bool        { return true }
 func TestShowsGuaranteesAndOnlyMembersProgress(t *testing.T) {
 	node := leaseHolder{&recorder{state: State{Role: Leader, Members: &Members{Voters: []int{2}, Learners: []int{3}}}}}
 	c := cluster{program: Program{Start: func(Start, *Effects) Node { return node }}}
-	_, got, _ := strings.Cut(string(c.answered([]byte(start))), `"learners":[3]},`)
-	expect(t, got, `"leads_unheard":300,"strict_lease":true},"progress":[null,null,[3,4]]}`+"\n")
+	_, got, _ := strings.Cut(string(c.answered([]byte(start))), `"last_applied":0,`)
+	expect(t, got, `"leads_unheard":300,"strict_lease":true,"members":{"voters":[2],"learners":[3]}},"progress":[null,null,[3,4]]}`+"\n")
 }
 
 func TestPanics(t *testing.T) {

@@ -25,7 +25,35 @@ func (l *line) key(name string) {
 	*l = append(append(append(*l, '"'), name...), '"', ':')
 }
 
-func (l *line) value(number uint64) { *l = strconv.AppendUint(*l, number, 10) }
+// value writes a number. Most are small, and strconv is several times slower for those.
+func (l *line) value(number uint64) {
+	switch {
+	case number < 10:
+		*l = append(*l, '0'+byte(number))
+	case number < 100:
+		*l = append(*l, '0'+byte(number/10), '0'+byte(number%10))
+	case number < 10_000:
+		l.value(number / 100)
+		*l = append(*l, '0'+byte(number/10%10), '0'+byte(number%10))
+	default:
+		l.value(number / 10_000)
+		low := uint32(number % 10_000)
+		*l = append(*l, '0'+byte(low/1000), '0'+byte(low/100%10), '0'+byte(low/10%10), '0'+byte(low%10))
+	}
+}
+
+// field writes a number after literal text, which includes any comma. It is the fast form of number.
+func (l *line) field(prefix string, number uint64) {
+	*l = append(*l, prefix...)
+	l.value(number)
+}
+
+// nonzero is field for a number that defaults to 0.
+func (l *line) nonzero(prefix string, number uint64) {
+	if number != 0 {
+		l.field(prefix, number)
+	}
+}
 
 func (l *line) quoted(text string) {
 	out, plain := append(*l, '"'), 0
@@ -56,8 +84,7 @@ func (l *line) truth(name string, value bool) {
 }
 
 func (l *line) entries(entries []Entry) {
-	l.key("entries")
-	l.raw("[")
+	l.raw(`,"entries":[`)
 	for i := range entries {
 		l.entry(&entries[i])
 	}
@@ -66,13 +93,13 @@ func (l *line) entries(entries []Entry) {
 
 func (l *line) entry(entry *Entry) {
 	l.comma()
-	l.raw("{")
-	l.number("term", entry.Term)
+	l.field(`{"term":`, entry.Term)
 	if entry.Members != nil {
-		l.key("members")
+		l.raw(`,"members":`)
 		l.members(entry.Members)
 	} else if entry.Command != "" {
-		l.text("command", entry.Command)
+		l.raw(`,"command":`)
+		l.quoted(entry.Command)
 	}
 	l.raw("}")
 }
@@ -88,8 +115,12 @@ func (l *line) snapshot(snapshot *Snapshot) {
 func (l *line) members(members *Members) {
 	l.raw("{")
 	l.nodes("voters", members.Voters)
-	l.nodes("outgoing", members.Outgoing)
-	l.nodes("learners", members.Learners)
+	if len(members.Outgoing) > 0 {
+		l.nodes("outgoing", members.Outgoing)
+	}
+	if len(members.Learners) > 0 {
+		l.nodes("learners", members.Learners)
+	}
 	l.raw("}")
 }
 
@@ -99,36 +130,6 @@ func (l *line) nodes(name string, nodes []int) {
 	for _, node := range nodes {
 		l.comma()
 		l.value(uint64(node))
-	}
-	l.raw("]")
-}
-
-func (l *line) state(state *State) {
-	l.raw("{")
-	l.text("role", [...]string{"follower", "candidate", "leader"}[state.Role])
-	l.number("term", state.Term)
-	l.number("commit_index", state.CommitIndex)
-	l.number("last_applied", state.LastApplied)
-	if state.Members != nil {
-		l.key("members")
-		l.members(state.Members)
-	}
-}
-
-func (l *line) progress(tracker Tracker, leader, voters int, members *Members) {
-	l.raw("[")
-	for peer := 1; peer <= voters; peer++ {
-		l.comma()
-		if peer == leader || members != nil && !members.includes(peer) {
-			l.raw("null")
-			continue
-		}
-		match, next := tracker.Progress(peer)
-		l.raw("[")
-		l.value(match)
-		l.raw(",")
-		l.value(next)
-		l.raw("]")
 	}
 	l.raw("]")
 }
