@@ -26,6 +26,7 @@ macro_rules! embed {
 /// build tool.
 pub const GO_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/go.mod",
+    "whitewater/chunks.go",
     "whitewater/config.go",
     "whitewater/effects.go",
     "whitewater/members.go",
@@ -34,10 +35,13 @@ pub const GO_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/pipe_other.go",
     "whitewater/read.go",
     "whitewater/read_frequent.go",
+    "whitewater/references.go",
     "whitewater/rpc.go",
+    "whitewater/rpc_packed.go",
     "whitewater/run.go",
     "whitewater/show.go",
     "whitewater/storage.go",
+    "whitewater/tasks.go",
     "whitewater/write.go",
     "whitewater/goroutines/process.go",
     "whitewater/goroutines/rpc.go",

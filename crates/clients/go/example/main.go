@@ -3,7 +3,6 @@
 package main
 
 import (
-	"sort"
 	"time"
 
 	"whitewater"
@@ -11,7 +10,7 @@ import (
 
 func main() {
 	program := whitewater.Program{Name: "example", Version: "0.1", Start: start}
-	whitewater.RunWith(program, whitewater.Config{InterleaveRuns: true})
+	whitewater.RunWith(program, whitewater.Config{InterleaveRuns: true, MessageReferences: true})
 }
 
 type node struct {
@@ -77,7 +76,7 @@ func (n *node) Request(command string, _ bool, do *whitewater.Effects) {
 }
 
 func (n *node) Message(from int, body []byte, do *whitewater.Effects) {
-	m := whitewater.ParseRPC(body)
+	m := do.ReceiveRPC(body)
 	if m.Term > n.currentTerm {
 		n.follow(m.Term, do)
 	}
@@ -209,11 +208,25 @@ func (n *node) appendEntriesReply(from int, m *message, do *whitewater.Effects) 
 // commit commits up to the highest entry stored on a majority, if it is from the current term (§5.4.2).
 func (n *node) commit(do *whitewater.Effects) {
 	n.matchIndex[n.id] = n.lastIndex()
-	held := append([]uint64(nil), n.matchIndex[1:]...)
-	sort.Slice(held, func(i, j int) bool { return held[i] > held[j] })
-	if index := held[n.voters/2]; n.log[index].Term == n.currentTerm {
-		n.apply(index, do)
+	highest := n.commitIndex
+	for _, index := range n.matchIndex {
+		if index > highest && 2*n.copies(index) > n.voters {
+			highest = index
+		}
 	}
+	if n.log[highest].Term == n.currentTerm {
+		n.apply(highest, do)
+	}
+}
+
+// copies counts the nodes that are known to store an entry.
+func (n *node) copies(index uint64) (count int) {
+	for _, match := range n.matchIndex[1:] {
+		if match >= index {
+			count++
+		}
+	}
+	return count
 }
 
 func (n *node) apply(commitIndex uint64, do *whitewater.Effects) {

@@ -26,6 +26,17 @@ type Config struct {
 	// DetectsOutdatedDisk is true if a node with an outdated disk calls Effects.Halt on the first message from a
 	// peer that saw its later state.
 	DetectsOutdatedDisk bool
+	// MessageReferences enables Effects.Share, and makes SendRPC send a handle, which is faster. `explore` then does
+	// not compare messages by content.
+	MessageReferences bool
+	// ChangeSteps is true if the nodes change one member at a time, as Effects.ChangeStep tells them. Whitewater
+	// repeats a request until the configuration is reached.
+	ChangeSteps bool
+	// UnsupportedChanges are the membership changes that Whitewater must not request.
+	UnsupportedChanges []Change
+	// TimeScale, from 1 to 1,000,000, makes the nodes' clocks run that many times as fast, for a library that
+	// counts in seconds. With 20, the default heartbeat is one second.
+	TimeScale uint64
 
 	_ struct{}
 }
@@ -85,6 +96,24 @@ func (c *Config) declare(hello *line) {
 			hello.raw("}")
 		}
 		hello.raw("]")
+	}
+	if c.MessageReferences {
+		hello.truth("message_references", true)
+	}
+	if c.ChangeSteps {
+		hello.truth("change_steps", true)
+	}
+	if len(c.UnsupportedChanges) > 0 {
+		hello.key("unsupported_changes")
+		hello.raw("[")
+		for _, change := range c.UnsupportedChanges {
+			hello.comma()
+			hello.quoted(string(change))
+		}
+		hello.raw("]")
+	}
+	if c.TimeScale > 0 {
+		hello.number("time_scale", c.TimeScale)
 	}
 	if c.InterleaveRuns {
 		hello.number("slots", slots)

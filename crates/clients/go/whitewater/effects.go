@@ -12,13 +12,17 @@ type Effects struct {
 	// list has the effects of this step in JSON, and log the value of ShowLog.
 	list line
 	log  line
-	// body is a scratch buffer for SendRPC.
-	body line
 	// run is the run that this step belongs to, and slot its position among the interleaved runs.
 	run  *run
 	slot int
+	// config is nil in the zero value.
+	config *Config
 	// stored is nil except in a node's first step.
 	stored *stored
+	// process is the node that takes this step.
+	process *process
+	// step is nil except in a change_members event that has one.
+	step *ChangeStep
 }
 
 // Record is an atomic disk write: a crash keeps all of it or none.
@@ -84,7 +88,9 @@ func (e *Effects) Now() time.Duration { return e.now }
 func (e *Effects) Slot() int { return e.slot }
 
 // Write writes a record. It is durable after the next Sync.
-func (e *Effects) Write(record Record) {
+func (e *Effects) Write(record Record) { e.write(&record, &Attachments{}) }
+
+func (e *Effects) write(record *Record, attachments *Attachments) {
 	out := e.next()
 	out.raw(`{"write":{`)
 	if record.Term > 0 {
@@ -95,12 +101,12 @@ func (e *Effects) Write(record Record) {
 	}
 	if record.Snapshot != nil {
 		out.key("snapshot")
-		out.snapshot(record.Snapshot)
+		out.snapshot(record.Snapshot, attachments)
 	}
 	if record.From > 0 {
 		out.comma()
 		out.field(`"from":`, record.From)
-		out.entries(record.Entries)
+		out.entries(record.Entries, attachments.EntryPayloads)
 	}
 	out.raw("}}")
 }
@@ -179,6 +185,7 @@ func (e *Effects) SetTimer(timer Timer, delay time.Duration) {
 	case Interval:
 		e.single(`{"set_interval_timer":`, uint64(delay))
 	default:
+		e.useTimer(timer)
 		e.next().setTimer(timer, delay)
 	}
 }
@@ -197,6 +204,7 @@ func (e *Effects) CancelTimer(timer Timer) {
 	case Interval:
 		e.named("cancel_timer", "interval")
 	default:
+		e.useTimer(timer)
 		e.single(`{"cancel_timer":`, uint64(timer))
 	}
 }
@@ -242,11 +250,9 @@ func (e *Effects) Answer(command string) { e.named("answer", command) }
 
 // Capture captures the state machine and returns a handle for Snapshot.State.
 func (e *Effects) Capture() string {
-	if e.run == nil { // A user's unit test may pass the zero value.
-		e.run = &run{}
-	}
-	e.run.captured++
-	name := "state " + strconv.Itoa(e.run.captured)
+	run := e.currentRun()
+	run.captured++
+	name := "state " + strconv.Itoa(run.captured)
 	e.named("capture", name)
 	return name
 }
@@ -254,7 +260,7 @@ func (e *Effects) Capture() string {
 // Restore restores the state machine from a snapshot captured on any node.
 func (e *Effects) Restore(snapshot Snapshot) {
 	out := e.begin("restore")
-	out.snapshot(&snapshot)
+	out.snapshot(&snapshot, &Attachments{})
 	out.raw("}")
 }
 
@@ -296,8 +302,23 @@ func (e *Effects) ChangeRefused() { e.next().raw(`"change_refused"`) }
 func (e *Effects) ShowLog(from uint64, entries []Entry) {
 	e.log = append(e.log[:0], '{')
 	e.log.number("from", from)
-	e.log.entries(entries)
+	e.log.entries(entries, nil)
 	e.log.raw("}")
+}
+
+// currentRun and currentProcess also serve the zero value of Effects, which a user's unit test may pass.
+func (e *Effects) currentRun() *run {
+	if e.run == nil {
+		e.run = &run{}
+	}
+	return e.run
+}
+
+func (e *Effects) currentProcess() *process {
+	if e.process == nil {
+		e.process = &process{}
+	}
+	return e.process
 }
 
 // next returns the list, ready for another effect.

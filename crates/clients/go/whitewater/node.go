@@ -5,7 +5,8 @@
 // Effects.
 //
 // Nodes must be deterministic. Seed randomness only from Start.Luck, read time only from Effects.Now, and do
-// not depend on map iteration order or other goroutines. Printing is safe: stdout is redirected to stderr.
+// not depend on map iteration order or other goroutines, which may not run between events. Printing is safe:
+// stdout is redirected to stderr.
 package whitewater
 
 import "time"
@@ -113,6 +114,27 @@ type Start struct {
 	Log      []Entry
 	// Kept is the metadata stored with Effects.Keep.
 	Kept string
+}
+
+// Option returns the value of one of Program.Options, or fallback if the scenario does not set it.
+func (s *Start) Option(name string, fallback uint64) uint64 {
+	if value, isSet := s.Options[name]; isSet {
+		return value
+	}
+	return fallback
+}
+
+// InitialMembers returns the configuration that the cluster starts with: the number of voters in the option
+// "members", or else all nodes.
+func (s *Start) InitialMembers() (members Members) {
+	count := int(s.Options["members"])
+	if count == 0 {
+		count = s.Voters
+	}
+	for node := 1; node <= count; node++ {
+		members.Voters = append(members.Voters, node)
+	}
+	return members
 }
 
 // Entry is a log entry: a client command, a configuration, or a no-op if it has neither.

@@ -22,7 +22,12 @@ func openPipe(file *os.File) io.ReadWriter {
 		return file
 	}
 	runtime.GOMAXPROCS(1)
-	return pipe{file, file.Fd()}
+	// File.Fd would change the descriptor's blocking mode.
+	p := pipe{file: file}
+	if raw, err := file.SyscallConn(); err != nil || raw.Control(func(fd uintptr) { p.descriptor = fd }) != nil {
+		return file
+	}
+	return p
 }
 
 func (p pipe) Read(data []byte) (int, error) {

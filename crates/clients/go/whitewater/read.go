@@ -24,6 +24,7 @@ type event struct {
 	readOnly             bool
 	token                uint64
 	members              Members
+	step                 *ChangeStep
 }
 
 // reader reads a line of JSON from left to right.
@@ -72,6 +73,15 @@ func (r *reader) field(event *event, name []byte) {
 		event.to = int(r.number())
 	case "members":
 		event.members = r.members()
+	case "step":
+		event.step = r.changeStep()
+	case "snapshot":
+		event.start.Snapshot = r.snapshot(&event.stored)
+	case "log":
+		for r.open('['); r.more(']'); {
+			entry, payload := r.entry()
+			event.stored.log = append(event.stored.log, StoredEntry{Entry: entry, Payload: payload})
+		}
 	case "values":
 		event.stored.values = r.values()
 	case "replacement_disk":
@@ -106,12 +116,6 @@ func (r *reader) setting(start *Start, name []byte) {
 		start.Term = r.number()
 	case "vote":
 		start.Vote = int(r.number())
-	case "snapshot":
-		start.Snapshot = r.snapshot()
-	case "log":
-		for r.open('['); r.more(']'); {
-			start.Log = append(start.Log, r.entry())
-		}
 	case "kept":
 		start.Kept = r.text()
 	default:
@@ -129,7 +133,7 @@ func (r *reader) timer() Timer {
 	return Timer(r.number())
 }
 
-func (r *reader) entry() (entry Entry) {
+func (r *reader) entry() (entry Entry, payload string) {
 	for r.open('{'); r.more('}'); {
 		switch string(r.word()) {
 		case "term":
@@ -139,14 +143,16 @@ func (r *reader) entry() (entry Entry) {
 		case "members":
 			members := r.members()
 			entry.Members = &members
+		case "payload":
+			payload = string(r.binary())
 		default:
 			r.skip()
 		}
 	}
-	return entry
+	return entry, payload
 }
 
-func (r *reader) snapshot() *Snapshot {
+func (r *reader) snapshot(stored *stored) *Snapshot {
 	snapshot := &Snapshot{}
 	for r.open('{'); r.more('}'); {
 		switch string(r.word()) {
@@ -156,11 +162,31 @@ func (r *reader) snapshot() *Snapshot {
 			snapshot.LastTerm = r.number()
 		case "state":
 			snapshot.State = r.text()
+		case "payload":
+			stored.snapshotPayload = string(r.binary())
+		case "members":
+			members := r.members()
+			stored.snapshotMembers = &members
 		default:
 			r.skip()
 		}
 	}
 	return snapshot
+}
+
+func (r *reader) changeStep() *ChangeStep {
+	step := &ChangeStep{}
+	for r.open('{'); r.more('}'); {
+		switch string(r.word()) {
+		case "kind":
+			step.Kind = Change(r.text())
+		case "node":
+			step.Node = int(r.number())
+		default:
+			r.skip()
+		}
+	}
+	return step
 }
 
 func (r *reader) members() (members Members) {
@@ -246,6 +272,15 @@ func (r *reader) text() string {
 		}
 	}
 	return string(value[1 : len(value)-1])
+}
+
+// binary reads what line.binary wrote.
+func (r *reader) binary() []byte {
+	data := []byte{}
+	for _, character := range r.text() {
+		data = append(data, byte(character))
+	}
+	return data
 }
 
 // skip consumes the next value and returns its raw bytes.

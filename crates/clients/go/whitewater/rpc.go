@@ -21,40 +21,61 @@ type RPC struct {
 	_ struct{}
 }
 
-// SendRPC is Send for an RPC. The receiver passes the body to ParseRPC.
+// SendRPC is Send for an RPC. The receiver passes the body to ReceiveRPC. The RPC and its entries are copied.
 func (e *Effects) SendRPC(to int, rpc RPC) {
-	body := &e.body
-	*body = append((*body)[:0], '[')
-	body.quoted(string(rpc.Kind))
+	out := e.beginSend(&Message{
+		To: to, Kind: rpc.Kind, Term: rpc.Term, Granted: rpc.Granted, Acknowledged: rpc.MatchIndex,
+		PrevLogIndex: rpc.PrevIndex, Entries: len(rpc.Entries), CommitIndex: rpc.CommitIndex,
+	})
+	if e.config == nil || !e.config.MessageReferences || !e.pack(&rpc, out) {
+		out.rpc(&rpc)
+	}
+	out.raw("}}")
+}
+
+// ReceiveRPC returns the RPC in the body of a message from SendRPC, and panics on any other. Other messages may share
+// its entries: copy them into the log, and do not modify them.
+func (e *Effects) ReceiveRPC(body []byte) (rpc RPC) {
+	if len(body) < 2 || body[0] != '"' {
+		return ParseRPC(body)
+	}
+	if !e.currentRun().unpack(body, &rpc) {
+		panic("ReceiveRPC got " + string(body) + ", which SendRPC did not send in this run")
+	}
+	return rpc
+}
+
+func (l *line) rpc(rpc *RPC) {
+	l.raw("[")
+	l.quoted(string(rpc.Kind))
 	granted := uint64(0)
 	if rpc.Granted {
 		granted = 1
 	}
 	for _, number := range [...]uint64{rpc.Term, rpc.PrevIndex, rpc.PrevTerm, rpc.CommitIndex, granted, rpc.MatchIndex} {
-		body.raw(",")
-		body.value(number)
+		l.field(",", number)
 	}
-	body.raw(",")
-	body.quoted(rpc.State)
+	l.raw(",")
+	l.quoted(rpc.State)
 	for i := range rpc.Entries {
-		body.entry(&rpc.Entries[i])
+		l.entry(&rpc.Entries[i], "")
 	}
-	body.raw("]")
-	e.Send(Message{
-		To: to, Kind: rpc.Kind, Term: rpc.Term, Granted: rpc.Granted, Acknowledged: rpc.MatchIndex,
-		PrevLogIndex: rpc.PrevIndex, Entries: len(rpc.Entries), CommitIndex: rpc.CommitIndex, Body: *body,
-	})
+	l.raw("]")
 }
 
-// ParseRPC decodes the body of a message from SendRPC, and panics on any other.
+// ParseRPC is ReceiveRPC for a program without Config.MessageReferences. The entries belong to the caller.
 func ParseRPC(body []byte) (rpc RPC) {
+	if len(body) > 0 && body[0] == '"' {
+		panic("ParseRPC got a string; with Config.MessageReferences, call Effects.ReceiveRPC")
+	}
 	r := reader{line: body}
 	r.open('[')
 	rpc.Kind = Kind(r.text())
 	rpc.Term, rpc.PrevIndex, rpc.PrevTerm, rpc.CommitIndex = r.number(), r.number(), r.number(), r.number()
 	rpc.Granted, rpc.MatchIndex, rpc.State = r.number() == 1, r.number(), r.text()
 	for r.more(']') {
-		rpc.Entries = append(rpc.Entries, r.entry())
+		entry, _ := r.entry()
+		rpc.Entries = append(rpc.Entries, entry)
 	}
 	return rpc
 }

@@ -13,13 +13,24 @@ import (
 
 // process is a node and its last reported state.
 type process struct {
-	node   Node
-	voters int
-	shown  shown
-	// These are the node's optional interfaces that every step needs, or nil.
+	// Every step reads the first fields, so they share a cache line.
+	node Node
+	// tasks is nil until the node calls After.
+	tasks *tasks
+	shown shown
+	// These are the node's optional interfaces, or nil.
 	tracker Tracker
 	checker QuorumChecker
 	holder  LeaseHolder
+	// sent is the position of the node's current log in run.sent, counted from 1, or 0.
+	sent int
+
+	voters int
+	// members is the configuration that the node has last reported, or else the initial one.
+	members *Members
+	// usesTaskTimer is true if the node has used that timer's number for a timer of its own.
+	usesTaskTimer bool
+	partial       partialSnapshot
 }
 
 // slots is the number of runs that a process can host at a time.
@@ -28,9 +39,12 @@ const slots = 64
 // run is the state of one run.
 type run struct {
 	// nodes is indexed by node ID; index 0 is unused.
-	nodes []*process
+	nodes []process
 	// captured counts the calls to Capture.
 	captured int
+	// shared and sent are what messages refer to.
+	shared []any
+	sent   []sentLog
 }
 
 // cluster has the nodes of the runs in progress.
@@ -148,35 +162,57 @@ func (c *cluster) hello() {
 // step delivers the event to its node and encodes the effects and state changes.
 func (c *cluster) step() {
 	event, do := &c.event, &c.effects
-	do.run, do.slot = &c.runs[event.slot], event.slot
-	do.now, do.list, do.log, do.stored = event.now, do.list[:0], do.log[:0], nil
+	do.config, do.run, do.slot = &c.config, &c.runs[event.slot], event.slot
+	do.now, do.list, do.log, do.stored, do.step = event.now, do.list[:0], do.log[:0], nil, nil
 	if event.name == "start" {
 		c.start()
 	} else {
-		take(do.run.nodes[event.node].node, event, do)
+		do.process = &do.run.nodes[event.node]
+		take(do.process, event, do)
 	}
-	if len(do.list) > 0 {
-		c.answer.raw(`"effects":[`)
-		c.answer = append(append(c.answer, do.list...), ']')
+	c.writeEffects()
+	c.show(do.process)
+}
+
+func (c *cluster) writeEffects() {
+	do, out := &c.effects, &c.answer
+	before := len(*out)
+	out.raw(`"effects":[`)
+	first := len(*out)
+	// The timer comes first, so that a blocking Sync does not postpone it.
+	if tasks := do.process.tasks; tasks != nil {
+		if tasks.updateTimer(do.now, out); len(do.list) > 0 {
+			out.comma()
+		}
 	}
-	c.show(do.run.nodes[event.node])
+	if len(do.list) == 0 && len(*out) == first {
+		*out = (*out)[:before]
+		return
+	}
+	*out = append(*out, do.list...)
+	out.raw("]")
 }
 
 func (c *cluster) start() {
 	start := &c.event.start
-	start.Node, c.effects.stored = c.event.node, &c.event.stored
-	process := &process{voters: start.Voters}
+	c.event.stored.complete(start, c.config.IndexOffset)
+	run := c.effects.run
+	for len(run.nodes) <= c.event.node {
+		run.nodes = append(run.nodes, make([]process, start.Voters+1)...)
+	}
+	run.nodes[c.event.node] = process{voters: start.Voters}
+	process := &run.nodes[c.event.node]
+	if c.config.ChangeSteps {
+		initial := start.InitialMembers()
+		process.members = &initial
+	}
+	start.Node, c.effects.stored, c.effects.process = c.event.node, &c.event.stored, process
 	before := State{Term: start.Term, CommitIndex: c.config.IndexOffset, LastApplied: c.config.IndexOffset}
 	if start.Snapshot != nil {
 		before.CommitIndex, before.LastApplied = start.Snapshot.LastIndex, start.Snapshot.LastIndex
 		c.effects.Restore(*start.Snapshot)
 	}
 	process.shown.state = before
-	run := c.effects.run
-	for len(run.nodes) <= start.Node {
-		run.nodes = append(run.nodes, nil)
-	}
-	run.nodes[start.Node] = process
 	process.node = c.program.Start(*start, &c.effects)
 	process.tracker, _ = process.node.(Tracker)
 	process.checker, _ = process.node.(QuorumChecker)
@@ -184,13 +220,17 @@ func (c *cluster) start() {
 }
 
 // take passes an event to a node.
-func take(node Node, event *event, do *Effects) {
-	isTaken := true
+func take(process *process, event *event, do *Effects) {
+	node, isTaken := process.node, true
 	switch event.name {
 	case "message":
 		node.Message(event.from, event.message, do)
 	case "timer":
-		node.Timer(event.timer, do)
+		if event.timer == taskTimer && process.tasks != nil {
+			process.tasks.runFirst(do)
+		} else {
+			node.Timer(event.timer, do)
+		}
 	case "request":
 		node.Request(event.command, event.readOnly, do)
 	case "disk_failed":
@@ -208,6 +248,9 @@ func take(node Node, event *event, do *Effects) {
 	case "change_members":
 		var changer Changer
 		if changer, isTaken = node.(Changer); isTaken {
+			if do.step = event.step; do.step != nil {
+				do.step.Result = process.members.after(do.step)
+			}
 			changer.ChangeMembers(event.members, do)
 		}
 	case "take_snapshot":
@@ -234,7 +277,10 @@ func place() string {
 	var text strings.Builder
 	for {
 		frame, more := frames.Next()
-		isOurs := strings.HasPrefix(frame.Function, "whitewater.take") || strings.HasPrefix(frame.Function, "whitewater.(*cluster)")
+		isOurs := false
+		for _, caller := range [...]string{"whitewater.take", "whitewater.(*cluster)", "whitewater.(*tasks)"} {
+			isOurs = isOurs || strings.HasPrefix(frame.Function, caller)
+		}
 		if isOurs || !more {
 			return text.String()
 		}

@@ -212,3 +212,91 @@ func TestOperatorActions(t *testing.T) {
 	}
 	expect(t, string(c.answered([]byte(`{"take_snapshot":{"node":2,"now":6}}`))), `{"effects":[{"capture":"state 1"}]}`+"\n")
 }
+
+// session is a cluster in which node 1 has started.
+type session struct {
+	cluster
+	node *recorder
+}
+
+const firstStart = `{"start":{"node":1,"now":0,"voters":4,"options":{"members":2}}}`
+
+func newSession(config Config) *session {
+	s := &session{node: &recorder{}}
+	s.config, s.program.Start = config, func(Start, *Effects) Node { return changer{s.node} }
+	s.send(firstStart)
+	return s
+}
+
+func (s *session) send(event string) string {
+	return strings.TrimSuffix(string(s.answered([]byte(event))), "\n")
+}
+
+// step returns the response to an event in which the node calls a function.
+func (s *session) step(step func(*Effects)) string {
+	s.node.do = func(_ *recorder, do *Effects) { step(do) }
+	return s.send(`{"timer":{"node":1,"now":0,"timer":"interval"}}`)
+}
+
+func expectPanic(t *testing.T, response, part string) {
+	t.Helper()
+	if !strings.HasPrefix(response, `{"panic":`) || !strings.Contains(response, part) {
+		t.Errorf("got %s, want a panic with %q", response, part)
+	}
+}
+
+type changer struct{ *recorder }
+
+func (changer) ChangeMembers(members Members, do *Effects) {
+	if step := do.ChangeStep(); step != nil {
+		members = step.Result
+	}
+	do.MembersChanged(members)
+}
+
+func TestChangeStepsStartFromTheReportedMembers(t *testing.T) {
+	s := newSession(Config{ChangeSteps: true})
+	change := func(step string) string {
+		return s.send(`{"change_members":{"node":1,"now":0,"members":{"voters":[4]}` + step + `}}`)
+	}
+	expect(t, change(`,"step":{"kind":"add_voter","node":4}`), `{"effects":[{"members_changed":{"voters":[1,2,4]}}]}`)
+	s.step(func(*Effects) { s.node.state.Members = &Members{Voters: []int{1, 3}, Learners: []int{2}} })
+	for step, want := range map[string]string{
+		`,"step":{"kind":"add_learner","node":4}`: `{"voters":[1,3],"learners":[2,4]}`,
+		`,"step":{"kind":"promote","node":2}`:     `{"voters":[1,2,3]}`,
+		`,"step":{"kind":"demote","node":1}`:      `{"voters":[3],"learners":[1,2]}`,
+		`,"step":{"kind":"remove","node":2}`:      `{"voters":[1,3]}`,
+		``:                                        `{"voters":[4]}`,
+	} {
+		expect(t, change(step), `{"effects":[{"members_changed":`+want+`}]}`)
+	}
+	expectPanic(t, newSession(Config{}).step(func(do *Effects) { do.ChangeStep() }), "needs Config.ChangeSteps")
+}
+
+func TestMembersThatChangeInPlaceAreShown(t *testing.T) {
+	s, members := newSession(Config{}), &Members{Voters: []int{1}}
+	const state = `{"state":{"role":"follower","term":0,"commit_index":0,"last_applied":0,"members":`
+	expect(t, s.step(func(*Effects) { s.node.state.Members = members }), state+`{"voters":[1]}}}`)
+	expect(t, s.step(func(*Effects) { members.Voters[0] = 2 }), state+`{"voters":[2]}}}`)
+	expect(t, s.step(func(*Effects) { s.node.state.Members = &Members{Voters: []int{2}} }), `{}`)
+}
+
+func TestHelloDeclaresAdapterFeatures(t *testing.T) {
+	s := newSession(Config{MessageReferences: true, ChangeSteps: true, UnsupportedChanges: []Change{Demote, ReuseID}, TimeScale: 20})
+	_, got, _ := strings.Cut(s.send(`{"hello":{"protocol":1}}`), `"leases":false,`)
+	expect(t, got, `"message_references":true,"change_steps":true,"unsupported_changes":["demote","reuse_id"],"time_scale":20}`)
+}
+
+func TestPanicKeepsEarlierResponsesOfItsBatch(t *testing.T) {
+	const event = `{"timer":{"slot":0,"more":true ,"node":2,"now":6,"timer":1}}`
+	steps := 0
+	node := &recorder{state: State{Term: 4, CommitIndex: 8, LastApplied: 8}, do: func(_ *recorder, do *Effects) {
+		do.Sync()
+		if steps++; steps == 2 {
+			panic("second")
+		}
+	}}
+	got := answers(t, node, start, event, event, timer)
+	expect(t, got[1]+got[3], `{"effects":["sync"]}{"effects":["sync"]}`)
+	expectPanic(t, got[2], "second")
+}

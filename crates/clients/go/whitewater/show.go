@@ -43,6 +43,9 @@ func (p *process) updateShown(state *State) (isNew bool) {
 	}
 	if state.Members != last.Members && !state.Members.equals(last.Members) {
 		last.Members, isNew = state.Members.clone(), true
+		if last.Members != nil {
+			p.members = last.Members
+		}
 	}
 	if p.checker != nil {
 		if limit := p.checker.LeadsUnheard(); limit != shown.leadsUnheard {

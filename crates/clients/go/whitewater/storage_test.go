@@ -1,6 +1,7 @@
 package whitewater
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -31,5 +32,48 @@ func TestConfigIsDeclaredAndNewRunIsCalled(t *testing.T) {
 	hello := string(c.answered([]byte(`{"hello":{"protocol":1}}`)))
 	if runs != 1 || !strings.Contains(hello, `"election_timer":"own","index_offset":1,"skips_no_ops":true`) {
 		t.Errorf("%d runs, hello %s", runs, hello)
+	}
+}
+
+func TestAttachmentsRoundTrip(t *testing.T) {
+	const (
+		snapshot = `"snapshot":{"last_index":4,"last_term":2,"state":"x","payload":"ÿ","members":{"voters":[1,2]}}`
+		log      = `[{"term":2},{"term":2,"command":"c1#5","payload":"\u0000ÿ"}]`
+		retained = `[[3,{"term":1,"payload":"below"}],[9,{"term":2}]]`
+	)
+	s := newSession(Config{})
+	s.program.Start = func(start Start, do *Effects) Node {
+		entries := do.StoredEntries()
+		expect(t, fmt.Sprintf("%d %d %d %d", entries[0].Index, entries[1].Index, entries[2].Index, entries[3].Index), "3 5 6 9")
+		expect(t, entries[2].Payload, "\x00\xff")
+		payload, members := do.StoredSnapshot()
+		do.WriteWith(Record{Snapshot: start.Snapshot, From: 5, Entries: start.Log}, Attachments{
+			EntryPayloads: []string{entries[1].Payload, entries[2].Payload}, SnapshotPayload: payload, SnapshotMembers: members,
+		})
+		do.RetainWith(do.RetainedEntries(), []string{entries[0].Payload, entries[3].Payload})
+		return &recorder{state: State{CommitIndex: 4, LastApplied: 4}}
+	}
+	expect(t, s.send(`{"start":{"node":1,`+snapshot+`,"log":`+log+`,"retained":`+retained+`}}`),
+		`{"effects":[{"restore":{"last_index":4,"last_term":2,"state":"x"}},`+
+			`{"write":{`+snapshot+`,"from":5,"entries":`+log+`}},{"retain":`+retained+`}]}`)
+	expectPanic(t, newSession(Config{}).step(func(do *Effects) { do.RetainWith(nil, []string{"a"}) }), "1 payloads for 0 entries")
+}
+
+func TestFirstStartMeansNothingToRecover(t *testing.T) {
+	s, got := newSession(Config{IndexOffset: 2}), ""
+	s.program.Start = func(_ Start, do *Effects) Node {
+		got = fmt.Sprint(do.IsFirstStart())
+		for _, entry := range do.StoredEntries() {
+			got += fmt.Sprint(" ", entry.Index)
+		}
+		return s.node
+	}
+	for fields, want := range map[string]string{
+		`"term":0,"log":[]`: "true", `"term":1`: "false", `"log":[{"term":1}]`: "false 3", `"kept":"a"`: "false",
+		`"snapshot":{"last_index":4}`: "false", `"values":{"a":""}`: "false", `"retained":[[1,{"term":0}]]`: "false 1",
+		`"replacement_disk":true`: "false",
+	} {
+		s.send(`{"start":{"node":1,` + fields + `}}`)
+		expect(t, fields+" "+got, fields+" "+want)
 	}
 }

@@ -83,15 +83,15 @@ func (l *line) truth(name string, value bool) {
 	*l = strconv.AppendBool(*l, value)
 }
 
-func (l *line) entries(entries []Entry) {
+func (l *line) entries(entries []Entry, payloads []string) {
 	l.raw(`,"entries":[`)
 	for i := range entries {
-		l.entry(&entries[i])
+		l.entry(&entries[i], payloadAt(payloads, i))
 	}
 	l.raw("]")
 }
 
-func (l *line) entry(entry *Entry) {
+func (l *line) entry(entry *Entry, payload string) {
 	l.comma()
 	l.field(`{"term":`, entry.Term)
 	if entry.Members != nil {
@@ -101,15 +101,37 @@ func (l *line) entry(entry *Entry) {
 		l.raw(`,"command":`)
 		l.quoted(entry.Command)
 	}
+	l.payload(payload)
 	l.raw("}")
 }
 
-func (l *line) snapshot(snapshot *Snapshot) {
+func (l *line) snapshot(snapshot *Snapshot, attachments *Attachments) {
 	l.raw("{")
 	l.number("last_index", snapshot.LastIndex)
 	l.number("last_term", snapshot.LastTerm)
 	l.text("state", snapshot.State)
+	l.payload(attachments.SnapshotPayload)
+	if attachments.SnapshotMembers != nil {
+		l.key("members")
+		l.members(attachments.SnapshotMembers)
+	}
 	l.raw("}")
+}
+
+func (l *line) payload(payload string) {
+	if payload != "" {
+		l.key("payload")
+		l.binary(payload)
+	}
+}
+
+// binary writes one character per byte, which carries any bytes through JSON and keeps ASCII readable in traces.
+func (l *line) binary(data string) {
+	characters := make([]rune, len(data))
+	for i := range characters {
+		characters[i] = rune(data[i])
+	}
+	l.quoted(string(characters))
 }
 
 func (l *line) members(members *Members) {
