@@ -37,7 +37,7 @@ func (r *reader) event(into *event) {
 	if r.frequentEvent(into) {
 		return
 	}
-	r.at, *into = 0, event{}
+	r.at, *into = 0, event{stored: stored{log: into.stored.log[:0]}}
 	r.open('{')
 	into.name = string(r.word())
 	for r.open('{'); r.more('}'); {

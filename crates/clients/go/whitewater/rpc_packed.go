@@ -92,9 +92,16 @@ func (e *Effects) storeEntries(previous uint64, entries []Entry) (offset uint64)
 			return previous - log.previous
 		}
 	}
-	run.sent = append(run.sent, sentLog{previous: previous})
+	if len(run.sent) < cap(run.sent) {
+		run.sent = run.sent[:len(run.sent)+1]
+	} else {
+		run.sent = append(run.sent, sentLog{})
+	}
 	process.sent = len(run.sent)
-	run.sent[process.sent-1].extend(previous, entries)
+	// The buffer may be left from an earlier run.
+	log := &run.sent[process.sent-1]
+	log.previous, log.entries = previous, log.entries[:0]
+	log.extend(previous, entries)
 	return 0
 }
 

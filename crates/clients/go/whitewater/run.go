@@ -47,6 +47,14 @@ type run struct {
 	sent   []sentLog
 }
 
+// reset discards a run. Its buffers are reused, because fresh memory is not in the processor's cache.
+func (r *run) reset() {
+	for i := range r.nodes {
+		r.nodes[i] = process{}
+	}
+	*r = run{nodes: r.nodes, sent: r.sent[:0]}
+}
+
 // cluster has the nodes of the runs in progress.
 type cluster struct {
 	program Program
@@ -76,7 +84,10 @@ func RunWith(program Program, config Config) {
 	output := os.Stdout
 	os.Stdout = os.Stderr
 	// Collect garbage less often: the live heap is small and mostly freed after each run.
-	if os.Getenv("GOGC") == "" {
+	// References keep more of it alive.
+	if isDefault := os.Getenv("GOGC") == ""; isDefault && config.MessageReferences {
+		debug.SetGCPercent(300)
+	} else if isDefault {
 		debug.SetGCPercent(1000)
 	}
 	if err := serve(program, openPipe(os.Stdin), openPipe(output), config); err != nil {
@@ -130,7 +141,7 @@ func (c *cluster) answered(text []byte) (answer []byte) {
 	case "hello":
 		c.hello()
 	case "run":
-		c.runs[c.event.slot] = run{}
+		c.runs[c.event.slot].reset()
 		if c.config.NewRun != nil {
 			c.config.NewRun()
 		}
@@ -197,14 +208,17 @@ func (c *cluster) start() {
 	start := &c.event.start
 	c.event.stored.complete(start, c.config.IndexOffset)
 	run := c.effects.run
-	for len(run.nodes) <= c.event.node {
+	for len(run.nodes) <= c.event.node || len(run.nodes) <= start.Voters {
 		run.nodes = append(run.nodes, make([]process, start.Voters+1)...)
 	}
 	run.nodes[c.event.node] = process{voters: start.Voters}
 	process := &run.nodes[c.event.node]
 	if c.config.ChangeSteps {
 		initial := start.InitialMembers()
-		process.members = &initial
+		if process.members = &initial; !initial.includes(c.event.node) {
+			// A node that waits to be added knows no members.
+			initial = Members{}
+		}
 	}
 	start.Node, c.effects.stored, c.effects.process = c.event.node, &c.event.stored, process
 	before := State{Term: start.Term, CommitIndex: c.config.IndexOffset, LastApplied: c.config.IndexOffset}

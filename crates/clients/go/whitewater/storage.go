@@ -37,7 +37,7 @@ type Attachments struct {
 // stored is what a starting node's disk holds in addition to Start.
 type stored struct {
 	values map[string][]byte
-	// log has the entries of Start.Log.
+	// log has the entries of Start.Log. The next start event reuses it.
 	log, retained   []StoredEntry
 	snapshotPayload string
 	snapshotMembers *Members
