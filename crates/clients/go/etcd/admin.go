@@ -11,7 +11,6 @@ import (
 // it from the node's state.
 
 func (n *node) Transfer(to int, do *whitewater.Effects) {
-	n.draw(do.Now())
 	n.pass(do.Now())
 	target := uint64(to)
 	if !n.leads() || n.transferTarget == to || n.id == target || !n.active.hasVoter(target) {
@@ -42,7 +41,6 @@ func (n *node) reportTransfer(do *whitewater.Effects) {
 }
 
 func (n *node) ChangeMembers(members whitewater.Members, do *whitewater.Effects) {
-	n.draw(do.Now())
 	n.pass(do.Now())
 	if !n.acceptsChange() || n.active.isJoint() {
 		do.ChangeRefused()

@@ -16,9 +16,10 @@ import (
 // The library expects every tick, but most ticks only increment a counter. The node replays these idle ticks
 // when the next event arrives, and sets a timer only for the next active tick.
 
-// pass replays the idle ticks since the last event and leaves the first active tick to the timer. Later ticks
-// mean that the process was paused; they are dropped, as etcd's own ticker drops them.
+// pass begins each event. It replays the idle ticks since the last one and leaves the first active tick to the timer.
+// Later ticks mean that the process was paused; they are dropped, as etcd's own ticker drops them.
 func (n *node) pass(now time.Duration) {
+	n.draw(now)
 	ticks := int((now - n.ticked) / n.tick)
 	n.ticked += time.Duration(ticks) * n.tick
 	if idle := n.idleTicks(); ticks > idle {

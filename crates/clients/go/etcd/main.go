@@ -23,7 +23,7 @@ const (
 )
 
 func main() {
-	whitewater.Run(whitewater.Program{
+	whitewater.RunWith(whitewater.Program{
 		Name:    "etcd-raft",
 		Version: "3.4.23",
 		Options: []string{
@@ -32,39 +32,33 @@ func main() {
 		},
 		Transfer: true,
 		Start:    start,
-	})
+	}, whitewater.Config{Snapshots: true, MessageReferences: true})
 }
 
 func start(start whitewater.Start, do *whitewater.Effects) whitewater.Node {
-	option := func(name string, preset uint64) uint64 {
-		if value, isSet := start.Options[name]; isSet {
-			return value
-		}
-		return preset
-	}
 	n := &node{
 		id:             uint64(start.Node),
 		luck:           start.Luck,
 		tick:           start.Heartbeat / ticksPerHeartbeat,
-		hasPreVote:     option("pre_vote", 0) == 1,
-		hasReadIndex:   option("read_index", 0) == 1,
-		snapshotEvery:  option("snapshot_every", snapshotEvery),
-		changesMembers: option("members", 0) > 0,
-		singleChanges:  option("single_changes", 0) == 1,
-		autoLeave:      option("auto_leave", 0) == 1,
-		stepsDown:      option("step_down", 1) == 1,
+		hasPreVote:     start.Option("pre_vote", 0) == 1,
+		hasReadIndex:   start.Option("read_index", 0) == 1,
+		snapshotEvery:  start.Option("snapshot_every", snapshotEvery),
+		changesMembers: start.Option("members", 0) > 0,
+		singleChanges:  start.Option("single_changes", 0) == 1,
+		autoLeave:      start.Option("auto_leave", 0) == 1,
+		stepsDown:      start.Option("step_down", 1) == 1,
 	}
 	// A removed node may not know it, and must not disrupt the others.
-	n.checksQuorum = option("check_quorum", 0) == 1 || n.changesMembers
+	n.checksQuorum = start.Option("check_quorum", 0) == 1 || n.changesMembers
 	// A timeout of n ticks ends between n - 1 and n ticks after its start. The library draws from n to 2n - 1.
 	n.electionTick = int(start.ElectionTimeout[0]/n.tick) + 1
 	// Stagger the ticks of different nodes.
 	n.ticked = do.Now() - time.Duration(n.luck)%n.tick
 	n.draw(do.Now())
-	n.load(&start)
+	n.load(&start, do)
 	n.open()
 	n.finish(do)
-	if option("progress", 1) == 0 {
+	if start.Option("progress", 1) == 0 {
 		return n
 	}
 	return tracked{n}

@@ -54,7 +54,6 @@ type node struct {
 }
 
 func (n *node) Timer(timer whitewater.Timer, do *whitewater.Effects) {
-	n.draw(do.Now())
 	if timer == whitewater.Interval {
 		n.ring(do.Now())
 		n.giveUpSnapshots()
@@ -66,12 +65,10 @@ func (n *node) Timer(timer whitewater.Timer, do *whitewater.Effects) {
 }
 
 func (n *node) Message(_ int, body []byte, do *whitewater.Effects) {
-	n.draw(do.Now())
 	n.pass(do.Now())
-	data, err := whitewater.Unquote(body)
-	must(err)
-	var message raftpb.Message
-	must(message.Unmarshal(data))
+	message := *do.Shared(string(body)).(*raftpb.Message)
+	// The library may append to this slice, which points into the sender's log.
+	message.Entries = append([]raftpb.Entry(nil), message.Entries...)
 	// The library rejects replies from nodes outside its configuration.
 	if err := n.raw.Step(message); err != raft.ErrStepPeerNotFound || !n.changesMembers {
 		must(err)
@@ -80,7 +77,6 @@ func (n *node) Message(_ int, body []byte, do *whitewater.Effects) {
 }
 
 func (n *node) Request(command string, readOnly bool, do *whitewater.Effects) {
-	n.draw(do.Now())
 	n.pass(do.Now())
 	status := n.raw.BasicStatus()
 	switch {
@@ -167,7 +163,7 @@ func (n *node) finish(do *whitewater.Effects) {
 		n.raw.Advance(ready)
 	}
 	n.answerReads(do)
-	n.takeSnapshot(do)
+	n.takeSnapshot(n.snapshotEvery, do)
 	n.reportChange(do)
 	n.stepDownIfRemoved()
 	n.reportTransfer(do)
@@ -192,7 +188,7 @@ func (n *node) apply(entries []raftpb.Entry, do *whitewater.Effects) {
 	for i, entry := range n.entries {
 		n.applied = entries[i].Index
 		if change, isChange := changeIn(&entries[i]); isChange {
-			n.keepMetadata(do)
+			n.keepCommit(do)
 			do.Sync()
 			n.active = fromConfState(n.raw.ApplyConfChange(change))
 		}
@@ -219,11 +215,8 @@ func (n *node) answerReads(do *whitewater.Effects) {
 
 func (n *node) send(messages []raftpb.Message, do *whitewater.Effects) {
 	for i := range messages {
-		message := &messages[i]
-		data, err := message.Marshal()
-		must(err)
-		sent := n.described(message)
-		sent.Body = whitewater.Quote(data)
+		sent := n.described(&messages[i])
+		sent.Body = []byte(do.Share(&messages[i]))
 		do.Send(sent)
 	}
 }

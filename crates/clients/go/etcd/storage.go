@@ -1,8 +1,8 @@
 package main
 
 import (
-	"encoding/json"
 	"math"
+	"strconv"
 
 	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
@@ -21,26 +21,14 @@ func (s bootStorage) InitialState() (raftpb.HardState, raftpb.ConfState, error) 
 	return state, s.members, err
 }
 
-// metadata is persisted with every record if the membership can change.
-type metadata struct {
-	// Commit keeps a restarted node from returning to an older configuration.
-	Commit uint64
-	// Base is the configuration before the first entry of the log.
-	Base configuration
-}
-
 // load builds the storage from the persisted state.
-func (n *node) load(start *whitewater.Start) {
-	founders := uint64(start.Voters)
-	if n.changesMembers {
-		founders = start.Options["members"]
-	}
+func (n *node) load(start *whitewater.Start, do *whitewater.Effects) {
 	// A node that joins later needs the initial configuration too, because entries hold only differences.
-	kept := metadata{Base: configuration{Voters: 1<<founders - 1}}
-	if start.Kept != "" {
-		must(json.Unmarshal([]byte(start.Kept), &kept))
+	members := start.InitialMembers()
+	if _, stored := do.StoredSnapshot(); stored != nil {
+		members = *stored
 	}
-	n.storage, n.base, n.active = raft.NewMemoryStorage(), kept.Base, kept.Base
+	n.storage, n.base, n.active = raft.NewMemoryStorage(), fromMembers(&members), fromMembers(&members)
 	if snapshot := start.Snapshot; snapshot != nil {
 		n.applied = snapshot.LastIndex
 		state := n.base.confState(n.autoLeave)
@@ -60,10 +48,11 @@ func (n *node) load(start *whitewater.Start) {
 		}
 	}
 	must(n.storage.Append(entries))
-	if kept.Commit < n.applied {
-		kept.Commit = n.applied
+	commit, _ := strconv.ParseUint(start.Kept, 10, 64)
+	if commit < n.applied {
+		commit = n.applied
 	}
-	must(n.storage.SetHardState(raftpb.HardState{Term: start.Term, Vote: uint64(start.Vote), Commit: kept.Commit}))
+	must(n.storage.SetHardState(raftpb.HardState{Term: start.Term, Vote: uint64(start.Vote), Commit: commit}))
 }
 
 func (n *node) hardState() raftpb.HardState {
@@ -72,13 +61,16 @@ func (n *node) hardState() raftpb.HardState {
 	return state
 }
 
-// keepMetadata adds the metadata to the next record.
-func (n *node) keepMetadata(do *whitewater.Effects) {
+// keepCommit adds the commit index to the next record, so that a restart cannot return to an older configuration.
+func (n *node) keepCommit(do *whitewater.Effects) {
 	if n.changesMembers {
-		text, err := json.Marshal(metadata{Commit: n.hardState().Commit, Base: n.base})
-		must(err)
-		do.Keep(string(text))
+		do.Keep(strconv.FormatUint(n.hardState().Commit, 10))
 	}
+}
+
+func (n *node) write(record whitewater.Record, do *whitewater.Effects) {
+	n.keepCommit(do)
+	do.WriteWith(record, whitewater.Attachments{SnapshotMembers: n.base.members()})
 }
 
 func (n *node) persist(ready *raft.Ready, do *whitewater.Effects) {
@@ -101,8 +93,7 @@ func (n *node) persist(ready *raft.Ready, do *whitewater.Effects) {
 	if len(ready.Entries) > 0 {
 		record.From, record.Entries = ready.Entries[0].Index, n.translated(ready.Entries)
 	}
-	n.keepMetadata(do)
-	do.Write(record)
+	n.write(record, do)
 	do.Sync()
 	if snapshot != nil {
 		do.Restore(*snapshot)
@@ -145,21 +136,22 @@ func (n *node) configurationAt(index uint64) configuration {
 	return result
 }
 
-// takeSnapshot replaces the applied entries by a snapshot if there are enough of them. A leader also renews its
-// snapshot after a membership change, because a node rejects a snapshot that does not list it.
-func (n *node) takeSnapshot(do *whitewater.Effects) {
+func (n *node) SnapshotRequested(do *whitewater.Effects) { n.takeSnapshot(1, do) }
+
+// takeSnapshot replaces the applied entries by a snapshot if they reach a threshold other than 0. A leader also renews
+// its snapshot after a membership change, because a node rejects a snapshot that does not list it.
+func (n *node) takeSnapshot(threshold uint64, do *whitewater.Effects) {
 	first, err := n.storage.FirstIndex()
 	must(err)
 	isOutdated := first > 1 && n.base != n.active && n.leads()
-	if !isOutdated && (n.snapshotEvery == 0 || n.applied+1-first < n.snapshotEvery) {
+	if !isOutdated && (threshold == 0 || n.applied+1-first < threshold) {
 		return
 	}
 	term, err := n.storage.Term(n.applied)
 	must(err)
 	name, state := do.Capture(), n.active.confState(n.autoLeave)
 	n.base = n.active
-	n.keepMetadata(do)
-	do.Write(whitewater.Record{Snapshot: &whitewater.Snapshot{LastIndex: n.applied, LastTerm: term, State: name}})
+	n.write(whitewater.Record{Snapshot: &whitewater.Snapshot{LastIndex: n.applied, LastTerm: term, State: name}}, do)
 	_, err = n.storage.CreateSnapshot(n.applied, &state, []byte(name))
 	must(err)
 	must(n.storage.Compact(n.applied))
