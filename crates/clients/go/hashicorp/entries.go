@@ -11,18 +11,6 @@ import (
 // bootstrapIndex is the index of the initial configuration, which precedes the log that Whitewater checks.
 const bootstrapIndex = 1
 
-// founders returns the initial configuration.
-func founders(start ww.Start) (members ww.Members) {
-	count := start.Voters
-	if option := start.Options["members"]; option > 0 {
-		count = int(option)
-	}
-	for node := 1; node <= count; node++ {
-		members.Voters = append(members.Voters, node)
-	}
-	return members
-}
-
 func toMembers(configuration raft.Configuration) *ww.Members {
 	members := &ww.Members{}
 	for _, server := range configuration.Servers {
@@ -36,8 +24,11 @@ func toMembers(configuration raft.Configuration) *ww.Members {
 }
 
 func toConfiguration(members ww.Members) (configuration raft.Configuration) {
-	for _, node := range slices.Concat(members.Voters, members.Learners) {
-		server := raft.Server{Suffrage: suffrage(&members, node), ID: serverID(node), Address: address(node)}
+	for i, node := range slices.Concat(members.Voters, members.Learners) {
+		server := raft.Server{Suffrage: raft.Voter, ID: serverID(node), Address: address(node)}
+		if i >= len(members.Voters) {
+			server.Suffrage = raft.Nonvoter
+		}
 		configuration.Servers = append(configuration.Servers, server)
 	}
 	return configuration
@@ -75,7 +66,7 @@ func toEntry(log *raft.Log) ww.Entry {
 func toLog(stored ww.IndexedEntry, start ww.Start) raft.Log {
 	entry, log := stored.Entry, raft.Log{Index: stored.Index, Term: stored.Entry.Term, Type: raft.LogNoop}
 	if stored.Index == bootstrapIndex {
-		members := founders(start)
+		members := start.InitialMembers()
 		entry.Members = &members
 	}
 	if entry.Members != nil {

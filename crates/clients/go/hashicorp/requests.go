@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	ww "whitewater"
@@ -54,57 +53,32 @@ func (s *server) Transfer(to int) {
 	}
 }
 
-// ChangeMembers reaches the configuration by changing one node at a time.
+// SnapshotRequested ignores the error with which the library declines, as it does before the first entry is applied.
+func (s *server) SnapshotRequested() { _ = s.raft.Snapshot().Error() }
+
+// ChangeMembers makes the next single change. It fails if another one precedes it.
 func (s *server) ChangeMembers(want ww.Members) {
-	for isFirst, isLast := true, false; !isLast; isFirst = false {
-		var future raft.Future
-		future, isLast = s.nextChange(want)
-		if err := future.Error(); err != nil {
-			if isFirst && !errors.Is(err, raft.ErrLeadershipLost) {
-				s.process.Do.ChangeRefused()
-			}
-			return
-		}
+	step := s.process.Do.ChangeStep()
+	if step == nil {
+		// Adding an existing voter confirms that the configuration is committed.
+		step = &ww.ChangeStep{Kind: ww.AddVoter, Node: want.Voters[0], Result: want}
 	}
-	s.process.Do.MembersChanged(want)
+	if err := s.change(step, *s.private.latestIndex).Error(); err == nil {
+		s.process.Do.MembersChanged(step.Result)
+	} else if !errors.Is(err, raft.ErrLeadershipLost) {
+		s.process.Do.ChangeRefused()
+	}
 }
 
-// nextChange adds voters first and changes this node last. The change fails if another one precedes it.
-func (s *server) nextChange(want ww.Members) (future raft.Future, isLast bool) {
-	has, index := toMembers(*s.private.latest), *s.private.latestIndex
-	var additions, others []int
-	for i, start := 0, s.process.Start; i < start.Voters; i++ {
-		node := (start.Node+i)%start.Voters + 1
-		if wanted := suffrage(&want, node); wanted == raft.Voter && suffrage(has, node) != wanted {
-			additions = append(additions, node)
-		} else if suffrage(has, node) != wanted {
-			others = append(others, node)
-		}
-	}
-	// If nothing differs, adding an existing voter confirms that the configuration is committed.
-	nodes := slices.Concat(additions, others, want.Voters[:1])
-	node, isLast := nodes[0], len(nodes) <= 2
-	switch wanted := suffrage(&want, node); {
-	case wanted == raft.Voter:
-		return s.raft.AddVoter(serverID(node), address(node), index, 0), isLast
-	case wanted == absent:
-		return s.raft.RemoveServer(serverID(node), index, 0), isLast
-	case suffrage(has, node) == raft.Voter:
-		return s.raft.DemoteVoter(serverID(node), index, 0), isLast
+func (s *server) change(step *ww.ChangeStep, previousIndex uint64) raft.Future {
+	switch id := serverID(step.Node); step.Kind {
+	case ww.AddLearner:
+		return s.raft.AddNonvoter(id, address(step.Node), previousIndex, 0)
+	case ww.Demote:
+		return s.raft.DemoteVoter(id, previousIndex, 0)
+	case ww.Remove:
+		return s.raft.RemoveServer(id, previousIndex, 0)
 	default:
-		return s.raft.AddNonvoter(serverID(node), address(node), index, 0), isLast
+		return s.raft.AddVoter(id, address(step.Node), previousIndex, 0)
 	}
-}
-
-// absent is the suffrage of a node outside the configuration.
-const absent raft.ServerSuffrage = -1
-
-func suffrage(members *ww.Members, node int) raft.ServerSuffrage {
-	switch {
-	case slices.Contains(members.Voters, node):
-		return raft.Voter
-	case slices.Contains(members.Learners, node):
-		return raft.Nonvoter
-	}
-	return absent
 }

@@ -39,7 +39,7 @@ func recoverSnapshots(p *goroutines.Process) (snapshots []snapshot) {
 		must(err)
 		snapshots = []snapshot{{
 			ID: "prepared", Index: prepared.LastIndex, Term: prepared.LastTerm, ConfigIndex: bootstrapIndex,
-			Members: founders(p.Start), Data: string(data),
+			Members: p.Start.InitialMembers(), Data: string(data),
 		}}
 	}
 	return snapshots

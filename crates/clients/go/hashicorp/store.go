@@ -48,12 +48,10 @@ type contents struct {
 
 func openStore(p *goroutines.Process) *store {
 	s := &store{process: p, retained: p.RetainedEntries(), isBooting: true}
-	c, disk := contents{values: map[string]string{}, log: slices.Clone(s.retained)}, p.Disk()
-	for i, entry := range disk.Log {
-		index := max(disk.Snapshot.LastIndex, bootstrapIndex) + 1 + uint64(i)
-		c.log = append(c.log, ww.IndexedEntry{Index: index, Entry: entry})
+	c, disk := contents{values: map[string]string{}}, p.Disk()
+	for _, stored := range p.Do.StoredEntries() {
+		c.log = append(c.log, ww.IndexedEntry{Index: stored.Index, Entry: stored.Entry})
 	}
-	slices.SortFunc(c.log, func(a, b ww.IndexedEntry) int { return cmp.Compare(a.Index, b.Index) })
 	for _, key := range [...]string{currentTerm, lastVoteTerm, lastVoteCand} {
 		if value := p.Value(key); value != nil {
 			c.values[key] = string(value)
@@ -61,7 +59,7 @@ func openStore(p *goroutines.Process) *store {
 	}
 	c.snapshots = recoverSnapshots(p)
 	s.durable = c
-	if isFounder := p.Start.Node <= len(founders(p.Start).Voters); len(c.values) == 0 && (isFounder || disk.Term > 0) {
+	if isFounder := p.Start.Node <= len(p.Start.InitialMembers().Voters); len(c.values) == 0 && (isFounder || disk.Term > 0) {
 		s.bootstrap(disk)
 	}
 	s.written = s.durable
