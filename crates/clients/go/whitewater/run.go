@@ -13,7 +13,7 @@ import (
 
 // process is a node and its last reported state.
 type process struct {
-	// Every step reads the first fields, so they share a cache line.
+	// The fields that every step reads come first, to touch fewer cache lines.
 	node Node
 	// tasks is nil until the node calls After.
 	tasks *tasks
@@ -83,8 +83,7 @@ func RunWith(program Program, config Config) {
 	// Reserve stdout for the protocol.
 	output := os.Stdout
 	os.Stdout = os.Stderr
-	// Collect garbage less often: the live heap is small and mostly freed after each run.
-	// References keep more of it alive.
+	// Collect garbage less often: the live heap is small and mostly freed after each run. It is larger with references.
 	if isDefault := os.Getenv("GOGC") == ""; isDefault && config.MessageReferences {
 		debug.SetGCPercent(300)
 	} else if isDefault {
