@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// event is a parsed line from Whitewater. Only the fields that apply to its name are set.
+// event is a parsed line from Whitewater. Only the fields that apply to its name are valid.
 type event struct {
-	name   []byte
+	name   string
 	start  Start
 	stored stored
 
@@ -24,6 +24,7 @@ type event struct {
 	readOnly             bool
 	token                uint64
 	members              Members
+	step                 *ChangeStep
 }
 
 // reader reads a line of JSON from left to right.
@@ -32,11 +33,15 @@ type reader struct {
 	at   int
 }
 
-func (r *reader) event(event *event) {
+func (r *reader) event(into *event) {
+	if r.frequentEvent(into) {
+		return
+	}
+	r.at, *into = 0, event{stored: stored{log: into.stored.log[:0]}}
 	r.open('{')
-	event.name = r.word()
+	into.name = string(r.word())
 	for r.open('{'); r.more('}'); {
-		r.field(event, r.word())
+		r.field(into, r.word())
 	}
 }
 
@@ -68,6 +73,15 @@ func (r *reader) field(event *event, name []byte) {
 		event.to = int(r.number())
 	case "members":
 		event.members = r.members()
+	case "step":
+		event.step = r.changeStep()
+	case "snapshot":
+		event.start.Snapshot = r.snapshot(&event.stored)
+	case "log":
+		for r.open('['); r.more(']'); {
+			entry, payload := r.entry()
+			event.stored.log = append(event.stored.log, StoredEntry{Entry: entry, Payload: payload})
+		}
 	case "values":
 		event.stored.values = r.values()
 	case "replacement_disk":
@@ -102,12 +116,6 @@ func (r *reader) setting(start *Start, name []byte) {
 		start.Term = r.number()
 	case "vote":
 		start.Vote = int(r.number())
-	case "snapshot":
-		start.Snapshot = r.snapshot()
-	case "log":
-		for r.open('['); r.more(']'); {
-			start.Log = append(start.Log, r.entry())
-		}
 	case "kept":
 		start.Kept = r.text()
 	default:
@@ -116,18 +124,16 @@ func (r *reader) setting(start *Start, name []byte) {
 }
 
 func (r *reader) timer() Timer {
-	switch value := r.skip(); string(value) {
-	case `"election"`:
-		return Election
-	case `"interval"`:
+	switch r.next(); {
+	case r.literal(`"interval"`):
 		return Interval
-	default:
-		number, _ := strconv.Atoi(string(value))
-		return Timer(number)
+	case r.literal(`"election"`):
+		return Election
 	}
+	return Timer(r.number())
 }
 
-func (r *reader) entry() (entry Entry) {
+func (r *reader) entry() (entry Entry, payload string) {
 	for r.open('{'); r.more('}'); {
 		switch string(r.word()) {
 		case "term":
@@ -137,14 +143,16 @@ func (r *reader) entry() (entry Entry) {
 		case "members":
 			members := r.members()
 			entry.Members = &members
+		case "payload":
+			payload = string(r.binary())
 		default:
 			r.skip()
 		}
 	}
-	return entry
+	return entry, payload
 }
 
-func (r *reader) snapshot() *Snapshot {
+func (r *reader) snapshot(stored *stored) *Snapshot {
 	snapshot := &Snapshot{}
 	for r.open('{'); r.more('}'); {
 		switch string(r.word()) {
@@ -154,11 +162,31 @@ func (r *reader) snapshot() *Snapshot {
 			snapshot.LastTerm = r.number()
 		case "state":
 			snapshot.State = r.text()
+		case "payload":
+			stored.snapshotPayload = string(r.binary())
+		case "members":
+			members := r.members()
+			stored.snapshotMembers = &members
 		default:
 			r.skip()
 		}
 	}
 	return snapshot
+}
+
+func (r *reader) changeStep() *ChangeStep {
+	step := &ChangeStep{}
+	for r.open('{'); r.more('}'); {
+		switch string(r.word()) {
+		case "kind":
+			step.Kind = Change(r.text())
+		case "node":
+			step.Node = int(r.number())
+		default:
+			r.skip()
+		}
+	}
+	return step
 }
 
 func (r *reader) members() (members Members) {
@@ -206,12 +234,14 @@ func (r *reader) more(bracket byte) bool {
 	return false
 }
 
-func (r *reader) number() uint64 {
-	number, first := uint64(0), r.next()
-	if first < '0' || first > '9' {
-		r.fail("a number")
-	}
+func (r *reader) number() (number uint64) {
 	line, at := r.line, r.at
+	if at >= len(line) || line[at]-'0' > 9 {
+		if r.next()-'0' > 9 {
+			r.fail("a number")
+		}
+		at = r.at
+	}
 	for ; at < len(line) && line[at]-'0' <= 9; at++ {
 		number = 10*number + uint64(line[at]-'0')
 	}
@@ -244,6 +274,15 @@ func (r *reader) text() string {
 	return string(value[1 : len(value)-1])
 }
 
+// binary reads what line.binary wrote.
+func (r *reader) binary() []byte {
+	data := []byte{}
+	for _, character := range r.text() {
+		data = append(data, byte(character))
+	}
+	return data
+}
+
 // skip consumes the next value and returns its raw bytes.
 func (r *reader) skip() []byte {
 	first := r.next()
@@ -258,9 +297,11 @@ func (r *reader) skip() []byte {
 	case '{', '[':
 		r.skipNested()
 	default:
-		for r.at < len(r.line) && !endsValue(r.line[r.at]) {
-			r.at++
+		line, at := r.line, r.at
+		for at < len(line) && !endsValue(line[at]) {
+			at++
 		}
+		r.at = at
 	}
 	return r.line[from:r.at]
 }

@@ -2,7 +2,6 @@ package whitewater
 
 import (
 	"bufio"
-	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -14,10 +13,24 @@ import (
 
 // process is a node and its last reported state.
 type process struct {
-	node   Node
+	// The fields that every step reads come first, to touch fewer cache lines.
+	node Node
+	// tasks is nil until the node calls After.
+	tasks *tasks
+	shown shown
+	// These are the node's optional interfaces, or nil.
+	tracker Tracker
+	checker QuorumChecker
+	holder  LeaseHolder
+	// sent is the position of the node's current log in run.sent, counted from 1, or 0.
+	sent int
+
 	voters int
-	// state and progress are the last reported values, as JSON.
-	state, progress line
+	// members is the configuration that the node has last reported, or else the initial one.
+	members *Members
+	// usesTaskTimer is true if the node has used that timer's number for a timer of its own.
+	usesTaskTimer bool
+	partial       partialSnapshot
 }
 
 // slots is the number of runs that a process can host at a time.
@@ -26,9 +39,20 @@ const slots = 64
 // run is the state of one run.
 type run struct {
 	// nodes is indexed by node ID; index 0 is unused.
-	nodes []*process
+	nodes []process
 	// captured counts the calls to Capture.
 	captured int
+	// shared and sent are what messages refer to.
+	shared []any
+	sent   []sentLog
+}
+
+// reset discards a run. Its buffers are reused, because fresh memory is not in the processor's cache.
+func (r *run) reset() {
+	for i := range r.nodes {
+		r.nodes[i] = process{}
+	}
+	*r = run{nodes: r.nodes, sent: r.sent[:0]}
 }
 
 // cluster has the nodes of the runs in progress.
@@ -38,9 +62,10 @@ type cluster struct {
 	runs    [slots]run
 	event   event
 	effects Effects
-	answer  line
-	// seen is a scratch buffer for encoding state and progress.
-	seen line
+	// answer has the responses that are not written yet.
+	answer line
+	// progress is a scratch buffer.
+	progress line
 }
 
 // Run runs the event loop for all nodes until stdin is closed. Call it from main.
@@ -58,18 +83,20 @@ func RunWith(program Program, config Config) {
 	// Reserve stdout for the protocol.
 	output := os.Stdout
 	os.Stdout = os.Stderr
-	// Collect garbage less often: the live heap is small and mostly freed after each run.
-	if os.Getenv("GOGC") == "" {
+	// Collect garbage less often: the live heap is small and mostly freed after each run. It is larger with references.
+	if isDefault := os.Getenv("GOGC") == ""; isDefault && config.MessageReferences {
+		debug.SetGCPercent(300)
+	} else if isDefault {
 		debug.SetGCPercent(1000)
 	}
-	if err := serve(program, os.Stdin, output, config); err != nil {
+	if err := serve(program, openPipe(os.Stdin), openPipe(output), config); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
 func serve(program Program, input io.Reader, output io.Writer, config Config) error {
-	lines, responses := bufio.NewReaderSize(input, 1<<16), bufio.NewWriterSize(output, 1<<16)
+	lines := bufio.NewReaderSize(input, 1<<16)
 	cluster := cluster{program: program, config: config}
 	for {
 		text, err := lines.ReadSlice('\n')
@@ -85,36 +112,35 @@ func serve(program Program, input io.Reader, output io.Writer, config Config) er
 		if err != nil {
 			return err
 		}
-		if _, err = responses.Write(cluster.answered(text)); err == nil && !cluster.event.more {
-			err = responses.Flush()
+		if cluster.answered(text); cluster.event.more {
+			continue
 		}
-		if err != nil {
+		if _, err = output.Write(cluster.answer); err != nil {
 			return err
 		}
+		cluster.answer = cluster.answer[:0]
 	}
 }
 
-// answered returns the response to a line. The result is valid until the next call.
+// answered appends the response to a line to c.answer, and returns that response.
 func (c *cluster) answered(text []byte) (answer []byte) {
+	from := len(c.answer)
 	defer func() {
 		if why := recover(); why != nil {
-			c.answer = c.answer[:0]
-			c.answer.raw("{")
+			c.answer = append(c.answer[:from], '{')
 			c.answer.text("panic", strings.ToValidUTF8(fmt.Sprint(why), "?")+place())
 			c.answer.raw("}\n")
-			answer = c.answer
+			answer = c.answer[from:]
 		}
 	}()
-	c.event = event{}
 	reader := reader{line: text}
 	reader.event(&c.event)
-	c.answer = c.answer[:0]
-	c.answer.raw("{")
-	switch string(c.event.name) {
+	c.answer = append(c.answer, '{')
+	switch c.event.name {
 	case "hello":
 		c.hello()
 	case "run":
-		c.runs[c.event.slot] = run{}
+		c.runs[c.event.slot].reset()
 		if c.config.NewRun != nil {
 			c.config.NewRun()
 		}
@@ -124,8 +150,8 @@ func (c *cluster) answered(text []byte) (answer []byte) {
 	default:
 		c.step()
 	}
-	c.answer.raw("}\n")
-	return c.answer
+	c.answer = append(c.answer, '}', '\n')
+	return c.answer[from:]
 }
 
 func (c *cluster) hello() {
@@ -146,48 +172,78 @@ func (c *cluster) hello() {
 // step delivers the event to its node and encodes the effects and state changes.
 func (c *cluster) step() {
 	event, do := &c.event, &c.effects
-	do.run, do.slot = &c.runs[event.slot], event.slot
-	do.now, do.list, do.log, do.stored = event.now, do.list[:0], do.log[:0], nil
-	if string(event.name) == "start" {
+	do.config, do.run, do.slot = &c.config, &c.runs[event.slot], event.slot
+	do.now, do.list, do.log, do.stored, do.step = event.now, do.list[:0], do.log[:0], nil, nil
+	if event.name == "start" {
 		c.start()
 	} else {
-		take(do.run.nodes[event.node].node, event, do)
+		do.process = &do.run.nodes[event.node]
+		take(do.process, event, do)
 	}
-	if len(do.list) > 0 {
-		c.answer.key("effects")
-		c.answer.raw("[")
-		c.answer = append(c.answer, do.list...)
-		c.answer.raw("]")
+	c.writeEffects()
+	c.show(do.process)
+}
+
+func (c *cluster) writeEffects() {
+	do, out := &c.effects, &c.answer
+	before := len(*out)
+	out.raw(`"effects":[`)
+	first := len(*out)
+	// The timer comes first, so that a blocking Sync does not postpone it.
+	if tasks := do.process.tasks; tasks != nil {
+		if tasks.updateTimer(do.now, out); len(do.list) > 0 {
+			out.comma()
+		}
 	}
-	c.show(do.run.nodes[event.node])
+	if len(do.list) == 0 && len(*out) == first {
+		*out = (*out)[:before]
+		return
+	}
+	*out = append(*out, do.list...)
+	out.raw("]")
 }
 
 func (c *cluster) start() {
 	start := &c.event.start
-	start.Node, c.effects.stored = c.event.node, &c.event.stored
-	process := &process{voters: start.Voters}
+	c.event.stored.complete(start, c.config.IndexOffset)
+	run := c.effects.run
+	for len(run.nodes) <= c.event.node || len(run.nodes) <= start.Voters {
+		run.nodes = append(run.nodes, make([]process, start.Voters+1)...)
+	}
+	run.nodes[c.event.node] = process{voters: start.Voters}
+	process := &run.nodes[c.event.node]
+	if c.config.ChangeSteps {
+		initial := start.InitialMembers()
+		if process.members = &initial; !initial.includes(c.event.node) {
+			// A node that waits to be added knows no members.
+			initial = Members{}
+		}
+	}
+	start.Node, c.effects.stored, c.effects.process = c.event.node, &c.event.stored, process
 	before := State{Term: start.Term, CommitIndex: c.config.IndexOffset, LastApplied: c.config.IndexOffset}
 	if start.Snapshot != nil {
 		before.CommitIndex, before.LastApplied = start.Snapshot.LastIndex, start.Snapshot.LastIndex
 		c.effects.Restore(*start.Snapshot)
 	}
-	process.state.state(&before)
-	run := c.effects.run
-	for len(run.nodes) <= start.Node {
-		run.nodes = append(run.nodes, nil)
-	}
-	run.nodes[start.Node] = process
+	process.shown.state = before
 	process.node = c.program.Start(*start, &c.effects)
+	process.tracker, _ = process.node.(Tracker)
+	process.checker, _ = process.node.(QuorumChecker)
+	process.holder, _ = process.node.(LeaseHolder)
 }
 
 // take passes an event to a node.
-func take(node Node, event *event, do *Effects) {
-	isTaken := true
-	switch string(event.name) {
+func take(process *process, event *event, do *Effects) {
+	node, isTaken := process.node, true
+	switch event.name {
 	case "message":
 		node.Message(event.from, event.message, do)
 	case "timer":
-		node.Timer(event.timer, do)
+		if event.timer == taskTimer && process.tasks != nil {
+			process.tasks.runFirst(do)
+		} else {
+			node.Timer(event.timer, do)
+		}
 	case "request":
 		node.Request(event.command, event.readOnly, do)
 	case "disk_failed":
@@ -205,6 +261,9 @@ func take(node Node, event *event, do *Effects) {
 	case "change_members":
 		var changer Changer
 		if changer, isTaken = node.(Changer); isTaken {
+			if do.step = event.step; do.step != nil {
+				do.step.Result = process.members.after(do.step)
+			}
 			changer.ChangeMembers(event.members, do)
 		}
 	case "take_snapshot":
@@ -224,47 +283,6 @@ func take(node Node, event *event, do *Effects) {
 	}
 }
 
-// show writes the state and the progress of a node, each only if it has changed.
-func (c *cluster) show(process *process) {
-	state, log := process.node.State(), c.effects.log
-	c.seen = c.seen[:0]
-	c.seen.state(&state)
-	if checker, checks := process.node.(QuorumChecker); checks && checker.LeadsUnheard() > 0 {
-		c.seen.number("leads_unheard", uint64(checker.LeadsUnheard()))
-	}
-	if holder, holds := process.node.(LeaseHolder); holds && holder.HasStrictLease() {
-		c.seen.truth("strict_lease", true)
-	}
-	if isNew(c.seen, &process.state) || len(log) > 0 {
-		c.answer.key("state")
-		c.answer = append(c.answer, c.seen...)
-		if len(log) > 0 {
-			c.answer.key("log")
-			c.answer = append(c.answer, log...)
-		}
-		c.answer.raw("}")
-	}
-	tracker, tracks := process.node.(Tracker)
-	if !tracks || state.Role != Leader {
-		return
-	}
-	c.seen = c.seen[:0]
-	c.seen.progress(tracker, c.event.node, process.voters, state.Members)
-	if isNew(c.seen, &process.progress) {
-		c.answer.key("progress")
-		c.answer = append(c.answer, c.seen...)
-	}
-}
-
-// isNew reports whether seen differs from before, and updates before.
-func isNew(seen line, before *line) bool {
-	if bytes.Equal(seen, *before) {
-		return false
-	}
-	*before = append((*before)[:0], seen...)
-	return true
-}
-
 // place formats the stack frames between a node's panic and this package.
 func place() string {
 	calls := make([]uintptr, 50)
@@ -272,7 +290,10 @@ func place() string {
 	var text strings.Builder
 	for {
 		frame, more := frames.Next()
-		isOurs := strings.HasPrefix(frame.Function, "whitewater.take") || strings.HasPrefix(frame.Function, "whitewater.(*cluster)")
+		isOurs := false
+		for _, caller := range [...]string{"whitewater.take", "whitewater.(*cluster)", "whitewater.(*tasks)"} {
+			isOurs = isOurs || strings.HasPrefix(frame.Function, caller)
+		}
 		if isOurs || !more {
 			return text.String()
 		}
