@@ -73,7 +73,7 @@ impl OneVotePerTermChecker {
     /// if the vote cannot count: it was never sent, the node abandoned its own election, or another node
     /// is `leader`.
     pub(crate) fn on_vote_erased(
-        &self,
+        &mut self,
         at: At,
         term: Term,
         candidate: NodeId,
@@ -87,6 +87,9 @@ impl OneVotePerTermChecker {
                 let vote_evidence = Evidence::new(vote.at, Statement::Voted { candidate, term });
                 vec![vote_evidence, Evidence::new(at, Statement::DiskHolds { term, vote: None })]
             });
+        } else if vote.candidate == at.node && leader.is_some_and(|leader| leader != at.node) {
+            // The leader's quorum does not include this node, so another vote of it cannot elect a second one.
+            self.votes[at.node.slot()].retain(|vote_term, _| vote_term != term);
         }
     }
 

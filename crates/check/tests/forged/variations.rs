@@ -399,3 +399,19 @@ fn node_may_keep_old_configuration_until_it_restores_the_snapshot() {
     harness.finish_step(3);
     harness.assert_only_violation(Property::MembersFromLog);
 }
+
+#[test]
+fn candidate_that_follows_the_leader_may_erase_its_own_vote_and_vote_again() {
+    for has_leader in [true, false] {
+        let mut harness = Harness::new(5);
+        harness.persist_term(1, 1, Some(1));
+        harness.send(1, 2, request_vote(1));
+        if has_leader {
+            harness.elect(2, 1, &[3, 4]);
+        }
+        harness.persist_term(1, 1, None);
+        harness.persist_term(1, 1, Some(5));
+        harness.send(1, 5, vote_reply(1, true));
+        assert_eq!(harness.checks.findings().violation_of(Property::OneVoteATerm).is_none(), has_leader);
+    }
+}
