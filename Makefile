@@ -40,7 +40,7 @@ lint: lint-javascript ## clippy on all code, feature-gated adapters included, an
 		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
 	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/beside .ci/run .ci/rustc-tests .ci/step .ci/summary .ci/api/rustdoc-json \
 		crates/playground/build crates/clients/go/machine/test crates/clients/go/machine/starter/build.sh crates/clients/python/machine/test \
-		crates/clients/go/store/test crates/clients/python/store/test crates/clients/java/test
+		crates/clients/go/store/test crates/clients/python/store/test crates/clients/java/test crates/clients/go/lab/test
 doc: ## build the API documentation
 	RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps
 fuzz: ## five minutes of the campaigns

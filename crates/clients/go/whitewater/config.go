@@ -17,6 +17,8 @@ type Config struct {
 	// InterleaveRuns lets one process host several runs at a time, which makes campaigns faster. Set it only if
 	// nodes use no global state.
 	InterleaveRuns bool
+	// SlowSteps keeps the smaller default budget of `whitewater test`, which InterleaveRuns would raise.
+	SlowSteps bool
 	// Quorums are the quorum sizes that are not majorities.
 	Quorums []Quorum
 	// Snapshots is true if the nodes implement Snapshotter.
@@ -114,6 +116,9 @@ func (c *Config) declare(hello *line) {
 	}
 	if c.TimeScale > 0 {
 		hello.number("time_scale", c.TimeScale)
+	}
+	if c.InterleaveRuns && !c.SlowSteps {
+		hello.truth("compiled", true)
 	}
 	if c.InterleaveRuns {
 		hello.number("slots", slots)

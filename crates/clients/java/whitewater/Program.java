@@ -123,9 +123,9 @@ public final class Program {
         return declare("message_references", true);
     }
 
-    /** Hosts several runs at a time, which is much faster. Nodes must not share mutable static state. */
+    /** Hosts several runs at a time, which is faster, so `test` does more. Nodes must not share mutable static state. */
     public Program interleaveRuns() {
-        return declare("slots", Session.SLOTS);
+        return declare("compiled", true).declare("slots", Session.SLOTS);
     }
 
     /** Sets an action that resets static state before each run. */

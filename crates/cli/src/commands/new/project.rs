@@ -48,10 +48,10 @@ const MIT_LAB_TEMPLATE: ProjectTemplate = ProjectTemplate {
     files: &[go_files::LAB, go_files::CLIENT],
     project_config: "program = \"./raft-sim\"\nbuild = \"go run whitewater/simbuild -o raft-sim \
               -include ../raft1,../raftapi,../labgob -exclude test.go,server.go,proxy.go .\"\n\n\
-              # These scenarios start from prepared disks, which the kit cannot encode in your format.\n\
-              [profile.default]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]\n\
-              [profile.ci]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]\n\
-              [profile.nightly]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]",
+              # The kit cannot encode prepared disks in your format, and the lab does not require a cluster of one.\n\
+              [profile.default]\nskip = [\"aged\", \"figure-7\", \"one-node\", \"stale-log\"]\n\
+              [profile.ci]\nskip = [\"aged\", \"figure-7\", \"one-node\", \"stale-log\"]\n\
+              [profile.nightly]\nskip = [\"aged\", \"figure-7\", \"one-node\", \"stale-log\"]",
     gitignore_lines: &["/raft-sim"],
     next_step_hint: "complete its raft1/whitewater.go, then run it with Go 1.21 or later",
 };

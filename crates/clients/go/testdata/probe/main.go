@@ -54,6 +54,7 @@ type source struct {
 var sources = []source{
 	{"goroutines", repeat(func(i int, record func(int)) { go record(i) })},
 	{"timers", repeat(func(i int, record func(int)) { time.AfterFunc(time.Second, func() { record(i) }) })},
+	{"global generator", repeat(func(_ int, record func(int)) { record(globalGenerator.Intn(100)) })},
 	{"math/rand", repeat(func(_ int, record func(int)) { record(rand.Intn(100)) })},
 	{"select", repeat(func(_ int, record func(int)) {
 		c := make(chan int, 1)
@@ -215,3 +216,5 @@ func main() {
 	expect(runtime.NumGoroutine() == 1, "no goroutine survives")
 	finalizers()
 }
+
+var globalGenerator = rand.New(rand.NewSource(time.Now().UnixNano()))

@@ -126,6 +126,7 @@ func Run[S Server](config Config, boot func(*Process) S) {
 		}
 		return node{p}
 	}
+	client.SlowSteps = true
 	ww.RunWith(program, client)
 }
 

@@ -94,6 +94,11 @@ var commonPatches = []patch{
 	// Random numbers.
 	{"math/rand/rand.go", "", "runtime_rand runtime.rand", "runtime_rand runtime.simRand"},
 	{"math/rand/rand.go", "func Seed(", "", "if true { return }"},
+	// A generator in a global variable is usually seeded with the real time, and would carry its state between runs.
+	{"math/rand/rng.go", "", "\npackage rand", "\npackage rand; import sim \"runtime\""},
+	{"math/rand/rng.go", "", "type rngSource struct {", "type rngSource struct { global bool;"},
+	{"math/rand/rng.go", "func (rng *rngSource) Seed(", "", "rng.global = !sim.InSim()"},
+	{"math/rand/rng.go", "func (rng *rngSource) Uint64(", "", "if rng.global && sim.InSim() { return runtime_rand() }"},
 	{"math/rand/v2/rand.go", "", "runtime_rand runtime.rand", "runtime_rand runtime.simRand"},
 	{"crypto/internal/sysrand/rand.go", "", "\npackage sysrand", "\npackage sysrand; import sim \"runtime\""},
 	{"crypto/internal/sysrand/rand.go", "func Read(", "", "if sim.InSim() { sim.SimRead(b); return }"},
