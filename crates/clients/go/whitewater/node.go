@@ -5,8 +5,7 @@
 // Effects.
 //
 // Nodes must be deterministic. Seed randomness only from Start.Luck, read time only from Effects.Now, and do
-// not depend on map iteration order or other goroutines, which may not run between events. Printing is safe:
-// stdout is redirected to stderr.
+// not depend on map iteration order or other goroutines. Printing is safe: stdout is redirected to stderr.
 package whitewater
 
 import "time"

@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime"
 	"syscall"
+	"time"
 	"unsafe"
 )
 
@@ -16,7 +17,7 @@ type pipe struct {
 }
 
 // openPipe limits the program to one thread: a collector on a second one would spin while the first is blocked.
-// Other goroutines therefore pause between events, unless the environment sets GOMAXPROCS.
+// Other goroutines therefore wait for up to maxRawWait, unless the environment sets GOMAXPROCS.
 func openPipe(file *os.File) io.ReadWriter {
 	if os.Getenv("GOMAXPROCS") != "" {
 		return file
@@ -30,11 +31,34 @@ func openPipe(file *os.File) io.ReadWriter {
 	return p
 }
 
+// maxRawWait ends a wait that the scheduler does not know of, so that an idle program lets the runtime sleep.
+const maxRawWait = 50 * time.Millisecond
+
 func (p pipe) Read(data []byte) (int, error) {
-	if count := p.call(syscall.SYS_READ, data); count > 0 {
-		return count, nil
+	if p.awaitInput() {
+		if count := p.call(syscall.SYS_READ, data); count > 0 {
+			return count, nil
+		}
 	}
 	return p.file.Read(data)
+}
+
+// awaitInput reports whether the pipe becomes readable within maxRawWait.
+func (p pipe) awaitInput() bool {
+	const pollIn = 1
+	request := struct {
+		descriptor      int32
+		events, results int16
+	}{descriptor: int32(p.descriptor), events: pollIn}
+	// The kernel updates the remaining time when a signal interrupts the wait.
+	remaining := syscall.NsecToTimespec(int64(maxRawWait))
+	for {
+		ready, _, errno := syscall.RawSyscall6(
+			syscall.SYS_PPOLL, uintptr(unsafe.Pointer(&request)), 1, uintptr(unsafe.Pointer(&remaining)), 0, 0, 0)
+		if errno != syscall.EINTR {
+			return errno == 0 && ready > 0
+		}
+	}
 }
 
 func (p pipe) Write(data []byte) (int, error) {

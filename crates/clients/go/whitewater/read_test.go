@@ -45,7 +45,7 @@ func TestNumbersSurviveTheRoundTrip(t *testing.T) {
 }
 
 func TestPipeCarriesMoreThanItsCapacity(t *testing.T) {
-	// These ends do not block, so that the calls which bypass package os fail or are partial.
+	// These ends do not block, so writes are partial. The reader must also let the writer's goroutine run.
 	input, output, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

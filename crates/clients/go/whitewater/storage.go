@@ -57,7 +57,8 @@ func (s *stored) complete(start *Start, indexOffset uint64) {
 	for i := range s.log {
 		s.log[i].Index, start.Log[i] = previous+1+uint64(i), s.log[i].Entry
 	}
-	s.isEmpty = start.Term == 0 && start.Snapshot == nil && start.Kept == "" && len(s.log)+len(s.retained)+len(s.values) == 0
+	s.isEmpty = start.Term == 0 && start.Snapshot == nil && start.Kept == "" &&
+		len(s.log)+len(s.retained)+len(s.values) == 0
 }
 
 // WriteWith is Write with attachments. StoredEntries and StoredSnapshot return them after a restart.
