@@ -126,7 +126,7 @@ func Run[S Server](config Config, boot func(*Process) S) {
 		}
 		return node{p}
 	}
-	client.SlowSteps = true
+	client.SlowSteps, client.MessageReferences = true, true
 	ww.RunWith(program, client)
 }
 
