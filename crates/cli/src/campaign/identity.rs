@@ -6,6 +6,7 @@ use crate::campaign::retry::rerun::rerun;
 use crate::command_line;
 use crc32fast::Hasher;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -28,6 +29,9 @@ const MAX_REFERENCE_RUN_EVENTS: u64 = 4_000;
 /// The file extensions of scripts. A script may import other source files near it, so those files
 /// are checksummed too.
 const SCRIPT_EXTENSIONS: [&str; 9] = ["py", "js", "mjs", "ts", "rb", "sh", "lua", "pl", "go"];
+
+/// The flags of `java` that name folders of classes, and archives.
+const CLASS_PATH_FLAGS: [&str; 3] = ["-cp", "-classpath", "--class-path"];
 
 /// The folders of installed or built files, which the search for a script's source files skips.
 const GENERATED_DIRS: [&str; 4] = ["target", "node_modules", "venv", "__pycache__"];
@@ -52,7 +56,13 @@ pub(crate) fn from_files(scenarios: &[Subject], global_args: &GlobalArgs) -> Ide
 
 /// The checksums of the files that a command names, by their paths from its working directory.
 fn command_checksums(line: &str, folder: &Path) -> BTreeMap<String, u32> {
-    let paths = command_line::split(line).unwrap_or_default().into_iter().map(|arg| folder.join(arg));
+    let args = command_line::split(line).unwrap_or_default();
+    let class_paths = args.windows(2).filter(|pair| CLASS_PATH_FLAGS.contains(&pair[0].as_str()));
+    let class_paths =
+        class_paths.flat_map(|pair| std::env::split_paths(&pair[1])).map(|path| folder.join(path));
+    let class_files =
+        class_paths.flat_map(|path| files_below(&path, Some("class".as_ref())).into_iter().chain([path]));
+    let paths = args.iter().map(|arg| folder.join(arg)).chain(class_files);
     let relative_name = |file: &Path| file.strip_prefix(folder).unwrap_or(file).display().to_string();
     let files = paths
         .filter(|file| file.is_file())
@@ -68,13 +78,18 @@ fn sibling_source_files(script: &Path) -> Vec<PathBuf> {
     {
         return Vec::new();
     }
-    let (mut folders, mut files) = (VecDeque::from([script.with_file_name("")]), Vec::new());
+    files_below(&script.with_file_name(""), script.extension())
+}
+
+/// The files with this extension in and below a folder, nearest first.
+fn files_below(root: &Path, extension: Option<&OsStr>) -> Vec<PathBuf> {
+    let (mut folders, mut files) = (VecDeque::from([root.to_owned()]), Vec::new());
     for _ in 0..MAX_SIBLING_FILES {
         let Some(folder) = folders.pop_front() else { break };
         let dir_entries = fs::read_dir(folder.join(".")).into_iter().flatten().flatten();
         for name in dir_entries.map(|dir_entry| dir_entry.file_name()).collect::<BTreeSet<_>>() {
             let (path, name) = (folder.join(&name), name.to_string_lossy());
-            if path.extension() == script.extension() && path.is_file() {
+            if path.extension() == extension && path.is_file() {
                 files.push(path);
             } else if path.is_dir() && !name.starts_with('.') && !GENERATED_DIRS.contains(&name.as_ref()) {
                 folders.push_back(path);
@@ -114,4 +129,24 @@ pub(crate) fn reference_runs_digest(
     all_finished.then(|| {
         runs.iter().flat_map(|run| [run.summary.digest, run.summary.held, run.summary.violated]).fold(0, mix)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn class_path_contributes_its_classes_and_archives() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir_all(folder.path().join("classes/a")).unwrap();
+        for name in ["classes/a/B.class", "classes/notes.txt", "raft.jar"] {
+            fs::write(folder.path().join(name), name).unwrap();
+        }
+        let class_path = std::env::join_paths(["classes", "raft.jar"]).unwrap();
+        let checksums = command_checksums(&format!("java -cp {} a.B", class_path.display()), folder.path());
+        assert_eq!(
+            Vec::from_iter(checksums.keys().map(Path::new)),
+            ["classes/a/B.class", "raft.jar"].map(Path::new)
+        );
+    }
 }
