@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use crate::effects::Effects;
 use crate::features::Time;
 use crate::members::NodeSet;
-use crate::message::Message;
+use crate::message::{Body, Message};
 use crate::node::Node;
 use crate::types::{NodeId, Role};
 
@@ -61,9 +61,10 @@ impl<C: Clone> Node<C> {
 
     /// Returns true if the message is a vote request that must be ignored because a leader is active
     /// (thesis §4.2.3).
-    #[cold]
+    #[inline]
     pub(crate) fn ignores_vote_request(&self, from: NodeId, message: &Message<'_, C>) -> bool {
-        (self.rules.ignores_candidate)(&self.rule_view(from, message), self.has_active_leader())
+        matches!(message.body, Body::RequestVote { .. })
+            && (self.rules.ignores_candidate)(&self.rule_view(from, message), self.has_active_leader())
     }
 }
 

@@ -1,4 +1,4 @@
-//! The checksum of snapshots and metadata: 64-bit FNV-1a.
+//! The checksums of snapshots (64-bit FNV-1a) and of metadata.
 
 const OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
 const PRIME: u64 = 0x0100_0000_01b3;
@@ -20,11 +20,18 @@ impl Checksum {
 
     /// The checksum with `bytes` appended.
     pub(crate) fn and(self, bytes: &[u8]) -> Self {
-        bytes.iter().fold(self, |checksum, byte| checksum.and_word(u64::from(*byte)))
+        bytes.iter().fold(self, |checksum, byte| Self((checksum.0 ^ u64::from(*byte)).wrapping_mul(PRIME)))
     }
+}
 
-    /// Appends a whole word in one round, which is eight times as fast as appending its bytes.
-    pub(crate) fn and_word(self, word: u64) -> Self {
-        Self((self.0 ^ word).wrapping_mul(PRIME))
+/// Fletcher's sums of 64-bit words. Metadata is written with every fsync, and FNV would take most of that time.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct WordSums(pub(crate) [u64; 2]);
+
+impl WordSums {
+    #[inline]
+    pub(crate) fn and(self, word: u64) -> Self {
+        let sum = self.0[0].wrapping_add(word);
+        Self([sum, self.0[1].wrapping_add(sum)])
     }
 }

@@ -21,6 +21,9 @@ use crate::service::state_machine::StateMachine;
 use crate::service::storage::{LogEntry, Payload, Storage, Update};
 use crate::types::{Index, NodeId, Refused, Role, Snapshot, Stored};
 
+/// How far back a message is looked for that can take more entries. A leader queues one for each follower.
+const MAX_SEARCHED_OUTPUTS: usize = 16;
+
 /// Spreads the bits of `word`, with the finalizer of SplitMix64.
 pub(super) fn mix(word: u64) -> u64 {
     let mixed = (word ^ word >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -64,6 +67,7 @@ pub(super) struct JoinRequest {
 /// Implements the node's effects on top of the user's storage and state machine.
 pub(super) struct Driver<M: StateMachine, S> {
     id: NodeId,
+    entries_per_message: usize,
     max_message_bytes: u64,
     /// Services that predate events may treat any unknown output as an error.
     reports_events: bool,
@@ -101,6 +105,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
         log_sizes.replace::<M>(stored.snapshot.last_index + 1, &stored.entries);
         Self {
             id: settings.id,
+            entries_per_message: settings.entries_per_message,
             max_message_bytes: settings.max_message_bytes,
             reports_events: settings.random.is_some(),
             persistence,
@@ -149,6 +154,22 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
         self.fatal_error
             .as_mut()
             .map_or(Ok(()), |fatal_error| Err(core::mem::replace(fatal_error, Error::Stopped)))
+    }
+
+    /// Adds entries to the last message for `to` if that has not been polled yet, so that a batch of proposals costs
+    /// the follower one message and one fsync. Returns false if the message must be sent by itself.
+    fn extend_queued_message(&mut self, to: NodeId, message: &Message<'_, Payload<M::Command>>) -> bool {
+        let Self { outputs, log_sizes, entries_per_message, max_message_bytes, .. } = self;
+        let last_envelope = outputs.iter_mut().rev().take(MAX_SEARCHED_OUTPUTS).find_map(|output| {
+            let Output::Send(envelope) = output else { return None };
+            (envelope.to() == to).then_some(envelope)
+        });
+        // The sizes of compacted entries are no longer known.
+        let room_from = |first| match log_sizes.has_entry(first) {
+            true => log_sizes.entries_that_fit(first, *entries_per_message, *max_message_bytes),
+            false => 0,
+        };
+        last_envelope.is_some_and(|envelope| envelope.extend(message, room_from))
     }
 
     /// Resolves the requests that this step has completed or interrupted, and drops unused snapshots.
@@ -213,6 +234,9 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
     }
 
     fn send(&mut self, to: NodeId, message: Message<'_, Payload<M::Command>>) {
+        if !self.outputs.is_empty() && self.extend_queued_message(to, &message) {
+            return;
+        }
         let Timers { now, heartbeat_interval, .. } = self.timers;
         let stamp = self.persistence.identity.as_mut().map(|identity| {
             let is_append = matches!(message.body, Body::AppendEntries { .. });

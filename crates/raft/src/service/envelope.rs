@@ -110,6 +110,50 @@ impl<C: Clone> Envelope<C> {
         };
         Self { from, to, term: message.term, content, chunk }
     }
+
+    /// Adds the entries of `next` to this AppendEntries, if it continues this one. `room_from` gives the max number
+    /// of entries in a message that starts at an index. Returns false if `next` must be sent by itself.
+    pub(super) fn extend(
+        &mut self,
+        next: &Message<'_, Payload<C>>,
+        room_from: impl FnOnce(Index) -> usize,
+    ) -> bool {
+        let Body::AppendEntries {
+            prev_log_index: next_prev_index,
+            entries: next_entries,
+            leader_commit: next_commit,
+            ..
+        } = next.body
+        else {
+            return false;
+        };
+        let (prev_log_index, entries, leader_commit) = match &mut self.content {
+            OwnedBody::AppendEntries { prev_log_index, entries, leader_commit, .. } => {
+                (*prev_log_index, entries, leader_commit)
+            }
+            OwnedBody::Stamped(stamped) => {
+                let OwnedBody::AppendEntries { prev_log_index, entries, leader_commit, .. } = &mut stamped.1
+                else {
+                    return false;
+                };
+                (*prev_log_index, entries, leader_commit)
+            }
+            OwnedBody::RequestVote { .. }
+            | OwnedBody::RequestVoteReply { .. }
+            | OwnedBody::AppendEntriesReply(_)
+            | OwnedBody::InstallSnapshot(_)
+            | OwnedBody::Extension(_) => return false,
+        };
+        // Within a term, a leader's log only grows, so both messages are parts of the same log.
+        let is_merged = self.term == next.term
+            && prev_log_index + entries.len() as Index == next_prev_index
+            && entries.len() + next_entries.len() <= room_from(prev_log_index + 1);
+        if is_merged {
+            entries.extend_from_slice(next_entries);
+            *leader_commit = next_commit;
+        }
+        is_merged
+    }
 }
 
 impl<C> Envelope<C> {

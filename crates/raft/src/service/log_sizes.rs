@@ -37,6 +37,10 @@ impl LogSizes {
         self.snapshot_index = snapshot_index;
     }
 
+    pub(super) fn has_entry(&self, index: Index) -> bool {
+        index > self.snapshot_index
+    }
+
     /// The size of the entries after `index`.
     pub(super) fn bytes_after(&self, index: Index) -> u64 {
         self.total_up_to(Index::MAX) - self.total_up_to(index)

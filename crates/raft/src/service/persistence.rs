@@ -27,11 +27,12 @@ impl<S> Persistence<S> {
     {
         let is_snapshot = update.snapshot.is_some();
         self.unsynced_write_count += 1;
+        let is_first = self.unsynced_write_count == 1;
         let is_append =
-            self.identity.as_mut().is_some_and(|identity| identity.metadata.summary.apply(&update));
+            self.identity.as_mut().is_some_and(|identity| identity.metadata.summary.apply(&update, is_first));
         // Whatever part of a batch survives a crash includes its first update, so that one is counted. Later
         // appends are counted together at the sync, which saves encoding the metadata for each proposal.
-        let is_counted = self.unsynced_write_count == 1 || !is_append;
+        let is_counted = is_first || !is_append;
         let Some(identity) = self.identity.as_mut().filter(|_| is_counted) else {
             return self.storage.write(update).map_err(Error::Storage);
         };

@@ -250,13 +250,15 @@ fn storage_that_drops_metadata_is_refused() {
 #[test]
 fn storage_that_keeps_the_metadata_but_not_the_state_is_refused() {
     let mut cluster = Cluster::new(|builder| builder);
-    cluster.write(0, b"a").unwrap();
+    b"ab".iter().for_each(|byte| cluster.write(0, &[*byte]).unwrap());
     let mut start_with = |fault| {
         let disk = cluster.disks[&0].backup();
         disk.content().load_fault = Some(fault);
         cluster.try_start(0, disk).unwrap_err().to_string()
     };
-    assert!(start_with(|saved| _ = saved.entries.pop()).contains("the log ends at index"));
+    assert!(
+        start_with(|saved| saved.entries.truncate(saved.entries.len() - 2)).contains("the log ends at index")
+    );
     assert!(start_with(|saved| saved.hard_state.voted_for = None).contains("the vote of term 1"));
     assert!(start_with(|saved| saved.hard_state.current_term += 1).contains("the term is 2, not 1"));
 }

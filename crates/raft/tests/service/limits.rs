@@ -1,7 +1,7 @@
 //! The limits in bytes, and backpressure.
 
 use whitewater_raft::Body;
-use whitewater_raft::service::{Error, Payload};
+use whitewater_raft::service::{Envelope, Error, Payload};
 
 use crate::cluster::{Cluster, HEARTBEAT};
 
@@ -79,4 +79,27 @@ fn follower_with_a_full_log_waits_for_its_snapshot_without_an_election() {
     cluster.release_tasks();
     cluster.run_for_seconds(1);
     assert_eq!(cluster.node(1).state_machine().0.len(), 100 * COMMAND.len());
+}
+
+#[test]
+fn proposals_before_one_poll_share_messages_up_to_the_limit() {
+    let mut cluster = Cluster::new(|builder| builder.entries_per_message(20));
+    cluster.write(0, b"a").unwrap();
+    cluster.sent.clear();
+    cluster
+        .call(0, |node, now| (0..40).try_for_each(|_| node.propose(now, b"b".to_vec()).map(drop)))
+        .unwrap();
+    cluster.run_for_seconds(1);
+    let entry_count = |envelope: &Envelope<_>| match envelope.message().body {
+        Body::AppendEntries { entries, .. } if envelope.to().0 == 1 && !entries.is_empty() => {
+            Some(entries.len())
+        }
+        _ => None,
+    };
+    let entry_counts = Vec::from_iter(cluster.sent.iter().filter_map(entry_count));
+    assert!(
+        entry_counts.len() <= 3 && entry_counts.iter().all(|count| (2..=20).contains(count)),
+        "{entry_counts:?}"
+    );
+    assert_eq!(cluster.node(1).state_machine().0.len(), 41);
 }

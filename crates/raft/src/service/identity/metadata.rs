@@ -1,14 +1,14 @@
 //! What a member stores besides Raft's own state, and its encoding for [`Update::metadata`].
 //!
 //! The encoding is a sequence of little-endian 64-bit words: the format, the fields in the order of their
-//! declaration, and a checksum. An optional value is preceded by 0 or 1, and a list by its length.
+//! declaration, and two words of checksum. An optional value is preceded by 0 or 1, and a list by its length.
 //!
 //! [`Update::metadata`]: crate::service::Update::metadata
 
 use alloc::format;
 use alloc::vec::Vec;
 
-use crate::service::checksum::Checksum;
+use crate::service::checksum::{Checksum, WordSums};
 use crate::service::error::Error;
 use crate::service::identity::cluster_id::ClusterId;
 use crate::service::identity::version::{Run, StorageVersion};
@@ -40,14 +40,17 @@ pub(crate) struct Metadata {
 pub(crate) struct StateSummary {
     hard_state: HardState,
     snapshot_index: Index,
+    /// A lower bound.
     last_index: Index,
+    /// The last index including unsynced entries. It is not stored.
+    written_index: Index,
 }
 
 impl StateSummary {
     pub(crate) fn of<C>(saved: &Saved<C>) -> Self {
         let snapshot_index = saved.snapshot.as_ref().map_or(0, |snapshot| snapshot.last_index);
         let last_index = saved.entries.last().map_or(0, |(index, _)| *index).max(snapshot_index);
-        Self { hard_state: saved.hard_state, snapshot_index, last_index }
+        Self { hard_state: saved.hard_state, snapshot_index, last_index, written_index: last_index }
     }
 
     pub(crate) fn last_index(&self) -> Index {
@@ -56,15 +59,20 @@ impl StateSummary {
 
     /// Applies an update. Returns true if it only appends, so that the stored summary remains a lower bound.
     #[inline]
-    pub(crate) fn apply<C>(&mut self, update: &Update<'_, C>) -> bool {
+    pub(crate) fn apply<C>(&mut self, update: &Update<'_, C>, is_first_since_sync: bool) -> bool {
+        // Some storages keep a later unsynced write but lose an earlier one, so only synced entries raise the bound.
+        if is_first_since_sync {
+            self.last_index = self.last_index.max(self.written_index);
+        }
         let is_append = update.hard_state.is_none()
             && update.snapshot.is_none()
             && update.suffix.is_none_or(|suffix| suffix.from > self.last_index);
         self.hard_state = update.hard_state.unwrap_or(self.hard_state);
         self.snapshot_index = update.snapshot.map_or(self.snapshot_index, |snapshot| snapshot.last_index);
-        let log_end =
-            update.suffix.map(|suffix| (suffix.from + suffix.entries.len() as u64).saturating_sub(1));
-        self.last_index = log_end.unwrap_or(self.last_index).max(self.snapshot_index);
+        let kept_end = update.suffix.map_or(Index::MAX, |suffix| suffix.from.saturating_sub(1));
+        self.last_index = self.last_index.min(kept_end).max(self.snapshot_index);
+        let log_end = update.suffix.map(|suffix| kept_end + suffix.entries.len() as u64);
+        self.written_index = log_end.unwrap_or(self.written_index).max(self.snapshot_index);
         is_append
     }
 
@@ -78,7 +86,7 @@ impl StateSummary {
         } else if loaded.hard_state.voted_for != voted_for {
             format!("the vote of term {current_term} is not the one that was written")
         } else if loaded.last_index < self.last_index {
-            format!("the log ends at index {}, not {}", loaded.last_index, self.last_index)
+            format!("the log ends at index {}, but had reached {}", loaded.last_index, self.last_index)
         } else {
             return Ok(());
         };
@@ -90,13 +98,13 @@ impl Metadata {
     /// Replaces the content of `bytes` with the encoding.
     pub(crate) fn encode(&self, bytes: &mut Vec<u8>) {
         bytes.clear();
-        let mut encoder = Encoder { bytes, checksum: Checksum::default() };
+        let mut encoder = Encoder { bytes, sums: WordSums::default() };
         encoder.words([FORMAT]);
         encoder.optional(self.cluster.map(|cluster| [cluster.0]));
         encoder.version(&self.version);
         encoder.words([self.admission_index]);
         encoder.optional(self.outdated_by.map(|node| [node.0.into()]));
-        let StateSummary { hard_state, snapshot_index, last_index } = self.summary;
+        let StateSummary { hard_state, snapshot_index, last_index, .. } = self.summary;
         encoder.words([hard_state.current_term]);
         encoder.optional(hard_state.voted_for.map(|node| [node.0.into()]));
         encoder.words([snapshot_index, last_index]);
@@ -106,7 +114,7 @@ impl Metadata {
             encoder.words([peer.0.into()]);
             encoder.version(version);
         }
-        encoder.words([encoder.checksum.0]);
+        encoder.words(encoder.sums.0);
     }
 
     /// Returns `None` for a storage without metadata.
@@ -114,7 +122,7 @@ impl Metadata {
         if bytes.is_empty() {
             return Ok(None);
         }
-        let mut decoder = Decoder { bytes, checksum: Checksum::default() };
+        let mut decoder = Decoder { bytes, sums: WordSums::default() };
         match decoder.word().filter(|format| *format == FORMAT).and_then(|_| decoder.metadata()) {
             Some(metadata) => Ok(Some(metadata)),
             None => Err(Error::Corrupt(format!(
@@ -126,31 +134,46 @@ impl Metadata {
 
 struct Encoder<'a> {
     bytes: &'a mut Vec<u8>,
-    checksum: Checksum,
+    sums: WordSums,
 }
 
 impl Encoder<'_> {
+    #[inline(always)]
     fn words<const N: usize>(&mut self, words: [u64; N]) {
-        self.checksum = words.into_iter().fold(self.checksum, Checksum::and_word);
+        self.sums = words.into_iter().fold(self.sums, WordSums::and);
         self.bytes.extend_from_slice(words.map(u64::to_le_bytes).as_flattened());
     }
 
+    #[inline(always)]
     fn optional<const N: usize>(&mut self, words: Option<[u64; N]>) {
         self.words([words.is_some().into()]);
         words.into_iter().for_each(|words| self.words(words));
     }
 
+    #[inline(always)]
     fn version(&mut self, version: &StorageVersion) {
-        self.words([version.admission.0, version.admission.1, version.write_count]);
-        version.runs.iter().for_each(|run| self.words([run.id, run.first_write]));
-        self.words([version.is_forked.into()]);
+        let StorageVersion { admission, write_count, runs: [a, b, c, d], is_forked } = *version;
+        self.words([
+            admission.0,
+            admission.1,
+            write_count,
+            a.id,
+            a.first_write,
+            b.id,
+            b.first_write,
+            c.id,
+            c.first_write,
+            d.id,
+            d.first_write,
+            is_forked.into(),
+        ]);
     }
 }
 
 /// Each method returns `None` if the bytes are invalid.
 struct Decoder<'a> {
     bytes: &'a [u8],
-    checksum: Checksum,
+    sums: WordSums,
 }
 
 impl Decoder<'_> {
@@ -164,18 +187,19 @@ impl Decoder<'_> {
                 hard_state: HardState { current_term: self.word()?, voted_for: self.optional(Self::node)? },
                 snapshot_index: self.word()?,
                 last_index: self.word()?,
+                written_index: 0,
             },
             snapshot_file: self.optional(Self::snapshot_file)?,
             peers: (0..self.word()?).map(|_| self.node().zip(self.version())).collect::<Option<_>>()?,
         };
-        let checksum = self.checksum.0;
-        (self.word()? == checksum && self.bytes.is_empty()).then_some(metadata)
+        let sums = self.sums.0;
+        ([self.word()?, self.word()?] == sums && self.bytes.is_empty()).then_some(metadata)
     }
 
     fn word(&mut self) -> Option<u64> {
         let (word, rest) = self.bytes.split_first_chunk::<WORD_BYTES>()?;
         let word = u64::from_le_bytes(*word);
-        (self.bytes, self.checksum) = (rest, self.checksum.and_word(word));
+        (self.bytes, self.sums) = (rest, self.sums.and(word));
         Some(word)
     }
 
@@ -217,6 +241,7 @@ mod tests {
                 hard_state: HardState { current_term: 13, voted_for: Some(NodeId(14)) },
                 snapshot_index: 12,
                 last_index: 15,
+                written_index: 0,
             },
             snapshot_file: Some(SnapshotFile { number: 7, length: 8, checksum: Checksum(10) }),
             peers: alloc::vec![(NodeId(11), version)],
@@ -231,7 +256,7 @@ mod tests {
         let version = [3, 4, 1, 9, 1, 0, 0, 0, 0, 0, 0, 0];
         let mut words =
             [&[1, 1, 2][..], &version, &[5, 1, 6, 13, 1, 14, 12, 15, 1, 7, 8, 10, 1, 11], &version].concat();
-        words.push(words.iter().copied().fold(Checksum::default(), Checksum::and_word).0);
+        words.extend(words.iter().copied().fold(WordSums::default(), WordSums::and).0);
         let (metadata, bytes) = example();
         assert_eq!(bytes, Vec::from_iter(words.into_iter().flat_map(u64::to_le_bytes)));
         assert_eq!(Metadata::decode(&bytes).unwrap(), Some(metadata));
