@@ -15,7 +15,8 @@ use crate::kv::store::Put;
 use crate::kv::wire::Request;
 use crate::retry_until_some;
 
-pub(crate) const TESTS: [(&str, fn()); 11] = [
+pub(crate) const TESTS: [(&str, fn()); 12] = [
+    ("changed_value_in_a_closed_file_is_refused", changed_value_in_a_closed_file_is_refused),
     ("clients_can_tell_two_clusters_apart", clients_can_tell_two_clusters_apart),
     ("local_cluster_outlives_one_lost_file", local_cluster_outlives_one_lost_file),
     ("damaged_file_gives_a_remedy", damaged_file_gives_a_remedy),
@@ -162,6 +163,27 @@ fn local_cluster_outlives_one_lost_file() {
     cluster.restart(1);
     cluster.retry(&["add", "2"]);
     assert_eq!(cluster.retry(&["get", "a"]), "1");
+}
+
+fn changed_value_in_a_closed_file_is_refused() {
+    let mut cluster = Cluster::start("disk");
+    let [leader, ..] = roles(&cluster);
+    cluster.retry(&["put", "a", "HELLO1"]);
+    retry_until_some("the write on a node", || {
+        fs::read(cluster.file(leader)).ok()?.windows(6).any(|window| window == b"HELLO1").then_some(())
+    });
+    (0..3).for_each(|node| cluster.kill(node));
+    // Unlike a kill, this command closes the database.
+    cluster.run(&["force-new-cluster", &number(leader)]).unwrap();
+    let mut bytes = fs::read(cluster.file(leader)).unwrap();
+    for position in 0..bytes.len() {
+        if bytes[position..].starts_with(b"HELLO1") {
+            bytes[position + 5] = b'9';
+        }
+    }
+    fs::write(cluster.file(leader), bytes).unwrap();
+    cluster.restart(leader);
+    assert!(cluster.await_exit(leader).contains("is damaged"));
 }
 
 fn damaged_file_gives_a_remedy() {

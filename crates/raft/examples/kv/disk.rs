@@ -141,6 +141,17 @@ impl StorageBackend for Backend {
     }
 }
 
+/// redb verifies its own checksums only after a crash. The node checks everything but the entries itself.
+fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
+    bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
+    bytes
+}
+
+fn without_checksum(row: &[u8]) -> Option<&[u8]> {
+    let (bytes, checksum) = row.split_last_chunk()?;
+    (crc32fast::hash(bytes) == u32::from_le_bytes(*checksum)).then_some(bytes)
+}
+
 /// Converts a file of format 1. The next `sync` commits that atomically.
 fn migrate(
     state_table: &mut Table<&str, Vec<u8>>,
@@ -152,10 +163,13 @@ fn migrate(
     state_table.insert(SNAPSHOT_KEY, snapshot)?;
     let rows = log_table.iter()?.map(|row| row.map(|(index, bytes)| (index.value(), bytes.value())));
     for (index, bytes) in rows.collect::<Result<Vec<_>, _>>()? {
-        if let LogEntry::<Put> { term, command: Some(Payload::Command(put)) } = from_bytes(&bytes)? {
-            let command = Some(Payload::Command(Command::new(None, put)));
-            log_table.insert(index, to_stdvec(&LogEntry { term, command })?)?;
-        }
+        let bytes = match from_bytes(&bytes)? {
+            LogEntry::<Put> { term, command: Some(Payload::Command(put)) } => {
+                to_stdvec(&LogEntry { term, command: Some(Payload::Command(Command::new(None, put))) })?
+            }
+            _ => bytes,
+        };
+        log_table.insert(index, with_checksum(bytes))?;
     }
     Ok(())
 }
@@ -174,8 +188,9 @@ impl Storage<Command> for Disk {
             saved.snapshot = Some(from_bytes(&bytes.value())?);
         }
         for row in log_table.iter()? {
-            let (index, bytes) = row?;
-            saved.entries.push((index.value(), from_bytes(&bytes.value())?));
+            let (index, row) = row.map(|(index, row)| (index.value(), row.value()))?;
+            let bytes = without_checksum(&row).ok_or_else(|| format!("entry {index} is damaged"))?;
+            saved.entries.push((index, from_bytes(bytes)?));
         }
         Ok(saved)
     }
@@ -200,7 +215,7 @@ impl Storage<Command> for Disk {
             }
         }
         for (index, entry) in update.entries() {
-            log_table.insert(index, to_stdvec(entry)?)?;
+            log_table.insert(index, with_checksum(to_stdvec(entry)?))?;
         }
         if let Some(metadata) = update.metadata() {
             state_table.insert("metadata", metadata.to_vec())?;

@@ -125,7 +125,8 @@ impl Arguments {
         let listener =
             TcpListener::bind(address).map_err(|error| format!("cannot listen on {address}: {error}"))?;
         let remedy = format!(
-            "if its files are damaged, run `kv remove {node_number}`, delete them, start it, and run `kv add {node_number}`"
+            "if its files are damaged, run `kv remove {node_number}`, delete them, start it, and run `kv add {node_number}`; \
+             without another majority, restore a backup and run `kv force-new-cluster`"
         );
         let storage = open_storage(&path)
             .map_err(|error| format!("cannot open {}: {error}; {remedy}", path.display()))?;
