@@ -36,6 +36,8 @@ pub(crate) struct LostState {
     pub wiped_voters: u64,
     /// The wiped nodes that have been members ever since, and are not in `wiped_voters`.
     pub wiped_learners: u64,
+    /// The new, empty nodes that have halted while an outdated configuration had their predecessors as voters.
+    pub misled_nodes: u64,
     /// The nodes whose disks are outdated backups.
     pub outdated_nodes: u64,
     /// The outdated nodes that have started once. They do not start again.
@@ -107,6 +109,7 @@ impl LostState {
     pub(crate) fn forget_loss(&mut self, node: NodeId) {
         self.wiped_voters &= !node.bit();
         self.wiped_learners &= !node.bit();
+        self.misled_nodes &= !node.bit();
         self.outdated_nodes &= !node.bit();
         self.started_outdated_nodes &= !node.bit();
     }

@@ -44,6 +44,11 @@ impl MembershipTracker {
         }
     }
 
+    /// Returns true if the last configuration that any node has reported has `node` as a voter.
+    pub(crate) fn is_reported_as_voter(&self, node: NodeId) -> bool {
+        self.reported_configs.iter().any(|members| (members.voters | members.outgoing) & node.bit() != 0)
+    }
+
     /// Records the configuration that a node reports.
     #[inline]
     pub(crate) fn record_reported_config(&mut self, node: NodeId, members: Option<Membership>) {

@@ -498,6 +498,9 @@ impl<S: System> World<S> {
             None => process.is_halting,
         };
         if should_crash {
+            if process.is_halting {
+                self.record_halt(node);
+            }
             self.crash(node);
             self.after_event();
         } else if process.disk_failed_in_step && !process.is_handling_disk_failure {

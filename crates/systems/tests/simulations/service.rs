@@ -78,6 +78,32 @@ fn vote_of_a_node_with_a_reused_id_is_found() {
     assert_passes(scenario.plan(1));
 }
 
+/// A removed node that missed the end of the change still has n3 as a voter, and stops the new n3 just after
+/// the recovery check has restarted all nodes.
+#[test]
+fn new_node_that_an_outdated_configuration_stops_is_excused() {
+    let text = r#"{ version: 1, name: "a", about: "A.", nodes: 4, seed: 8755782338522180952, seeds: "fixed", run_for: "3.864999473s",
+      system: { "whitewater-service": { members: 4, pre_vote: 0, snapshot_every: 0 } },
+      network: { latency: "1ms" }, disk: { sync: "1ms", crash_leaves: "all" },
+      timeline: [
+        { at: "0s", do: { wipe: { node: "n3" } } },
+        { at: "575.5ms", do: { isolate: { node: "n4" } }, for: "858.886837ms" },
+        { at: "2.776855969s", do: { members: { voters: ["n1", "n4"], ask: "n4" } } },
+        { at: "2.838355969s", do: { isolate: { node: "n4" } } },
+        { at: "2.962355969s", do: { timeout: { node: "n1" } } },
+        { at: "2.969355969s", do: { members: { voters: "n4", ask: "n4" } } },
+        { at: "3.100855969s", do: { request: { node: "n3", client: 1, what: { put: 0 } } } },
+        { at: "3.112355969s", do: { members: { voters: "n3", ask: "n4" } } },
+        { at: "3.114855969s", do: { swap_disk: { node: "n3" } } },
+        { at: "3.116355969s", do: { request: { node: "n3", client: 2, what: { put: 0 } } } },
+      ] }"#;
+    assert_passes(
+        Scenario::parse("a.json", text)
+            .unwrap_or_else(|errors| panic!("{}", errors[0]))
+            .plan(8_755_782_338_522_180_952),
+    );
+}
+
 #[test]
 fn nodes_without_an_identity_pass() {
     for name in ["campaign/default.json", "campaign/snapshots.json", "campaign/operations.json"] {

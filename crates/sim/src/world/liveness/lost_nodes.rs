@@ -36,8 +36,16 @@ impl<S: System> World<S> {
         let is_lost = lost_state.wiped_voters & node.bit() != 0
             || lost_state.is_tracking()
                 && self.environment.empty_replacements() & node.bit() != 0
-                && (lost_state.wiped_learners & node.bit() != 0 || is_voter());
+                && ((lost_state.wiped_learners | lost_state.misled_nodes) & node.bit() != 0 || is_voter());
         is_lost.then_some("has lost its disk")
+    }
+
+    /// Excuses an empty node that halts while some node has it as a voter. It cannot know that this is outdated.
+    #[cold]
+    pub(crate) fn record_halt(&mut self, node: NodeId) {
+        if self.membership.is_reported_as_voter(node) {
+            self.environment.lost_state.misled_nodes |= self.environment.empty_replacements() & node.bit();
+        }
     }
 
     /// Schedules the crash of outdated nodes that no witness stops. They hear from no other node, so
