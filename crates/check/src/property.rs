@@ -309,7 +309,7 @@ impl Property {
             }
             Self::Monotonicity => {
                 "commitIndex, lastApplied and matchIndex never decrease; lastApplied <= commitIndex <= \
-                 last log index, and matchIndex < nextIndex."
+                 last log index, and matchIndex < nextIndex. No reply advances matchIndex to an entry of a later term."
             }
             Self::LogOrder => {
                 "An operation takes effect in log order, after all that completed before it began."

@@ -25,10 +25,14 @@ const PRELOADED_SUITE_SCENARIO: &str = "figure-7";
 
 impl ProgramCheck<'_> {
     /// Returns the lines that report success and warnings, or an error with each feature that fails.
-    pub(super) fn check_features(&self) -> Result<String, CliError> {
-        // An unfinished Raft still follows the protocol, and would fail every other scenario for the same reason.
-        if let Err(failure) = self.run_feature(&BASIC_CHECK)? {
-            return Ok(format!("  not tested: the declared features, because of a {failure}"));
+    pub(super) fn check_features(&self, has_commits: bool) -> Result<String, CliError> {
+        // Every other scenario would fail for the same reason. A Raft that commits nothing yet is only unfinished.
+        match self.run_feature(&BASIC_CHECK)? {
+            Err(failure) if has_commits => return Err(CliError::new(Exit::Violated, failure.trim_end())),
+            Err(failure) => {
+                return Ok(format!("  not tested: the declared features, because of a {failure}"));
+            }
+            Ok(_) => {}
         }
         let mut probe = FeatureProbe::new(self.system);
         let (mut passed_features, mut failures, mut warnings) = (Vec::new(), Vec::new(), String::new());
@@ -76,7 +80,7 @@ impl ProgramCheck<'_> {
             let Ok(verdict) = runner.run(self.plan(&loaded.scenario, seed)?, &settings) else { continue };
             if verdict.outcome() != Outcome::Held {
                 let FeatureCheck { feature, likely_bug, .. } = check;
-                let (symptom, command) = (printable(&symptom(&verdict)), self.command);
+                let (symptom, command) = (symptom(&verdict), self.command);
                 return Ok(Err(format!(
                     "failure with {feature}: {symptom}\n       likely bug: {likely_bug}\n       \
                      {command} run {name} --seed {seed}\n"
@@ -93,7 +97,7 @@ fn symptom(verdict: &Verdict) -> String {
     let violation = facts.map(|facts| Vec::from_iter(facts.iter().map(|fact| fact.text.as_str())).join("; "));
     let unmet_expectation = || Some(verdict.expected.iter().find(|result| !result.held)?.sentence());
     let text = violation.or_else(unmet_expectation).unwrap_or_default();
-    text.lines().next().unwrap_or_default().to_owned()
+    Vec::from_iter(text.lines().map(printable)).join("\n       ")
 }
 
 fn amplification_warning(verdict: &Verdict) -> Option<String> {

@@ -7,14 +7,15 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::interleave::SessionFailure;
+use whitewater_sim::verdict::Verdict;
 
 impl ProgramCheck<'_> {
-    /// Repeats runs at the same time, if the program declares `slots`. Each comes with its digest.
-    pub(super) fn check_interleaving(&self, runs: &[(Plan, u64)]) -> Result<String, CliError> {
+    /// Repeats runs at the same time, if the program declares `slots`.
+    pub(super) fn check_interleaving(&self, runs: &[(Plan, Verdict)]) -> Result<String, CliError> {
         let Some(interleaver) = (self.system.runner)().interleaver() else { return Ok(String::new()) };
         let (runs, mut session) = (&runs[..runs.len().min(interleaver.limit())], interleaver.open());
         let matching_count = Rc::new(RefCell::new(0));
-        for (slot, (plan, digest)) in runs.iter().cloned().enumerate() {
+        for (slot, (plan, Verdict { digest, .. })) in runs.iter().cloned().enumerate() {
             let (mut runner, matching_count) = ((self.system.runner)(), Rc::clone(&matching_count));
             let task = move || {
                 let is_same =

@@ -125,7 +125,9 @@ fn write_results(
 
 fn check_program(check: &ProgramCheck<'_>) -> Result<String, CliError> {
     let (report, runs) = check.check_protocol()?;
-    Ok(report + &check.check_interleaving(&runs)? + &check.check_features()?)
+    Ok(report
+        + &check.check_interleaving(&runs)?
+        + &check.check_features(runs.iter().any(|(_, verdict)| verdict.commits > 0))?)
 }
 
 /// Checks that the available systems support the features that the scenario needs.

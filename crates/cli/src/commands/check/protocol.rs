@@ -59,8 +59,8 @@ impl ProgramCheck<'_> {
     }
 
     /// Checks that the program follows the line protocol, ignoring Raft violations. Returns a success message, followed
-    /// by one line for each property check that the program never exercised. Also returns each run with its digest.
-    pub(super) fn check_protocol(&self) -> Result<(String, Vec<(Plan, u64)>), CliError> {
+    /// by one line for each property check that the program never exercised. Also returns the runs.
+    pub(super) fn check_protocol(&self) -> Result<(String, Vec<(Plan, Verdict)>), CliError> {
         let scenario = self.load(PROTOCOL_CHECK_SCENARIO)?.scenario;
         let (mut runner, mut runs) = ((self.system.runner)(), Vec::new());
         let (mut event_count, mut commit_count, mut exercised_checks) = (0, 0, ExercisedChecks::default());
@@ -96,7 +96,7 @@ impl ProgramCheck<'_> {
             exercised_checks.merge(runner.exercised().unwrap_or_default());
             event_count += first_run.events;
             commit_count += first_run.commits;
-            runs.push((plan, first_run.digest));
+            runs.push((plan, first_run));
         }
         let commit_summary = match commit_count {
             0 => "nothing was committed".to_owned(),

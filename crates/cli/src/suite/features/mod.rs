@@ -28,14 +28,14 @@ pub(crate) static BASIC_CHECK: FeatureCheck = feature_check!(
     "check-basics",
     FeatureRequirement::Nothing,
     "elections and writes",
-    "a timer is not set again, `state` is not reported, or a write is not followed by `sync`"
+    "a timer is not set again, `state` is not reported, a write has no `sync`, or `skips_no_ops` is not declared"
 );
 
 pub(crate) static PRELOADED_DISK_CHECK: FeatureCheck = feature_check!(
     "check-preloaded-disk",
     FeatureRequirement::Nothing,
     "a preloaded disk",
-    "the adapter ignores `term` and `log` at a node's first start; load them even without a marker of your own"
+    "the adapter ignores `term` and `log` at a node's first start, or expects a marker or `payload` that it has not written yet"
 );
 
 /// Its number of messages shows whether the leader has flow control.
