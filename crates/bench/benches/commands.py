@@ -16,6 +16,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -114,6 +115,18 @@ def speed(whitewater: Path, languages: Path, folder: Path, language: str) -> str
     return f"| {language} example | {seeds:,} | {seeds / seconds:,.0f} |\n"
 
 
+def default_profile(whitewater: Path, name: str, *arguments: str) -> str:
+    """Returns a row with the size and the wall time of `whitewater test`."""
+    with tempfile.TemporaryDirectory() as folder:
+        command = [str(whitewater), "test", "--no-project", "--format", "json", "-q", *arguments]
+        started_at = time.monotonic()
+        output = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, check=True).stdout
+        seconds = time.monotonic() - started_at
+    totals = [scenario["total"] for scenario in json.loads(output)["scenarios"]]
+    runs, steps = (sum(total[key] for total in totals) for key in ("runs", "steps"))
+    return f"| {name} | {runs:,} | {steps:,} | {seconds:.1f} |\n"
+
+
 def summary(system: str, results: list[Result]) -> str:
     def spread(values: list[int]) -> str:
         ranked = sorted(values)
@@ -129,7 +142,7 @@ def main() -> None:
     parser.add_argument("whitewater", type=Path)
     parser.add_argument("--languages", type=Path, default=CRATES / "clients")
     parser.add_argument("--every", type=int, default=3, help="measure every Nth bug of the zoo")
-    parser.add_argument("--only", choices=["built-in", "Python", "Go", "speed"])
+    parser.add_argument("--only", choices=["built-in", "Python", "Go", "speed", "profile"])
     parser.add_argument("--report", type=Path, help="write the tables to this file")
     arguments = parser.parse_args()
     whitewater, languages, shrinking, speeds = arguments.whitewater.resolve(), arguments.languages, "", ""
@@ -141,10 +154,17 @@ def main() -> None:
                 shrinking += summary(f"{language} example", programs(whitewater, languages, Path(folder), language))
         if arguments.only in (None, "speed"):
             speeds = "".join(speed(whitewater, languages, Path(folder), language) for language in SPEED_SEEDS)
-    print(shrinking + speeds, end="")
+        profiles = ""
+        if arguments.only in (None, "profile"):
+            profiles = default_profile(whitewater, "built-in Raft")
+            for language in SPEED_SEEDS:
+                program = build(languages, language, Path(folder))
+                profiles += default_profile(whitewater, f"{language} example", "--program", program)
+    print(shrinking + speeds + profiles, end="")
     if arguments.report:
         template = (HERE / "commands.md").read_text(encoding="utf-8")
-        arguments.report.write_text(template.format(shrinking=shrinking, speeds=speeds), encoding="utf-8")
+        report = template.format(shrinking=shrinking, speeds=speeds, profiles=profiles)
+        arguments.report.write_text(report, encoding="utf-8")
 
 
 if __name__ == "__main__":

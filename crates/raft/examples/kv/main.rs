@@ -135,6 +135,8 @@ impl Arguments {
             path.display()
         );
         let result = server::run(self.builder(id), storage, listener, &self.addresses);
+        // The listener's thread frees the port at its next connection.
+        _ = wire::connect(address);
         result.map_err(|error| {
             let is_damaged = matches!(error, Error::Storage(_) | Error::Corrupt(_) | Error::Restore(_));
             let remedy = if is_damaged { format!("; {remedy}") } else { String::new() };
