@@ -96,8 +96,8 @@ def main() -> None:
     expect(SharesNodes, "check", 6, "keep all state per `slot`")
     expect(RepeatsEntries, "check", 0, "warning: message amplification")
     expect(AnswersEveryReply, "run suite/check-load --seed 1", 3, "FAIL message storm", "flow control")
-    test = "test --fail-fast --no-shrink -k"
-    expect(CountsStaleReplies, f"{test} earlier-term", 1, "on a reply from term 1")
+    test = "test --no-shrink --budget 400_000 -k"
+    expect(CountsStaleReplies, f"{test} earlier-term", 1, "reply from term 1")
     expect(ClearsLogAfterRestart, f"{test} replays", 1, "commit_durability")
 
 

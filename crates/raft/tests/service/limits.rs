@@ -90,11 +90,9 @@ fn proposals_before_one_poll_share_messages_up_to_the_limit() {
         .call(0, |node, now| (0..40).try_for_each(|_| node.propose(now, b"b".to_vec()).map(drop)))
         .unwrap();
     cluster.run_for_seconds(1);
-    let entry_count = |envelope: &Envelope<_>| match envelope.message().body {
-        Body::AppendEntries { entries, .. } if envelope.to().0 == 1 && !entries.is_empty() => {
-            Some(entries.len())
-        }
-        _ => None,
+    let entry_count = |envelope: &Envelope<_>| {
+        let Body::AppendEntries { entries, .. } = envelope.message().body else { return None };
+        (envelope.to().0 == 1 && !entries.is_empty()).then_some(entries.len())
     };
     let entry_counts = Vec::from_iter(cluster.sent.iter().filter_map(entry_count));
     assert!(

@@ -386,14 +386,10 @@ impl<S: System> World<S> {
             InboxEvent::Message(message_slot) => {
                 let from = environment.record_message_received(at, message_slot);
                 self.storm_detector.message_step_count += 1;
-                self.delivery_times.record_if_enabled(
-                    from,
-                    at.node,
-                    &environment.messages[message_slot].info,
-                    at.time,
-                );
+                let info = &environment.messages[message_slot].info;
+                self.delivery_times.record_if_enabled(from, at.node, info, at.time);
                 if self.step_down_monitor.is_tracking(at.node) {
-                    self.step_down_monitor.on_message(at, from, environment.messages[message_slot].info.term);
+                    self.step_down_monitor.on_message(at, from, info.term);
                 }
                 // Take the message out of the pool, because the replica may send others while reading it.
                 borrowed_message = payloads.take(message_slot).map(|message| (message_slot, message));

@@ -38,7 +38,11 @@ impl System for LimitedSystem {
 
 fn passes(mut plan: Plan, unsupported_mask: u64) -> bool {
     plan.system.options.insert("unsupported".into(), unsupported_mask);
-    Simulation::<LimitedSystem>::new().run(plan, &Settings::default()).unwrap().outcome() == Outcome::Held
+    Simulation::<LimitedSystem>::new()
+        .run(plan, &Settings::default())
+        .expect("the plan is supported")
+        .outcome()
+        == Outcome::Held
 }
 
 #[test]
