@@ -73,7 +73,8 @@ final class ClientTest {
                 + "'detects_empty_disk':true,'detects_outdated_disk':true,'waives':{'w':'why'},"
                 + "'quorums':[{'commit':2,'election':3,'voters':4}],'election_timer':'own','index_offset':2,"
                 + "'skips_no_ops':true,'change_steps':true,'unsupported_changes':['reuse_id'],'time_scale':20,"
-                + "'message_references':true,'compiled':true,'slots':32}"), responses(program, null, "{'hello':{'protocol':1}}"));
+                + "'message_references':true,'compiled':true,'slots':32}"),
+                responses(program, null, "{'hello':{'protocol':1}}"));
     }
 
     static void testAdministrativeEventsAndTheirDefaults() {

@@ -123,7 +123,7 @@ public final class Program {
         return declare("message_references", true);
     }
 
-    /** Hosts several runs at a time, which is faster, so `test` does more. Nodes must not share mutable static state. */
+    /** Hosts several runs at a time, which is faster. Nodes must not share mutable static state. */
     public Program interleaveRuns() {
         return declare("compiled", true).declare("slots", Session.SLOTS);
     }
