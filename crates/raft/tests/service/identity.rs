@@ -137,6 +137,22 @@ fn readmitted_node_does_not_vote_in_its_predecessors_configuration() {
 }
 
 #[test]
+fn new_node_is_elected_by_a_voter_that_missed_the_term_of_its_admission() {
+    let mut cluster = Cluster::new(|builder| builder.pre_vote(true));
+    cluster.cut(2, &[0, 1, 3]);
+    cluster.restart(0);
+    cluster.run_for_seconds(10);
+    let leader = cluster.leaders()[0];
+    cluster.start(3, Disk::default());
+    cluster.change(leader, &[0, 1, 2], &[3]).unwrap();
+    cluster.change(leader, &[leader, 2, 3], &[]).unwrap();
+    (0..2).for_each(|id| cluster.stop(id));
+    cluster.heal();
+    cluster.run_for_seconds(10);
+    assert_eq!(cluster.leaders(), [3]);
+}
+
+#[test]
 fn delayed_messages_stop_no_node() {
     let mut cluster = Cluster::new(|builder| builder);
     cluster.change(0, &[0, 2], &[]).unwrap();
