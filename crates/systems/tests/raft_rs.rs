@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use whitewater_check::finding::Finding;
 use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::{Property, PropertyClass};
+use whitewater_scenario::internal::restart_options_mut;
 use whitewater_scenario::plan::{Action, ClockPlan, Plan, SystemConfig};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::effects::Effects;
@@ -71,10 +72,10 @@ fn is_known_next_index_bug(violation: &Finding) -> bool {
         && details_mention("matchIndex")
 }
 
-/// Skips scenarios that depend on one implementation (they count messages, expect snapshots or plant a
-/// bug), and scenarios that need leases. Also skips `old-majority-lost`: its nodes use an uncommitted
-/// configuration, but raft-rs activates a configuration only on applying it. The "liveness" scenario has
-/// its own test below.
+/// Skips scenarios that depend on one implementation (they count messages, expect snapshots, plant a
+/// bug or change an option that raft-rs lacks), and scenarios that need leases. Also skips
+/// `old-majority-lost`: its nodes use an uncommitted configuration, but raft-rs activates a configuration
+/// only on applying it. The "liveness" scenario has its own test below.
 #[test]
 fn raft_rs_passes_all_scenarios_not_tied_to_another_implementation() {
     let relative_paths = scenario_paths();
@@ -85,8 +86,10 @@ fn raft_rs_passes_all_scenarios_not_tied_to_another_implementation() {
             Seeds::Fixed(seed) | Seeds::Free(Some(seed)) => seed,
             Seeds::Free(None) => 1,
         };
-        let original_plan = scenario.plan(seed);
-        let is_system_specific = original_plan.selects_nth_message()
+        let mut original_plan = scenario.plan(seed);
+        let is_system_specific = restart_options_mut(&mut original_plan)
+            .any(|(option, _)| option == "entries_per_append")
+            || original_plan.selects_nth_message()
             || original_plan.expects_snapshots()
             || original_plan.system.bug.is_some();
         let mut system_config = original_plan.system.for_system("raft-rs");
