@@ -176,10 +176,22 @@ func (n *node) appendEntries(from int, m *message, do *whitewater.Effects) {
 			n.merge(m.PrevIndex+1, m.Entries, do)
 			n.apply(min(m.CommitIndex, reply.MatchIndex), do)
 		} else {
-			reply.MatchIndex = min(n.lastIndex(), m.PrevIndex-1)
+			reply.MatchIndex = n.lastPossibleMatch(m.PrevIndex)
 		}
 	}
 	n.send(from, reply, do)
+}
+
+// lastPossibleMatch returns where the leader should retry after a mismatch at index. It skips a whole term at once.
+func (n *node) lastPossibleMatch(index uint64) uint64 {
+	if index > n.lastIndex() {
+		return n.lastIndex()
+	}
+	term := n.log[index].Term
+	for index > n.commitIndex && n.log[index].Term == term {
+		index--
+	}
+	return index
 }
 
 // merge appends new entries and truncates only on a conflict, because the request may be stale (§5.3).
@@ -200,9 +212,11 @@ func (n *node) appendEntriesReply(from int, m *message, do *whitewater.Effects) 
 		n.commit(do)
 		return
 	}
-	// A stale rejection must not decrease nextIndex to matchIndex or below.
-	n.nextIndex[from] = max(n.matchIndex[from], min(n.nextIndex[from]-1, m.MatchIndex)) + 1
-	n.send(from, n.entriesFor(from), do)
+	// Ignore stale rejections. If each caused a retry, duplicated messages would multiply.
+	if n.matchIndex[from] <= m.MatchIndex && m.MatchIndex+1 < n.nextIndex[from] {
+		n.nextIndex[from] = m.MatchIndex + 1
+		n.send(from, n.entriesFor(from), do)
+	}
 }
 
 // commit commits up to the highest entry stored on a majority, if it is from the current term (§5.4.2).
