@@ -18,7 +18,7 @@ const DEFAULT_STEP_BUDGET: u64 = 28_000_000;
 const DEFAULT_EXTERNAL_STEP_BUDGET: u64 = 900_000;
 
 /// The default budget for a compiled program that interleaves its runs.
-const DEFAULT_COMPILED_STEP_BUDGET: u64 = 5_000_000;
+const DEFAULT_COMPILED_STEP_BUDGET: u64 = 4_000_000;
 
 /// The number of runs of a component under the default budget. Other budgets scale it.
 fn default_runs(kind: ComponentKind) -> u64 {
