@@ -184,7 +184,7 @@ impl Explainer<'_> {
         let topic =
             if state_without_timer.role == Role::Leader { LineTopic::Election } else { LineTopic::Vote };
         let text = format!(
-            "{node} never starts its {timer_name} timer as {} in term {}",
+            "{node} does not set its {timer_name} timer as {} in term {}",
             role_name(state_without_timer.role),
             state_without_timer.term
         );

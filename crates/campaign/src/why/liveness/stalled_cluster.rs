@@ -9,6 +9,7 @@ use crate::why::format::{
 };
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
+use std::collections::BTreeSet;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
 use whitewater_sim::admin_requests::AdminEvent;
@@ -31,6 +32,7 @@ impl Explainer<'_> {
         self.show_recovery_check_crashes();
         let stall_start_pos = self.last_recovery_check_crash().unwrap_or(since_pos);
         self.node_ids().for_each(|node| self.report_permanent_faults(node, last_time_point));
+        self.recovery_phase_start().into_iter().for_each(|start_pos| self.report_lasting_drops(start_pos));
         self.node_ids().for_each(|node| self.report_halt(node, since_pos, last_time_point));
         self.node_ids().for_each(|node| _ = self.check_configuration(node, last_time_point));
         if self.check_stuck_request(last_time_point) {
@@ -203,6 +205,20 @@ impl Explainer<'_> {
             has_record_kind(RecordKind::Disk(faults.disk)),
             format!("{node}'s disk {disk_fault} for the rest of the run"),
         );
+    }
+
+    /// Reports the links on which the scenario still drops messages after the other faults have ended.
+    fn report_lasting_drops(&mut self, since_pos: usize) {
+        let drops = || {
+            self.records(since_pos, usize::MAX)
+                .filter(|(_, record)| matches!(record.what, RecordKind::Dropped(_)))
+        };
+        let Some((first_pos, _)) = drops().next() else { return };
+        let links: BTreeSet<(NodeId, NodeId)> =
+            drops().map(|(_, record)| (record.node, record.peer)).collect();
+        let links = links.into_iter().map(|(from, to)| format!("from {from} to {to}"));
+        let text = format!("the scenario keeps dropping messages {}", join_list(links));
+        self.add_line(Priority::PERMANENT_FAULT, first_pos, "", text);
     }
 
     /// Adds an explanation line if `node` halted itself after fault injection ended and is still down

@@ -159,3 +159,15 @@ fn wiped_node_that_never_catches_up_is_not_a_liveness_failure() {
                   leader n1 completes new requests but n3 did not catch up";
     assert!(printed.contains(expected_note), "{printed}");
 }
+
+#[test]
+fn explanation_of_a_stall_names_the_links_that_still_drop_messages() {
+    let scenario = r#"{
+        "version": 1, "name": "mute", "about": "No message from n3 arrives.", "nodes": 3, "run_for": "1s",
+        "clients": [{ "count": 1, "every": "50ms" }],
+        "timeline": [{ "at": "0s", "do": { "drop": { "from": "n3" } }, "standing": true }]
+    }"#;
+    let file = temp_dir_with("stalls-lasting-drop", &[("mute.json", scenario)]).join("mute.json");
+    let printed = stdout(&whitewater(&["why", path_str(&file), "--bug", "waits-for-everybody"]));
+    assert!(printed.contains("the scenario keeps dropping messages from n3 to n1"), "{printed}");
+}
