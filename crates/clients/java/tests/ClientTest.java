@@ -198,6 +198,8 @@ final class ClientTest {
 
     static void testEffectsOutsideAStepAreRefused() {
         assertContains(responseOf(node -> CompletableFuture.runAsync(node::halt).join()), "acted on another thread");
+        assertContains(responseOf(node -> CompletableFuture.runAsync(node::halt).exceptionally(error -> null).join()),
+                "acted on another thread");
         assertContains(responseOf(node -> new Harness.Idle().id()), "make this call in started()");
         Node shared = new Harness.Idle();
         assertContains(responses(new Program("p"), () -> shared, start(""), start("")).get(1), "create a new one");

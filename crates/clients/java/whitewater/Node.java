@@ -35,6 +35,7 @@ public abstract class Node {
     private int nodeCount;
     private long now;
     private Thread stepThread;
+    private volatile IllegalStateException errorOutsideStep;
     private boolean hasUnsyncedWrites;
     private State reportedState;
 
@@ -99,7 +100,7 @@ public abstract class Node {
         return start;
     }
 
-    /** The time on this node's clock. It stands still during a step, and differs between nodes. */
+    /** The time on this node's clock, in nanoseconds. It stands still during a step, and differs between nodes. */
     public final long now() {
         return now;
     }
@@ -198,7 +199,7 @@ public abstract class Node {
         response().effect("cancel_timer", json -> json.string("election"));
     }
 
-    /** Sets the timer for heartbeats or ticks. */
+    /** Sets the timer for heartbeats or ticks. The delay is in nanoseconds. */
     public final void setIntervalTimer(long delay) {
         response().effect("set_interval_timer", json -> json.number(delay));
     }
@@ -208,7 +209,7 @@ public abstract class Node {
         response().effect("cancel_timer", json -> json.string("interval"));
     }
 
-    /** Runs an action after a delay, in a step of its own. Any number may be pending. A crash discards them. */
+    /** Runs an action after a delay in nanoseconds, in a step of its own. Any number may be pending until a crash. */
     public final Task after(long delay, Runnable action) {
         requireStep();
         return scheduler.schedule(delay, action);
@@ -329,6 +330,10 @@ public abstract class Node {
             while (!deferred.isEmpty()) {
                 deferred.remove().run();
             }
+            // Another thread may have swallowed it, as an executor does.
+            if (errorOutsideStep != null) {
+                throw errorOutsideStep;
+            }
             State previous = reportedState;
             reportedState = Objects.requireNonNull(state(), "state() returned null");
             return json -> reportedState.writeChanges(json, previous, nodeCount, run.references());
@@ -382,8 +387,10 @@ public abstract class Node {
     private void requireStep() {
         requireStarted();
         if (stepThread != Thread.currentThread()) {
-            throw new IllegalStateException("node " + id + " acted on another thread or in another node's step; "
+            errorOutsideStep = new IllegalStateException("node " + id
+                    + " acted on another thread or in another node's step; "
                     + "replace threads with after() and defer(), and do not share objects between nodes");
+            throw errorOutsideStep;
         }
     }
 }

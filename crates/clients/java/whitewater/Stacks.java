@@ -34,8 +34,9 @@ final class Stacks {
         for (StackTraceElement frame : frames.subList(0, Math.min(frames.size(), MAX_FRAMES))) {
             // The names of hidden classes, such as lambdas, contain an address that differs between processes.
             String className = frame.getClassName().replaceFirst("\\$\\$Lambda.*", "");
-            text.append(INDENT).append(frame.getFileName()).append(':').append(frame.getLineNumber()).append(" in ")
-                    .append(className.substring(className.lastIndexOf('.') + 1)).append('.')
+            // Native and generated methods have no line.
+            String place = frame.getLineNumber() > 0 ? frame.getFileName() + ":" + frame.getLineNumber() + " in " : "";
+            text.append(INDENT).append(place).append(className.substring(className.lastIndexOf('.') + 1)).append('.')
                     .append(frame.getMethodName());
         }
         return frames.size() > MAX_FRAMES ? text + INDENT + "..." : text.toString();

@@ -67,7 +67,7 @@ const HASHICORP_TEMPLATE: ProjectTemplate = ProjectTemplate {
 const JAVA_TEMPLATE: ProjectTemplate = ProjectTemplate {
     files: &[clients::JAVA_STARTER, clients::JAVA_CLIENT],
     project_config: "program = \"java -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp classes Raft\"\n\
-              build = \"javac -d classes Raft.java\"",
+              build = \"javac -sourcepath . -d classes Raft.java\"",
     gitignore_lines: &["/classes"],
     next_step_hint: "to run it with JDK 17 or later",
 };
