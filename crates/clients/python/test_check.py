@@ -58,6 +58,20 @@ class RepeatsEntries(Raft):
             super().send_entries(peer)
 
 
+class TicksInMilliseconds(Raft):
+    def set_interval_timer(self, delay: int) -> None:
+        super().set_interval_timer(delay // 1_000_000)
+
+
+class IgnoresPreVote(Raft):
+    """Its program declares the option."""
+
+
+class RaisesOnRequest(Raft):
+    def request(self, command: str, read_only: bool) -> None:
+        raise RuntimeError("no request is expected")
+
+
 class CountsStaleReplies(Raft):
     def append_entries_reply(self, sender: int, term: int, granted: bool, acknowledged: int = 0, try_from: int = 0) -> None:
         if acknowledged <= self.last_index():
@@ -96,6 +110,10 @@ def main() -> None:
     expect(SharesNodes, "check", 6, "keep all state per `slot`")
     expect(RepeatsEntries, "check", 0, "warning: message amplification")
     expect(AnswersEveryReply, "run suite/check-load --seed 1", 3, "FAIL message storm", "flow control")
+    expect(AnswersEveryReply, "check", 1, "keep one in flight for each follower")
+    expect(TicksInMilliseconds, "check", 0, "delays are in nanoseconds")
+    expect(IgnoresPreVote, "check", 0, "not tested: PreVote requests")
+    expect(RaisesOnRequest, "check", 2, "no request is expected", "run campaign/small --seed 1")
     test = "test --no-shrink --budget 400_000 -k"
     expect(CountsStaleReplies, f"{test} earlier-term", 1, "reply from term 1")
     expect(ClearsLogAfterRestart, f"{test} replays", 1, "commit_durability")
@@ -103,6 +121,7 @@ def main() -> None:
 
 if __name__ == "__main__":
     if sys.argv[1] == "--node":
-        play(globals()[sys.argv[2]], options=["snapshot_every"], interleave_runs=True)
+        node_class = globals()[sys.argv[2]]
+        play(node_class, options=["pre_vote" if node_class is IgnoresPreVote else "snapshot_every"], interleave_runs=True)
     else:
         main()

@@ -101,7 +101,8 @@ fn purpose_and_required_input(check: OptionalCheck) -> (&'static str, &'static s
 }
 
 /// Returns a message that says that `check` never ran, and names the input that it needs.
-pub(crate) fn check_not_run_message(check: OptionalCheck) -> String {
+#[must_use]
+pub fn check_not_run_message(check: OptionalCheck) -> String {
     let (subject, required_input) = purpose_and_required_input(check);
     // Two more properties also depend on the `granted` field of vote replies, so name them too.
     let other_properties_note =

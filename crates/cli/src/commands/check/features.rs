@@ -1,12 +1,15 @@
 //! `check --program`: runs one short scenario for each feature that a program declares, to find bugs of its adapter.
 
-use crate::commands::check::protocol::ProgramCheck;
+use crate::commands::check::protocol::{MAX_EVENTS, ProgramCheck};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::suite::FeatureProbe;
 use crate::suite::features::{BASIC_CHECK, FEATURE_CHECKS, FeatureCheck, LOAD_CHECK, PRELOADED_DISK_CHECK};
 use std::fmt::Write;
+use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_report::format::{format_number, printable};
+use whitewater_report::internal::check_not_run_message;
+use whitewater_sim::internal::MESSAGE_STORM;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{RecordKind, TraceRetention};
 use whitewater_sim::verdict::{Outcome, Verdict};
@@ -14,14 +17,25 @@ use whitewater_sim::verdict::{Outcome, Verdict};
 /// The second seed varies the leader and the options.
 const SEED_COUNT: u64 = 2;
 
-/// Several times as many as a scenario needs with a library that ticks every millisecond.
-const MAX_EVENTS: u64 = 100_000;
-
 /// With three nodes, a write needs four messages, and four more to spread the commit index at once.
 const MAX_MESSAGES_PER_WRITE: u64 = 25;
 
+/// With three nodes, a heartbeat causes four messages. Clients cause a few more.
+const MAX_MESSAGES_PER_TIMER: u64 = 20;
+
 /// A project that skips this scenario of the suite cannot start from a preloaded disk.
 const PRELOADED_SUITE_SCENARIO: &str = "figure-7";
+
+const AMPLIFICATION_BUG: &str =
+    "the leader sends AppendEntries for every reply or request; keep one in flight for each follower";
+const SHORT_TIMER_BUG: &str = "a timer is far too short; delays are in nanoseconds";
+
+/// The passing runs of one feature's scenario.
+#[derive(Default)]
+struct FeatureRuns {
+    verdicts: Vec<Verdict>,
+    exercised_checks: ExercisedChecks,
+}
 
 impl ProgramCheck<'_> {
     /// Returns the lines that report success and warnings, or an error with each feature that fails.
@@ -45,15 +59,20 @@ impl ProgramCheck<'_> {
                 continue;
             }
             match self.run_feature(check)? {
-                Ok(verdicts) if verdicts.is_empty() => {
+                Ok(runs) if runs.verdicts.is_empty() => {
                     _ = writeln!(
                         warnings,
                         "  not tested: {}, which the project's options rule out",
                         check.feature
                     );
                 }
-                Ok(verdicts) => {
-                    passed_features.push(check.feature);
+                Ok(FeatureRuns { verdicts, exercised_checks }) => {
+                    match check.evidence.iter().find(|evidence| !exercised_checks.contains(**evidence)) {
+                        Some(missing) => {
+                            _ = writeln!(warnings, "  not tested: {}", check_not_run_message(*missing))
+                        }
+                        None => passed_features.push(check.feature),
+                    }
                     warnings.extend(
                         verdicts
                             .iter()
@@ -71,24 +90,26 @@ impl ProgramCheck<'_> {
     }
 
     /// Returns the runs, or the description of the first that fails.
-    fn run_feature(&self, check: &FeatureCheck) -> Result<Result<Vec<Verdict>, String>, CliError> {
+    fn run_feature(&self, check: &FeatureCheck) -> Result<Result<FeatureRuns, String>, CliError> {
         let name = check.scenario.qualified_name();
-        let (loaded, mut runner, mut verdicts) = (self.load(&name)?, (self.system.runner)(), Vec::new());
+        let (loaded, mut runner, mut runs) =
+            (self.load(&name)?, (self.system.runner)(), FeatureRuns::default());
         runner.exempt(loaded.scenario.exemptions());
         let settings = Settings { keep: TraceRetention::All, max_events: MAX_EVENTS, ..Settings::default() };
         for seed in (1..=SEED_COUNT).filter(|_| loaded.skip_reason.is_none()) {
             let Ok(verdict) = runner.run(self.plan(&loaded.scenario, seed)?, &settings) else { continue };
             if verdict.outcome() != Outcome::Held {
-                let FeatureCheck { feature, likely_bug, .. } = check;
-                let (symptom, command) = (symptom(&verdict), self.command);
+                let (feature, symptom, command) = (check.feature, symptom(&verdict), self.command);
+                let likely_bug = cause_of_endless_run(&verdict, &symptom).unwrap_or(check.likely_bug);
                 return Ok(Err(format!(
                     "failure with {feature}: {symptom}\n       likely bug: {likely_bug}\n       \
                      {command} run {name} --seed {seed}\n"
                 )));
             }
-            verdicts.push(verdict);
+            runs.exercised_checks.merge(runner.exercised().unwrap_or_default());
+            runs.verdicts.push(verdict);
         }
-        Ok(Ok(verdicts))
+        Ok(Ok(runs))
     }
 }
 
@@ -100,16 +121,30 @@ fn symptom(verdict: &Verdict) -> String {
     Vec::from_iter(text.lines().map(printable)).join("\n       ")
 }
 
+fn count_records(verdict: &Verdict, is_counted: fn(RecordKind) -> bool) -> u64 {
+    verdict.trace.iter().filter(|record| is_counted(record.what)).count() as u64
+}
+
+fn count_messages(verdict: &Verdict) -> u64 {
+    count_records(verdict, |kind| matches!(kind, RecordKind::Received(_)))
+}
+
+/// Returns the likely bug if the run was cut short. It does not depend on the feature that was tried.
+fn cause_of_endless_run(verdict: &Verdict, symptom: &str) -> Option<&'static str> {
+    let timer_count =
+        count_records(verdict, |kind| matches!(kind, RecordKind::Interval | RecordKind::ElectionTimeout));
+    let is_driven_by_messages = count_messages(verdict) > MAX_MESSAGES_PER_TIMER * timer_count;
+    let is_cut_short = verdict.events >= MAX_EVENTS || symptom.contains(MESSAGE_STORM);
+    is_cut_short.then_some(if is_driven_by_messages { AMPLIFICATION_BUG } else { SHORT_TIMER_BUG })
+}
+
 fn amplification_warning(verdict: &Verdict) -> Option<String> {
-    let is_message = |kind: RecordKind| matches!(kind, RecordKind::Received(_));
-    let message_count = verdict.trace.iter().filter(|record| is_message(record.what)).count() as u64;
-    let messages_per_write = message_count.checked_div(verdict.commits)?;
+    let messages_per_write = count_messages(verdict).checked_div(verdict.commits)?;
     (messages_per_write > MAX_MESSAGES_PER_WRITE).then(|| {
         format!(
             "  warning: message amplification: {} messages per write, where about 5 are usual. Tests will be slow, \
-             or end in a message storm.\n       likely bug: {}\n",
-            format_number(messages_per_write),
-            LOAD_CHECK.likely_bug
+             or end in a message storm.\n       likely bug: {AMPLIFICATION_BUG}\n",
+            format_number(messages_per_write)
         )
     })
 }

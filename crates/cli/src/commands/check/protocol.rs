@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::Overrides;
 use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::property::Property;
-use whitewater_report::format::format_number;
+use whitewater_report::format::{format_number, pluralize};
 use whitewater_report::internal::unexercised_core_check_messages;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
@@ -25,6 +25,9 @@ const PROTOCOL_CHECK_SCENARIO: &str = "campaign/small";
 
 /// The number of seeds in the protocol check. Each seed runs twice, to detect nondeterminism.
 const SEED_COUNT: u64 = 5;
+
+/// Several times as many as a run needs with a library that ticks every millisecond.
+pub(super) const MAX_EVENTS: u64 = 100_000;
 
 /// The external program under `check`, and how the user has configured it.
 pub(super) struct ProgramCheck<'a> {
@@ -79,9 +82,9 @@ impl ProgramCheck<'_> {
             if let Some(panic_failure) =
                 [&first_run, &second_run].iter().find_map(|run| run.failure_of(Property::Panicked))
             {
-                return Err(CliError::diagnostics(
-                    panic_failure.facts.iter().map(|detail| format!("error: {}", detail.text)),
-                ));
+                let details = panic_failure.facts.iter().map(|detail| format!("error: {}", detail.text));
+                let command = format!("       {} run {PROTOCOL_CHECK_SCENARIO} --seed {seed}", self.command);
+                return Err(CliError::diagnostics(details.chain([command])));
             }
             if first_run.digest != second_run.digest {
                 return Err(CliError::new(
@@ -96,7 +99,12 @@ impl ProgramCheck<'_> {
             exercised_checks.merge(runner.exercised().unwrap_or_default());
             event_count += first_run.events;
             commit_count += first_run.commits;
+            let is_cut_short = first_run.events >= MAX_EVENTS;
             runs.push((plan, first_run));
+            // The other seeds would be as slow. The check of the features names the cause.
+            if is_cut_short {
+                break;
+            }
         }
         let commit_summary = match commit_count {
             0 => "nothing was committed".to_owned(),
@@ -107,8 +115,9 @@ impl ProgramCheck<'_> {
             .map(|untested_check| format!("  not tested: {untested_check}\n"))
             .collect();
         let report = format!(
-            "  ok   {} follows the protocol ({SEED_COUNT} seeds, each run twice, {} events); {commit_summary}\n{untested_lines}",
+            "  ok   {} follows the protocol ({}, each run twice, {} events); {commit_summary}\n{untested_lines}",
             self.system.version,
+            pluralize(runs.len() as u64, "seed"),
             format_number(event_count)
         );
         Ok((report, runs))
@@ -118,7 +127,7 @@ impl ProgramCheck<'_> {
 /// Keeps running after a violation. The property checkers run only to show which properties the program reports
 /// enough events for.
 pub(super) fn protocol_settings() -> Settings {
-    Settings { goes_on: true, ..Settings::default() }
+    Settings { goes_on: true, max_events: MAX_EVENTS, ..Settings::default() }
 }
 
 fn run_plan(runner: &mut dyn Runner, plan: &Plan) -> Result<Verdict, Unsupported> {

@@ -3,6 +3,7 @@
 //! They are too simple for most bugs of a Raft library, so a failure points to the adapter.
 
 use crate::suite::catalog::{FeatureRequirement, SuiteScenario};
+use whitewater_check::internal::exercised::OptionalCheck;
 
 /// A scenario that exercises one feature.
 pub(crate) struct FeatureCheck {
@@ -10,15 +11,18 @@ pub(crate) struct FeatureCheck {
     pub(crate) feature: &'static str,
     /// What adapters most often get wrong about the feature.
     pub(crate) likely_bug: &'static str,
+    /// The checks that run only if the feature is in effect. A program that ignores an option passes without them.
+    pub(crate) evidence: &'static [OptionalCheck],
 }
 
 macro_rules! feature_check {
-    ($name:literal, $requirement:expr, $feature:literal, $likely_bug:literal) => {
+    ($name:literal, $requirement:expr, $feature:literal, $likely_bug:literal $(, $evidence:ident)?) => {
         FeatureCheck {
             scenario: SuiteScenario::with_text($name, include_str!(concat!($name, ".json")))
                 .requiring($requirement),
             feature: $feature,
             likely_bug: $likely_bug,
+            evidence: &[$(OptionalCheck::$evidence)?],
         }
     };
 }
@@ -28,7 +32,7 @@ pub(crate) static BASIC_CHECK: FeatureCheck = feature_check!(
     "check-basics",
     FeatureRequirement::Nothing,
     "elections and writes",
-    "a timer is not set again, `state` is not reported, a write has no `sync`, or `skips_no_ops` is not declared"
+    "a timer is not set again, `state`, `sync` or `reply` is missing, or `skips_no_ops` is not declared"
 );
 
 pub(crate) static PRELOADED_DISK_CHECK: FeatureCheck = feature_check!(
@@ -43,7 +47,7 @@ pub(crate) static LOAD_CHECK: FeatureCheck = feature_check!(
     "check-load",
     FeatureRequirement::Nothing,
     "catching up under load",
-    "the leader sends AppendEntries for every reply or request; keep one in flight for each follower"
+    "the leader sends entries only with heartbeats, or too few in each message"
 );
 
 pub(crate) static FEATURE_CHECKS: [&FeatureCheck; 11] = [
@@ -58,7 +62,8 @@ pub(crate) static FEATURE_CHECKS: [&FeatureCheck; 11] = [
         "check-snapshots",
         FeatureRequirement::AllOptions(&["snapshot_every"]),
         "snapshots",
-        "a snapshot is not restored at `start`, or its `last_index` is not the last entry applied before `capture`"
+        "a snapshot is not restored at `start`, or its `last_index` is not the last entry applied before `capture`",
+        Snapshots
     ),
     &feature_check!(
         "check-snapshot-request",
@@ -82,25 +87,29 @@ pub(crate) static FEATURE_CHECKS: [&FeatureCheck; 11] = [
         "check-read-index",
         FeatureRequirement::AllOptions(&["read_index"]),
         "ReadIndex",
-        "`answer` is missing, or comes before the read is confirmed and its index is applied"
+        "`answer` is missing, or comes before the read is confirmed and its index is applied",
+        ReadConfirmation
     ),
     &feature_check!(
         "check-lease-reads",
         FeatureRequirement::AllOptions(&["lease_reads"]),
         "lease reads",
-        "`answer` is missing, or the lease is not measured with `now`"
+        "`answer` is missing, or the lease is not measured with `now`",
+        LocalReads
     ),
     &feature_check!(
         "check-pre-vote",
         FeatureRequirement::AllOptions(&["pre_vote"]),
         "PreVote",
-        "pre-votes are described as `request_vote`; give them the kinds `PreVote` and `PreVoteReply`"
+        "pre-votes are described as `request_vote`; give them the kinds `PreVote` and `PreVoteReply`",
+        PreVoteRequests
     ),
     &feature_check!(
         "check-quorum",
         FeatureRequirement::AllOptions(&["check_quorum"]),
         "CheckQuorum",
-        "`leads_unheard` is shorter than the library's limit, which is often two election timeouts"
+        "`leads_unheard` is shorter than the library's limit, which is often two election timeouts",
+        StepDown
     ),
     &LOAD_CHECK,
 ];
