@@ -86,7 +86,7 @@ impl<S: System> World<S> {
             {
                 let observation = &self.environment.observations[leader.slot()];
                 format!(
-                    "idle leader {leader} is still committing ({} of {} entries)",
+                    "idle leader {leader} commits too slowly ({} of {} entries)",
                     observation.commit_index, observation.last_index
                 )
             }

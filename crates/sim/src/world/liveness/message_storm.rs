@@ -72,7 +72,7 @@ impl StormDetector {
     pub(crate) fn diagnosis(&self, environment: &Environment) -> Option<String> {
         self.has_found_storm.then(|| {
             let description = format!(
-                "over {MAX_MESSAGES_PER_OTHER_EVENT} messages per timer or request for {} steps, and {} in flight",
+                "the last {} steps had over {MAX_MESSAGES_PER_OTHER_EVENT} messages per timer or request, and {} are in flight",
                 self.stormy_window_count * STEPS_PER_WINDOW,
                 environment.messages.used_slot_count()
             );
