@@ -111,7 +111,7 @@ def main() -> None:
     expect(RepeatsEntries, "check", 0, "warning: message amplification")
     expect(AnswersEveryReply, "run suite/check-load --seed 1", 3, "FAIL message storm", "flow control")
     expect(AnswersEveryReply, "check", 1, "keep one in flight for each follower")
-    expect(TicksInMilliseconds, "check", 0, "delays are in nanoseconds")
+    expect(TicksInMilliseconds, "check", 1, "delays are in nanoseconds")
     expect(IgnoresPreVote, "check", 0, "not tested: PreVote requests")
     expect(RaisesOnRequest, "check", 2, "no request is expected", "run campaign/small --seed 1")
     test = "test --no-shrink --budget 400_000 -k"
