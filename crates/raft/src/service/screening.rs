@@ -68,7 +68,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             return Ok(false);
         }
         // A node of an earlier term, or with a shorter log, may take this node for its predecessor with the same ID.
-        // A reply to a pre-vote binds nobody, and keeps its sender's term: dropping it could prevent every election.
+        // A reply to a pre-vote is not binding, and keeps its sender's term: dropping it could prevent every election.
         let is_pre_vote_reply = matches!(message.body, Body::Extension(Extension::PreVoteReply { .. }));
         let concerns_this_node = (message.term >= identity.admission_term() || is_pre_vote_reply)
             && message.body.candidate_log().is_none_or(|log_end| identity.may_vote_for(log_end));
