@@ -116,7 +116,7 @@ fn with_parsed_arguments(
 }
 
 fn parse_invocation(args: Vec<OsString>, program: String) -> Result<Invocation, clap::Error> {
-    let matches = CliArgs::command().try_get_matches_from(args)?;
+    let matches = args::definition().try_get_matches_from(args)?;
     let mut args = CliArgs::from_arg_matches(&matches)?;
     let report_dir_source = || matches.subcommand()?.1.value_source("report_dir");
     let uses_default_report_dir =

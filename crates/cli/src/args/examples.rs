@@ -1,5 +1,10 @@
 //! The text below the options in `--help`. A test runs each command's examples in order, in an empty folder.
 
+pub(super) const MAIN_SHORT_HELP: &str = "\
+Examples:
+  whitewater new my-service --language go --kit machine
+  whitewater test --bug forgets-vote --fail-fast --no-shrink";
+
 pub(super) const MAIN_HELP: &str = "\
 Examples:
   whitewater test --bug forgets-vote --fail-fast --no-shrink

@@ -8,6 +8,7 @@ mod explore;
 mod github;
 mod groups;
 mod init;
+mod overview;
 mod project;
 mod runs;
 mod shard;
@@ -37,14 +38,14 @@ use crate::args::component::ComponentFlags;
 use crate::args::project::ProjectFlags;
 use crate::project::Project;
 use crate::timeouts::Timeouts;
-use clap::{Args as ClapArgs, Parser, Subcommand, ValueHint};
+use clap::{Args as ClapArgs, Command, CommandFactory, Parser, Subcommand, ValueHint};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::slice;
 
-/// Simulates a Raft cluster under faults and checks Raft's safety properties after every step.
+/// Tests a Raft, a state machine or a log store under simulated faults.
 #[derive(Debug, Parser)]
-#[command(name = "whitewater", version, after_help = examples::MAIN_HELP)]
+#[command(name = "whitewater", version, after_help = examples::MAIN_SHORT_HELP, after_long_help = examples::MAIN_HELP)]
 pub(crate) struct CliArgs {
     #[command(subcommand)]
     pub(crate) command: CliCommand,
@@ -246,6 +247,11 @@ impl CliCommand {
     }
 }
 
+/// The definition of the command line, with its help.
+pub(crate) fn definition() -> Command {
+    overview::shape_help(CliArgs::command())
+}
+
 /// The name of this executable, for the commands that the output suggests.
 pub(crate) fn program_name(argv0: Option<&OsString>) -> String {
     let name = argv0.and_then(|path| Path::new(path).file_stem()).map(|name| name.to_string_lossy());
@@ -255,11 +261,10 @@ pub(crate) fn program_name(argv0: Option<&OsString>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::CommandFactory;
 
     #[test]
     fn clap_definition_is_valid() {
-        CliArgs::command().debug_assert();
+        definition().debug_assert();
     }
 
     #[test]

@@ -196,7 +196,8 @@ fn misspelt_bug_name_gets_a_one_line_suggestion() {
 /// The name of every subcommand, plus an empty string for the top-level command.
 fn subcommands() -> Vec<String> {
     let text = help_text("", "--help", "80");
-    let section = text.lines().skip_while(|line| *line != "Commands:").take_while(|line| !line.is_empty());
+    let section =
+        text.lines().skip_while(|line| *line != "Everyday commands:").take_while(|line| *line != "Options:");
     let names = section.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     let names: Vec<&str> = names.filter(|name| !["", "help"].contains(name)).chain([""]).collect();
     assert!(names.len() >= 18, "{names:?}");
@@ -227,6 +228,17 @@ fn help_is_wrapped_between_words() {
             }
         }
     }
+}
+
+#[test]
+fn short_help_fits_40_lines_and_long_help_has_the_rest() {
+    for subcommand in subcommands() {
+        let (short_help, long_help) =
+            (help_text(&subcommand, "-h", "80"), help_text(&subcommand, "--help", "80"));
+        assert!(short_help.lines().count() <= 40, "{short_help}");
+        assert!(short_help.contains("--help") && long_help.contains("--step-timeout"), "{long_help}");
+    }
+    assert!(help_text("test", "--help", "80").contains("--record-known-failures"));
 }
 
 /// Rewrites an example to use fewer seeds or a smaller search, so that it runs quickly.
