@@ -77,7 +77,7 @@ function bar(part, whole) {
 const RESULTS = { held: "passed", violated: "failed", unmet: "failed" };
 
 function showScenarios({ scenarios }) {
-  const rows = scenarios.map(({ shown, standing, seeds, total, runs }) => [shown, RESULTS[standing] || standing, seeds.list ?? `${grouped(seeds.first)} to ${grouped(seeds.last)}`,
+  const rows = scenarios.map(({ shown, standing, seeds, total, runs }) => [shown, RESULTS[standing] || standing, seeds.list ?? `${seeds.first} to ${seeds.last}`,
     total.runs, runs.violated + runs.unmet, Math.round(total.steps / Math.max(total.runs, 1)), Math.round(total.commits / Math.max(total.runs, 1)),
     Math.round(total.faults / Math.max(total.runs, 1))]);
   section("scenarios", "scenarios", table(["scenario", "result", "seeds", "runs", "failed", "mean steps", "mean commits", "mean faults"], rows));
@@ -108,7 +108,7 @@ function showKinds({ kinds, scenarios, machine }, head) {
     const [heading, label] = unmet ? ["expectation not met", "expectation"] : labels[kind.property] || [kind.property, kind.class];
     const name = [element("strong", heading), element("div", label + (scenarios.length > 1 ? `, ${all ? all.shown : kind.scenario}` : ""), { class: "dim" }), element("div", unmet ? "" : about[kind.property], { class: "dim" })];
     return [element("td", name), element("td", bar(kind.runs, all ? all.total.runs : 0)), kind.runs, element("td", facts, { class: "fact" }),
-      element("td", `seed ${grouped(kind.seed)}, step ${grouped(kind.step)}`), element("td", kind.capsule ? [...copied(commands + kind.capsule), runLink(kind.capsule, head)] : "–")];
+      element("td", `seed ${kind.seed}, step ${grouped(kind.step)}`), element("td", kind.capsule ? [...copied(commands + kind.capsule), runLink(kind.capsule, head)] : "–")];
   });
   const words = "Failures are grouped by property and by the chain of events that led to them. A protocol invariant catches a broken rule before it causes damage.";
   return section("kinds", "failures", ...pooled, element("p", words, { class: "dim" }),
