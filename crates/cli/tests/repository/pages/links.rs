@@ -87,3 +87,23 @@ fn link_checker_detects_missing_files_and_anchors() {
     let expected = ["#gone", "gone.png", "b.md#comment", "b.md#twice-2", "gone.md#top"];
     assert_eq!(broken_links(&folder.join("a.md")), expected);
 }
+
+/// A package holds only its own folder, and a registry shows its README.
+#[test]
+fn readme_of_each_published_crate_links_only_within_its_package() {
+    let root = Path::new(REPO_ROOT);
+    let folders = fs::read_dir(root.join("crates")).unwrap().map(|entry| entry.unwrap().path());
+    let is_published = |folder: &Path| {
+        fs::read_to_string(folder.join("Cargo.toml"))
+            .is_ok_and(|manifest| !manifest.contains("publish = false"))
+    };
+    let packages: Vec<_> =
+        folders.chain([root.join("scenarios")]).filter(|folder| is_published(folder)).collect();
+    assert!(packages.len() >= 13, "{packages:?}");
+    for package in packages {
+        let readme = package.join("README.md");
+        let mut links = link_targets(&fs::read_to_string(&readme).unwrap());
+        links.retain(|link| link.starts_with("../"));
+        assert!(links.is_empty(), "{}: {links:?}", readme.display());
+    }
+}
