@@ -74,10 +74,27 @@ fn remove_stale_temp_files(folder: &Path) {
     }
 }
 
-/// Returns true if a process with this ID exists. This checks `/proc`, so on systems without it
-/// only the current process counts as alive.
+/// Returns true if a process with this ID exists, or if that cannot be determined.
 pub fn is_process_alive(pid: u32) -> bool {
-    pid == std::process::id() || Path::new("/proc").join(pid.to_string()).exists()
+    // No process has the ID 0, which `kill` takes for the caller's group.
+    pid == std::process::id() || pid != 0 && process_exists(pid)
+}
+
+#[cfg(unix)]
+fn process_exists(pid: u32) -> bool {
+    use nix::{errno::Errno, sys::signal::kill, unistd::Pid};
+    // Without a signal, `kill` only looks for the process. Another user's process gives `EPERM`.
+    i32::try_from(pid).is_ok_and(|pid| kill(Pid::from_raw(pid), None) != Err(Errno::ESRCH))
+}
+
+#[cfg(not(unix))]
+fn process_exists(pid: u32) -> bool {
+    let mut tasklist = std::process::Command::new("tasklist");
+    let output = tasklist.args(["/NH", "/FO", "CSV", "/FI", &format!("PID eq {pid}")]).output();
+    // The message for no match is translated, but the columns of a match are not.
+    output.ok().is_none_or(|output| {
+        !output.status.success() || String::from_utf8_lossy(&output.stdout).contains(&format!(",\"{pid}\","))
+    })
 }
 
 /// Creates a hidden temporary file in the folder of `file`. The file name contains the process ID,
@@ -117,6 +134,16 @@ mod tests {
         write_with(&file, |_| Err(io::Error::other("disk full"))).unwrap_err();
         assert_eq!(fs::read_to_string(&file).unwrap(), "last");
         assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn another_process_is_alive_until_it_exits() {
+        use std::process::{Command, Stdio};
+        // On every platform, `sort` waits for the end of its input.
+        let mut child = Command::new("sort").stdin(Stdio::piped()).spawn().unwrap();
+        assert!(is_process_alive(child.id()));
+        child.wait().unwrap();
+        assert_eq!([child.id(), 0, u32::MAX].map(is_process_alive), [false; 3]);
     }
 
     /// Recursively collects the Rust files in a folder.

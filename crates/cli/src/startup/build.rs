@@ -27,12 +27,9 @@ pub(super) fn run_build_command(
     if !quiet {
         eprint(format_args!("Building: {script}"));
     }
-    let ([shell, shell_flag], script) = match cfg!(windows) {
-        true => (["cmd", "/C"], fail_fast_cmd_line(script)),
-        false => (["sh", "-ec"], fail_fast_sh_script(script)),
-    };
-    let mut command = Command::new(shell);
-    command.args([shell_flag, &script]).current_dir(project.folder.join("."));
+    let mut command = shell_command(script);
+    let shell = command.get_program().display().to_string();
+    command.current_dir(project.folder.join("."));
     let message = match spawn_and_wait(command.stdin(Stdio::null()).stdout(io::stderr()), stop_flag) {
         _ if stop_flag.load(Ordering::Relaxed) => {
             return Err(CliError::unprefixed(
@@ -48,9 +45,28 @@ pub(super) fn run_build_command(
     Err(CliError::diagnostics([project.error_at_key("build", &message, Some(help.to_owned()))]))
 }
 
-/// Joins the lines with `&&`, because `cmd /C` would run only the first.
-fn fail_fast_cmd_line(script: &str) -> String {
-    Vec::from_iter(script.lines().map(str::trim).filter(|line| !line.is_empty())).join(" && ")
+#[cfg(windows)]
+fn shell_command(script: &str) -> Command {
+    use std::os::windows::process::CommandExt;
+    let mut command = Command::new("cmd");
+    // `arg` would escape the script's quotes with backslashes, which `cmd` does not understand.
+    command.raw_arg(cmd_arguments(script));
+    command
+}
+
+#[cfg(not(windows))]
+fn shell_command(script: &str) -> Command {
+    let mut command = Command::new("sh");
+    command.args(["-ec", &fail_fast_sh_script(script)]);
+    command
+}
+
+/// Joins the lines with `&&`, because `cmd /C` would run only the first. With `/S`, `cmd` removes the outer quotes
+/// and leaves all others. `/D` skips the user's AutoRun commands.
+#[cfg(any(test, windows))]
+fn cmd_arguments(script: &str) -> String {
+    let lines = Vec::from_iter(script.lines().map(str::trim).filter(|line| !line.is_empty()));
+    format!("/D /S /C \"{}\"", lines.join(" && "))
 }
 
 /// Rewrites a script so that `sh -e` stops after any line that fails. Plain `sh -e` ignores a
@@ -58,6 +74,7 @@ fn fail_fast_cmd_line(script: &str) -> String {
 ///
 /// The lines still run in one shell, so that `cd` and variables carry over. Line numbers are
 /// preserved.
+#[cfg(not(windows))]
 fn fail_fast_sh_script(script: &str) -> String {
     let (mut rewritten_script, mut unfinished_command) = (String::new(), String::new());
     for line in script.lines() {
@@ -72,6 +89,7 @@ fn fail_fast_sh_script(script: &str) -> String {
 }
 
 /// Returns false if these lines end inside a command, such as a loop, a string or a here-document.
+#[cfg(not(windows))]
 fn is_complete_shell_command(lines: &str) -> bool {
     // `sh -n` parses without executing. Wrap the lines in braces: an unfinished command consumes the
     // closing brace, which causes a syntax error.
@@ -98,6 +116,13 @@ mod tests {
 
     #[test]
     fn windows_build_script_runs_each_line_only_if_the_previous_one_succeeded() {
-        assert_eq!(fail_fast_cmd_line("cl raft.c\r\n\r\n  copy a b\r\n"), "cl raft.c && copy a b");
+        assert_eq!(cmd_arguments("cl raft.c\r\n\r\n  copy a b\r\n"), r#"/D /S /C "cl raft.c && copy a b""#);
+    }
+
+    #[test]
+    fn build_script_keeps_its_quotes() {
+        let folder = tempfile::tempdir().unwrap();
+        assert!(shell_command(r#"mkdir "a b""#).current_dir(&folder).status().unwrap().success());
+        assert!(folder.path().join("a b").is_dir());
     }
 }

@@ -192,11 +192,14 @@ pub(super) fn create_project(args: &NewArgs, language: Language, program: &str) 
             &if file == "Cargo.toml" { complete_manifest(text, name, kit) } else { text.to_owned() },
         )?;
     }
+    // On Windows, neither Python's installer nor a virtual environment provides `python3`.
+    let config =
+        template.project_config.replace("python3 ", if cfg!(windows) { "python " } else { "python3 " });
     let (project_text, commands) = match kit {
-        MACHINE_KIT => (machine_project_text(template.project_config), format!("{program} test")),
-        STORE_KIT => (store_project_text(template.project_config), format!("{program} test")),
+        MACHINE_KIT => (machine_project_text(&config), format!("{program} test")),
+        STORE_KIT => (store_project_text(&config), format!("{program} test")),
         _ => (
-            raft_project_text(template.project_config),
+            raft_project_text(&config),
             format!(
                 "{program} run election/first-leader   # the first goal\n  {program} test                        # everything"
             ),
