@@ -17,7 +17,7 @@ FAST := $(CURDIR)/target/fast
 
 .NOTPARALLEL:
 .PHONY: help run test test-all test-campaigns test-variants test-noraft test-libraries test-browser test-languages
-.PHONY: playground test-playground lint-javascript test-kv-store test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-machines bench-stores bench-service bench-file-systems bench-instructions
+.PHONY: wheel playground test-playground lint-javascript test-kv-store test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-machines bench-stores bench-service bench-file-systems bench-instructions
 # A line that starts with "##@" names a group, and "##" after a target describes it.
 help:
 	@awk -F ':.*## ' '/^##@ / { print gap substr($$0, 5); gap = "\n" } /^[a-z-]+:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -38,7 +38,7 @@ test-campaigns:
 lint: lint-javascript ## clippy on all code, feature-gated adapters included, and shellcheck
 	$(STEP) clippy cargo clippy --workspace --keep-going --all-targets --test browser --bench page $(LIBRARIES) --features bench-turmoil,paper \
 		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
-	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/beside .ci/run .ci/rustc-tests .ci/step .ci/summary .ci/api/rustdoc-json \
+	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/beside .ci/run .ci/rustc-tests .ci/step .ci/summary .ci/wheel .ci/api/rustdoc-json \
 		crates/playground/build crates/clients/go/machine/test crates/clients/go/machine/starter/build.sh crates/clients/python/machine/test \
 		crates/clients/go/store/test crates/clients/python/store/test crates/clients/java/test crates/clients/go/lab/test
 doc: ## build the API documentation
@@ -51,6 +51,8 @@ fast: ## a profile-guided build in target/fast/release, about an eighth faster
 	LLVM_PROFILE_FILE="$(FAST)/seen.profraw" "$(FAST)/release/whitewater" fuzz scenarios/campaign --seeds 100 --report-dir "$(FAST)"
 	"$$(rustc --print target-libdir)/../bin/llvm-profdata" merge "$(FAST)/seen.profraw" -o "$(FAST)/seen.profdata"
 	CARGO_ENCODED_RUSTFLAGS="-Cprofile-use=$(FAST)/seen.profdata" cargo build --release --package whitewater-cli --target-dir "$(FAST)"
+wheel: ## a Python wheel with the command and the Python clients, in target/wheels
+	python3 -m pip wheel --no-deps --wheel-dir $(TARGET)/wheels .
 playground: ## the static site in target/playground; needs the Rust target wasm32-unknown-unknown
 	crates/playground/build $(TARGET)/playground
 
@@ -90,7 +92,7 @@ test-kv-store: ## the kv example's storage under crashes; STORE_PROFILE=ci tries
 	$(STEP) 'storage of the kv example' $(CARGO_TEST) --test command -- --ignored store::kv::
 test-machines: ## a campaign on Slurm, and the example for Kubernetes
 	$(STEP) 'Slurm and Kubernetes' .ci/machines $(TESTED)
-packages: ## the command and a new crate as users get them: from the packages, and from a Git repository
+packages: ## the command and a new crate as users get them: from the packages, the wheel and a Git repository
 	$(STEP) packages .ci/packages
 bench-instructions: ## instructions per event, against the committed baselines; needs valgrind
 	$(STEP) instructions $(call with,valgrind,instructions) cargo bench --package whitewater-bench --bench instructions

@@ -183,7 +183,7 @@ pub const GO_MACHINE_STARTER: &[(&str, &str)] = embed! { "go/machine/starter/":
 pub const GO_MACHINE_PROJECT: &str = include_str!("../go/machine/starter/whitewater.toml.txt");
 
 /// The Python client for state machines.
-pub const PYTHON_MACHINE_CLIENT: &[(&str, &str)] = embed! { "python/machine/":
+pub const PYTHON_MACHINE_CLIENT: &[(&str, &str)] = embed! { "python/":
     "whitewater_machine/__init__.py",
     "whitewater_machine/calls.py",
     "whitewater_machine/clock.py",
@@ -239,7 +239,7 @@ pub const GO_STORE_STARTER: &[(&str, &str)] = embed! { "go/store/starter/":
 pub const GO_STORE_PROJECT: &str = include_str!("../go/store/starter/whitewater.toml.txt");
 
 /// The Python client for log stores.
-pub const PYTHON_STORE_CLIENT: &[(&str, &str)] = embed! { "python/store/":
+pub const PYTHON_STORE_CLIENT: &[(&str, &str)] = embed! { "python/":
     "whitewater_store/__init__.py",
     "whitewater_store/errors.py",
     "whitewater_store/host.py",
@@ -252,3 +252,15 @@ pub const PYTHON_STORE_STARTER: &[(&str, &str)] = embed! { "python/store/starter
     "store_check.py",
     "wal.py",
 };
+
+/// The Python module that simulates the clock and the random numbers of a wrapped library.
+pub const PYTHON_SIMULATED: &[(&str, &str)] = embed! { "python/": "simulated.py", };
+
+/// The C client.
+pub const C_CLIENT: &[(&str, &str)] = embed! { "c/": "whitewater.h", "whitewater_events.h", };
+
+/// The C header for wrapping a library.
+pub const C_LIBRARY: &[(&str, &str)] = embed! { "c/": "whitewater_library.h", };
+
+/// One line for each file that a client has ever had: its path, and the CRC-32 of each of its versions.
+pub const CHECKSUMS: &str = include_str!("checksums.txt");

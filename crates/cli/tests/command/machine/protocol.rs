@@ -112,9 +112,9 @@ fn new_project_has_every_file_of_its_client() {
     assert_eq!(source_files(&project.path().join("go/whitewater")), go_files);
     assert_eq!(source_files(&project.path().join("go-store/whitewater")), go_files);
     assert_contains(&project.read("rust-store/Cargo.toml"), "whitewater-store = { path");
-    let store_files = source_files(&clients.join("python/store/whitewater_store"));
+    let store_files = source_files(&clients.join("python/whitewater_store"));
     assert_eq!(source_files(&project.path().join("python-store/whitewater_store")), store_files);
-    let python_files = source_files(&clients.join("python/machine/whitewater_machine"));
+    let python_files = source_files(&clients.join("python/whitewater_machine"));
     assert_eq!(source_files(&project.path().join("python/whitewater_machine")), python_files);
     assert_contains(&project.run(&["new", "raft", "--language", "rust"], 2), "whitewater init");
 }

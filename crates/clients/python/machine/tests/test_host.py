@@ -16,7 +16,7 @@ from typing import Any
 
 from whitewater_machine.randomness import for_request
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 NOW = 1_735_689_600
 START = {"call": "start", "node": 1}
 APPLY = {"call": "apply", "entries": [{"index": 7, "term": 2, "time_ms": 5, "command": b64encode(b"1").decode()}]}

@@ -35,7 +35,7 @@ class CommandCase(unittest.TestCase):
         for flag, machine in (("--machine", name), ("--old-machine", old)):
             if machine:
                 command += [flag, shlex.join([sys.executable, str(self.script), machine])]
-        env = {**os.environ, "PYTHONPATH": str(HERE.parent)}
+        env = {**os.environ, "PYTHONPATH": str(HERE.parents[1])}
         with self.subTest(name), tempfile.TemporaryDirectory() as folder:
             done = subprocess.run(command, cwd=folder, env=env, capture_output=True, text=True, check=False)
             self.assertEqual(done.returncode, 1 if cause else 0, done.stdout + done.stderr)

@@ -173,7 +173,7 @@ serve(Noisy)
 
 class ProcessTest(unittest.TestCase):
     def run_noisy(self, started_by_whitewater: str) -> subprocess.CompletedProcess[str]:
-        package = str(Path(__file__).resolve().parent.parent)
+        package = str(Path(__file__).resolve().parents[2])
         env = {**os.environ, "PYTHONPATH": package, "WHITEWATER_STORE": started_by_whitewater}
         requests = f'{json.dumps(OPEN)}\n{{"call":"vote","term":1,"vote":1}}\n'
         command = [sys.executable, "-c", NOISY]
