@@ -5,10 +5,19 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      # The libraries under test are Debian 12's. The API listing and the instruction counts belong to this toolchain.
+      image: rust:1.95.0-bookworm
+      # The tests need orphans to be reaped, ptrace for log stores, and shared memory for Chromium.
+      options: --init --cap-add SYS_PTRACE --shm-size 1g
     steps:
       - uses: actions/checkout@v7
-      # The API listing and the instruction counts belong to this toolchain.
-      - run: rustup default 1.95.0
+      # In a container, the checkout belongs to another user.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
       - run: .ci/run
   run:
     strategy:
@@ -19,3 +28,5 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - run: cargo run --package whitewater-cli -- run scenarios
+      - name: Test the code that differs between platforms
+        run: cargo test --lib --package whitewater-cli --package whitewater-campaign -- startup::build atomic_file

@@ -9,19 +9,29 @@ on:
 permissions:
   contents: read
 env:
+  RELEASE: "" # This workflow tests the commit, not a release.
   INSTALL: cargo install --locked --path crates/cli
   COMMAND: whitewater
   PUSH_OPTIONS: --profile ci --project .ci
   NIGHTLY_OPTIONS: --profile nightly --project .ci
 
 jobs:
-  # Builds the command once, for all machines.
+  # Downloads or builds the command once, for all machines.
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
+      - name: Download a release
+        if: env.RELEASE != ''
+        run: |
+          archive="whitewater-$(uname -m)-unknown-linux-gnu.tar.gz"
+          curl --fail --location --remote-name-all "$RELEASE/$archive" "$RELEASE/SHA256SUMS"
+          grep " $archive$" SHA256SUMS | sha256sum --check
+          mkdir -p installed/bin
+          tar -xzf "$archive" --strip-components 1 -C installed/bin
       - uses: actions/cache@v5
+        if: env.RELEASE == ''
         with:
           path: |
             ~/.cargo/registry
@@ -29,6 +39,7 @@ jobs:
             target
           key: whitewater-${{ runner.os }}-${{ hashFiles('**/Cargo.lock', '.github/workflows/*.yml') }}
       - run: ${{ env.INSTALL }} --root installed
+        if: env.RELEASE == ''
         env:
           CARGO_TARGET_DIR: target
       - uses: actions/upload-artifact@v7

@@ -1,4 +1,4 @@
-# A tag such as v0.1.0 makes a release: the command for Linux, macOS and Windows, each as a file to unpack.
+# A tag such as v0.1.0 makes a release: an archive and a Python wheel for each platform, and their checksums.
 name: release
 on:
   push:
@@ -11,9 +11,20 @@ jobs:
     strategy:
       matrix:
         include:
+          # Zig links against glibc 2.17, so that the command runs on old distributions.
           - os: ubuntu-latest
-            target: x86_64-unknown-linux-musl # runs on any distribution
+            target: x86_64-unknown-linux-gnu
             program: whitewater
+            options: --zig --compatibility manylinux2014
+          - os: ubuntu-24.04-arm
+            target: aarch64-unknown-linux-gnu
+            program: whitewater
+            options: --zig --compatibility manylinux2014
+          # A static executable for Alpine. Its wheel does not install on the runner.
+          - os: ubuntu-latest
+            target: x86_64-unknown-linux-musl
+            program: whitewater
+            options: --compatibility musllinux_1_2
           - os: macos-latest
             target: aarch64-apple-darwin
             program: whitewater
@@ -30,12 +41,19 @@ jobs:
         shell: bash
     steps:
       - uses: actions/checkout@v7
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13"
       - name: Build
         # `whitewater init` tells new crates where Whitewater comes from, so the command has to know its repository.
         run: |
           export WHITEWATER_REPOSITORY="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
           rustup target add "$TARGET"
-          cargo build --release --locked --package whitewater-cli --target "$TARGET"
+          pip install 'maturin[zig]>=1.17,<2'
+          maturin build --release --locked --target "$TARGET" --out wheel ${{ matrix.options }}
+      - name: Test the wheel
+        if: ${{ !endsWith(matrix.target, 'musl') }}
+        run: .ci/wheel wheel/*.whl
       - name: Try, and pack
         run: |
           folder="whitewater-$TARGET"
@@ -43,11 +61,13 @@ jobs:
           cp "target/$TARGET/release/$PROGRAM" LICENSE-* "$folder"
           test "$("$folder/$PROGRAM" --version)" = "whitewater ${GITHUB_REF_NAME#v}"
           "$folder/$PROGRAM" run scenarios --quiet
-          tar -czf "$folder.tar.gz" "$folder"
+          mkdir -p packed
+          tar -czf "packed/$folder.tar.gz" "$folder"
+          cp wheel/*.whl packed
       - uses: actions/upload-artifact@v7
         with:
           name: whitewater-${{ matrix.target }}
-          path: whitewater-*.tar.gz
+          path: packed
 
   release:
     needs: build
@@ -60,6 +80,8 @@ jobs:
         with:
           path: packed
           merge-multiple: true
+      - name: Write the checksums
+        run: cd packed && sha256sum -- *.tar.gz *.whl >SHA256SUMS
       - run: gh release create "$GITHUB_REF_NAME" packed/* --verify-tag --generate-notes
         env:
           GH_TOKEN: ${{ github.token }}

@@ -7,6 +7,8 @@ mod ci_steps;
 mod encodings;
 mod imports;
 mod pages;
+#[cfg(target_os = "linux")]
+mod release;
 mod retired_names;
 mod sources;
 mod workflows;

@@ -1,5 +1,4 @@
-//! Tests the GitHub Actions workflow template for users, and the release workflow, by running their
-//! shell steps locally. Steps that need GitHub are skipped.
+//! Tests the deployment templates for users by running their shell steps locally. Steps that need GitHub are skipped.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,18 +6,18 @@ use std::process::Command;
 use yaml_rust2::{Yaml, YamlLoader};
 
 use crate::REPO_ROOT;
-const WORKFLOW_TEMPLATE: &str = "crates/whitewater/docs/deploy/github-actions.yml";
+pub(crate) const WORKFLOW_TEMPLATE: &str = "crates/whitewater/docs/deploy/github-actions.yml";
 const FUZZ_WORKFLOW: &str = ".github/workflows/fuzz.yml";
 const CI_WORKFLOW: &str = ".github/workflows/ci.yml";
-const RELEASE_WORKFLOW: &str = ".github/workflows/release.yml";
+pub(crate) const RELEASE_WORKFLOW: &str = ".github/workflows/release.yml";
 
-fn load_workflow(file: &str) -> Yaml {
+pub(crate) fn load_workflow(file: &str) -> Yaml {
     let text = fs::read_to_string(Path::new(REPO_ROOT).join(file)).unwrap();
     YamlLoader::load_from_str(&text).unwrap().remove(0)
 }
 
 /// The steps of all jobs of a workflow.
-fn workflow_steps(workflow: &Yaml) -> Vec<&Yaml> {
+pub(crate) fn workflow_steps(workflow: &Yaml) -> Vec<&Yaml> {
     let jobs = workflow["jobs"].as_hash().unwrap();
     jobs.values().flat_map(|job| job["steps"].as_vec().unwrap()).collect()
 }
@@ -43,13 +42,15 @@ fn workflow_template_does_not_depend_on_this_repository() {
 
 /// The first major version of each GitHub action that runs on Node.js 24. GitHub has removed the
 /// previous Node.js runtime.
-const MIN_ACTION_VERSIONS: [(&str, u32); 6] = [
+const MIN_ACTION_VERSIONS: [(&str, u32); 8] = [
     ("actions/cache", 5),
     ("actions/checkout", 5),
     ("actions/deploy-pages", 5),
     ("actions/download-artifact", 7),
+    ("actions/setup-python", 6),
     ("actions/upload-artifact", 6),
     ("actions/upload-pages-artifact", 5),
+    ("mamba-org/setup-micromamba", 3),
 ];
 
 #[test]
@@ -144,45 +145,6 @@ fn workflow_template_runs_in_a_repository_with_one_scenario() {
             "{trigger_event}, {shard_count}: {report}"
         );
         assert!(report.contains("PASSED") && report.contains("noraft"), "{report}");
-    }
-}
-
-#[test]
-#[cfg(unix)]
-fn release_workflow_packages_a_working_binary() {
-    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("release");
-    let _ = fs::remove_dir_all(&folder);
-    let release_workflow = load_workflow(RELEASE_WORKFLOW);
-    let package_step = workflow_steps(&release_workflow)
-        .into_iter()
-        .find(|step| step["name"].as_str() == Some("Try, and pack"))
-        .unwrap();
-    for platform in release_workflow["jobs"]["build"]["strategy"]["matrix"]["include"].as_vec().unwrap() {
-        let (target, program) = (platform["target"].as_str().unwrap(), platform["program"].as_str().unwrap());
-        let build_dir = folder.join("target").join(target).join("release");
-        fs::create_dir_all(&build_dir).unwrap();
-        fs::hard_link(env!("CARGO_BIN_EXE_whitewater"), build_dir.join(program)).unwrap();
-        for file in ["LICENSE-MIT", "LICENSE-APACHE"] {
-            fs::copy(Path::new(REPO_ROOT).join(file), folder.join(file)).unwrap();
-        }
-        let scenarios = fs::canonicalize(Path::new(REPO_ROOT).join("scenarios/election")).unwrap();
-        let _ = std::os::unix::fs::symlink(scenarios, folder.join("scenarios"));
-        let run_bash = |script: &str, tag: &str| {
-            let mut bash = Command::new("bash");
-            bash.current_dir(&folder).args(["-e", "-o", "pipefail", "-c", script]);
-            bash.envs([("TARGET", target), ("PROGRAM", program), ("GITHUB_REF_NAME", tag), ("GZIP", "-1")])
-                .output()
-                .unwrap()
-        };
-        let script = package_step["run"].as_str().unwrap();
-        assert!(!run_bash(script, "v99.0.0").status.success(), "the tag is of another version");
-        fs::remove_dir_all(folder.join(format!("whitewater-{target}"))).unwrap();
-        let output = run_bash(script, concat!("v", env!("CARGO_PKG_VERSION")));
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        let archive_listing = run_bash("tar -tf \"whitewater-$TARGET.tar.gz\" | sort", "").stdout;
-        let files = ["", "LICENSE-APACHE", "LICENSE-MIT", program];
-        let expected: String = files.iter().map(|file| format!("whitewater-{target}/{file}\n")).collect();
-        assert_eq!(String::from_utf8_lossy(&archive_listing), expected);
     }
 }
 

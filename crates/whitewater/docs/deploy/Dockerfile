@@ -1,10 +1,24 @@
 # The image for kubernetes.yml: Whitewater and your project. Put this file beside whitewater.toml.
-FROM rust:1-slim-bookworm AS build
-# TO CHANGE: OWNER/whitewater is Whitewater's repository, and COMMIT is the version to pin.
+# TO CHANGE: the address of the folder with a release's archives and its SHA256SUMS. If it is empty, Whitewater is
+# built from source.
+ARG RELEASE=""
+
+FROM buildpack-deps:bookworm-curl AS command-from-release
+ARG RELEASE
+RUN archive="whitewater-$(uname -m)-unknown-linux-gnu.tar.gz" \
+    && curl --fail --location --remote-name-all "$RELEASE/$archive" "$RELEASE/SHA256SUMS" \
+    && grep " $archive$" SHA256SUMS | sha256sum --check \
+    && mkdir -p installed/bin && tar -xzf "$archive" --strip-components 1 -C installed/bin
+
+FROM rust:1-slim-bookworm AS command
+# TO CHANGE, without a release: OWNER/whitewater is Whitewater's repository, and COMMIT is the version to pin.
 RUN cargo install --locked --git https://github.com/OWNER/whitewater --rev COMMIT --root /installed whitewater-cli
 # For a crate from `whitewater init --git URL`, use these two lines instead:
 #   COPY . /project
 #   RUN cargo install --locked --path /project --root /installed && mv /installed/bin/* /installed/bin/whitewater
+
+# BuildKit runs only the stage that this line selects.
+FROM command${RELEASE:+-from-release} AS build
 
 # TO CHANGE: an image that can build and run your program, such as golang:1-bookworm.
 FROM python:3-slim-bookworm

@@ -3,7 +3,7 @@
 #
 # Setup:
 # 1. Copy this file to .github/workflows/whitewater.yml in your repository.
-# 2. Replace OWNER and COMMIT in INSTALL below. The same command installs `whitewater` locally.
+# 2. Set RELEASE below, or replace OWNER and COMMIT in INSTALL to build Whitewater from source.
 # 3. Commit a whitewater.toml, such as `program = "python3 raft.py"`. If it is not at the root of the
 #    repository, correct the path after --project below. A wrong path fails the build.
 #    If your program needs a toolchain or packages, install them in the `test` job.
@@ -20,11 +20,13 @@ on:
 permissions:
   contents: read
 env:
-  # TO CHANGE: OWNER/whitewater is Whitewater's repository. `git ls-remote URL HEAD` shows its latest COMMIT.
-  # Pinning it ensures that only your own changes can fail the build.
+  # TO CHANGE: the address of the folder with a release's archives and its SHA256SUMS. On GitHub, it ends in
+  # /releases/download/TAG. Pinning a release or a commit ensures that only your own changes can fail the build.
+  RELEASE: ""
+  # Used if RELEASE is empty. OWNER/whitewater is Whitewater's repository; `git ls-remote URL HEAD` shows its COMMIT.
   INSTALL: cargo install --locked --git https://github.com/OWNER/whitewater --rev COMMIT whitewater-cli
   COMMAND: whitewater
-  # To test your own Raft with the crate from `whitewater init`, use these two instead:
+  # To test your own Raft with the crate from `whitewater init`, leave RELEASE empty and use these two:
   #   INSTALL: cargo install --locked --path path/to/its/crate
   #   COMMAND: its-name
   # Keep --project: without it, a missing project file would test the built-in Raft, and pass.
@@ -32,13 +34,22 @@ env:
   NIGHTLY_OPTIONS: --profile nightly --project whitewater.toml
 
 jobs:
-  # Builds the command once, for all machines.
+  # Downloads or builds the command once, for all machines.
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
+      - name: Download a release
+        if: env.RELEASE != ''
+        run: |
+          archive="whitewater-$(uname -m)-unknown-linux-gnu.tar.gz"
+          curl --fail --location --remote-name-all "$RELEASE/$archive" "$RELEASE/SHA256SUMS"
+          grep " $archive$" SHA256SUMS | sha256sum --check
+          mkdir -p installed/bin
+          tar -xzf "$archive" --strip-components 1 -C installed/bin
       - uses: actions/cache@v5
+        if: env.RELEASE == ''
         with:
           path: |
             ~/.cargo/registry
@@ -46,6 +57,7 @@ jobs:
             target
           key: whitewater-${{ runner.os }}-${{ hashFiles('**/Cargo.lock', '.github/workflows/*.yml') }}
       - run: ${{ env.INSTALL }} --root installed
+        if: env.RELEASE == ''
         env:
           CARGO_TARGET_DIR: target
       - uses: actions/upload-artifact@v7
