@@ -52,18 +52,19 @@ function explained({ shrunk, why }) {
 const counted = (number, noun) => `${grouped(number)} ${noun}${number === 1 ? "" : "s"}`;
 
 // The result in a line.
-function showWhole({ asked = {}, scenarios, kinds, total, earlier = [], hung = [], exit, result, machine }) {
+function showWhole({ asked = {}, scenarios, kinds, total, earlier = [], hung = [], exit, result, machine, store }) {
   const sum = (name) => scenarios.reduce((all, { runs }) => all + runs[name], 0);
   const bad = [["failed", sum("violated") + sum("unmet")], ["nondeterministic", sum("nondeterministic")]].filter(([, count]) => count);
   const still = earlier.filter(({ fate }) => fate === "fails").length;
   if (still) bad.push(["saved failures reproduced", still]);
   if (result?.regressions?.failed) bad.push(["regressions failed", result.regressions.failed]);
   if (machine?.failures.length) bad.push(["state machine runs failed", machine.failures.reduce((all, { runs }) => all + runs, 0)]);
+  if (store?.failures.length) bad.push(["log store runs failed", store.failures.reduce((all, { runs }) => all + runs, 0)]);
   if (hung.length) bad.push(["hung", hung.length]);
   const words = bad.map(([name, count]) => `${grouped(count)} ${name}`).join(", ");
   const whom = asked.bug ? ` (bug: ${asked.bug})` : "";
   const line = element("p", [element("strong", bad.length ? `✗ ${words}` : exit ? `✗ did not pass (exit ${exit})` : "✓ no failures"),
-    machine && !scenarios.length ? "" : ` in ${counted(total.runs, "run")} of ${counted(scenarios.length, "scenario")}${whom}; ${counted(kinds.length, "kind")} of failure`]);
+    (machine || store) && !scenarios.length ? "" : ` in ${counted(total.runs, "run")} of ${counted(scenarios.length, "scenario")}${whom}; ${counted(kinds.length, "kind")} of failure`]);
   const conclusion = result ? [result.text, ...result.notes].map((text) => element("p", text)) : [];
   $("campaign").append(element("div", [line, ...conclusion], { id: "whole", class: bad.length || exit ? "finding" : "finding held" }));
 }
@@ -91,14 +92,14 @@ function runLink(capsule, { runs, viewer, replay }) {
   return element("div", element("a", "open the run", { href, target: "_blank", class: "run" }));
 }
 
-function showKinds({ kinds, scenarios, machine }, head) {
+function showKinds({ kinds, scenarios, machine, store }, head) {
   const { replay: commands, about, labels } = head;
   // An expectation over all seeds fails without any failing run.
   const pooled = scenarios.filter(({ standing }) => standing === "unmet").flatMap(({ shown, expectations = [] }) => expectations
     .filter(({ over_seeds, held }) => over_seeds && !held)
     .map(({ what, measured }) => element("p", `✗ ${shown}, over all seeds: expected ${what}, measured ${measured}`, { class: "pooled" })));
-  pooled.push(...(machine?.failures ?? []).flatMap(({ heading, runs, cause, why, facts, capsule }) => [
-    element("p", `✗ state machine: ${heading}, ${counted(runs, "run")}${cause ? `. Likely cause: ${cause}.` : ""}`),
+  for (const [noun, component] of [["state machine", machine], ["log store", store]]) pooled.push(...(component?.failures ?? []).flatMap(({ heading, property, runs, cause, why, facts, capsule }) => [
+    element("p", `✗ ${noun}: ${heading} (${property}), ${counted(runs, "run")}${cause ? `. Likely cause: ${cause}.` : ""}`),
     element("pre", [...why, ...facts].join("\n")), element("p", capsule ? copied(commands + capsule) : [])]));
   if (!kinds.length) return section("kinds", "failures", ...(pooled.length ? pooled : [element("p", "✓ none")]));
   const rows = kinds.map((kind) => {
@@ -106,7 +107,7 @@ function showKinds({ kinds, scenarios, machine }, head) {
     const facts = [...kind.facts.map((fact) => element("div", fact)), ...explained(kind)];
     const unmet = kind.trail[0] === "expectation";
     const [heading, label] = unmet ? ["expectation not met", "expectation"] : labels[kind.property] || [kind.property, kind.class];
-    const name = [element("strong", heading), element("div", label + (scenarios.length > 1 ? `, ${all ? all.shown : kind.scenario}` : ""), { class: "dim" }), element("div", unmet ? "" : about[kind.property], { class: "dim" })];
+    const name = [element("strong", kind.heading ?? heading), element("div", label + (scenarios.length > 1 ? `, ${all ? all.shown : kind.scenario}` : ""), { class: "dim" }), element("div", unmet ? "" : about[kind.property], { class: "dim" })];
     return [element("td", name), element("td", bar(kind.runs, all ? all.total.runs : 0)), kind.runs, element("td", facts, { class: "fact" }),
       element("td", `seed ${kind.seed}, step ${grouped(kind.step)}`), element("td", kind.capsule ? [...copied(commands + kind.capsule), runLink(kind.capsule, head)] : "–")];
   });

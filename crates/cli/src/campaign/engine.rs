@@ -106,7 +106,8 @@ impl Campaign<'_> {
         let campaign = start_fuzzer(pending_jobs, options, listener, resume_state.unwrap_or_default());
         state.causes = campaign.causes();
         let deadline = args.limit.map(|limit| Instant::now() + limit);
-        let progress = CampaignProgress::new(campaign.progress(), args.limit, global_args);
+        let mut progress = CampaignProgress::new(campaign.progress(), args.limit, global_args);
+        progress.names_capsules = self.suite.is_none();
         let mut observer = CampaignObserver { failure_receiver, ndjson_stream, state };
         let (mut results, mut hung_workers) =
             supervise(campaign, stop_flag, deadline, progress, &mut observer);

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use whitewater_campaign::fuzz;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_report::format::format_number;
-use whitewater_sim::internal::MESSAGE_STORM;
+use whitewater_report::internal::failure_name;
 
 /// The delay before the first plain progress line. Each later line is printed when the elapsed
 /// time has doubled.
@@ -174,7 +174,9 @@ pub(crate) struct CampaignProgress {
     resumed_progress: fuzz::Progress,
     /// The kinds of failure found so far. Each maps to its announcement, or to `None` once that is
     /// printed.
-    failure_messages: BTreeMap<&'static str, Option<String>>,
+    failure_messages: BTreeMap<String, Option<String>>,
+    /// False for `test`, which ends soon and then shows a shorter run of the same failure, under another file name.
+    pub(crate) names_capsules: bool,
 }
 
 impl CampaignProgress {
@@ -192,6 +194,7 @@ impl CampaignProgress {
             time_limit,
             resumed_progress,
             failure_messages: BTreeMap::new(),
+            names_capsules: true,
         }
     }
 
@@ -203,20 +206,17 @@ impl CampaignProgress {
             time_limit: None,
             resumed_progress: fuzz::Progress::default(),
             failure_messages: BTreeMap::new(),
+            names_capsules: true,
         }
     }
 
     /// Records a failed run. If it is the first failure of its kind, the next update announces it.
     pub(crate) fn record_failure(&mut self, failure: &FailureGroup) {
-        let FailureGroup { property, seed, scenario, capsule, .. } = failure;
-        let failure_kind = match failure.is_unmet_expectation() {
-            true if failure.facts.iter().any(|fact| fact.contains(MESSAGE_STORM)) => "a message storm",
-            true => "an unmet expectation",
-            false => property.name(),
-        };
-        self.failure_messages.entry(failure_kind).or_insert_with(|| {
-            let saved_file_text = capsule.as_ref().map_or(String::new(), |file| format!(", saved as {file}"));
-            Some(format!("  found {failure_kind} in seed {seed} of {scenario}{saved_file_text}"))
+        let FailureGroup { property, seed, scenario, capsule, facts, .. } = failure;
+        self.failure_messages.entry(failure_name(*property, facts)).or_insert_with_key(|name| {
+            let capsule = capsule.as_ref().filter(|_| self.names_capsules);
+            let saved_file_text = capsule.map_or(String::new(), |file| format!(", saved as {file}"));
+            Some(format!("  found in seed {seed} of {scenario}: {name}{saved_file_text}"))
         });
     }
 
@@ -283,11 +283,15 @@ fn status_text(
 mod tests {
     use super::*;
     use whitewater_check::property::Property;
+    use whitewater_scenario::scenario::capsule::RecordedFailure;
 
     #[test]
     fn progress_output_distinguishes_unmet_expectation_from_liveness_failure() {
         let mut progress = CampaignProgress::silent();
-        for (seed, failure_path) in [(1, vec!["expectation", "finally"]), (2, Vec::new())] {
+        let unmet = format!("{}finally, measured false", RecordedFailure::EXPECTATION_PREFIX);
+        for (seed, failure_path, facts) in
+            [(1, vec!["expectation", "finally"], vec![unmet]), (2, vec![], vec![])]
+        {
             progress.record_failure(&FailureGroup {
                 scenario: "a.json".to_owned(),
                 system: String::new(),
@@ -297,7 +301,7 @@ mod tests {
                 runs: 1,
                 seed,
                 step: 1,
-                facts: Vec::new(),
+                facts,
                 capsule: None,
                 shrunk: None,
                 story: Default::default(),
@@ -305,7 +309,10 @@ mod tests {
         }
         assert_eq!(
             Vec::from_iter(progress.failure_messages.into_values().flatten()),
-            ["  found an unmet expectation in seed 1 of a.json", "  found progress in seed 2 of a.json"]
+            [
+                "  found in seed 2 of a.json: cluster did not make progress (progress)",
+                "  found in seed 1 of a.json: expectation not met"
+            ]
         );
     }
 

@@ -7,9 +7,7 @@
 use crate::outcome::status::Status;
 use crate::sections::exemptions::{failure_group_hint, waiver_hint};
 use crate::sections::failure::describe_divergence;
-use crate::sections::headline::{
-    failure_group_details, heading_for_details, short_property_heading, unmet_heading,
-};
+use crate::sections::headline::{failure_group_details, failure_name, unmet_heading};
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use whitewater_campaign::determinism::Difference;
@@ -158,12 +156,7 @@ impl FailureItemBuilder<'_> {
         let rerun_command = || self.subject.reproduce_command(group.seed);
         FailureItem {
             status: Status::of_failure(group.property),
-            title: if group.is_unmet_expectation() {
-                unmet_heading(&group.facts)
-            } else {
-                heading_for_details(group.property, &group.facts)
-                    .unwrap_or_else(|| short_property_heading(group.property))
-            },
+            title: failure_name(group.property, &group.facts),
             causal_events: group.trail.join(", "),
             failure_rate: self.format_failure_rate(group.runs),
             example_run: format_seed_and_step(group.seed, group.step),
@@ -189,13 +182,12 @@ impl FailureItemBuilder<'_> {
                 example_violation.map(|violation| (verdict.seed, violation)),
             )
         };
-        let most_severe_violations =
-            self.summary.found.iter().filter(|(property, _)| Some(property.class()) == most_severe_class);
-        let mut items: Vec<FailureItem> = most_severe_violations.map(to_item).collect();
-        let first_heading =
-            verdict.violations().next().map(|violation| short_property_heading(violation.property));
-        items.sort_by_key(|item| Some(&item.title) != first_heading.as_ref());
-        items
+        let mut most_severe_violations = Vec::from_iter(
+            self.summary.found.iter().filter(|(property, _)| Some(property.class()) == most_severe_class),
+        );
+        let first_property = verdict.violations().next().map(|violation| violation.property);
+        most_severe_violations.sort_by_key(|(property, _)| Some(**property) != first_property);
+        most_severe_violations.into_iter().map(to_item).collect()
     }
 
     fn item_for_violation(
@@ -216,8 +208,9 @@ impl FailureItemBuilder<'_> {
             self.base_item(Status::Violated, run_count.runs, seed, self.subject.reproduce_command(seed));
         let example_with_step =
             example_violation.map(|(seed, violation)| format_seed_and_step(seed, violation.at.step));
+        let facts = example_violation.iter().flat_map(|(_, violation)| &violation.facts);
         FailureItem {
-            title: short_property_heading(property),
+            title: failure_name(property, &Vec::from_iter(facts.map(|fact| fact.text.clone()))),
             example_run: example_with_step.unwrap_or_else(|| item.example_run.clone()),
             details,
             ..item

@@ -1,7 +1,7 @@
 //! Formats the failures of a state machine or a log store.
 
 use crate::encoding::tagged::{TaggedDocument, TaggedLine, json_document, json_line};
-use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
+use crate::sections::headline::{FailureSection, Severity, detail_line, fail_line, replay_line};
 use crate::subject::shell_quote;
 use crate::text::format::{pluralize, printable};
 use crate::text::styled::{Style, StyledText};
@@ -56,7 +56,9 @@ fn severity(failure: &ComponentFailure) -> Severity {
     failure.property.parse().map_or(Severity::Panic, Severity::from_property)
 }
 
-fn title(failure: &ComponentFailure) -> String {
+/// The name by which every output calls the failure.
+#[must_use]
+pub fn component_failure_name(failure: &ComponentFailure) -> String {
     format!("{} ({})", failure.explanation.heading, failure.property)
 }
 
@@ -69,10 +71,10 @@ pub(crate) fn rerun_command(prefix: &str, subcommand: &str, failure: &ComponentF
 }
 
 /// One section for each failure. Only the worst is explained, unless `verbose` is set.
-pub(crate) fn failure_sections(results: &ComponentResults, verbose: bool) -> Vec<(Severity, StyledText)> {
+pub(crate) fn failure_sections(results: &ComponentResults, verbose: bool) -> Vec<FailureSection> {
     let failures = distinct_failures(results, verbose);
     let section = |(position, failure): (usize, &ComponentFailure)| {
-        let mut text = fail_line(&title(failure), &pluralize(failure.runs, "run"));
+        let mut text = fail_line(&component_failure_name(failure), &pluralize(failure.runs, "run"));
         let (lines, subcommand) = match verbose || position + 1 == failures.len() {
             true => (detail_lines(failure, verbose), "replay"),
             false => (summary_lines(failure), "why"),
@@ -80,14 +82,15 @@ pub(crate) fn failure_sections(results: &ComponentResults, verbose: bool) -> Vec
         lines.into_iter().for_each(|line| _ = text.append(detail_line(line)));
         text.append(replay_line(&rerun_command(&results.command, subcommand, failure)));
         // The sections of all failures are sorted by severity, which must not move the explained one up.
-        (failures[..=position].iter().map(severity).max().unwrap_or(Severity::Panic), text)
+        let severity = failures[..=position].iter().map(severity).max().unwrap_or(Severity::Panic);
+        FailureSection { severity, text, capsule: failure.capsule.clone() }
     };
     let hidden_count = distinct_failures(results, true).len().saturating_sub(failures.len());
     let hidden_note = (hidden_count > 0).then(|| {
         let mut text = StyledText::new();
         let symptoms = pluralize(hidden_count as u64, "more symptom");
         text.plain(format!("-v also lists {symptoms} of the likely causes below.")).end_line();
-        (Severity::Expectation, text)
+        (Severity::Expectation, text).into()
     });
     hidden_note.into_iter().chain(failures.iter().enumerate().map(section)).collect()
 }
@@ -210,8 +213,11 @@ impl ComponentRunReport {
             return text;
         };
         match self.is_warning {
-            true => text.add(Style::Notice, "WARN ").add(Style::Strong, title(failure)).end_line(),
-            false => text.append(fail_line(&title(failure), "")),
+            true => text
+                .add(Style::Notice, "WARN ")
+                .add(Style::Strong, component_failure_name(failure))
+                .end_line(),
+            false => text.append(fail_line(&component_failure_name(failure), "")),
         };
         detail_lines(failure, verbose).into_iter().for_each(|line| _ = text.append(detail_line(line)));
         text.append(replay_line(&rerun_command(prefix, "replay", failure)));

@@ -7,8 +7,8 @@ use crate::sections::exemptions::{failure_group_hint, hint_line};
 use crate::sections::explanation::explanation_table;
 use crate::sections::failure::{ScenarioFailures, TraceMode};
 use crate::sections::headline::{
-    Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, failure_group_details, heading_for_details,
-    join_by_severity, property_heading, replay_line, short_property_heading, should_print_detail,
+    FailureSection, Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, failure_group_details,
+    failure_name, heading_for_details, join_by_severity, property_heading, replay_line, should_print_detail,
     unmet_heading,
 };
 use crate::sections::scenario::{Verbosity, scenario_result};
@@ -105,13 +105,14 @@ pub(crate) fn failure_sections(
     retried_failures: &[RetriedFailure],
     capsule_seeds: &BTreeMap<String, u64>,
     verbose: bool,
-) -> Vec<(Severity, StyledText)> {
+) -> Vec<FailureSection> {
     let (mut failures, mut candidates, shows_scenario_name) = (Vec::new(), Vec::new(), results.len() > 1);
     for &(subject, summary) in results {
         let scenario_groups: Vec<&FailureGroup> =
             groups.iter().filter(|group| group.scenario == subject.file).collect();
         let scenario = ScenarioFailures { subject, summary, shows_scenario_name };
-        failures.extend(scenario.cross_run_failures().chain(ungrouped_failures(&scenario, &scenario_groups)));
+        let ungrouped = scenario.cross_run_failures().chain(ungrouped_failures(&scenario, &scenario_groups));
+        failures.extend(ungrouped.map(FailureSection::from));
         candidates.extend(scenario_groups.into_iter().map(|group| RepresentativeGroup {
             subject,
             group,
@@ -145,14 +146,13 @@ pub(crate) fn failure_sections(
     }
     for (rank, representative) in representatives.iter().enumerate().rev() {
         let is_brief = rank > 0 && !verbose && !representative.group.is_unmet_expectation();
-        failures.push((
-            representative.severity(),
-            if is_brief {
-                representative.text_without_explanation()
-            } else {
-                representative.text_with_explanation(retried_failures, verbose)
-            },
-        ));
+        let text = if is_brief {
+            representative.text_without_explanation()
+        } else {
+            representative.text_with_explanation(retried_failures, verbose)
+        };
+        let capsule = representative.group.capsule.clone();
+        failures.push(FailureSection { severity: representative.severity(), text, capsule });
     }
     failures
 }
@@ -263,8 +263,7 @@ impl RepresentativeGroup<'_> {
     }
 
     fn text_without_explanation(&self) -> StyledText {
-        let heading = heading_for_details(self.group.property, &self.group.facts)
-            .unwrap_or_else(|| short_property_heading(self.group.property));
+        let heading = failure_name(self.group.property, &self.group.facts);
         let mut output = fail_line(&heading, &self.heading_suffix());
         output.append(self.hints_and_replay_command("why"));
         output

@@ -64,6 +64,17 @@ pub(crate) fn violation_heading(violation: &Finding) -> String {
         .unwrap_or_else(|| property_heading(violation.property))
 }
 
+/// The name of a failure, given its property and details. Every output calls the failure by this name.
+#[must_use]
+pub fn failure_name(property: Property, details: &[String]) -> String {
+    let is_unmet_expectation = property == Property::Progress
+        && details.iter().any(|detail| detail.starts_with(RecordedFailure::EXPECTATION_PREFIX));
+    if is_unmet_expectation {
+        return unmet_heading(details);
+    }
+    heading_for_details(property, details).unwrap_or_else(|| short_property_heading(property))
+}
+
 /// Formats the heading of a violation whose details call for another heading than its property's.
 pub(crate) fn heading_for_details<'a>(
     property: Property,
@@ -176,13 +187,42 @@ pub(crate) fn replay_line(command: &str) -> StyledText {
     output
 }
 
+/// One failure in the text output.
+#[derive(Debug)]
+pub struct FailureSection {
+    pub(crate) severity: Severity,
+    pub(crate) text: StyledText,
+    pub(crate) capsule: Option<String>,
+}
+
+impl FailureSection {
+    /// The heading, the details and the command that reproduces the failure.
+    #[must_use]
+    pub fn text(&self) -> &StyledText {
+        &self.text
+    }
+
+    /// The path of the capsule that reproduces the failure, if it has one.
+    #[must_use]
+    pub fn capsule(&self) -> Option<&str> {
+        self.capsule.as_deref()
+    }
+}
+
+impl From<(Severity, StyledText)> for FailureSection {
+    fn from((severity, text): (Severity, StyledText)) -> Self {
+        Self { severity, text, capsule: None }
+    }
+}
+
 /// Joins failure sections in ascending order of severity, with an empty line after each.
-pub(crate) fn join_by_severity(mut failures: Vec<(Severity, StyledText)>) -> StyledText {
-    failures.sort_by_key(|(severity, _)| *severity);
+pub(crate) fn join_by_severity(failures: Vec<impl Into<FailureSection>>) -> StyledText {
+    let mut failures: Vec<FailureSection> = failures.into_iter().map(Into::into).collect();
+    failures.sort_by_key(|failure| failure.severity);
     let mut output = StyledText::new();
     if !failures.is_empty() {
         output.end_line();
     }
-    failures.into_iter().for_each(|(_, failure)| _ = output.append(failure).end_line());
+    failures.into_iter().for_each(|failure| _ = output.append(failure.text).end_line());
     output
 }

@@ -8,6 +8,7 @@ use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_machine::internal::{Conditions, Evidence, Verdict};
 use whitewater_report::format::pluralize;
+use whitewater_report::internal::component_failure_name;
 use whitewater_report::test_report::RegressionStatus;
 
 /// Runs the saved steps, with the saved and with other random numbers and map orders.
@@ -47,9 +48,7 @@ pub(crate) fn run_regression(
         ),
         Verdict::Failed(failure) => match causes_of(failure).iter().all(|cause| exemptions.is_known(cause)) {
             true => (RegressionStatus::Skipped, "its failure is a known failure".to_owned()),
-            false => {
-                (RegressionStatus::Failed, format!("the saved steps still fail: {}", symptom_name(failure)))
-            }
+            false => (RegressionStatus::Failed, "the saved steps still fail".to_owned()),
         },
     };
     let mut run = without_failure(status, evidence, runs);
@@ -61,6 +60,7 @@ pub(crate) fn run_regression(
     run.causes = causes_of(example.failure());
     if status == RegressionStatus::Failed {
         let failure = example.explain(worker, None);
+        run.result.heading = Some(component_failure_name(&failure));
         run.result.property = Some(failure.property);
         run.result.facts.extend(failure.explanation.cause.map(|cause| format!("Likely cause: {cause}.")));
         run.capsule_text = Some(example.capsule(&target.declarations().name).to_text());

@@ -6,6 +6,7 @@ use crate::component::store::example::{Example, cause_of};
 use crate::component::store::host::StoreHost;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_report::format::pluralize;
+use whitewater_report::internal::component_failure_name;
 use whitewater_report::test_report::RegressionStatus;
 use whitewater_store::internal::{Evidence, Failure, Outcome, Scenario, StoreCapsule, run_script};
 
@@ -22,9 +23,7 @@ pub(crate) fn run_regression(
     let new_failures = failures.into_iter().filter(|failure| !exemptions.is_known(&cause_of(failure)));
     let failure = preferred_failure(new_failures, Some(&found.symptom));
     let verdict = match (&failure, aborted) {
-        (Some(failure), _) => {
-            (RegressionStatus::Failed, format!("the saved steps still fail: {}", failure.heading()))
-        }
+        (Some(_), _) => (RegressionStatus::Failed, "the saved steps still fail".to_owned()),
         (None, Some(reason)) => (RegressionStatus::CannotRun, format!("cannot run: {reason}")),
         (None, None) if !causes.is_empty() => {
             (RegressionStatus::Skipped, "its failure is a known failure".to_owned())
@@ -43,6 +42,7 @@ pub(crate) fn run_regression(
         let example = Example::new(failure, found.scenario, found.seed, found.shrunk_from);
         let store_name = &target.declarations().name;
         let failure = example.explain(store_name, None);
+        run.result.heading = Some(component_failure_name(&failure));
         run.result.property = Some(failure.property);
         run.result.facts.extend(failure.explanation.cause.map(|cause| format!("Likely cause: {cause}.")));
         run.capsule_text = Some(example.capsule(store_name).to_text());

@@ -114,7 +114,7 @@ fn violation_is_saved_and_rerun_by_the_next_campaign() {
     let (exit, printed) = fuzz_stub_in_folder(folder, &report_dir, &["--bug", "violates", "-v"]);
     assert_eq!(exit, Exit::Violated);
     assert!(
-        printed.starts_with("FAIL saved failure log-matching-")
+        printed.contains("\n\nFAIL saved failure log-matching-")
             && printed.contains(": still reproduces\n  whitewater replay ")
             && printed.ends_with("; 1 saved failure reproduced\n"),
         "{printed}"

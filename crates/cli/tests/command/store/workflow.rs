@@ -18,8 +18,9 @@ fn capsule_path(project: &Project) -> String {
 fn failure_is_saved_and_stays_tested_after_its_fix() {
     let project = Project::new("regression", "wal+no-fsync", 1);
     let output = project.run(&CRASH_ONLY, 1);
-    assert_contains(&output, "Saved regression whitewater-regressions/store-entries-lost-power-");
+    assert_contains(&output, "Saved 1 regression in whitewater-regressions (commit this folder)");
     let (capsule, regressions) = (capsule_path(&project), project.regressions());
+    assert_contains(&regressions[0], "whitewater-regressions/store-entries-lost-power-");
     assert_contains(&output, &format!("whitewater replay {capsule}\n"));
     assert_contains(
         &project.read("reports/latest/junit.xml"),

@@ -7,6 +7,7 @@ use crate::outcome::test_report::exemptions::KnownFailureResult;
 use crate::outcome::test_report::regressions::RegressionCounts;
 use crate::outcome::test_report::{Regressions, Status, TestReport};
 use crate::sections::failure_groups::RetryResult;
+use crate::sections::headline::FailureSection;
 use crate::sections::scenario_line::expected_violation_note;
 use crate::subject::{Subject, SystemUnderTest};
 use crate::text::format::{format_number, pluralize};
@@ -72,17 +73,31 @@ impl TestReport {
     /// Formats the last lines of the text output: notes on what was not checked, then the overall result.
     #[must_use]
     pub fn closing_lines(&self) -> StyledText {
-        let Conclusion { text, notes, .. } = self.conclusion();
+        let mut output = self.coverage_lines();
+        output.append(self.note_lines()).append(self.result_line());
+        output
+    }
+
+    pub(super) fn coverage_lines(&self) -> StyledText {
         let mut output = StyledText::new();
-        let coverage_lines = self.coverage_summary_lines();
-        for (label, line) in &coverage_lines {
+        for (label, line) in self.coverage_summary_lines() {
             output.add(Style::Notice, format!("{label}: ")).plain(line).end_line();
         }
-        for note in notes.into_iter().skip(coverage_lines.len()) {
+        output
+    }
+
+    pub(super) fn note_lines(&self) -> StyledText {
+        let mut output = StyledText::new();
+        for note in self.notes().into_iter().skip(self.coverage_summary_lines().len()) {
             output.add(Style::Notice, "note: ").plain(note).end_line();
         }
+        output
+    }
+
+    pub(super) fn result_line(&self) -> StyledText {
         let style = if self.status() == Status::Passed { Style::Good } else { Style::Bad };
-        output.add(style, text).end_line();
+        let mut output = StyledText::new();
+        output.add(style, self.conclusion().text).end_line();
         output
     }
 
@@ -322,9 +337,17 @@ pub trait TestReportExt {
     /// `SILENT_LEADER_REASON` is left out, because the report's notes already include it.
     #[must_use]
     fn omitted_probe_lines(&self) -> StyledText;
+
+    /// The failure with which the text output ends.
+    #[must_use]
+    fn worst_failure(&self) -> Option<FailureSection>;
 }
 
 impl TestReportExt for TestReport {
+    fn worst_failure(&self) -> Option<FailureSection> {
+        self.failure_sections(false).into_iter().max_by_key(|section| section.severity)
+    }
+
     fn omitted_probe_lines(&self) -> StyledText {
         let mut output = StyledText::new();
         let reasons = self.causes.omitted_probes.keys().filter(|reason| *reason != SILENT_LEADER_REASON);

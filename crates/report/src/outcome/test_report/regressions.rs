@@ -2,7 +2,9 @@
 
 use crate::outcome::failure_items::FailureItem;
 use crate::outcome::status::Status;
-use crate::sections::headline::{Severity, detail_line, fail_line, property_heading, replay_line};
+use crate::sections::headline::{
+    FailureSection, Severity, detail_line, fail_line, failure_name, replay_line,
+};
 use crate::subject::{
     CommandOptions, SystemUnderTest, shell_quote, with_external_program, with_project_flags,
 };
@@ -49,6 +51,9 @@ pub struct Regression {
     /// The name of the property that the failing run violated. `None` if that run was not saved as a
     /// capsule (replayable failure file).
     pub property: Option<String>,
+    /// The name of the failure of a state machine or a log store. A cluster's follows from `property` and `facts`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub heading: Option<String>,
     /// The details of the violation of `property`, one line of text each.
     pub facts: Vec<String>,
     /// The file that reproduces the current failure: a capsule (saved failing run) if `property` is
@@ -68,6 +73,7 @@ impl Regression {
             runs,
             recorded: recorded_property,
             property,
+            heading: None,
             facts,
             file,
         }
@@ -81,6 +87,10 @@ impl Regression {
 
     fn violated_property(&self) -> Option<Property> {
         self.property.as_ref()?.parse().ok()
+    }
+
+    fn failure_name(&self) -> Option<String> {
+        self.heading.clone().or_else(|| Some(failure_name(self.violated_property()?, &self.facts)))
     }
 
     /// Returns the failure to report for this test, or `None` if the test passed, was skipped or was
@@ -100,9 +110,7 @@ impl Regression {
             (_, None) => "run",
         };
         let mut item = FailureItem::new(status, self.title(), self.evidence.clone());
-        item.details.extend(
-            self.violated_property().filter(|property| *property != Property::Progress).map(property_heading),
-        );
+        item.details.extend(self.failure_name());
         item.details.extend(self.facts.iter().cloned());
         item.replay_command =
             self.file.as_ref().map(|file| format!("{program} {subcommand} {}", shell_quote(file)));
@@ -272,17 +280,19 @@ impl Regressions {
         output
     }
 
-    pub(super) fn failure_sections(&self) -> impl Iterator<Item = (Severity, StyledText)> {
+    pub(super) fn failure_sections(&self) -> impl Iterator<Item = FailureSection> {
         self.results.iter().filter_map(|test| {
-            let FailureItem { title, details: facts, replay_command: command, .. } =
-                test.failure_item(&self.command)?;
-            let mut output = fail_line(&title, "");
-            facts
-                .iter()
-                .flat_map(|message| message.lines())
-                .for_each(|line| _ = output.append(detail_line(line)));
-            command.iter().for_each(|command| _ = output.append(replay_line(command)));
-            Some((test.violated_property().map_or(Severity::Expectation, Severity::from_property), output))
+            let FailureItem { title, replay_command: command, .. } = test.failure_item(&self.command)?;
+            let mut text = match test.failure_name() {
+                Some(name) => fail_line(&name, &title),
+                None => fail_line(&title, ""),
+            };
+            let details = [&test.evidence].into_iter().chain(&test.facts);
+            details.flat_map(|message| message.lines()).for_each(|line| _ = text.append(detail_line(line)));
+            command.iter().for_each(|command| _ = text.append(replay_line(command)));
+            let severity = test.violated_property().map_or(Severity::Expectation, Severity::from_property);
+            // Without a property, the file is a scenario that records no failure.
+            Some(FailureSection { severity, text, capsule: test.property.as_ref().and(test.file.clone()) })
         })
     }
 }

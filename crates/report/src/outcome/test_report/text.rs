@@ -9,30 +9,22 @@ use crate::sections::failure::TraceMode;
 use crate::sections::failure_groups::{
     self, RetriedFailure, RetryResult, determinism_summary, failing_seeds, failure_sections, saved_failures,
 };
-use crate::sections::headline::{Severity, join_by_severity};
+use crate::sections::headline::{FailureSection, Severity, join_by_severity};
 use crate::sections::scenario::{Verbosity, scenario_result};
 use crate::sections::scenario_line::Columns;
 use crate::sections::totals::{sum_totals, totals_text};
 use crate::text::styled::StyledText;
+use std::slice;
 
 impl TestReport {
     /// Formats what was tested, the failures (worst last) and the result.
     #[must_use]
     pub fn render(&self, verbosity: Verbosity) -> StyledText {
-        let Record { subjects, summaries, groups, earlier: retried_failures, hung: hung_runs, .. } =
-            &self.record;
-        let (program, results, verbose) =
-            (self.record.command_prefix(), self.record.results(), verbosity == Verbosity::Verbose);
-        let is_in_failure_group = |failure: &RetriedFailure| {
-            failure.fate == RetryResult::Fails
-                && groups.iter().any(|group| group.capsule.as_ref() == Some(&failure.path))
-        };
-        let listed_failures: Vec<RetriedFailure> = retried_failures
-            .iter()
-            .filter(|failure| verbose || !is_in_failure_group(failure))
-            .cloned()
-            .collect();
-        let mut output = saved_failures(program, &listed_failures, &self.evidence);
+        let Record { subjects, summaries, earlier: retried_failures, .. } = &self.record;
+        let (results, verbose) = (self.record.results(), verbosity == Verbosity::Verbose);
+        let not_reproduced = retried_failures.iter().filter(|failure| failure.fate != RetryResult::Fails);
+        let not_reproduced = Vec::from_iter(not_reproduced.cloned());
+        let mut output = saved_failures(self.record.command_prefix(), &not_reproduced, &self.evidence);
         if let Some(regressions) = self
             .regressions
             .as_ref()
@@ -57,18 +49,40 @@ impl TestReport {
                 .append(determinism_summary(summaries));
             output.append(self.omitted_probe_lines());
         }
-        output.append(self.suggested_known_failures(verbose));
-        let mut sections = failure_sections(&results, groups, retried_failures, &self.capsule_seeds, verbose);
-        sections.extend(
-            hung_runs
-                .chunks(1)
-                .map(|hung_run| (Severity::Panic, failure_groups::hung_run_sections(program, hung_run))),
-        );
-        sections.extend(self.over_limit_failure_sections());
+        let sections = self.failure_sections(verbose);
+        // What is untested does not matter until the failure is fixed.
+        if verbose || sections.is_empty() {
+            output.append(self.coverage_lines());
+        }
+        // The failure must stay on the screen, so the notes precede it.
+        output.append(self.note_lines()).append(self.suggested_known_failures(verbose));
+        output.append(join_by_severity(sections)).append(self.result_line());
+        output
+    }
+
+    /// Lists all failures. Among those of equal severity, a later one is printed later.
+    pub(super) fn failure_sections(&self, verbose: bool) -> Vec<FailureSection> {
+        let Record { groups, earlier: retried_failures, hung: hung_runs, .. } = &self.record;
+        let program = self.record.command_prefix();
+        let is_in_failure_group = |failure: &RetriedFailure| {
+            groups.iter().any(|group| group.capsule.as_ref() == Some(&failure.path))
+        };
+        let reproduced_failures = retried_failures.iter().filter(|failure| {
+            failure.fate == RetryResult::Fails && (verbose || !is_in_failure_group(failure))
+        });
+        let mut sections = Vec::from_iter(reproduced_failures.map(|failure| FailureSection {
+            severity: Severity::from_property(failure.property),
+            text: saved_failures(program, slice::from_ref(failure), &self.evidence),
+            capsule: Some(failure.path.clone()),
+        }));
+        sections.extend(self.regressions.iter().flat_map(Regressions::failure_sections));
+        let results = self.record.results();
+        sections.extend(failure_sections(&results, groups, retried_failures, &self.capsule_seeds, verbose));
+        let hung_run_section = |run| (Severity::Panic, failure_groups::hung_run_sections(program, run));
+        sections.extend(hung_runs.chunks(1).map(hung_run_section).map(FailureSection::from));
+        sections.extend(self.over_limit_failure_sections().map(FailureSection::from));
         sections
             .extend(self.components.iter().flat_map(|results| component::failure_sections(results, verbose)));
-        sections.splice(..0, self.regressions.iter().flat_map(Regressions::failure_sections));
-        output.append(join_by_severity(sections)).append(self.closing_lines());
-        output
+        sections
     }
 }

@@ -15,10 +15,11 @@ use crate::output::{eprint, write_error};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::internal::{ComponentCapsule, ComponentKind, ComponentResults};
 use whitewater_check::property::Property;
+use whitewater_report::format::pluralize;
 use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::record::Record;
 use whitewater_report::test_report::{Regression, Suite, TestReport};
@@ -62,6 +63,7 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
             &campaign_plan(campaign_record, &hung_run.scenario, hung_run.seed)?,
         ))
     });
+    let mut saved_count = 0_u64;
     for test in groups
         .filter_map(|group| NewRegression::from_failure_group(campaign_record, group))
         .chain(hung_run_test)
@@ -69,11 +71,14 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
             report.components().iter().flat_map(|results| new_component_tests(results, &regressions.results)),
         )
     {
-        let saved_path =
+        let is_new =
             test.write(folder).map_err(|error| write_error(&folder.display().to_string(), &error))?;
-        if let Some(file) = saved_path {
-            eprint(format_args!("Saved regression {} (commit this folder)", file.display()));
-        }
+        saved_count += u64::from(is_new);
+    }
+    // The files are not named, so that the output calls each failure only by the capsule in its command.
+    if saved_count > 0 {
+        let tests = pluralize(saved_count, "regression");
+        eprint(format_args!("Saved {tests} in {} (commit this folder)", folder.display()));
     }
     Ok(())
 }
@@ -229,10 +234,10 @@ impl NewRegression {
         format!("{}{:08x}.json", self.file_name_prefix, crc32fast::hash(self.text.as_bytes()))
     }
 
-    /// Writes the test and returns its path, or `None` if its run is already saved.
-    fn write(&self, folder: &Path) -> io::Result<Option<PathBuf>> {
+    /// Writes the test. Returns false if its run is already saved.
+    fn write(&self, folder: &Path) -> io::Result<bool> {
         if self.is_saved_in(folder) {
-            return Ok(None);
+            return Ok(false);
         }
         let file = folder.join(self.file_name());
         prepare_folder(folder)?;
@@ -242,6 +247,6 @@ impl NewRegression {
             write(&unshrunk_run_path(&file), original_text)?;
         }
         write(&file, &self.text)?;
-        Ok(Some(file))
+        Ok(true)
     }
 }

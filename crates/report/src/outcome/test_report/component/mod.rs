@@ -6,7 +6,7 @@ mod store;
 
 use crate::outcome::failure_items::FailureItem;
 use crate::outcome::test_report::{Status, TestReport};
-use crate::sections::component::{detail_lines, distinct_failures, rerun_command};
+use crate::sections::component::{component_failure_name, detail_lines, distinct_failures, rerun_command};
 use crate::subject::{CommandOptions, with_project_flags};
 use crate::text::format::{format_number, pluralize, printable};
 use whitewater_campaign::internal::{
@@ -66,9 +66,19 @@ pub(crate) fn component_label(results: &ComponentResults) -> String {
 
 /// The failures for JUnit, GitHub and Markdown.
 pub(super) fn component_failure_items(results: &ComponentResults) -> Vec<FailureItem> {
+    let failures = distinct_failures(results, false);
+    let title = |failure: &ComponentFailure| {
+        let name = component_failure_name(failure);
+        let title = format!("{}: {name}", results.kind().noun());
+        // JUnit needs a different title for each failure.
+        match failures.iter().filter(|other| component_failure_name(other) == name).count() {
+            1 => title,
+            _ => format!("{title}: {}", failure.explanation.cause.as_ref().unwrap_or(&failure.symptom)),
+        }
+    };
     let item = |failure: ComponentFailure| FailureItem {
         status: Status::Violated,
-        title: format!("{}: {} ({})", results.kind().noun(), failure.symptom, failure.property),
+        title: title(&failure),
         causal_events: String::new(),
         failure_rate: format!(
             "{} of {}",
@@ -81,7 +91,7 @@ pub(super) fn component_failure_items(results: &ComponentResults) -> Vec<Failure
         replay_command: Some(rerun_command(&results.command, "replay", &failure)),
         capsule_path: failure.capsule,
     };
-    distinct_failures(results, false).into_iter().map(item).collect()
+    failures.iter().cloned().map(item).collect()
 }
 
 /// The profile and the seeds, for the end of the line `tested`.
