@@ -99,7 +99,8 @@ struct Invocation {
     /// The name of this executable, as it appears in suggested commands.
     program_name: String,
     args: CliArgs,
-    /// Whether `--report-dir` has its default value, which is relative to the project file.
+    /// Whether the report folder that the command writes or reads is the default one, which is relative to the
+    /// project file.
     uses_default_report_dir: bool,
 }
 
@@ -118,9 +119,13 @@ fn with_parsed_arguments(
 fn parse_invocation(args: Vec<OsString>, program: String) -> Result<Invocation, clap::Error> {
     let matches = args::definition().try_get_matches_from(args)?;
     let mut args = CliArgs::from_arg_matches(&matches)?;
-    let report_dir_source = || matches.subcommand()?.1.value_source("report_dir");
-    let uses_default_report_dir =
-        args.command.report_dir().is_some() && report_dir_source() == Some(ValueSource::DefaultValue);
+    let is_default = |id| {
+        matches
+            .subcommand()
+            .is_some_and(|(_, matches)| matches.value_source(id) == Some(ValueSource::DefaultValue))
+    };
+    let uses_default_report_dir = args.command.report_dir().is_some() && is_default("report_dir")
+        || args.command.failure_selector().is_some() && is_default("file");
     Ok(Invocation { program_name: program, args, uses_default_report_dir })
 }
 
@@ -186,6 +191,7 @@ fn dispatch(
         CliCommand::Judge(args) => commands::judge::judge(args, global_args),
         CliCommand::New(args) => commands::new::new_command(args, program, systems),
         CliCommand::Init(args) => commands::init::init(args),
+        CliCommand::Refresh(args) => commands::refresh::refresh(args, global_args, program),
         CliCommand::List(args) => commands::list::list(args, global_args, systems),
         CliCommand::Schema(args) => commands::schema::schema(args, global_args),
         CliCommand::Completions(args) => commands::schema::completions(args, global_args, program, systems),

@@ -59,6 +59,8 @@ Exit codes:
 
 pub(super) const WHY_HELP: &str = "\
 Examples:
+  whitewater fuzz campaign/small --seeds 200 --bug forgets-vote
+  whitewater why
   whitewater why campaign/small --seed 152 --bug forgets-vote";
 
 pub(super) const REPLAY_HELP: &str = "\
@@ -90,6 +92,14 @@ Examples:
   whitewater new my-service --language go --kit machine
   whitewater new my-raft --language python
   whitewater new my-go-raft --language go";
+
+pub(super) const REFRESH_HELP: &str = "\
+Changes only the files of the Python, Go, Java and C clients, anywhere below the project file. A client with an edited \
+file is left as it is.
+
+Examples:
+  whitewater new my-raft --language python
+  whitewater refresh --project my-raft";
 
 pub(super) const JUDGE_HELP: &str = r#"Examples:
   whitewater run campaign/small --seed 7 --history run.ndjson

@@ -28,7 +28,7 @@ pub(crate) use runs::{
 pub(crate) use test::TestArgs;
 pub(crate) use tools::{
     BugZooArgs, CAMPAIGN_SCENARIO_DIR, CheckArgs, CompletionsArgs, EXPLAINED_RUNS_PER_BUG, JudgeArgs,
-    ListArgs, NewArgs, SchemaArgs,
+    ListArgs, NewArgs, RefreshArgs, SchemaArgs,
 };
 
 pub(crate) use values::SeedSelection;
@@ -38,7 +38,7 @@ use crate::args::component::ComponentFlags;
 use crate::args::project::ProjectFlags;
 use crate::project::Project;
 use crate::timeouts::Timeouts;
-use clap::{Args as ClapArgs, Command, CommandFactory, Parser, Subcommand, ValueHint};
+use clap::{Arg, Args as ClapArgs, Command, CommandFactory, Parser, Subcommand, ValueHint};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::slice;
@@ -113,15 +113,15 @@ pub(crate) enum CliCommand {
     #[command(after_help = examples::EXPLORE_HELP)]
     Explore(Box<ExploreArgs>),
     /// Explain a failure: the steps that led to it and the rule that was broken
-    #[command(after_help = examples::WHY_HELP)]
+    #[command(after_help = examples::WHY_HELP, mut_arg("file", default_to_latest_failure))]
     Why(WhyArgs),
     /// Reproduce a capsule; -i opens the debugger, also on any scenario and seed
-    #[command(after_help = examples::REPLAY_HELP)]
+    #[command(after_help = examples::REPLAY_HELP, mut_arg("file", default_to_latest_failure))]
     Replay(Box<ReplayArgs>),
     /// Shrink a capsule in place, or a failing seed into a new capsule
     Shrink(ShrinkArgs),
     /// Write an HTML report of a run or a campaign folder
-    #[command(after_help = examples::REPORT_HELP)]
+    #[command(after_help = examples::REPORT_HELP, mut_arg("file", default_to_latest_failure))]
     Report(ReportArgs),
     /// Export a run as a trace or a diagram
     #[command(after_help = examples::EXPORT_HELP)]
@@ -134,6 +134,9 @@ pub(crate) enum CliCommand {
     New(NewArgs),
     /// Create a Rust crate that tests your own Raft
     Init(InitArgs),
+    /// Replace the clients that were copied into the project with those of this release
+    #[command(after_help = examples::REFRESH_HELP)]
+    Refresh(RefreshArgs),
     /// Validate scenarios and the project file, or check that a program follows the protocol
     Check(CheckArgs),
     /// Check a client history from any cluster for linearizability
@@ -189,6 +192,7 @@ impl CliCommand {
             | Self::Export(_)
             | Self::New(_)
             | Self::Init(_)
+            | Self::Refresh(_)
             | Self::Check(_)
             | Self::Judge(_)
             | Self::List(_)
@@ -213,6 +217,7 @@ impl CliCommand {
             | Self::Merge(_)
             | Self::New(_)
             | Self::Init(_)
+            | Self::Refresh(_)
             | Self::Check(_)
             | Self::Judge(_)
             | Self::List(_)
@@ -220,6 +225,14 @@ impl CliCommand {
             | Self::Zoo(_)
             | Self::Completions(_) => &[],
         }
+    }
+
+    /// The input of a subcommand that defaults to the latest campaign's worst failure.
+    pub(crate) fn failure_selector(&mut self) -> Option<&mut RunSelector> {
+        if let Self::Why(WhyArgs { which, .. }) | Self::Report(ReportArgs { which, .. }) = self {
+            return Some(which);
+        }
+        if let Self::Replay(replay) = self { Some(&mut replay.which) } else { None }
     }
 
     /// The scenario overrides, if the command runs scenarios.
@@ -238,6 +251,7 @@ impl CliCommand {
             Self::Merge(_)
             | Self::New(_)
             | Self::Init(_)
+            | Self::Refresh(_)
             | Self::Judge(_)
             | Self::List(_)
             | Self::Schema(_)
@@ -245,6 +259,15 @@ impl CliCommand {
             | Self::Completions(_) => None,
         }
     }
+}
+
+/// Makes the input of a subcommand optional. `startup` replaces the folder with the capsule of its worst failure.
+fn default_to_latest_failure(input: Arg) -> Arg {
+    input
+        .required(false)
+        .default_value(runs::DEFAULT_REPORT_DIR)
+        .hide_default_value(true)
+        .help("A capsule (a saved failing run), a scenario or a report folder [default: the latest campaign's worst failure]")
 }
 
 /// The definition of the command line, with its help.

@@ -14,8 +14,9 @@ const EVERYDAY_COMMANDS: [(&str, &str); 8] = [
     ("report", "Write a run or a campaign as a web page"),
 ];
 
-const ADVANCED_COMMANDS: [(&str, &str); 10] = [
+const ADVANCED_COMMANDS: [(&str, &str); 11] = [
     ("init", "Create a Rust crate that tests your own Raft"),
+    ("refresh", "Update the clients that were copied into the project"),
     ("explore", "Check every schedule of a small cluster, within bounds"),
     ("shrink", "Shrink a failure"),
     ("export", "Export a run as a trace or a diagram"),

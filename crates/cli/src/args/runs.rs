@@ -89,11 +89,13 @@ pub(crate) struct MergeArgs {
     pub(crate) results: RunOutputArgs,
 }
 
+pub(super) const DEFAULT_REPORT_DIR: &str = "reports";
+
 /// Where a campaign leaves its files.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct ReportDirArgs {
     /// The folder for capsules and reports
-    #[arg(long, default_value = "reports", value_name = "DIR", value_hint = ValueHint::DirPath)]
+    #[arg(long, default_value = DEFAULT_REPORT_DIR, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) report_dir: PathBuf,
 }
 

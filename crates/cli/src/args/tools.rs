@@ -1,4 +1,4 @@
-//! The arguments of the `zoo`, `check`, `judge`, `new`, `schema`, `completions` and `list`
+//! The arguments of the `zoo`, `check`, `judge`, `new`, `refresh`, `schema`, `completions` and `list`
 //! subcommands.
 
 use crate::args::choices::{Language, ListTopic, SchemaFormat, SchemaKind};
@@ -97,6 +97,13 @@ pub(crate) struct NewArgs {
     /// The file to write, which must not exist; - is standard output [default: NAME.json]
     #[arg(short, long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
+}
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct RefreshArgs {
+    /// Also replace the files that you have edited, and keep them as *.orig
+    #[arg(long)]
+    pub(crate) force: bool,
 }
 
 #[derive(Debug, ClapArgs)]

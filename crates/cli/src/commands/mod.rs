@@ -11,6 +11,7 @@ pub(crate) mod judge;
 pub(crate) mod list;
 pub(crate) mod merge;
 pub(crate) mod new;
+pub(crate) mod refresh;
 pub(crate) mod replay;
 pub(crate) mod report;
 pub(crate) mod run;

@@ -7,6 +7,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::read_generated_file;
 use crate::output::Output;
+use crate::output::report_folder::find_report;
 use crate::replay::recorded_run::{record_capsule, record_run};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -87,9 +88,7 @@ fn checksum_comment(html: &str) -> String {
 /// Returns the folder that holds a campaign's report: `folder` or its subfolder `latest`. A folder
 /// that holds only planted-bug results (`zoo.json`) also counts.
 fn find_campaign_report(folder: &Path) -> Option<PathBuf> {
-    let candidates = [folder.to_owned(), folder.join("latest")];
-    let report_dir = candidates.into_iter().find(|dir| dir.join("summary.json").is_file());
-    report_dir.or_else(|| folder.join("zoo.json").is_file().then(|| folder.to_owned()))
+    find_report(folder).or_else(|| folder.join("zoo.json").is_file().then(|| folder.to_owned()))
 }
 
 /// Reads the files of a campaign report from `folder`. The page's replay commands point to

@@ -124,6 +124,11 @@ impl ReportFolder {
     }
 }
 
+/// Returns the folder that holds a campaign's report: `folder` or its subfolder `latest`.
+pub(crate) fn find_report(folder: &Path) -> Option<PathBuf> {
+    [folder.to_owned(), folder.join("latest")].into_iter().find(|dir| dir.join("summary.json").is_file())
+}
+
 fn write_and_return_path(file: &Path, text: &str) -> io::Result<String> {
     write(file, text)?;
     Ok(file.display().to_string())

@@ -1,16 +1,19 @@
-//! Finds the project file in the current directory or above it, without leaving the repository.
+//! Finds the project file in the current directory or above it, without leaving the repository, and lists the files
+//! below a folder.
 
 use crate::files::error::FileError;
 use crate::project::FILE_NAME;
 use std::collections::VecDeque;
+use std::fs::DirEntry;
 use std::path::{Path, PathBuf};
 
-/// The max number of directory entries to read when searching subfolders for a project file. The
+/// The max number of directory entries to read when searching subfolders outside a project. The
 /// limit keeps the search fast even in a home directory.
-const MAX_DIR_ENTRIES_TO_SCAN: usize = 20_000;
+pub(crate) const MAX_DIR_ENTRIES_TO_SCAN: usize = 20_000;
 
 /// Folders that the search of subfolders skips.
-const SKIPPED_DIRS: [&str; 6] = [".git", ".hg", ".jj", ".cache", "target", "node_modules"];
+const SKIPPED_DIRS: [&str; 9] =
+    [".git", ".hg", ".jj", ".cache", ".gopath", "target", "node_modules", "site-packages", "vendor"];
 
 /// Finds the nearest project file in or above the current directory, and returns its relative
 /// path.
@@ -45,24 +48,38 @@ pub(crate) fn discover_project_file() -> Result<Option<PathBuf>, Box<FileError>>
 /// Finds the nearest project file in a subfolder of the current directory. Such a file is only
 /// mentioned in a warning, never loaded.
 pub(crate) fn find_project_in_subfolder() -> Option<PathBuf> {
-    let (mut folders, mut remaining_entries) = (VecDeque::from([PathBuf::new()]), MAX_DIR_ENTRIES_TO_SCAN);
-    while let Some(folder) = folders.pop_front() {
-        let file = folder.join(FILE_NAME);
-        if file.is_file() {
-            return Some(file);
-        }
+    let mut files = walk_files(Path::new(""), MAX_DIR_ENTRIES_TO_SCAN).map(|file| file.path);
+    files.find(|file| file.ends_with(FILE_NAME) && file.is_file())
+}
+
+/// A directory entry that is not a folder.
+pub(crate) struct FoundFile {
+    pub(crate) path: PathBuf,
+    pub(crate) is_symlink: bool,
+}
+
+/// Lists the files in and below `root`, nearest first. Reads at most `max_entries` directory entries.
+pub(crate) fn walk_files(root: &Path, mut max_entries: usize) -> impl Iterator<Item = FoundFile> {
+    let mut folders = VecDeque::from([root.to_owned()]);
+    let read_next_folder = move || {
+        let folder = folders.pop_front()?;
         let dir_entries = folder.join(".").read_dir().into_iter().flatten().flatten();
-        let dir_entries = Vec::from_iter(dir_entries.take(remaining_entries));
-        remaining_entries -= dir_entries.len();
-        // Links are not followed: they can form cycles, or lead out of the repository.
-        let subfolders =
-            dir_entries.iter().filter(|dir_entry| dir_entry.file_type().is_ok_and(|kind| kind.is_dir()));
-        let mut names = Vec::from_iter(subfolders.map(|dir_entry| dir_entry.file_name()));
-        names.retain(|name| SKIPPED_DIRS.iter().all(|skipped_dir| name != skipped_dir));
-        names.sort();
-        folders.extend(names.iter().map(|name| folder.join(name)));
-    }
-    None
+        let mut dir_entries = Vec::from_iter(dir_entries.take(max_entries));
+        max_entries -= dir_entries.len();
+        dir_entries.sort_by_key(DirEntry::file_name);
+        let mut files = Vec::new();
+        for dir_entry in dir_entries {
+            let (name, Ok(kind)) = (dir_entry.file_name(), dir_entry.file_type()) else { continue };
+            // Links are not followed: they can form cycles, or lead out of the repository.
+            if !kind.is_dir() {
+                files.push(FoundFile { path: folder.join(name), is_symlink: kind.is_symlink() });
+            } else if SKIPPED_DIRS.iter().all(|skipped_dir| name != *skipped_dir) {
+                folders.push_back(folder.join(name));
+            }
+        }
+        Some(files)
+    };
+    std::iter::from_fn(read_next_folder).flatten()
 }
 
 /// Returns true if the file, and its target if it is a link, belong to root, the current user or

@@ -1,6 +1,7 @@
 //! The project file, `whitewater.toml`, which names the Raft implementation, the state machine and the
 //! log store that a repository tests, and configures the tests.
 
+pub(crate) mod clients;
 pub(crate) mod discover;
 pub(crate) mod options;
 mod parse;

@@ -1,6 +1,7 @@
 //! Everything that precedes a command: applying the project file, building, and starting the program.
 
 mod build;
+mod latest_failure;
 
 use crate::args::choices::ListTopic;
 use crate::args::{CliArgs, CliCommand, GlobalArgs};
@@ -11,12 +12,15 @@ use crate::input::overrides::custom_default_system;
 use crate::input::systems::select_system;
 use crate::output::eprint;
 use crate::output::invalidate::invalidate_previous_results;
-use crate::project::discover::{discover_project_file, find_project_in_subfolder};
+use crate::project::clients::{FileState, find_copied_clients};
+use crate::project::discover::{MAX_DIR_ENTRIES_TO_SCAN, discover_project_file, find_project_in_subfolder};
 use crate::project::{FILE_NAME, Project};
 use crate::startup::build::run_build_command;
+use crate::startup::latest_failure::select_worst_failure;
 use crate::{Invocation, program};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
+use whitewater_report::format::printable;
 use whitewater_report::subject::shell_quote;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_scenario::scenario::Scenario;
@@ -29,6 +33,7 @@ use whitewater_systems::SystemEntry;
 ///
 /// Returns an error if the file is invalid or the build fails.
 pub(crate) fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) -> Result<(), CliError> {
+    select_input(invocation)?;
     let file = locate_project(invocation);
     let CliArgs { command, common: global_args } = &mut invocation.args;
     if command.needs_system() {
@@ -47,28 +52,13 @@ pub(crate) fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) 
         file.map_err(|error| vec![*error]).and_then(|file| file.as_deref().map(Project::read).transpose());
     // Invalidate the previous report first, so that a failure during startup does not leave an old
     // passing report behind.
-    if let CliCommand::Fuzz(fuzz_args) = command {
-        invalidate_previous_results(
-            &fuzz_args.folder.report_dir,
-            fuzz_args.runs.results.output.as_deref(),
-            &invocation.program_name,
-        );
-    } else if let CliCommand::Test(test_args) = command {
-        invalidate_previous_results(
-            &test_args.folder.report_dir,
-            test_args.results.output.as_deref(),
-            &invocation.program_name,
-        );
-    } else if let (CliCommand::Merge(merge_args), Err(_)) = (&command, &project)
-        && !merge_args.shards.iter().any(|shard_dir| paths_overlap(shard_dir, &merge_args.folder.report_dir))
-    {
-        invalidate_previous_results(
-            &merge_args.folder.report_dir,
-            merge_args.results.output.as_deref(),
-            &invocation.program_name,
-        );
+    invalidate_report(command, project.is_ok(), &invocation.program_name);
+    let project = project.map_err(CliError::diagnostics)?;
+    // This precedes the build, which an outdated client can break.
+    if matches!(command, CliCommand::Check(check_args) if check_args.scenarios.is_empty()) {
+        warn_of_outdated_clients(project.as_ref(), &invocation.program_name);
     }
-    let Some(project) = project.map_err(CliError::diagnostics)? else { return Ok(()) };
+    let Some(project) = project else { return Ok(()) };
     if let Some(reason) = other_system_reason(command, &project).filter(|_| global_args.program.is_none()) {
         eprint(format_args!("note: not using {}: {reason}", project.file.display()));
         if let CliCommand::Test(test_args) = command
@@ -88,6 +78,48 @@ pub(crate) fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) 
     }
     apply_project(&mut invocation.args, project);
     Ok(())
+}
+
+fn invalidate_report(command: &CliCommand, is_project_valid: bool, program: &str) {
+    let (folder, output) = if let CliCommand::Fuzz(fuzz_args) = command {
+        (&fuzz_args.folder, &fuzz_args.runs.results.output)
+    } else if let CliCommand::Test(test_args) = command {
+        (&test_args.folder, &test_args.results.output)
+    } else if let (CliCommand::Merge(merge_args), false) = (command, is_project_valid)
+        && !merge_args.shards.iter().any(|shard_dir| paths_overlap(shard_dir, &merge_args.folder.report_dir))
+    {
+        (&merge_args.folder, &merge_args.results.output)
+    } else {
+        return;
+    };
+    invalidate_previous_results(&folder.report_dir, output.as_deref(), program);
+}
+
+/// Chooses the input of `why`, `replay` or `report`. The input decides which system the command needs.
+fn select_input(invocation: &mut Invocation) -> Result<(), CliError> {
+    let CliArgs { command, common: global_args } = &mut invocation.args;
+    if let (Some(selector), true) = (command.failure_selector(), invocation.uses_default_report_dir)
+        && let Some(file) = project_file(global_args).map_err(|error| CliError::diagnostics([error]))?
+    {
+        selector.file = file.with_file_name(&selector.file);
+    }
+    select_worst_failure(command, invocation.uses_default_report_dir, &invocation.program_name)
+}
+
+fn warn_of_outdated_clients(project: Option<&Project>, program: &str) {
+    let (folder, max_entries) =
+        project.map_or((Path::new(""), MAX_DIR_ENTRIES_TO_SCAN), |project| (&project.folder, usize::MAX));
+    for client in find_copied_clients(folder, max_entries) {
+        let label = printable(&client.label());
+        if client.files_in_state(FileState::Outdated).next().is_some() {
+            eprint(format_args!("warning: {label} is older than this Whitewater; run `{program} refresh`"));
+        } else if let Some(files) = client.unknown_files() {
+            eprint(format_args!(
+                "note: cannot tell if {label} is current: {} was edited, or is newer",
+                printable(&files)
+            ));
+        }
+    }
 }
 
 /// Starts the external program, if there is one, and returns all systems that can be tested.
@@ -180,16 +212,26 @@ fn locate_project(invocation: &mut Invocation) -> Result<Option<PathBuf>, Box<Fi
     let CliArgs { command, common: global_args } = &mut invocation.args;
     let lists_scenarios =
         matches!(command, CliCommand::List(list_args) if list_args.topic == Some(ListTopic::Scenarios));
-    if !(command.needs_system() || lists_scenarios || matches!(command, CliCommand::Merge(_))) {
+    if !(command.needs_system()
+        || lists_scenarios
+        || matches!(command, CliCommand::Merge(_) | CliCommand::Refresh(_)))
+    {
         return Ok(None);
     }
     if global_args.project_flags.no_project {
         invocation.program_name += " --no-project";
-        return Ok(None);
+    } else if let Some(path) = &global_args.project_flags.project {
+        invocation.program_name += &format!(" --project {}", shell_quote(&path.to_string_lossy()));
     }
-    let Some(path) = &global_args.project_flags.project else { return discover_project_file() };
-    invocation.program_name += &format!(" --project {}", shell_quote(&path.to_string_lossy()));
-    Ok(Some(if path.is_dir() { path.join(FILE_NAME) } else { path.clone() }))
+    project_file(global_args)
+}
+
+fn project_file(global_args: &GlobalArgs) -> Result<Option<PathBuf>, Box<FileError>> {
+    match &global_args.project_flags.project {
+        Some(path) => Ok(Some(if path.is_dir() { path.join(FILE_NAME) } else { path.clone() })),
+        None if global_args.project_flags.no_project => Ok(None),
+        None => discover_project_file(),
+    }
 }
 
 /// Returns why the command tests a system other than the project's, if it does. The project's options

@@ -20,6 +20,8 @@ mod output_documentation;
 mod partitions;
 mod program;
 mod project;
+#[cfg(test)]
+mod refresh;
 mod replay;
 mod samples;
 mod scenario_discovery;

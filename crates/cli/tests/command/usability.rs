@@ -258,7 +258,7 @@ fn every_example_in_the_help_runs() {
     for subcommand in subcommands() {
         let (folder, text) = (temp_dir("help-examples"), help_text(&subcommand, "--help", "80"));
         for example in text.lines().filter_map(|line| line.strip_prefix("  whitewater ")) {
-            let should_fail = example.contains("--bug") || example.starts_with("replay");
+            let should_fail = example.contains("--bug") || example.starts_with("replay") || example == "why";
             // A help example may pass to `--system` only a system that a default install includes. Check the
             // text: the test binary may include more systems, so the example could still run here.
             assert!(!example.replace("--system noraft", "").contains("--system"), "{example}");

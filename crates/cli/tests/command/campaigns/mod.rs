@@ -16,3 +16,5 @@ pub(crate) mod saved_failures;
 pub(crate) mod seeds;
 mod suite;
 pub(crate) mod waivers;
+#[cfg(test)]
+mod worst_failure;

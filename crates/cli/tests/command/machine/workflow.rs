@@ -219,3 +219,15 @@ fn cargo_test_fails_saves_a_regression_and_replays() {
     let (has_passed, text) = run_test("", &[]);
     assert!(has_passed, "{text}");
 }
+
+#[test]
+fn failure_has_one_name_and_is_the_default_input() {
+    let (project, name) =
+        (Project::new("one-name", "merges"), "replica states differ (state_machine_safety)");
+    assert_contains(&project.run(&["test"], 1), &format!("FAIL {name}"));
+    assert_contains(&project.read("reports/latest/junit.xml"), name);
+    assert_contains(&project.run(&["why"], 1), &format!("FAIL {name}"));
+    assert_contains(&project.run(&["report"], 0), "wrote reports.html");
+    assert_contains(&project.run(&["test", "--regressions"], 1), &format!("FAIL {name}, regression "));
+    assert_contains(&project.run(&["replay"], 1), &format!("FAIL {name}"));
+}

@@ -1,0 +1,100 @@
+//! Lets `why`, `replay` and `report` take the worst failure of a campaign in place of a capsule.
+
+use crate::args::{CliCommand, RunSelector};
+use crate::component::read_if_capsule;
+use crate::error::CliError;
+use crate::files::read_generated_file;
+use crate::output::eprint;
+use crate::output::report_folder::find_report;
+use std::fs;
+use std::path::{Path, PathBuf};
+use whitewater_report::format::printable;
+use whitewater_report::internal::{FailureSection, TestReportExt};
+use whitewater_report::restore::restore_report;
+
+/// If the command's input is a campaign's folder, replaces it with the capsule of the failure that the campaign
+/// printed last. `is_default` says that the user gave no input, so that it is the default report folder.
+///
+/// # Errors
+///
+/// Returns an error if there is no such campaign or capsule.
+pub(super) fn select_worst_failure(
+    command: &mut CliCommand,
+    is_default: bool,
+    program: &str,
+) -> Result<(), CliError> {
+    let is_report = matches!(command, CliCommand::Report(_));
+    let Some(selector) = command.failure_selector() else { return Ok(()) };
+    let report_dir = find_report(&selector.file);
+    // `report FOLDER` shows the whole campaign.
+    if !is_default && (is_report || report_dir.is_none()) {
+        return Ok(());
+    }
+    if selector.has_overrides() {
+        return Err(CliError::usage("--seed, --set, --system and --bug need a scenario")
+            .with_help("name one, or remove these options to take the campaign's worst failure"));
+    }
+    let Some(report_dir) = report_dir else {
+        return Err(CliError::usage(format!(
+            "{} has no campaign to take a failure from",
+            selector.file.display()
+        ))
+        .with_help(format!("run `{program} test`, or name a capsule, a scenario or a --report-dir")));
+    };
+    let failure = read_worst_failure(selector, &report_dir, program)?;
+    match failure.as_ref().and_then(FailureSection::capsule).map(PathBuf::from) {
+        // A state machine or a log store has no page for one run, but the campaign's page explains its failure.
+        Some(capsule) if is_report && read_if_capsule(&capsule).is_some() => {}
+        Some(capsule) => {
+            eprint(format_args!(
+                "The latest campaign's worst failure: {}",
+                printable(&capsule.to_string_lossy())
+            ));
+            selector.file = capsule;
+        }
+        None if is_report => {}
+        None => return Err(no_capsule_error(&selector.file, failure.as_ref())),
+    }
+    Ok(())
+}
+
+fn read_worst_failure(
+    selector: &RunSelector,
+    report_dir: &Path,
+    program: &str,
+) -> Result<Option<FailureSection>, CliError> {
+    let file = report_dir.join("summary.json");
+    let capsule_path = |name: &str| locate_capsule(&selector.file, report_dir, name).display().to_string();
+    let report = read_generated_file(&file)
+        .map_err(|error| error.to_string())
+        .and_then(|text| restore_report(&text, program, capsule_path));
+    let unreadable = |reason| {
+        CliError::usage(format!("{}: {reason}", file.display()))
+            .with_help(format!("run `{program} test` again, or name a capsule"))
+    };
+    report.map(|report| report.worst_failure()).map_err(unreadable)
+}
+
+/// Prefers the path that the campaign printed to the copy in its report.
+fn locate_capsule(root: &Path, report_dir: &Path, name: &str) -> PathBuf {
+    let copy = report_dir.join("failures").join(name);
+    // Both folders can have a file of this name, from different campaigns.
+    let originals = ["reproduced", "failures"].map(|folder| root.join(folder).join(name));
+    let content = fs::read(&copy).ok();
+    let is_original =
+        |file: &PathBuf| file.is_file() && (content.is_none() || fs::read(file).ok() == content);
+    originals.into_iter().find(is_original).unwrap_or(copy)
+}
+
+fn no_capsule_error(root: &Path, failure: Option<&FailureSection>) -> CliError {
+    let campaign = format!("the latest campaign in {}", root.display());
+    match failure {
+        Some(failure) => CliError::usage(format!(
+            "the worst failure of {campaign} has no capsule:\n{}",
+            failure.text().to_string().trim_end()
+        )),
+        None => {
+            CliError::usage(format!("{campaign} has no failure")).with_help("name a capsule or a scenario")
+        }
+    }
+}
