@@ -92,6 +92,7 @@ class Diagram {
     this.drawOmitted();
     this.drawTicks();
     this.drawCursor();
+    this.onDraw?.();
     this.run.nodes.forEach((_, node) => g.clearRect(0, this.y(node) - 8, this.gutter - 2, 16));
     this.spacing.drawTexts();
   }
@@ -205,6 +206,7 @@ class Diagram {
 
   drawArrows() {
     const all = this.visibleFlights();
+    this.arrows = [];
     let flights = this.lit ? all.filter((i) => this.isLit(i)) : all;
     const apart = this.lit ? spaced(APART) : () => false;
     all.filter((i) => apart(this.x(this.run.flights.sent[i])) && !this.isLit(i)).forEach((i) => this.drawArrow(i, 0.1));
@@ -236,6 +238,7 @@ class Diagram {
       x1 = x0 + Math.min(40, Math.max(12, this.view.scale));
       y = y0 + (y1 - y0) * 0.45;
     }
+    this.arrows.push({ flight: i, x0, y0, x1, y1: y, alpha });
     g.globalAlpha = alpha;
     g.strokeStyle = g.fillStyle = colours[termHue(run.record(place).term)];
     g.lineWidth = this.lit && alpha === 1 ? 1.8 : 1.1;

@@ -252,6 +252,7 @@ class Page {
     addEventListener("keydown", (event) => this.key(event));
     matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => { this.readColours(); this.redraw(); });
     this.drag($("stage"), (x, by) => { view.from -= by / view.scale; }, (x, y) => {
+      if (this.onTap?.(x, y)) return;
       const operation = this.run.clients.at(x, y);
       if (operation) return this.select(this.run.momentAfter(operation.isAnswered ? operation.to : operation.from));
       const step = this.diagram.stepNear(x, y);
