@@ -1,7 +1,8 @@
-//! Applies the user's edits (injected faults and client requests) to a run, using the debugger.
+//! Injects a fault at a node, or sends it a request, after a step of the run.
 
+use super::{millis_to_nanos, move_past_records};
 use serde::Deserialize;
-use whitewater_campaign::debug::command::{Command, GotoTarget};
+use whitewater_campaign::debug::command::Command;
 use whitewater_campaign::debug::{Debugger, Response};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::{
@@ -9,7 +10,7 @@ use whitewater_scenario::plan::{
 };
 
 #[derive(Deserialize)]
-pub(crate) struct Edit {
+pub(crate) struct NodeEdit {
     /// Where the edit applies: the number of trace records that precede it.
     after: usize,
     action: EditKind,
@@ -30,11 +31,14 @@ enum EditKind {
     Write,
     Read,
     Transfer,
+    Timeout,
+    /// Ends every partition, not only those of the node.
+    Heal,
 }
 
-impl Edit {
+impl NodeEdit {
     /// Moves the debugger to the trace position `after`, and injects the fault or client request there.
-    pub(crate) fn apply(&self, debugger: &mut Debugger) -> Result<(), String> {
+    pub(super) fn apply(&self, debugger: &mut Debugger) -> Result<(), String> {
         // Each request gets its own client, so that it does not wait for an earlier request.
         let client_id_of = |timeline_entry: &TimelineEntry| {
             if let Action::Ask(_, client_id, _) = timeline_entry.act { client_id } else { 0 }
@@ -42,19 +46,20 @@ impl Edit {
         let max_client_id = debugger.plan().timeline.iter().map(client_id_of).max().unwrap_or(0);
         let action = self.to_action(debugger.plan().nodes, max_client_id.saturating_add(1))?;
         let duration =
-            Some(u64::from(self.lasts_ms) * 1_000_000).filter(|duration| *duration > 0 && action.can_end());
-        let step_count = debugger.stop_table().moments.partition_point(|stop| stop.noted < self.after);
-        debugger.dispatch(&Command::Go(GotoTarget::Start));
-        debugger.dispatch(&Command::Step(step_count));
+            Some(millis_to_nanos(self.lasts_ms)).filter(|duration| *duration > 0 && action.can_end());
+        move_past_records(debugger, self.after);
         let is_at_run_end = debugger.cursor() == debugger.stop_table().last();
-        match debugger.dispatch(&Command::Act(action, duration)) {
-            Response::Cannot(_) if !is_at_run_end && matches!(self.action, EditKind::Transfer) => {
-                Err("That has no effect at this step: there is no leader, or fault injection has ended.".to_owned())
+        let reason = match (debugger.dispatch(&Command::Act(action, duration)), self.action) {
+            (Response::Cannot(_), _) if is_at_run_end => {
+                return Err("The run ends here. Step back, and try again.".to_owned());
             }
-            Response::Cannot(_) if is_at_run_end => Err("The run ends here. Step back, and try again.".to_owned()),
-            Response::Cannot(_) => Err("That has no effect at this step: the node is already in that state, or fault injection has ended.".to_owned()),
-            _ => Ok(()),
-        }
+            (Response::Cannot(_), EditKind::Transfer) => "there is no leader",
+            (Response::Cannot(_), EditKind::Timeout) => "the node's election timer is not running",
+            (Response::Cannot(_), EditKind::Heal) => "there is no partition",
+            (Response::Cannot(_), _) => "the node is already in that state",
+            _ => return Ok(()),
+        };
+        Err(format!("That has no effect at this step: {reason}, or fault injection has ended."))
     }
 
     fn to_action(&self, node_count: u8, client_id: u32) -> Result<Action, String> {
@@ -83,6 +88,8 @@ impl Edit {
             EditKind::Write => Action::Ask(target, client_id, ScriptedRequest::Put(0)),
             EditKind::Read => Action::Ask(target, client_id, ScriptedRequest::Get(0)),
             EditKind::Transfer => Action::Administer(Target::Leader, AdminRequest::Transfer(target)),
+            EditKind::Timeout => Action::Timeout(target),
+            EditKind::Heal => Action::Heal,
         })
     }
 }
