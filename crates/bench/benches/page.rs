@@ -47,6 +47,7 @@ fn measure_playground() {
     let measure_once = |_| {
         let browser = Browser::open(1366, 768, false);
         let draw_time = browser.visit_url(&url);
+        browser.click("#more");
         let start = std::time::Instant::now();
         browser.click("#fuzz");
         browser.wait_until_ready();

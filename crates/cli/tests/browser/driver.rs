@@ -57,6 +57,13 @@ impl Browser {
         browser
     }
 
+    /// Sets the exact size of the page, which `open` cannot: a window has a frame and a minimum width.
+    pub(crate) fn set_viewport(&self, width: u32, height: u32, is_phone: bool) {
+        let params = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": is_phone });
+        let command = json!({ "cmd": "Emulation.setDeviceMetricsOverride", "params": params });
+        self.send_request("POST", &self.session_path("goog/cdp/execute"), &command);
+    }
+
     /// Opens an HTML file, waits until the page is drawn, and returns the elapsed time.
     pub(crate) fn visit(&self, file: &Path) -> Duration {
         self.visit_url(&format!("file://{}", file.display()))
@@ -133,12 +140,18 @@ impl Browser {
 
     /// Clicks at the given window coordinates.
     pub(crate) fn click_at(&self, x: f64, y: f64) {
+        self.press_pointer("mouse", x, y);
+    }
+
+    /// Presses and releases a pointer, `mouse` or `touch`, at the given window coordinates.
+    pub(crate) fn press_pointer(&self, pointer_type: &str, x: f64, y: f64) {
         let actions = json!([
             { "type": "pointerMove", "x": x.round(), "y": y.round() },
             { "type": "pointerDown", "button": 0 },
             { "type": "pointerUp", "button": 0 },
         ]);
-        let pointer_input = json!({ "actions": [{ "type": "pointer", "id": "mouse", "actions": actions }] });
+        let parameters = json!({ "pointerType": pointer_type });
+        let pointer_input = json!({ "actions": [{ "type": "pointer", "id": pointer_type, "parameters": parameters, "actions": actions }] });
         self.send_request("POST", &self.session_path("actions"), &pointer_input);
         self.wait_for_paint();
     }

@@ -1,6 +1,11 @@
 //! End-to-end tests of the playground, the web page that runs the simulator as WebAssembly.
 //! `make test-playground` builds the playground and runs these tests.
 
+mod first_screen;
+mod lessons;
+mod links;
+mod menu;
+
 use crate::driver::Browser;
 use crate::{save_screenshot, server};
 use assert_cmd::Command;
@@ -10,13 +15,57 @@ use std::path::Path;
 struct Playground {
     browser: Browser,
     url: String,
+    screen: Screen,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Screen {
+    Laptop,
+    Phone,
 }
 
 impl Playground {
-    fn open(site_dir: &Path) -> Self {
-        let (browser, url) = (Browser::open(1366, 768, false), server::serve(site_dir));
+    /// Opens the first screen.
+    fn open_on(screen: Screen, site_dir: &Path) -> Self {
+        let (browser, url) = (Browser::open(1366, 1000, false), server::serve(site_dir));
+        match screen {
+            Screen::Laptop => browser.set_viewport(1366, 768, false),
+            Screen::Phone => browser.set_viewport(390, 844, true),
+        }
         browser.visit_url(&url);
-        Self { browser, url }
+        Self { browser, url, screen }
+    }
+
+    /// Opens the playground on a laptop, and shows all its controls.
+    fn open(site_dir: &Path) -> Self {
+        let playground = Self::open_on(Screen::Laptop, site_dir);
+        playground.click("#more");
+        playground
+    }
+
+    /// Clicks or taps a point of the diagram, given as a JavaScript expression for `[x, y]`.
+    fn press_diagram(&self, point: &str) {
+        let position = self.eval_in_viewer(&format!(
+            "[document.querySelector('iframe'), inner.getElementById('lanes')].map((part) => part.getBoundingClientRect())
+               .reduce(([x, y], {{ left, top }}) => [x + left, y + top], {point})"
+        ));
+        let pointer_type = if self.screen == Screen::Phone { "touch" } else { "mouse" };
+        self.browser.press_pointer(
+            pointer_type,
+            position[0].as_f64().unwrap(),
+            position[1].as_f64().unwrap(),
+        );
+    }
+
+    /// Opens the menu of a node, counted from 1, at the selected step.
+    fn press_node(&self, number: u8) {
+        self.press_diagram(&format!("[12, page.diagram.y({number} - 1)]"));
+    }
+
+    fn node_role(&self, name: &str) -> Value {
+        self.eval_in_viewer(&format!(
+            "inner.querySelector('#nodes [data-node={name}] [data-field=role]').textContent"
+        ))
     }
 
     fn click(&self, selector: &str) {
@@ -80,6 +129,19 @@ impl Playground {
     }
 }
 
+/// Returns a copy of the site with a text replaced in one file.
+fn patched_site(file_name: &str, old_text: &str, new_text: &str) -> tempfile::TempDir {
+    let site_copy = tempfile::tempdir().unwrap();
+    for file in std::fs::read_dir(server::playground_dir()).unwrap().map(Result::unwrap) {
+        std::fs::copy(file.path(), site_copy.path().join(file.file_name())).unwrap();
+    }
+    let path = site_copy.path().join(file_name);
+    let source = std::fs::read_to_string(&path).unwrap();
+    assert!(source.contains(old_text), "{file_name} has no {old_text}");
+    std::fs::write(path, source.replace(old_text, new_text)).unwrap();
+    site_copy
+}
+
 #[test]
 #[ignore = "needs `make playground`"]
 fn playground_fuzz_button_finds_a_bug_that_the_cli_reproduces() {
@@ -107,9 +169,11 @@ fn playground_fuzz_button_finds_a_bug_that_the_cli_reproduces() {
 #[ignore = "needs `make playground`"]
 fn manually_injected_faults_can_be_undone_downloaded_and_shared() {
     let playground = Playground::open(&server::playground_dir());
+    let first_screen_digest = playground.read_field("digest");
+    playground.set_field("scenario", "playground");
     let mut digests = vec![playground.read_field("digest")];
-    for (action, node) in [("cut", "n1"), ("write", "n4"), ("crash", "n4"), ("isolate", "n2")] {
-        playground.set_field("node", node);
+    for (action, node) in [("cut", 1), ("write", 4), ("crash", 4), ("isolate", 2)] {
+        playground.press_node(node);
         playground.click(&format!("[data-action={action}]"));
         assert!(
             !digests.contains(&playground.read_field("digest")),
@@ -120,11 +184,10 @@ fn manually_injected_faults_can_be_undone_downloaded_and_shared() {
     }
     playground.click("#undo");
     assert_eq!(playground.read_field("digest"), digests[3]);
-    let role_script = "inner.querySelector('#nodes [data-node=n4] [data-field=role]').textContent";
-    assert_eq!(playground.eval_in_viewer(role_script), "down");
+    assert_eq!(playground.node_role("n4"), "down");
     // The viewer shows the crash request and the crash itself as two positions, so step back twice.
     (0..2).for_each(|_| _ = playground.eval_in_viewer("inner.getElementById('back').click()"));
-    assert_eq!(playground.eval_in_viewer(role_script), "leader");
+    assert_eq!(playground.node_role("n4"), "leader");
     playground.assert_download_reproduces(0);
 
     playground.eval_in_viewer("page.choose(200)");
@@ -139,7 +202,7 @@ fn manually_injected_faults_can_be_undone_downloaded_and_shared() {
         "{}",
         playground.read_field("trouble")
     );
-    assert_eq!(playground.read_field("digest"), digests[0]);
+    assert_eq!(playground.read_field("digest"), first_screen_digest);
 }
 
 #[test]
@@ -190,19 +253,10 @@ fn invalid_input_shows_an_error_and_keeps_the_scenario_text() {
 #[test]
 #[ignore = "needs `make playground`"]
 fn wasm_trap_shows_an_error_and_the_next_run_works() {
-    let site_copy = tempfile::tempdir().unwrap();
-    for file in std::fs::read_dir(server::playground_dir()).unwrap().map(Result::unwrap) {
-        std::fs::copy(file.path(), site_copy.path().join(file.file_name())).unwrap();
-    }
     // Requesting a 4 GB buffer makes the WebAssembly module's allocator panic.
-    let worker_source = std::fs::read_to_string(site_copy.path().join("worker.js")).unwrap();
     let trapping_call =
         "if (request.setup?.seed === '13') module.whitewater_buffer(-1); module.whitewater_call();";
-    std::fs::write(
-        site_copy.path().join("worker.js"),
-        worker_source.replace("module.whitewater_call();", trapping_call),
-    )
-    .unwrap();
+    let site_copy = patched_site("worker.js", "module.whitewater_call();", trapping_call);
     let playground = Playground::open(site_copy.path());
     let (scenario, digest) = (playground.read_field("text"), playground.read_field("digest"));
     playground.set_field("seed", "13");

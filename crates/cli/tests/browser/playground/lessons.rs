@@ -1,0 +1,56 @@
+//! The lessons. The page checks each step's facts against the run, and reports a mismatch as an error.
+
+use super::{Playground, Screen, patched_site};
+use crate::{save_screenshot, server};
+
+/// An expression for the lesson's text and the selected moment, or null if that moment is out of view.
+const POSITION: &str = "((x) => x > 0 && x < page.view.width ? [document.getElementById('lesson-text').textContent, page.moment] : null)
+    (page.view.x(page.axis.ofMoment(page.moment)))";
+
+#[test]
+#[ignore = "needs `make playground`"]
+fn every_lesson_step_matches_its_run() {
+    let playground = Playground::open_on(Screen::Phone, &server::playground_dir());
+    let mut positions = Vec::new();
+    loop {
+        assert_eq!(playground.read_field("trouble"), "", "after {:?}", positions.last());
+        let position = playground.eval_in_viewer(POSITION);
+        assert!(
+            !position.is_null() && !positions.contains(&position),
+            "{position} after {:?}",
+            positions.last()
+        );
+        if position[0].as_str().unwrap().contains("is lost") {
+            save_screenshot(&playground.browser, "playground-figure-8.png");
+            assert!(playground.read_field("legend").contains("committed entry removed"));
+            let violation = playground.eval_in_viewer("page.run.head.finding.title");
+            assert!(violation.as_str().unwrap().contains("leader_completeness"), "{violation}");
+        } else if position[0].as_str().unwrap().contains("no promise is broken") {
+            assert_eq!(playground.eval_in_viewer("page.run.head.standing"), "held");
+        }
+        positions.push(position);
+        if playground.browser.eval("return document.getElementById('lesson-next').ariaDisabled") == "true" {
+            break;
+        }
+        playground.click("#lesson-next");
+    }
+    assert_eq!(positions.len(), 19);
+    // This step is in another run than the last one.
+    playground.click("#lesson-back");
+    assert_eq!(playground.eval_in_viewer(POSITION), positions[17]);
+    playground.click("#lessons button:nth-of-type(2)");
+    assert_eq!(playground.eval_in_viewer(POSITION), positions[6]);
+}
+
+#[test]
+#[ignore = "needs `make playground`"]
+fn lesson_that_does_not_match_its_run_shows_an_error_instead_of_its_text() {
+    let site = patched_site("scenarios.js", r#""seed": 8"#, r#""seed": 2"#);
+    let playground = Playground::open_on(Screen::Laptop, site.path());
+    assert!(
+        playground.read_field("trouble").contains("does not match"),
+        "{}",
+        playground.read_field("trouble")
+    );
+    assert_eq!(playground.read_field("lesson-text"), "");
+}
