@@ -205,12 +205,16 @@ impl ExternalProcess {
                 Err(error) => return Err(error),
             }
         }
-        let mut buffered_bytes = self.output.fill_buf()?;
-        let buffered_len = buffered_bytes.len();
-        while *expected_lines > 0 && buffered_bytes.read_until(b'\n', &mut self.response)? > 0 {
-            *expected_lines -= usize::from(self.response.ends_with(b"\n"));
+        let buffered_bytes = self.output.fill_buf()?;
+        let mut length = 0;
+        for newline in memchr::memchr_iter(b'\n', buffered_bytes).take(*expected_lines) {
+            (length, *expected_lines) = (newline + 1, *expected_lines - 1);
         }
-        let length = buffered_len - buffered_bytes.len();
+        // Output after the last expected line stays in the buffer, where `unasked` finds it.
+        if *expected_lines > 0 {
+            length = buffered_bytes.len();
+        }
+        self.response.extend_from_slice(&buffered_bytes[..length]);
         self.output.consume(length);
         if length == 0 { Err(ErrorKind::UnexpectedEof.into()) } else { Ok(()) }
     }

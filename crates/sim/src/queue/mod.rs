@@ -26,7 +26,10 @@ use whitewater_check::types::Nanos;
 /// Each bucket of the timing wheel spans 2^17 ns (131 us).
 const BUCKET_WIDTH_BITS: u32 = 17;
 
-/// The number of buckets in the timing wheel, which together span half a second.
+/// The buckets of [`EventQueue::with_wide_buckets`] span 2^22 ns (4 ms).
+const WIDE_BUCKET_WIDTH_BITS: u32 = 22;
+
+/// The number of buckets in the timing wheel, which together span half a second unless they are wide.
 const WHEEL_BUCKETS: usize = OCCUPANCY_BITMAP_WORDS * 64;
 /// The number of 64-bit words in the bitmap of non-empty buckets.
 const OCCUPANCY_BITMAP_WORDS: usize = 64;
@@ -57,6 +60,7 @@ pub(crate) struct EventQueue {
     current_bucket_heap: BinaryHeap<Reverse<QueuedEvent>>,
     /// The number of the timing wheel's current bucket, counted from time 0.
     current_bucket: u64,
+    bucket_width_bits: u32,
     /// The timing wheel: the head of a linked list of events for each of the next `WHEEL_BUCKETS - 1`
     /// buckets.
     bucket_heads: Box<[u32; WHEEL_BUCKETS]>,
@@ -78,6 +82,7 @@ impl Default for EventQueue {
             cached_earliest_event: NO_EVENT,
             current_bucket_heap: BinaryHeap::new(),
             current_bucket: 0,
+            bucket_width_bits: BUCKET_WIDTH_BITS,
             bucket_heads: Box::new([END_OF_LIST; WHEEL_BUCKETS]),
             occupied_buckets: [0; OCCUPANCY_BITMAP_WORDS],
             list_nodes: Vec::new(),
@@ -90,6 +95,12 @@ impl Default for EventQueue {
 }
 
 impl EventQueue {
+    /// A queue that sorts more, but touches a thirtieth of the wheel's memory. The full wheels of many interleaved
+    /// runs would not fit in the processor's cache.
+    pub(crate) fn with_wide_buckets() -> Self {
+        Self { bucket_width_bits: WIDE_BUCKET_WIDTH_BITS, ..Self::default() }
+    }
+
     /// Removes all events, keeping the allocations.
     pub(crate) fn reset(&mut self) {
         self.current_bucket_heap.clear();
@@ -97,8 +108,11 @@ impl EventQueue {
         // The timing wheel needs clearing only if an event has been inserted since the last reset.
         if !self.list_nodes.is_empty() {
             self.list_nodes.clear();
-            self.bucket_heads.fill(END_OF_LIST);
-            self.occupied_buckets.fill(0);
+            let buckets_by_word = self.bucket_heads.chunks_exact_mut(64).zip(&mut self.occupied_buckets);
+            for (bucket_heads, word) in buckets_by_word.filter(|(_, word)| **word != 0) {
+                bucket_heads.fill(END_OF_LIST);
+                *word = 0;
+            }
         }
         (self.current_bucket, self.first_overflow_bucket, self.free_list_head, self.last_push_number) =
             (0, u64::MAX, END_OF_LIST, 0);
@@ -122,9 +136,9 @@ impl EventQueue {
     fn insert(&mut self, event: QueuedEvent) {
         // Prefetching may have advanced `current_bucket` past this event's bucket. The subtraction then
         // wraps, and the event goes to a heap.
-        let buckets_ahead = bucket_of(event).wrapping_sub(self.current_bucket);
+        let buckets_ahead = self.bucket_of(event).wrapping_sub(self.current_bucket);
         if (1..WHEEL_BUCKETS as u64).contains(&buckets_ahead) {
-            self.insert_into_wheel(event, bucket_of(event) as usize % WHEEL_BUCKETS);
+            self.insert_into_wheel(event, self.bucket_of(event) as usize % WHEEL_BUCKETS);
         } else {
             self.insert_into_heap(event);
         }
@@ -207,7 +221,7 @@ impl EventQueue {
     /// bucket, or beyond the horizon.
     #[inline(never)]
     fn insert_into_heap(&mut self, mut event: QueuedEvent) {
-        if bucket_of(event) <= self.current_bucket {
+        if self.bucket_of(event) <= self.current_bucket {
             // Keep the invariant that `cached_earliest_event` is the earliest event in the queue.
             if event < self.cached_earliest_event && self.cached_earliest_event != NO_EVENT {
                 std::mem::swap(&mut event, &mut self.cached_earliest_event);
@@ -215,7 +229,7 @@ impl EventQueue {
             self.current_bucket_heap.push(Reverse(event));
         } else {
             self.overflow_heap.push(Reverse(event));
-            self.first_overflow_bucket = self.first_overflow_bucket.min(bucket_of(event));
+            self.first_overflow_bucket = self.first_overflow_bucket.min(self.bucket_of(event));
         }
     }
 
@@ -235,18 +249,18 @@ impl EventQueue {
     #[inline(never)]
     fn advance_to_overflow(&mut self, next_bucket: u64) -> Option<QueuedEvent> {
         let Reverse(earliest_event) = self.overflow_heap.pop()?;
-        self.current_bucket = bucket_of(earliest_event);
+        self.current_bucket = self.bucket_of(earliest_event);
         while let Some(event) = self
             .overflow_heap
             .peek()
-            .filter(|Reverse(event)| bucket_of(*event) == self.current_bucket)
+            .filter(|Reverse(event)| self.bucket_of(*event) == self.current_bucket)
             .copied()
         {
             self.overflow_heap.pop();
             self.current_bucket_heap.push(event);
         }
         self.first_overflow_bucket =
-            self.overflow_heap.peek().map_or(u64::MAX, |Reverse(event)| bucket_of(*event));
+            self.overflow_heap.peek().map_or(u64::MAX, |Reverse(event)| self.bucket_of(*event));
         // Events pushed after this bucket came within the horizon are on the timing wheel. Merge them with
         // the events from the overflow heap.
         if next_bucket == self.current_bucket {
@@ -307,12 +321,12 @@ impl EventQueue {
         let bucket = word_index * 64 + self.occupied_buckets[word_index].trailing_zeros() as usize;
         self.current_bucket + 1 + (bucket.wrapping_sub(start_bucket) % WHEEL_BUCKETS) as u64
     }
-}
 
-/// The number of the timing wheel bucket in which an event is due, counted from time 0.
-#[inline]
-fn bucket_of(event: QueuedEvent) -> u64 {
-    (event >> 64) as u64 >> BUCKET_WIDTH_BITS
+    /// The number of the timing wheel bucket in which an event is due, counted from time 0.
+    #[inline]
+    fn bucket_of(&self, event: QueuedEvent) -> u64 {
+        (event >> 64) as u64 >> self.bucket_width_bits
+    }
 }
 
 #[cfg(test)]
@@ -344,8 +358,10 @@ mod tests {
         #[test]
         fn near_and_far_future_events_pop_in_time_order(
             operations in prop::collection::vec((prop::bool::weighted(0.6), 0_u32..36, any::<u32>()), 0..400),
+            is_wide in any::<bool>(),
         ) {
-            let (mut queue, mut model) = (EventQueue::default(), Vec::new());
+            let mut queue = if is_wide { EventQueue::with_wide_buckets() } else { EventQueue::default() };
+            let mut model = Vec::new();
             let (mut now, mut event_id) = (0, 0);
             for (is_push, delay_bits, random_bits) in operations {
                 if is_push {

@@ -28,6 +28,7 @@ use crate::environment::node_messages::Envelope;
 use crate::net::payloads::Payloads;
 use crate::node::disk::DiskCondition;
 use crate::node::process::{InboxEvent, TimerStatus};
+use crate::queue::EventQueue;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::effects::Effects;
@@ -99,8 +100,13 @@ impl<S: System> World<S> {
         plan: Plan,
         reusable_buffers: Option<(Environment, Payloads<Message<S>>)>,
     ) -> Self {
-        let (mut environment, payloads) =
-            reusable_buffers.unwrap_or_else(|| (Environment::new(), Payloads::default()));
+        let (mut environment, payloads) = reusable_buffers.unwrap_or_else(|| {
+            let mut environment = Environment::new();
+            if S::interleaver().is_some() {
+                environment.queue = EventQueue::with_wide_buckets();
+            }
+            (environment, Payloads::default())
+        });
         environment.reset(&plan);
         // All nodes declare the same sizes, which `NodeSystems::configure` has verified.
         let quorum_sizes = systems.for_node(NodeId(0)).quorum_sizes();

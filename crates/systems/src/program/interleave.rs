@@ -117,10 +117,14 @@ impl InterleavedSession {
     /// Resumes each waiting run with its response.
     fn deliver_responses(&mut self) {
         std::mem::swap(&mut self.event_batch.borrow_mut().waiting_run_ids, &mut self.last_batch_run_ids);
-        let mut lines = self.responses.split_inclusive('\n');
+        let mut unread = self.responses.as_str();
         without_connection(|| {
             for run_id in self.last_batch_run_ids.drain(..) {
-                lines.next().unwrap_or_default().clone_into(&mut self.event_batch.borrow_mut().response);
+                let length =
+                    memchr::memchr(b'\n', unread.as_bytes()).map_or(unread.len(), |newline| newline + 1);
+                let line;
+                (line, unread) = unread.split_at(length);
+                line.clone_into(&mut self.event_batch.borrow_mut().response);
                 self.coroutines[run_id].resume();
             }
         });

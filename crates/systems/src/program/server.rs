@@ -33,6 +33,8 @@ pub(super) struct ProgramNode {
     /// The index and term of the last entry in the snapshot.
     snapshot_index_and_term: (Index, Term),
     log: Vec<Entry>,
+    /// The entries of the record being written. Kept between steps for its allocation.
+    record_entries: Vec<Entry>,
     match_and_next_indexes: Vec<Option<[Index; 2]>>,
     members: Option<Membership>,
     step_down_timeout: Option<Nanos>,
@@ -151,6 +153,7 @@ impl ProgramNode {
             },
             snapshot_index_and_term: (start_state.snapshot.last_index, start_state.snapshot.last_term),
             log: start_state.log.to_vec(),
+            record_entries: Vec::new(),
             match_and_next_indexes: Vec::new(),
             members,
             step_down_timeout: None,
@@ -175,14 +178,9 @@ impl ProgramNode {
         effects: &mut Effects<'_, Self>,
     ) {
         let panic_message = send_event(protocol_event, effects, |text, store, effects| {
-            let mut response: Answer<'_> =
-                parse_answer(text).map_or_else(|| parse_response(text), Ok).unwrap_or_else(|error| {
-                    let event_json = serde_json::to_string(protocol_event).unwrap_or_default();
-                    fail_step(format!(
-                        "{error}\n        in response to {}",
-                        event_json.chars().take(MAX_QUOTE_CHARS).collect::<String>()
-                    ))
-                });
+            // A response is large, so the usual case does not pass it through a `Result`.
+            let mut response =
+                parse_answer(text).unwrap_or_else(|| parse_unusual_answer(text, protocol_event));
             // How far a hung step got before it was interrupted depends on timing, so discard both the
             // step's effects and the process.
             if let Some(hang_message) = response.panic.as_deref().and_then(hung_step_message) {
@@ -320,7 +318,9 @@ impl ProgramNode {
             (None, Some(_)) => fail_step("`write` has `vote` but no `term`; write them together".to_owned()),
         };
         self.written_term = record.term.or(self.written_term);
-        let entries: Vec<Entry> = record.entries.iter().map(decode_entry).collect();
+        let mut entries = std::mem::take(&mut self.record_entries);
+        entries.clear();
+        entries.extend(record.entries.iter().map(decode_entry));
         if !entries.is_empty() && record.from.is_none() {
             fail_step("`write` has `entries` but no `from`; set it to the first entry's index".to_owned());
         }
@@ -341,6 +341,7 @@ impl ProgramNode {
             Some(snapshot) => effects.write_snapshot(hard_state, snapshot, suffix),
             None => effects.write(hard_state, suffix),
         }
+        self.record_entries = entries;
     }
 
     /// Discards the entries that a snapshot covers from the adapter's copy of the node's log.
@@ -397,6 +398,17 @@ impl ProgramNode {
             self.replace_suffix(from, &entries);
         }
     }
+}
+
+#[cold]
+fn parse_unusual_answer<'a>(text: &'a str, event: &Line<'_>) -> Answer<'a> {
+    parse_response(text).unwrap_or_else(|error| {
+        let event_json = serde_json::to_string(event).unwrap_or_default();
+        fail_step(format!(
+            "{error}\n        in response to {}",
+            event_json.chars().take(MAX_QUOTE_CHARS).collect::<String>()
+        ))
+    })
 }
 
 impl Observe for ProgramNode {
