@@ -92,7 +92,7 @@ function runLink(capsule, { runs, viewer, replay }) {
   return element("div", element("a", "open the run", { href, target: "_blank", class: "run" }));
 }
 
-function showKinds({ kinds, scenarios, machine, store }, head) {
+function showKinds({ kinds, scenarios, machine, store, regressions, exit }, head) {
   const { replay: commands, about, labels } = head;
   // An expectation over all seeds fails without any failing run.
   const pooled = scenarios.filter(({ standing }) => standing === "unmet").flatMap(({ shown, expectations = [] }) => expectations
@@ -101,7 +101,9 @@ function showKinds({ kinds, scenarios, machine, store }, head) {
   for (const [noun, component] of [["state machine", machine], ["log store", store]]) pooled.push(...(component?.failures ?? []).flatMap(({ heading, property, runs, cause, why, facts, capsule }) => [
     element("p", `✗ ${noun}: ${heading} (${property}), ${counted(runs, "run")}${cause ? `. Likely cause: ${cause}.` : ""}`),
     element("pre", [...why, ...facts].join("\n")), element("p", capsule ? copied(commands + capsule) : [])]));
-  if (!kinds.length) return section("kinds", "failures", ...(pooled.length ? pooled : [element("p", "✓ none")]));
+  pooled.push(...(regressions?.results ?? []).filter(({ status }) => status === "failed" || status === "nondeterministic")
+    .map(({ name, heading, property, evidence }) => element("p", `✗ ${heading ?? labels[property]?.[0] ?? "failure"}, regression ${name}: ${evidence}`)));
+  if (!kinds.length) return section("kinds", "failures", ...(pooled.length ? pooled : [element("p", exit ? "none was recorded; see the result above" : "✓ none")]));
   const rows = kinds.map((kind) => {
     const all = scenarios.find(({ file }) => file === kind.scenario);
     const facts = [...kind.facts.map((fact) => element("div", fact)), ...explained(kind)];

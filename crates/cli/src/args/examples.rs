@@ -94,8 +94,8 @@ Examples:
   whitewater new my-go-raft --language go";
 
 pub(super) const REFRESH_HELP: &str = "\
-Changes only the files of the Python, Go, Java and C clients, anywhere below the project file. A client with an edited \
-file is left as it is.
+Changes only the files of the Python, Go, Java and C clients, below the project file or else the current folder. It \
+follows no links, and skips build folders. A client with an edited file is left as it is, and so is a kit's adapter.
 
 Examples:
   whitewater new my-raft --language python

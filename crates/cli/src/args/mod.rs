@@ -137,7 +137,7 @@ pub(crate) enum CliCommand {
     /// Replace the clients that were copied into the project with those of this release
     #[command(after_help = examples::REFRESH_HELP)]
     Refresh(RefreshArgs),
-    /// Validate scenarios and the project file, or check that a program follows the protocol
+    /// Validate scenarios, or check the project file, its copied clients and its programs
     Check(CheckArgs),
     /// Check a client history from any cluster for linearizability
     #[command(after_help = examples::JUDGE_HELP)]

@@ -5,7 +5,7 @@
 
 use crate::files::read_generated_file;
 use crate::project::discover::walk_files;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use whitewater_clients::internal as embedded;
 
@@ -48,6 +48,8 @@ pub(crate) struct CopiedClient {
     /// The folder to which the paths of the files are relative.
     pub(crate) folder: PathBuf,
     pub(crate) files: BTreeMap<&'static str, FileState>,
+    /// False if these may be the user's own files, which only have the same names.
+    is_from_whitewater: bool,
 }
 
 impl CopiedClient {
@@ -88,12 +90,9 @@ impl CopiedClient {
         })
     }
 
-    /// Returns false if these may be the user's own files, which only have the same names.
-    fn is_from_whitewater(&self) -> bool {
-        // A folder `whitewater` with a `config.go`, or a `simulated.py`, could be anything.
-        let has_distinctive_name =
-            |path: &str| path.starts_with("whitewater") && !path.starts_with("whitewater/");
-        self.files.iter().any(|(path, state)| *state != FileState::Unknown || has_distinctive_name(path))
+    /// Returns true for a copy that `go mod vendor` made, and that only it may change.
+    pub(crate) fn is_vendored_by_go(&self) -> bool {
+        self.language == "Go" && self.folder.join("modules.txt").is_file()
     }
 }
 
@@ -105,24 +104,42 @@ pub(crate) fn current_text(path: &str) -> Option<&'static str> {
 /// Finds the copied clients in and below `folder`, among its first `max_entries` directory entries.
 pub(crate) fn find_copied_clients(folder: &Path, max_entries: usize) -> Vec<CopiedClient> {
     let known_files = Vec::from_iter(embedded::CHECKSUMS.lines().filter_map(|line| line.split_once(' ')));
-    let mut clients = BTreeMap::<_, BTreeMap<_, _>>::new();
+    let mut clients = BTreeMap::new();
     for file in walk_files(folder, max_entries).filter(|file| !file.is_symlink) {
         let Some(&(path, checksums)) = known_files.iter().find(|(path, _)| file.path.ends_with(path)) else {
             continue;
         };
-        let state = match read_generated_file(&file.path).map(|text| checksum(&text)) {
-            Ok(sum) if current_text(path).map(checksum).as_ref() == Some(&sum) => FileState::Current,
-            Ok(sum) if checksums.split(' ').any(|known_sum| known_sum == sum) => FileState::Outdated,
+        let text = read_generated_file(&file.path).unwrap_or_default();
+        let (sum, current_text) = (checksum(&text), current_text(path));
+        let state = match current_text {
+            Some(current_text) if checksum(current_text) == sum => FileState::Current,
+            _ if checksums.split(' ').any(|known_sum| known_sum == sum) => FileState::Outdated,
+            Some(_) => FileState::Unknown,
             // The current client has no such file, so it is the user's now.
-            Ok(_) | Err(_) if current_text(path).is_none() => continue,
-            Ok(_) | Err(_) => FileState::Unknown,
+            None => continue,
         };
-        let client_folder = file.path.ancestors().nth(path.split('/').count()).unwrap_or(folder);
-        clients.entry((client_folder.to_owned(), language_of(path))).or_default().insert(path, state);
+        let folder = file.path.ancestors().nth(path.split('/').count()).unwrap_or(folder);
+        let language = language_of(path);
+        let client = clients.entry((folder.to_owned(), language)).or_insert_with(|| CopiedClient {
+            language,
+            folder: folder.to_owned(),
+            files: BTreeMap::new(),
+            is_from_whitewater: false,
+        });
+        client.files.insert(path, state);
+        client.is_from_whitewater |=
+            state != FileState::Unknown || resembles(&text, current_text.unwrap_or_default());
     }
-    let clients =
-        clients.into_iter().map(|((folder, language), files)| CopiedClient { language, folder, files });
-    clients.filter(CopiedClient::is_from_whitewater).collect()
+    clients.into_values().filter(|client| client.is_from_whitewater).collect()
+}
+
+/// Returns true if the texts share more long lines than unrelated files would.
+fn resembles(text: &str, other_text: &str) -> bool {
+    const MIN_LINE_BYTES: usize = 40;
+    const MIN_SHARED_LINES: usize = 10;
+    let long_lines =
+        BTreeSet::from_iter(text.lines().map(str::trim).filter(|line| line.len() >= MIN_LINE_BYTES));
+    other_text.lines().filter(|line| long_lines.contains(line.trim())).count() >= MIN_SHARED_LINES
 }
 
 fn language_of(path: &str) -> &'static str {

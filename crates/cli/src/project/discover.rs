@@ -12,8 +12,8 @@ use std::path::{Path, PathBuf};
 pub(crate) const MAX_DIR_ENTRIES_TO_SCAN: usize = 20_000;
 
 /// Folders that the search of subfolders skips.
-const SKIPPED_DIRS: [&str; 9] =
-    [".git", ".hg", ".jj", ".cache", ".gopath", "target", "node_modules", "site-packages", "vendor"];
+const SKIPPED_DIRS: [&str; 8] =
+    [".git", ".hg", ".jj", ".cache", ".gopath", "target", "node_modules", "site-packages"];
 
 /// Finds the nearest project file in or above the current directory, and returns its relative
 /// path.

@@ -1,6 +1,6 @@
 //! Lets `why`, `replay` and `report` take the worst failure of a campaign in place of a capsule.
 
-use crate::args::{CliCommand, RunSelector};
+use crate::args::{CliCommand, GlobalArgs, RunSelector};
 use crate::component::read_if_capsule;
 use crate::error::CliError;
 use crate::files::read_generated_file;
@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use whitewater_report::format::printable;
 use whitewater_report::internal::{FailureSection, TestReportExt};
 use whitewater_report::restore::restore_report;
+use whitewater_report::test_report::TestReport;
 
 /// If the command's input is a campaign's folder, replaces it with the capsule of the failure that the campaign
 /// printed last. `is_default` says that the user gave no input, so that it is the default report folder.
@@ -20,6 +21,7 @@ use whitewater_report::restore::restore_report;
 /// Returns an error if there is no such campaign or capsule.
 pub(super) fn select_worst_failure(
     command: &mut CliCommand,
+    global_args: &GlobalArgs,
     is_default: bool,
     program: &str,
 ) -> Result<(), CliError> {
@@ -36,16 +38,18 @@ pub(super) fn select_worst_failure(
     }
     let Some(report_dir) = report_dir else {
         return Err(CliError::usage(format!(
-            "{} has no campaign to take a failure from",
+            "no campaign has left its report in the folder `{}`",
             selector.file.display()
         ))
-        .with_help(format!("run `{program} test`, or name a capsule, a scenario or a --report-dir")));
+        .with_help(format!("run `{program} test`, or name a capsule, a scenario or another report folder")));
     };
-    let failure = read_worst_failure(selector, &report_dir, program)?;
+    let report = read_report(selector, &report_dir, program)?;
+    let failure = report.worst_failure();
     match failure.as_ref().and_then(FailureSection::capsule).map(PathBuf::from) {
         // A state machine or a log store has no page for one run, but the campaign's page explains its failure.
         Some(capsule) if is_report && read_if_capsule(&capsule).is_some() => {}
         Some(capsule) => {
+            failure.iter().try_for_each(|failure| require_same_programs(failure, global_args))?;
             eprint(format_args!(
                 "The latest campaign's worst failure: {}",
                 printable(&capsule.to_string_lossy())
@@ -53,16 +57,34 @@ pub(super) fn select_worst_failure(
             selector.file = capsule;
         }
         None if is_report => {}
+        None if failure.is_none() && report.interrupted => {
+            let failures_dir = selector.file.join("failures");
+            return Err(CliError::usage("the latest campaign did not finish, and its report has no failure")
+                .with_help(format!("name a capsule; any that it saved are in {}", failures_dir.display())));
+        }
         None => return Err(no_capsule_error(&selector.file, failure.as_ref())),
     }
     Ok(())
 }
 
-fn read_worst_failure(
-    selector: &RunSelector,
-    report_dir: &Path,
-    program: &str,
-) -> Result<Option<FailureSection>, CliError> {
+/// Only the command line or the project file may start a program, so a report cannot supply the campaign's flags.
+/// Without them, the project's own program would run, and the failure would seem to be fixed.
+fn require_same_programs(failure: &FailureSection, global_args: &GlobalArgs) -> Result<(), CliError> {
+    let text = failure.text().to_string();
+    let command = text.lines().last().unwrap_or_default().trim();
+    let given_flags = global_args.component_flags.to_cli_flags()
+        + global_args.program.as_ref().map_or("", |_| " --program ");
+    let flags = [" --program ", " --machine ", " --old-machine ", " --store "];
+    match flags.iter().find(|flag| command.contains(**flag) && !given_flags.contains(**flag)) {
+        Some(flag) => {
+            Err(CliError::usage(format!("the latest campaign ran with {}; pass it again", flag.trim()))
+                .with_help(command))
+        }
+        None => Ok(()),
+    }
+}
+
+fn read_report(selector: &RunSelector, report_dir: &Path, program: &str) -> Result<TestReport, CliError> {
     let file = report_dir.join("summary.json");
     let capsule_path = |name: &str| locate_capsule(&selector.file, report_dir, name).display().to_string();
     let report = read_generated_file(&file)
@@ -72,7 +94,7 @@ fn read_worst_failure(
         CliError::usage(format!("{}: {reason}", file.display()))
             .with_help(format!("run `{program} test` again, or name a capsule"))
     };
-    report.map(|report| report.worst_failure()).map_err(unreadable)
+    report.map_err(unreadable)
 }
 
 /// Prefers the path that the campaign printed to the copy in its report.

@@ -103,7 +103,7 @@ fn select_input(invocation: &mut Invocation) -> Result<(), CliError> {
     {
         selector.file = file.with_file_name(&selector.file);
     }
-    select_worst_failure(command, invocation.uses_default_report_dir, &invocation.program_name)
+    select_worst_failure(command, global_args, invocation.uses_default_report_dir, &invocation.program_name)
 }
 
 fn warn_of_outdated_clients(project: Option<&Project>, program: &str) {

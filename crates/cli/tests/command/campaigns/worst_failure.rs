@@ -48,13 +48,16 @@ fn commands_without_an_argument_take_the_failure_that_was_printed_last() {
 #[test]
 fn commands_without_an_argument_say_why_there_is_no_failure() {
     let project = project("none");
-    assert_contains(&project.run(&["why"], 2), "reports has no campaign to take a failure from");
+    assert_contains(&project.run(&["why"], 2), "no campaign has left its report in the folder `reports`");
     project.run(&["fuzz", "campaign/small", "--seeds", "1", "--bug", "forgets-vote", "--no-shrink"], 1);
     assert_contains(&project.run(&["why", "--seed", "3"], 2), "need a scenario");
     // The capsule of the earlier campaign is still there.
     project.run(&["fuzz", "campaign/small", "--seeds", "1"], 0);
     assert_contains(&project.run(&["replay"], 2), "the latest campaign in reports has no failure");
     assert_contains(&project.run(&["report"], 0), "wrote reports.html");
+    // A command that stops during startup marks the report as interrupted, as a killed one does.
+    project.run(&["fuzz", "no-such-scenario"], 2);
+    assert_contains(&project.run(&["why"], 2), "the latest campaign did not finish");
     project.write("reports/latest/summary.json", "{");
     assert_contains(&project.run(&["why"], 2), "reports/latest/summary.json: not a report");
 }

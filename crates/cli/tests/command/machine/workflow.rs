@@ -231,3 +231,11 @@ fn failure_has_one_name_and_is_the_default_input() {
     assert_contains(&project.run(&["test", "--regressions"], 1), &format!("FAIL {name}, regression "));
     assert_contains(&project.run(&["replay"], 1), &format!("FAIL {name}"));
 }
+
+#[test]
+fn default_input_needs_the_machine_that_the_campaign_was_given() {
+    let (project, machine) = (Project::new("default-input", ""), queue::program("merges"));
+    project.run(&["test", "--machine", &machine], 1);
+    assert_contains(&project.run(&["why"], 2), "the latest campaign ran with --machine");
+    project.run(&["why", "--machine", &machine], 1);
+}

@@ -105,9 +105,41 @@ fn every_client_that_new_writes_is_recognised() {
 fn users_files_with_the_names_of_a_client_are_left_alone() {
     let project = ComponentProject::new("refresh-namesakes");
     fs::create_dir(project.path().join("whitewater")).unwrap();
-    for file in ["whitewater.toml", "simulated.py", "whitewater/config.go"] {
+    for file in ["whitewater.toml", "whitewater.py", "simulated.py", "whitewater/config.go"] {
         project.write(file, "# mine");
     }
     assert_contains(&project.run(&["refresh", "--force"], 0), "no copied client was found");
     assert_eq!(project.read("simulated.py"), "# mine");
+}
+
+#[test]
+fn edited_client_of_one_file_is_recognised() {
+    let project = ComponentProject::new("refresh-one-file");
+    project.run(&["new", "raft", "--language", "python"], 0);
+    project.write("raft/whitewater.py", &(project.read("raft/whitewater.py") + "# mine"));
+    assert_contains(&project.run(&["refresh", "--project", "raft"], 2), "raft/whitewater.py was edited");
+}
+
+#[test]
+fn client_is_unchanged_if_one_of_its_folders_cannot_be_created() {
+    let project = go_project("blocked");
+    project.write(MEMBERS, OLD_MEMBERS);
+    fs::remove_file(project.path().join("app/whitewater/chunks.go")).unwrap();
+    // Unlike permissions, a file in place of the folder also stops root.
+    fs::remove_dir_all(project.path().join("app/whitewater/simbuild")).unwrap();
+    project.write("app/whitewater/simbuild", "");
+    let files = files_below(project.path());
+    assert_contains(&project.run(&["refresh"], 74), "is unchanged");
+    assert!(files_below(project.path()) == files);
+}
+
+#[test]
+fn vendored_go_client_is_left_to_go() {
+    let project = go_project("vendor");
+    fs::create_dir_all(project.path().join("app/vendor/whitewater")).unwrap();
+    project.write("app/vendor/modules.txt", "");
+    project.write("app/vendor/whitewater/members.go", OLD_MEMBERS);
+    assert_contains(&project.run(&["check"], 0), "app/vendor/whitewater is older");
+    assert_contains(&project.run(&["refresh"], 0), "run `go mod vendor`");
+    assert_eq!(project.read("app/vendor/whitewater/members.go"), OLD_MEMBERS);
 }

@@ -113,7 +113,10 @@ fn coverage_gaps(machine: &MachineDetails) -> Vec<&'static str> {
             declared.durable && machine.evidence.crashes == 0,
             "crashes inside apply and restore; mark crash points between writes",
         ),
-        (!declared.deduplicates, "retried commands; if they must take effect once, declare `deduplicates`"),
+        (
+            !declared.deduplicates,
+            "retried commands; if they must take effect once, declare `deduplicates` in your test",
+        ),
         (!machine.has_old_build, "upgrades of the state machine; set `old_machine` in whitewater.toml"),
     ];
     gaps.into_iter().filter_map(|(is_gap, text)| is_gap.then_some(text)).collect()
