@@ -143,7 +143,11 @@ impl<'n, 'a> Place<'n, 'a> {
         let (text, is_word_char) = (key.canonical_text(), |c: char| c.is_alphanumeric() || c == '_');
         let name = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(&text);
         let is_word = name.starts_with(|c: char| !c.is_ascii_digit()) && name.chars().all(is_word_char);
-        let segment = if is_word { format!(".{name}") } else { format!("[{text}]") };
+        // JSON quotes every key, also a number, and a string that Python has quoted to tell it from a number.
+        let is_literal =
+            name.parse::<i128>().is_ok() || name.len() > 1 && name.starts_with('\'') && name.ends_with('\'');
+        let segment =
+            if is_word { format!(".{name}") } else { format!("[{}]", if is_literal { name } else { &text }) };
         self.child(&segment, field.and_then(|(_, value)| value.as_ref()))
     }
 
@@ -246,6 +250,15 @@ mod tests {
         let right = r#"{"next":1,"queue":[1,3],"jobs":{"a":{"tries":2}}}"#;
         let expected = ["jobs.a.tries in jobs: 1 2", "jobs[\"b c\"] in jobs: 2 -", "queue[1] in queue: 2 -"];
         assert_eq!(summary(left, right, r#"{"jobs":{},"next":0,"queue":[]}"#), expected);
+    }
+
+    #[test]
+    fn number_key_is_told_from_a_quoted_string_key() {
+        let differences = summary(r#"{"m":{"1":5}}"#, r#"{"m":{"'1'":5}}"#, r#"{"m":{}}"#);
+        assert_eq!(
+            BTreeSet::from_iter(differences),
+            ["m[1] in m: 5 -", "m['1'] in m: - 5"].map(String::from).into()
+        );
     }
 
     #[test]
