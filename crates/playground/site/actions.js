@@ -100,7 +100,7 @@ export function nodeOffer(run, node, moment) {
   const cuts = (isUp ? reachable : []).map((peer) => choice("cut", nodeName(peer), `You cut the link between ${name} and ${nodeName(peer)}.`, { peer }));
   const groups = [
     { choices: single.filter(([applies]) => applies).map(([, offered]) => offered) },
-    { label: "transfer to", choices: others.filter((other) => node === leader && canLead(other)).map((other) => transfer(other, nodeName(other))) },
+    { label: "transfer leadership to", choices: others.filter((other) => node === leader && canLead(other)).map((other) => transfer(other, nodeName(other))) },
     { label: "cut link to", choices: cuts },
   ];
   return { title, note: `At ${(run.c.moment_time[moment] / 1e9).toFixed(6)}s:`, groups };

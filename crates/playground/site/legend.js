@@ -69,7 +69,7 @@ function entriesOf({ run, labels, diagram, only }) {
     [true, box('stroke-width="1.5"', "1"), "log entry and its term (● applied, dashed: not durable)"],
     [Boolean(head.contested_index), sign(String(Number(head.contested_index)), BAD), "log index of the violation"],
     [c.frame_covered.some((index) => index > 0), sample(14, `<rect x="1" y="1" width="12" height="12"/>${STRIPES}`, "var(--term-1)"), "entry in a snapshot"],
-    [true, "", "time runs left to right"],
+    [true, "", "time runs left to right, not to scale"],
   ];
 }
 

@@ -31,7 +31,7 @@ const ELECTION_STEPS = [
   },
   {
     run: ELECTION,
-    text: "A majority stores the entry, so it is committed (◆). The leader's heartbeats spread that news, and reset the followers' election timers. Most other steps hide heartbeats.",
+    text: "A majority stores the entry, so it is committed (◆). The leader's heartbeats spread that news, and reset the followers' election timers. The diagram usually hides heartbeats.",
     from: "n2 commitIndex 0 -> 1", at: "n4 commitIndex 0 -> 1", to: "n2 crashes", showsHeartbeats: true,
     after: ["n4 <- n2 AppendEntries term 1, heartbeat"],
     nodes: "follower 1 [1*] | leader 1 [1*] | follower 1 [1*] | follower 1 [1*] | follower 1 [1*]",
@@ -45,7 +45,7 @@ const ELECTION_STEPS = [
   },
   {
     run: ELECTION,
-    text: "n1 and n3 vote for n4, and the cluster has a leader again. Your turn: click two of the “vote” arrows and drop them. Can n4 still win term 2?",
+    text: "The votes of n1 and n3 arrive first and elect n4. Your turn: click two of the “vote” arrows and drop them. Can n4 still win term 2?",
     from: "n2 crashes", at: "n4 becomes leader of term 2", to: "n4 commitIndex 1 -> 2",
     after: ["n4 <- n1 RequestVote reply term 2, granted", "n4 <- n3 RequestVote reply term 2, granted"],
     nodes: "follower 2 [1*] | down | follower 2 [1*] | leader 2 [1* 2] | follower 2 [1*]",
