@@ -5,6 +5,9 @@ TARGET := $(or $(CARGO_TARGET_DIR),target)
 TESTED := $(TARGET)/debug/whitewater
 TEST_BUILD := env CARGO_INCREMENTAL=$(or $(CARGO_INCREMENTAL),0) RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/.ci/rustc-tests'
 CARGO_TEST := $(TEST_BUILD) cargo test --workspace --exclude api-check
+# Parts of test names. `test` skips the tests that match, and `test-slow` runs exactly those.
+SLOW_TESTS := campaigns:: detection:: explore:: explore_cross_check:: explore_soundness:: memory:: recorder:: shrink:: \
+	variants:: why:: no_subcommand_crashes panic_in_any_system_callback
 # Some tests wait for a timeout, so one thread per core would leave cores idle.
 export RUST_TEST_THREADS ?= $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
 STEP := @.ci/step
@@ -16,7 +19,7 @@ FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 FAST := $(CURDIR)/target/fast
 
 .NOTPARALLEL:
-.PHONY: help run test test-all test-campaigns test-variants test-noraft test-libraries test-browser test-languages
+.PHONY: help run test test-slow test-all test-campaigns test-variants test-noraft test-libraries test-browser test-languages
 .PHONY: wheel playground test-playground lint-javascript test-kv-store test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-machines bench-stores bench-service bench-file-systems bench-instructions
 # A line that starts with "##@" names a group, and "##" after a target describes it.
 help:
@@ -25,12 +28,16 @@ help:
 ##@ Everyday
 run: ## run every scenario
 	cargo run --profile quick --package whitewater-cli --bin whitewater -- run scenarios --no-project
-test: ## format, all Rust tests, many seeds of every scenario, and every planted bug; needs only Rust
+test: ## format, and all Rust tests but the slow ones; needs only Rust
 	@rm -rf $(TARGET)/ci
 	$(STEP) format cargo fmt --all --check
-	$(STEP) build $(CARGO_TEST) --no-run
-	@.ci/beside test-campaigns .ci/step tests $(CARGO_TEST) --no-fail-fast
+	$(STEP) build $(CARGO_TEST) --tests --no-run
+	$(STEP) tests $(CARGO_TEST) --tests --no-fail-fast -- $(addprefix --skip=,$(SLOW_TESTS))
 	@.ci/summary
+test-slow: ## the other Rust tests, many seeds of every scenario, and every planted bug; needs only Rust
+	$(STEP) 'build of the examples' $(CARGO_TEST) --no-run
+	@.ci/beside test-campaigns .ci/step 'slow tests' $(CARGO_TEST) --tests --no-fail-fast -- $(SLOW_TESTS)
+	$(STEP) 'documentation tests' $(CARGO_TEST) --doc
 test-campaigns:
 	$(STEP) scenarios $(TESTED) fuzz scenarios --seeds 200 --report-dir $(TARGET)/ci/reports
 	$(STEP) 'service API' $(TESTED) test --system whitewater-service --budget 10_000_000 --report-dir $(TARGET)/ci/reports
@@ -58,7 +65,7 @@ playground: ## the static site in target/playground; needs the Rust target wasm3
 
 ##@ CI
 # `packages` comes last, because it replaces the tested command with an unoptimised one.
-test-all: test lint api test-variants test-noraft ## everything that CI runs
+test-all: test test-slow lint api test-variants test-noraft ## everything that CI runs
 	@.ci/beside 'bench-instructions test-libraries' $(MAKE) test-browser test-playground test-languages test-kv-store test-machines packages
 	@.ci/summary
 lint-javascript: ## ESLint and TypeScript on the scripts of the web pages
