@@ -6,7 +6,7 @@
 
 use crate::html::template::{fill_template, gzip_base64};
 use crate::html::{RunView, page_parts, render_page};
-use crate::sections::headline::{failure_name, property_heading};
+use crate::sections::headline::{failure_name, property_heading, short_property_heading};
 use crate::text::format::{escape_xml, pluralize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,8 +72,11 @@ pub fn campaign_page_with_runs(files: &CampaignFiles, runs: &EmbeddedRuns) -> St
     for group in summary.iter_mut().filter_map(|summary| summary.get_mut("kinds")?.as_array_mut()).flatten() {
         let property = group["property"].as_str().and_then(|name| name.parse().ok());
         let details: Vec<String> = serde_json::from_value(group["facts"].clone()).unwrap_or_default();
-        if let Some(property) = property {
-            group["heading"] = failure_name(property, &details).into();
+        // Most failures are named after their property, whose label also has the paper's section.
+        let name =
+            property.map(|property| (failure_name(property, &details), short_property_heading(property)));
+        if let Some((name, _)) = name.filter(|(name, property_name)| name != property_name) {
+            group["heading"] = name.into();
         }
     }
     let property_labels = BTreeMap::from(
