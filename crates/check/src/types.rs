@@ -28,6 +28,7 @@ impl NodeId {
 
     /// The index of this node in a per-node array.
     #[must_use]
+    #[inline]
     pub fn slot(self) -> usize {
         usize::from(self.0)
     }
@@ -71,18 +72,21 @@ impl Command {
 
     /// The client that sent the request.
     #[must_use]
+    #[inline]
     pub fn client(self) -> u32 {
         (self.0.get() >> Self::SERIAL_BITS) as u32
     }
 
     /// The number of the request in its session, counted from 1.
     #[must_use]
+    #[inline]
     pub fn serial(self) -> u64 {
         self.0.get() & ((1 << Self::SERIAL_BITS) - 1)
     }
 
     /// Encodes the command as a `u64`, for storing in a log entry.
     #[must_use]
+    #[inline]
     pub fn word(self) -> u64 {
         self.0.get()
     }

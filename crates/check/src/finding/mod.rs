@@ -94,6 +94,7 @@ impl Findings {
 
     /// Returns true if there is no violation.
     #[must_use]
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.safety_violation.is_none() && self.invariant_violations.is_empty()
     }

@@ -235,6 +235,7 @@ impl Environment {
     }
 
     /// The current time, and the current step of `node`.
+    #[inline]
     pub(crate) fn current_step_of(&self, node: NodeId) -> At {
         At { time: self.now, step: self.processes[node.slot()].current_step, node }
     }
