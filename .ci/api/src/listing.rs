@@ -247,16 +247,20 @@ mod tests {
         CrateApi::from_rustdoc(&folder.path().join("doc/sample.json")).unwrap()
     }
 
+    fn release(source: &str) -> Listing {
+        Listing::parse(&api(source).listing(&Renames::default()).to_string())
+    }
+
     /// The released declarations that `changed` no longer has.
-    fn breaks(released: &str, changed: &str) -> Vec<(String, String)> {
-        let released = Listing::parse(&api(released).listing(&Renames::default()).to_string());
+    fn breaks(released: &Listing, changed: &str) -> Vec<(String, String)> {
         let changed = api(changed);
-        let current = changed.listing(&Renames::between([(&released, &changed)]));
+        let current = changed.listing(&Renames::between([(released, &changed)]));
         released.missing_from(&current).cloned().collect()
     }
 
     #[test]
     fn breaks_are_rejected_and_compatible_changes_are_not() {
+        let released = release(RELEASED);
         for (from, to, is_break) in [
             ("Crash,", "Crash, Jump,", true),
             ("from: u8", "from: u8, to: u8", true),
@@ -277,7 +281,7 @@ mod tests {
             ("act: Act", "action: Act", false),
             ("pub mod a", "pub use b as a; pub mod b", false),
         ] {
-            let breaks = breaks(RELEASED, &RELEASED.replace(from, to));
+            let breaks = breaks(&released, &RELEASED.replace(from, to));
             assert_eq!(!breaks.is_empty(), is_break, "{to}: {breaks:?}");
         }
     }
@@ -296,7 +300,8 @@ mod tests {
             }
             pub mod b { pub struct Fuzz { pub n: u8 } impl crate::a::Observe for Fuzz {} pub use Fuzz as How; }
             pub fn run(_: a::Run, _: b::Fuzz) -> a::Action { loop {} }";
-        assert_eq!(breaks(released, renamed), []);
+        let released = release(released);
+        assert_eq!(breaks(&released, renamed), []);
         for (from, to) in [
             ("pub use Fuzz as How;", ""),
             ("pub use Run as How;", "pub type How = Run;"),
@@ -304,12 +309,13 @@ mod tests {
             ("pub use Fuzz as How;", "pub struct How { pub n: u8 } impl crate::a::Observe for How {}"),
             ("from: u8 }", "from: u8 }, Jump"),
         ] {
-            assert_ne!(breaks(released, &renamed.replace(from, to)), [], "{from} replaced by {to}");
+            assert_ne!(breaks(&released, &renamed.replace(from, to)), [], "{from} replaced by {to}");
         }
     }
 
     #[test]
     fn internal_modules_are_not_promised() {
-        assert_eq!(breaks("pub fn f() {} pub mod internal { pub fn g() {} }", "pub fn f() {}"), []);
+        let released = release("pub fn f() {} pub mod internal { pub fn g() {} }");
+        assert_eq!(breaks(&released, "pub fn f() {}"), []);
     }
 }
