@@ -15,11 +15,14 @@ STEP := @.ci/step
 with = $(if $(shell command -v $(1)),,sh -c 'echo "skipped: $(2): $(1) is not installed"' --)
 # Raft libraries of other projects. The build of sailing needs protoc.
 LIBRARIES := --features 'omnipaxos openraft openraft/storage-v2 raft-consensus raft-io raft-rs raftbare raftlog $(if $(shell command -v protoc),sailing)'
+# Lint, documentation and the tests of the libraries share a profile, and with it their build scripts and macros.
+QUICK_WORKSPACE := --profile quick --workspace $(LIBRARIES) --features bench-turmoil,paper
 FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
+MORE_VARIANT_SEEDS := $(or $(VARIANT_SEEDS),8)
 FAST := $(CURDIR)/target/fast
 
 .NOTPARALLEL:
-.PHONY: help run test test-slow test-all test-campaigns test-variants test-noraft test-libraries test-browser test-languages
+.PHONY: help run test test-slow test-all build-tests test-slow-rust test-campaigns test-variants test-noraft test-libraries test-browser test-languages
 .PHONY: wheel playground test-playground lint-javascript test-kv-store test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-machines bench-stores bench-service bench-file-systems bench-instructions
 # A line that starts with "##@" names a group, and "##" after a target describes it.
 help:
@@ -34,16 +37,19 @@ test: ## format, and all Rust tests but the slow ones; needs only Rust
 	$(STEP) build $(CARGO_TEST) --tests --no-run
 	$(STEP) tests $(CARGO_TEST) --tests --no-fail-fast -- $(addprefix --skip=,$(SLOW_TESTS))
 	@.ci/summary
-test-slow: ## the other Rust tests, many seeds of every scenario, and every planted bug; needs only Rust
+test-slow: build-tests ## the other Rust tests, many seeds of every scenario, and every planted bug; needs only Rust
+	@.ci/beside test-campaigns $(MAKE) --no-print-directory test-slow-rust
+build-tests:
 	$(STEP) 'build of the examples' $(CARGO_TEST) --no-run
-	@.ci/beside test-campaigns .ci/step 'slow tests' $(CARGO_TEST) --tests --no-fail-fast -- $(SLOW_TESTS)
+test-slow-rust:
+	$(STEP) 'slow tests' $(CARGO_TEST) --tests --no-fail-fast -- $(SLOW_TESTS)
 	$(STEP) 'documentation tests' $(CARGO_TEST) --doc
 test-campaigns:
 	$(STEP) scenarios $(TESTED) fuzz scenarios --seeds 200 --report-dir $(TARGET)/ci/reports
 	$(STEP) 'service API' $(TESTED) test --system whitewater-service --budget 10_000_000 --report-dir $(TARGET)/ci/reports
 	$(STEP) zoo $(TESTED) zoo --campaigns 1 --first-only --no-shrink --stories 3
 lint: lint-javascript ## clippy on all code, feature-gated adapters included, and shellcheck
-	$(STEP) clippy cargo clippy --workspace --keep-going --all-targets --test browser --bench page $(LIBRARIES) --features bench-turmoil,paper \
+	$(STEP) clippy cargo clippy $(QUICK_WORKSPACE) --keep-going --all-targets --test browser --bench page \
 		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
 	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/beside .ci/run .ci/rustc-tests .ci/step .ci/summary .ci/wheel .ci/api/rustdoc-json \
 		crates/playground/build crates/clients/go/machine/test crates/clients/go/machine/starter/build.sh crates/clients/python/machine/test \
@@ -64,26 +70,28 @@ playground: ## the static site in target/playground; needs the Rust target wasm3
 	crates/playground/build $(TARGET)/playground
 
 ##@ CI
-# `packages` comes last, because it replaces the tested command with an unoptimised one.
-test-all: test test-slow lint api test-variants test-noraft ## everything that CI runs
-	@.ci/beside 'bench-instructions test-libraries' $(MAKE) test-browser test-playground test-languages test-kv-store test-machines packages
+# The campaigns use every core, so they are the last to fill idle time. `packages` has to follow them, because it
+# replaces the tested command with an unoptimised one. With VARIANT_SEEDS, the slow tests include `test-variants`.
+test-all: test build-tests ## everything that CI runs
+	@.ci/beside 'bench-instructions api test-libraries test-campaigns' $(MAKE) VARIANT_SEEDS=$(MORE_VARIANT_SEEDS) \
+		test-slow-rust test-noraft test-browser test-playground test-languages test-kv-store test-machines
+	@.ci/beside lint $(MAKE) packages
 	@.ci/summary
 lint-javascript: ## ESLint and TypeScript on the scripts of the web pages
 	$(STEP) JavaScript $(call with,npm,javascript) sh -c 'cd .ci/javascript && npm ci --silent && npm run --silent lint'
 api: ## documentation warnings, and the public API against each released one; API='--write COMMIT' records a release
 	$(STEP) documentation env RUSTDOC='$(CURDIR)/.ci/api/rustdoc-json' RUSTDOCFLAGS='-D warnings' \
-		cargo doc --workspace --lib --no-deps $(LIBRARIES) --features 'whitewater/command whitewater-raft/serde'
+		cargo doc $(QUICK_WORKSPACE) --lib --no-deps --features 'whitewater/command whitewater-raft/serde'
 	$(STEP) 'tests of the API check' cargo test --profile quick --package api-check
 	$(STEP) API $(call with,protoc,api) cargo run --profile quick --package api-check -- $(API) .ci/api/released $(TARGET)/doc
 test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how many
-	$(STEP) variants env VARIANT_SEEDS=$(or $(VARIANT_SEEDS),8) $(CARGO_TEST) --test simulations correct_variants
+	$(STEP) variants env VARIANT_SEEDS=$(MORE_VARIANT_SEEDS) $(CARGO_TEST) --test simulations correct_variants
 test-noraft: ## every scenario on another Raft
 	$(CARGO_TEST) --no-run --quiet
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds 50 --system noraft --report-dir $(TARGET)/ci/reports
 test-libraries: ## the adapters for other Rust libraries, and what was found in them
 	$(STEP) 'protoc for sailing' $(call with,protoc,sailing) true
-	$(STEP) libraries cargo test --profile quick --package whitewater-systems --package whitewater-machine --package whitewater-store --package whitewater-cli $(LIBRARIES) \
-		--test raftbare --test raft_rs --test published --test openraft --test nondeterminism
+	$(STEP) libraries cargo test $(QUICK_WORKSPACE) --test raftbare --test raft_rs --test published --test openraft --test nondeterminism
 test-browser: ## the web pages in Chromium
 	$(STEP) browser $(call with,chromedriver,browser) $(CARGO_TEST) --test browser -- --test-threads 1
 test-playground: ## build the playground, and use it in Chromium
