@@ -170,7 +170,12 @@ impl Findings {
         if self.waived_property_mask & property.bit() != 0 || is_safety && self.safety_violation.is_some() {
             return;
         }
-        let mut evidence = evidence();
+        self.record_violation(property, at, evidence());
+    }
+
+    /// The rest of [`Self::report`]. It is not generic, so that its sort is not compiled again for each caller.
+    fn record_violation(&mut self, property: Property, at: At, mut evidence: Vec<Evidence>) {
+        let is_safety = property.class() == PropertyClass::Outcome;
         let is_known_failure = self.cause_tracker.record_violation(property, at, &evidence);
         // Store a safety violation even if it is listed as a known failure, because it ends the run.
         if is_known_failure && !is_safety || !self.count_violation(property) {
