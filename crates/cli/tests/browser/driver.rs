@@ -14,6 +14,13 @@ use std::time::{Duration, Instant};
 /// How long to wait for a page to become ready. Generous, because other tests load the machine.
 const READY_TIMEOUT: Duration = Duration::from_secs(90);
 
+/// The pause between two tests of readiness. Without it, the tests take a core from the page.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Chromium renders its address bar's popups in advance, even when headless. That is half the cost of a start.
+const DISABLE_PRELOADING: &str = "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,\
+                                  SpareRendererForSitePerProcess";
+
 /// A browser with one window, closed on drop.
 pub(crate) struct Browser {
     driver: Child,
@@ -44,6 +51,7 @@ impl Browser {
             "--disable-dev-shm-usage",
             "--disable-gpu",
             "--hide-scrollbars",
+            DISABLE_PRELOADING,
             &window_size_arg,
             &color_scheme_arg,
         ];
@@ -85,6 +93,7 @@ impl Browser {
             let has_failed = self.eval("return document.documentElement.dataset.ready === 'no'") == true;
             let error = self.eval("return document.getElementById('trouble')?.textContent");
             assert!(!has_failed && start.elapsed() < READY_TIMEOUT, "the page is not ready: {error}");
+            std::thread::sleep(POLL_INTERVAL);
         }
         self.wait_for_paint();
     }
