@@ -91,7 +91,7 @@ test-noraft: ## every scenario on another Raft
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds 50 --system noraft --report-dir $(TARGET)/ci/reports
 test-libraries: ## the adapters for other Rust libraries, and what was found in them
 	$(STEP) 'protoc for sailing' $(call with,protoc,sailing) true
-	$(STEP) libraries cargo test $(QUICK_WORKSPACE) --test raftbare --test raft_rs --test published --test openraft --test nondeterminism
+	$(STEP) libraries cargo test $(QUICK_WORKSPACE) --test raftbare --test raft_rs --test published --test openraft
 test-browser: ## the web pages in Chromium
 	$(STEP) browser $(call with,chromedriver,browser) $(CARGO_TEST) --test browser -- --test-threads 1
 test-playground: ## build the playground, and use it in Chromium

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::panic;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Progress, Role};
 use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
 use whitewater_cli::command;
@@ -19,6 +19,9 @@ use whitewater_sim::run::Simulation;
 use whitewater_systems::SystemEntry;
 
 const NANOS_PER_MS: u64 = 1_000_000;
+
+/// State that outlives a run, and that the seed does not control.
+static UNSEEDED_STARTS: AtomicU64 = AtomicU64::new(0);
 
 const CORRUPTING_SYSTEM: SystemEntry = SystemEntry {
     name: "liar",
@@ -34,6 +37,8 @@ struct CorruptingSystem {
     /// Selects the node callback that panics once the log has five entries: each callback passes its
     /// own number (1 to 7) to `maybe_panic`. With 0, no callback panics.
     panicking_callback: u64,
+    /// Whether the nodes' random numbers depend on earlier runs.
+    is_unseeded: bool,
 }
 
 impl System for CorruptingSystem {
@@ -41,7 +46,11 @@ impl System for CorruptingSystem {
 
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
         let option_value = |name| config.options.get(name).copied().unwrap_or(0);
-        Ok(Self { corrupt_per_mille: option_value("lies"), panicking_callback: option_value("panics") })
+        Ok(Self {
+            corrupt_per_mille: option_value("lies"),
+            panicking_callback: option_value("panics"),
+            is_unseeded: option_value("unseeded") == 1,
+        })
     }
 
     fn start(
@@ -50,9 +59,11 @@ impl System for CorruptingSystem {
         effects: &mut Effects<'_, CorruptingNode>,
     ) -> CorruptingNode {
         let last_index = start_state.snapshot.last_index + start_state.log.len() as u64;
+        let earlier_starts =
+            if self.is_unseeded { UNSEEDED_STARTS.fetch_add(1, Ordering::Relaxed) } else { 0 };
         let mut node = CorruptingNode {
             rng: CorruptingRng {
-                state: start_state.luck ^ last_index,
+                state: start_state.luck ^ last_index ^ earlier_starts,
                 corrupt_per_mille: self.corrupt_per_mille,
             },
             node_count: start_state.voters,
@@ -370,10 +381,15 @@ fn write_scenario(name: &str, options: &str) -> String {
     scenario_path.into_os_string().into_string().expect("it is text")
 }
 
+/// Runs the CLI, and returns its exit code.
+fn run_command(arguments: &[&str]) -> u8 {
+    let args = ["whitewater"].iter().chain(arguments).map(OsString::from);
+    command(args, &[CORRUPTING_SYSTEM], &AtomicBool::new(false)).code()
+}
+
 /// Runs the CLI and asserts that it exits with 0 (passed) or 1 (violation), not with an error.
 fn assert_no_crash(arguments: &[&str]) {
-    let args = ["whitewater"].iter().chain(arguments).map(OsString::from);
-    let exit_code = command(args, &[CORRUPTING_SYSTEM], &AtomicBool::new(false)).code();
+    let exit_code = run_command(arguments);
     assert!(exit_code < 2, "{arguments:?} ends with {exit_code}");
 }
 
@@ -457,6 +473,16 @@ fn saved_failures_of_a_misbehaving_system_can_be_debugged() {
             DEBUG_SCRIPT,
         ]);
     }
+}
+
+#[test]
+fn nondeterminism_exits_with_6_and_names_the_first_diverging_step() {
+    let scenario_path = write_scenario("unseeded", r#""unseeded": 1"#);
+    let output_path = format!("{scenario_path}.out");
+    let exit_code = run_command(&["run", &scenario_path, "--twice", "--seeds", "1..5", "-o", &output_path]);
+    let text = fs::read_to_string(&output_path).expect("it was written");
+    assert_eq!(exit_code, 6, "{text}");
+    assert!(text.contains("two runs of seed ") && text.contains(" diverge at step "), "{text}");
 }
 
 /// A panic in any callback of the system under test fails that run, and the remaining seeds still

@@ -13,6 +13,7 @@ use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::verdict::{Outcome, RecoveryOutcome, Verdict};
+use whitewater_systems::SYSTEMS;
 use whitewater_systems::raft_rs::{RaftRs, Server};
 
 fn scenarios_dir() -> PathBuf {
@@ -333,6 +334,20 @@ fn stale_append_rejection_lowers_next_index_to_match_index() {
     assert_eq!((progress.matched, progress.next_idx), (5, 6));
     assert!(progress.maybe_decr_to(5, 4, raft::INVALID_INDEX), "an old refusal is taken for a new one");
     assert_eq!((progress.matched, progress.next_idx), (5, 5));
+}
+
+#[test]
+fn reused_runner_and_new_runner_agree_at_every_step_for_100_seeds() {
+    let scenario = load_scenario("campaign/small.json");
+    let system = SYSTEMS.iter().find(|system| system.name == "raft-rs").expect("raft-rs is listed");
+    let (mut reused_runner, settings) = ((system.runner)(), Settings { ladder: true, ..Settings::default() });
+    for seed in 1..=100 {
+        let plan = raft_rs_plan(&scenario, seed, HIDE_PROGRESS_OPTIONS);
+        let first = reused_runner.run(plan.clone(), &settings).expect("the plan is supported");
+        let second = (system.runner)().run(plan, &settings).expect("the plan is supported");
+        assert_passes(&first);
+        assert_eq!((first.digest, first.ladder), (second.digest, second.ladder), "seed {seed}");
+    }
 }
 
 #[test]
