@@ -7,7 +7,7 @@ TEST_BUILD := env CARGO_INCREMENTAL=$(or $(CARGO_INCREMENTAL),0) RUSTC_WORKSPACE
 CARGO_TEST := $(TEST_BUILD) cargo test --workspace --exclude api-check
 # Parts of test names. `test` skips the tests that match, and `test-slow` runs exactly those.
 SLOW_TESTS := campaigns:: detection:: explore:: explore_cross_check:: explore_soundness:: memory:: recorder:: shrink:: \
-	variants:: why:: no_subcommand_crashes panic_in_any_system_callback
+	correct_variants why:: no_subcommand_crashes panic_in_any_system_callback
 # Some tests wait for a timeout, so one thread per core would leave cores idle.
 export RUST_TEST_THREADS ?= $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
 STEP := @.ci/step
@@ -17,12 +17,13 @@ with = $(if $(shell command -v $(1)),,sh -c 'echo "skipped: $(2): $(1) is not in
 LIBRARIES := --features 'omnipaxos openraft openraft/storage-v2 raft-consensus raft-io raft-rs raftbare raftlog $(if $(shell command -v protoc),sailing)'
 # Lint, documentation and the tests of the libraries share a profile, and with it their build scripts and macros.
 QUICK_WORKSPACE := --profile quick --workspace $(LIBRARIES) --features bench-turmoil,paper
+INSTRUCTIONS := cargo bench --package whitewater-bench --bench instructions --features whitewater-systems/_inline-runners
 FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 MORE_VARIANT_SEEDS := $(or $(VARIANT_SEEDS),8)
 FAST := $(CURDIR)/target/fast
 
 .NOTPARALLEL:
-.PHONY: help run test test-slow test-all build-tests test-slow-rust test-campaigns test-variants test-noraft test-libraries test-browser test-languages
+.PHONY: help run test test-slow test-all build-tests build-instructions test-slow-rust test-campaigns test-variants test-noraft test-libraries test-browser test-languages
 .PHONY: wheel playground test-playground lint-javascript test-kv-store test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-machines bench-stores bench-service bench-file-systems bench-instructions
 # A line that starts with "##@" names a group, and "##" after a target describes it.
 help:
@@ -44,10 +45,11 @@ build-tests:
 test-slow-rust:
 	$(STEP) 'slow tests' $(CARGO_TEST) --tests --no-fail-fast -- $(SLOW_TESTS)
 	$(STEP) 'documentation tests' $(CARGO_TEST) --doc
+# The zoo finds most bugs with the first seed, so a second thread would run seeds in vain.
 test-campaigns:
+	$(STEP) zoo $(TESTED) zoo --campaigns 1 --first-only --no-shrink --stories 3 -j 1
 	$(STEP) scenarios $(TESTED) fuzz scenarios --seeds 200 --report-dir $(TARGET)/ci/reports
 	$(STEP) 'service API' $(TESTED) test --system whitewater-service --budget 10_000_000 --report-dir $(TARGET)/ci/reports
-	$(STEP) zoo $(TESTED) zoo --campaigns 1 --first-only --no-shrink --stories 3
 lint: lint-javascript ## clippy on all code, feature-gated adapters included, and shellcheck
 	$(STEP) clippy cargo clippy $(QUICK_WORKSPACE) --keep-going --all-targets --test browser --bench page \
 		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
@@ -70,7 +72,7 @@ playground: ## the static site in target/playground; needs the Rust target wasm3
 	crates/playground/build $(TARGET)/playground
 
 ##@ CI
-# The campaigns use every core, so they are the last to fill idle time. `packages` has to follow them, because it
+# Most campaigns use every core, so they are the last to fill idle time. `packages` has to follow them, because it
 # replaces the tested command with an unoptimised one. With VARIANT_SEEDS, the slow tests include `test-variants`.
 test-all: test build-tests ## everything that CI runs
 	@.ci/beside 'bench-instructions api test-libraries test-campaigns' $(MAKE) VARIANT_SEEDS=$(MORE_VARIANT_SEEDS) \
@@ -79,9 +81,10 @@ test-all: test build-tests ## everything that CI runs
 	@.ci/summary
 lint-javascript: ## ESLint and TypeScript on the scripts of the web pages
 	$(STEP) JavaScript $(call with,npm,javascript) sh -c 'cd .ci/javascript && npm ci --silent && npm run --silent lint'
+# Naming an example turns on the features of the tests, so that `lint` reuses the checked dependencies.
 api: ## documentation warnings, and the public API against each released one; API='--write COMMIT' records a release
 	$(STEP) documentation env RUSTDOC='$(CURDIR)/.ci/api/rustdoc-json' RUSTDOCFLAGS='-D warnings' \
-		cargo doc $(QUICK_WORKSPACE) --lib --no-deps --features 'whitewater/command whitewater-raft/serde'
+		cargo doc $(QUICK_WORKSPACE) --lib --example my_store --no-deps --features 'whitewater/command whitewater-raft/serde'
 	$(STEP) 'tests of the API check' cargo test --profile quick --package api-check
 	$(STEP) API $(call with,protoc,api) cargo run --profile quick --package api-check -- $(API) .ci/api/released $(TARGET)/doc
 test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how many
@@ -110,7 +113,9 @@ test-machines: ## a campaign on Slurm, and the example for Kubernetes
 packages: ## the command and a new crate as users get them: from the packages, the wheel and a Git repository
 	$(STEP) packages .ci/packages
 bench-instructions: ## instructions per event, against the committed baselines; needs valgrind
-	$(STEP) instructions $(call with,valgrind,instructions) cargo bench --package whitewater-bench --bench instructions
+	$(STEP) instructions $(call with,valgrind,instructions) $(INSTRUCTIONS)
+build-instructions:
+	$(INSTRUCTIONS) --no-run
 
 ##@ Reports
 zoo: ## detect and shrink every planted bug, and write the report
