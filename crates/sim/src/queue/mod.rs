@@ -192,7 +192,10 @@ impl EventQueue {
     }
 
     fn queued_events(&self) -> impl Iterator<Item = QueuedEvent> {
-        let wheel_events = self.bucket_heads.iter().flat_map(|&list_head| {
+        // Most buckets are empty, and the bitmap skips 64 of them at a time.
+        let buckets_by_word = self.bucket_heads.chunks_exact(64).zip(&self.occupied_buckets);
+        let list_heads = buckets_by_word.filter(|(_, word)| **word != 0).flat_map(|(heads, _)| heads);
+        let wheel_events = list_heads.flat_map(|&list_head| {
             let list_node_at = |index: u32| self.list_nodes.get(index as usize);
             iter::successors(list_node_at(list_head), move |node| list_node_at(node.next))
                 .map(|node| node.event)
