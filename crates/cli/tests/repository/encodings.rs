@@ -69,13 +69,19 @@ fn inspects_expectation_key(line: &str, key_constant_names: &[&str]) -> bool {
     }
     let mut words = line.split(|c: char| !c.is_alphanumeric() && c != '_');
     let compares_with_key = |key: &&str| {
-        STRING_SEARCH_METHODS.iter().any(|method| line.contains(&format!(".{method}(\"{key}")))
-            || ["==", "!="].iter().any(|operator| line.contains(&format!("{operator} \"{key}")))
+        line.contains(key)
+            && (STRING_SEARCH_METHODS.iter().any(|method| line.contains(&format!(".{method}(\"{key}")))
+                || ["==", "!="].iter().any(|operator| line.contains(&format!("{operator} \"{key}"))))
     };
+    let inspects_what = || {
+        STRING_SEARCH_METHODS.iter().any(|method| line.contains(&format!(".what.{method}(")))
+            || [".what.as_str() {", ".what == \"", ".what != \""].iter().any(|snippet| line.contains(snippet))
+    };
+    // The cheap conditions rule out most lines.
     words.any(|word| key_constant_names.contains(&word))
-        || STRING_SEARCH_METHODS.iter().any(|method| line.contains(&format!(".what.{method}(")))
-        || [".what.as_str() {", ".what == \"", ".what != \""].iter().any(|snippet| line.contains(snippet))
-        || PUBLIC_EXPECTATION_KEYS.iter().chain(&EXPECTATION_KEY_PREFIXES).any(compares_with_key)
+        || line.contains(".what") && inspects_what()
+        || line.contains('"')
+            && PUBLIC_EXPECTATION_KEYS.iter().chain(&EXPECTATION_KEY_PREFIXES).any(compares_with_key)
 }
 
 #[test]

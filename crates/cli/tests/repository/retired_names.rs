@@ -67,10 +67,14 @@ fn uses_of_old_names(path: &str, source: &str) -> Vec<String> {
     let mut forbidden_phrases: Vec<Vec<&str>> = parse_name_list(OLD_NAMES).collect();
     forbidden_phrases.extend(
         parse_name_list(COMPAT_ONLY_NAMES)
+            .filter(|list_row| source.contains(list_row[0]))
             .flat_map(|list_row| DECLARATION_KEYWORDS.map(|keyword| vec![keyword, list_row[0]])),
     );
     // For speed, keep only the forbidden phrases that occur somewhere in this file.
     forbidden_phrases.retain(|phrase| source.contains(&phrase.join(" ")));
+    if forbidden_phrases.is_empty() {
+        return Vec::new();
+    }
     matching_lines(path, &strip_literals_and_prose(source), |line| {
         let words: Vec<&str> = line.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
         forbidden_phrases.iter().any(|phrase| words.windows(phrase.len()).any(|window| window == phrase))
