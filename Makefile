@@ -3,6 +3,8 @@ WHITEWATER := cargo run --release --package whitewater-cli --bin whitewater --
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 # The command that `cargo test` builds. Every step selects the same packages, so that nothing is built twice.
 TESTED := $(TARGET)/debug/whitewater
+# For steps that may still run when `packages` replaces the command with an unoptimised one.
+TESTED_COPY := $(TARGET)/ci/whitewater
 TEST_BUILD := env CARGO_INCREMENTAL=$(or $(CARGO_INCREMENTAL),0) RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/.ci/rustc-tests'
 CARGO_TEST := $(TEST_BUILD) cargo test --workspace --exclude api-check
 # Parts of test names. `test` skips the tests that match, and `test-slow` runs exactly those.
@@ -47,9 +49,10 @@ test-slow-rust:
 	$(STEP) 'documentation tests' $(CARGO_TEST) --doc
 # The zoo finds most bugs with the first seed, so a second thread would run seeds in vain.
 test-campaigns:
-	$(STEP) zoo $(TESTED) zoo --campaigns 1 --first-only --no-shrink --stories 3 -j 1
-	$(STEP) scenarios $(TESTED) fuzz scenarios --seeds 200 --report-dir $(TARGET)/ci/reports
-	$(STEP) 'service API' $(TESTED) test --system whitewater-service --budget 10_000_000 --report-dir $(TARGET)/ci/reports
+	@mkdir -p $(TARGET)/ci && cp $(TESTED) $(TESTED_COPY)
+	$(STEP) zoo $(TESTED_COPY) zoo --campaigns 1 --first-only --no-shrink --stories 3 -j 1
+	$(STEP) scenarios $(TESTED_COPY) fuzz scenarios --seeds 200 --report-dir $(TARGET)/ci/reports
+	$(STEP) 'service API' $(TESTED_COPY) test --system whitewater-service --budget 10_000_000 --report-dir $(TARGET)/ci/reports
 lint: lint-javascript ## clippy on all code, feature-gated adapters included, and shellcheck
 	$(STEP) clippy cargo clippy $(QUICK_WORKSPACE) --keep-going --all-targets --test browser --bench page \
 		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
@@ -72,12 +75,11 @@ playground: ## the static site in target/playground; needs the Rust target wasm3
 	crates/playground/build $(TARGET)/playground
 
 ##@ CI
-# Most campaigns use every core, so they are the last to fill idle time. `packages` has to follow them, because it
-# replaces the tested command with an unoptimised one. With VARIANT_SEEDS, the slow tests include `test-variants`.
+# Among the targets that fill idle time, those that use every core come last. `packages` has to follow the other users of
+# the tested command. With VARIANT_SEEDS, the slow tests include `test-variants`.
 test-all: test build-tests ## everything that CI runs
-	@.ci/beside 'bench-instructions api test-libraries test-campaigns' $(MAKE) VARIANT_SEEDS=$(MORE_VARIANT_SEEDS) \
-		test-slow-rust test-noraft test-browser test-playground test-languages test-kv-store test-machines
-	@.ci/beside lint $(MAKE) packages
+	@.ci/beside 'test-campaigns bench-instructions api test-libraries lint' $(MAKE) VARIANT_SEEDS=$(MORE_VARIANT_SEEDS) \
+		test-slow-rust test-noraft test-browser test-playground test-languages test-kv-store test-machines packages
 	@.ci/summary
 lint-javascript: ## ESLint and TypeScript on the scripts of the web pages
 	$(STEP) JavaScript $(call with,npm,javascript) sh -c 'cd .ci/javascript && npm ci --silent && npm run --silent lint'
