@@ -159,7 +159,7 @@ pub trait Effects<C> {
 
 /// One atomic write: a step's changes to the hard state, the snapshot and the log, applied in that
 /// order.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, Hash)]
 pub struct Record<'a, C> {
     /// The new hard state, if it has changed.
     pub hard_state: Option<HardState>,
@@ -171,7 +171,7 @@ pub struct Record<'a, C> {
 }
 
 /// A change of the log: `entries` replace everything from index `from` on. Without entries, the log ends before `from`.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, Hash)]
 pub struct Suffix<'a, C> {
     /// The first replaced index, or the index after the last entry if entries are only added.
     pub from: Index,

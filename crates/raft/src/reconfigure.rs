@@ -21,7 +21,7 @@ use crate::types::{Index, NodeId, Role, Snapshot};
 const CATCH_UP_VALID_ELECTION_TIMEOUTS: Time = 4;
 
 /// Why a node rejected a membership change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MembershipError {
     /// Only the leader accepts membership changes.
     NotLeader {

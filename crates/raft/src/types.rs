@@ -66,7 +66,7 @@ pub struct Config {
 }
 
 /// Why a node refused a client's request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Refused {
     /// Only the leader accepts requests (§8).
     NotLeader {

@@ -11,7 +11,7 @@ use crate::whitewater::members::{
 };
 use crate::whitewater::rule_tables::RuleTables;
 use crate::whitewater::{Driver, Server, Wire};
-use std::fmt::{self, Write};
+use std::hash::Hash;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Command, Index};
 use whitewater_raft::effects::{Effects as NodeEffects, Reason, Record, Timer as NodeTimer};
@@ -22,6 +22,7 @@ use whitewater_raft::node::{Node, Refused};
 use whitewater_raft::types as raft;
 use whitewater_sim::contract_types::Timer;
 use whitewater_sim::effects::Effects;
+use whitewater_sim::explore::fingerprint;
 use whitewater_sim::replica::Event;
 
 /// The steps in which the planted bug is disabled.
@@ -106,7 +107,7 @@ impl Server {
         self.compare_shadow_nodes(effects, |server, node, _| {
             let mut hasher = EffectHasher::new(None, server.driver_state.options.chunks_per_snapshot);
             let result = node.transfer(to, &mut hasher);
-            hasher.hash_effect(&result);
+            hasher.hash_effect("result", result);
             hasher.hash
         });
     }
@@ -123,7 +124,7 @@ impl Server {
             let mut hasher = EffectHasher::new(None, server.driver_state.options.chunks_per_snapshot);
             let result =
                 node.change_members(to_node_set(target.voters), to_node_set(target.learners), &mut hasher);
-            hasher.hash_effect(&result.map(|index| (index, is_membership_committed(node, target))));
+            hasher.hash_effect("result", result.map(|index| (index, is_membership_committed(node, target))));
             hasher.hash
         });
     }
@@ -198,17 +199,20 @@ impl Server {
             }
             Event::Request { command, read_only: true } if self.uses_read_index => {
                 let result = node.read(command.word(), &mut hasher);
-                hasher.hash_effect(&result);
+                hasher.hash_effect("result", result);
             }
             Event::Request { command, .. } if self.is_command_in_flight(*command) => {}
             Event::Request { command, .. } => {
                 let result = node.request(*command, &mut hasher);
-                hasher.hash_effect(&result);
+                hasher.hash_effect("result", result);
             }
             Event::Durable(synced_index) => node.durable(to_durable_index(*synced_index), &mut hasher),
             Event::DiskFailed => {}
         }
-        hasher.hash_effect(&self.pending_membership.map(|target| is_membership_committed(node, target)));
+        hasher.hash_effect(
+            "committed",
+            self.pending_membership.map(|target| is_membership_committed(node, target)),
+        );
         hasher.hash
     }
 }
@@ -255,64 +259,56 @@ impl EffectHasher {
         Self { hash: 0, snapshot_members, chunk_count }
     }
 
-    fn hash_effect(&mut self, effect: &dyn fmt::Debug) {
-        write!(self, "{effect:?};").expect("a number takes any text");
-    }
-}
-
-/// Mixes the text into the hash, with the 64-bit FNV-1a step function.
-impl Write for EffectHasher {
-    fn write_str(&mut self, text: &str) -> fmt::Result {
-        self.hash =
-            text.bytes().fold(self.hash, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3));
-        Ok(())
+    /// The name separates different effects that have equal arguments.
+    fn hash_effect(&mut self, name: &str, arguments: impl Hash) {
+        self.hash = fingerprint(&(self.hash, name, arguments));
     }
 }
 
 impl NodeEffects<Command> for EffectHasher {
     fn write(&mut self, record: Record<'_, Command>) {
-        self.hash_effect(&record);
+        self.hash_effect("write", record);
     }
 
     fn sync(&mut self) {
-        self.hash_effect(&"sync");
+        self.hash_effect("sync", ());
     }
 
     fn sync_async(&mut self, synced_index: Index) {
-        self.hash_effect(&("sync", synced_index));
+        self.hash_effect("sync_async", synced_index);
     }
 
     fn send(&mut self, to: raft::NodeId, message: Message<'_, Command>) {
-        self.hash_effect(&(to, message));
+        self.hash_effect("send", (to, message));
     }
 
     fn set_timer(&mut self, timer: NodeTimer, reason: Reason) {
-        self.hash_effect(&(timer, reason));
+        self.hash_effect("set_timer", (timer, reason));
     }
 
     fn cancel_timer(&mut self, timer: NodeTimer) {
-        self.hash_effect(&timer);
+        self.hash_effect("cancel_timer", timer);
     }
 
     fn apply(&mut self, first_index: Index, entries: &[raft::Entry<Command>]) {
-        self.hash_effect(&(first_index, entries));
+        self.hash_effect("apply", (first_index, entries));
     }
 
     fn snapshot(&mut self) -> u64 {
-        self.hash_effect(&"snapshot");
+        self.hash_effect("snapshot", ());
         0
     }
 
     fn restore(&mut self, snapshot: &raft::Snapshot) {
-        self.hash_effect(snapshot);
+        self.hash_effect("restore", snapshot);
     }
 
     fn reply(&mut self, index: Index, command: &Command) {
-        self.hash_effect(&(index, command));
+        self.hash_effect("reply", (index, command));
     }
 
     fn read(&mut self, read_id: u64, outcome: Result<Index, Refused>) {
-        self.hash_effect(&(read_id, outcome));
+        self.hash_effect("read", (read_id, outcome));
     }
 
     fn pieces(&self, _: &raft::Snapshot) -> u32 {
@@ -332,6 +328,6 @@ impl NodeEffects<Command> for EffectHasher {
     }
 
     fn transferred(&mut self, to: raft::NodeId, is_transfer_done: bool) {
-        self.hash_effect(&(to, is_transfer_done));
+        self.hash_effect("transferred", (to, is_transfer_done));
     }
 }
