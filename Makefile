@@ -17,8 +17,10 @@ STEP := @.ci/step
 with = $(if $(shell command -v $(1)),,sh -c 'echo "skipped: $(2): $(1) is not installed"' --)
 # Raft libraries of other projects. The build of sailing needs protoc.
 LIBRARIES := --features 'omnipaxos openraft openraft/storage-v2 raft-consensus raft-io raft-rs raftbare raftlog $(if $(shell command -v protoc),sailing)'
-# Lint, documentation and the tests of the libraries share a profile, and with it their build scripts and macros.
-QUICK_WORKSPACE := --profile quick --workspace $(LIBRARIES) --features bench-turmoil,paper
+# Lint, documentation and the tests of the libraries select the same features, and so share build scripts and macros.
+FEATURES := $(LIBRARIES) --features bench-turmoil,paper
+# The documentation needs the metadata of every crate, and takes it from the run of clippy.
+WITH_CLIPPY := env RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/.ci/clippy'
 INSTRUCTIONS := cargo bench --package whitewater-bench --bench instructions --features whitewater-systems/_inline-runners
 FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 MORE_VARIANT_SEEDS := $(or $(VARIANT_SEEDS),8)
@@ -54,9 +56,9 @@ test-campaigns:
 	$(STEP) scenarios $(TESTED_COPY) fuzz scenarios --seeds 200 --report-dir $(TARGET)/ci/reports
 	$(STEP) 'service API' $(TESTED_COPY) test --system whitewater-service --budget 10_000_000 --report-dir $(TARGET)/ci/reports
 lint: lint-javascript ## clippy on all code, feature-gated adapters included, and shellcheck
-	$(STEP) clippy cargo clippy $(QUICK_WORKSPACE) --keep-going --all-targets --test browser --bench page \
-		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
-	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/beside .ci/run .ci/rustc-tests .ci/step .ci/summary .ci/wheel .ci/api/rustdoc-json \
+	$(STEP) clippy $(WITH_CLIPPY) cargo check --workspace $(FEATURES) --keep-going --all-targets --test browser --bench page \
+		$(if $(wildcard /usr/include/raft/fixture.h),--features installed)
+	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/beside .ci/clippy .ci/run .ci/rustc-quick .ci/rustc-tests .ci/step .ci/summary .ci/wheel .ci/api/rustdoc-json \
 		crates/playground/build crates/clients/go/machine/test crates/clients/go/machine/starter/build.sh crates/clients/python/machine/test \
 		crates/clients/go/store/test crates/clients/python/store/test crates/clients/java/test crates/clients/go/lab/test
 doc: ## build the API documentation
@@ -78,15 +80,15 @@ playground: ## the static site in target/playground; needs the Rust target wasm3
 # Among the targets that fill idle time, those that use every core come last. `packages` has to follow the other users of
 # the tested command. With VARIANT_SEEDS, the slow tests include `test-variants`.
 test-all: test build-tests ## everything that CI runs
-	@.ci/beside 'test-campaigns bench-instructions api test-libraries lint' $(MAKE) VARIANT_SEEDS=$(MORE_VARIANT_SEEDS) \
+	@.ci/beside 'test-campaigns bench-instructions lint api test-libraries' $(MAKE) VARIANT_SEEDS=$(MORE_VARIANT_SEEDS) \
 		test-slow-rust test-noraft test-browser test-playground test-languages test-kv-store test-machines packages
 	@.ci/summary
 lint-javascript: ## ESLint and TypeScript on the scripts of the web pages
 	$(STEP) JavaScript $(call with,npm,javascript) sh -c 'cd .ci/javascript && npm ci --silent && npm run --silent lint'
-# Naming an example turns on the features of the tests, so that `lint` reuses the checked dependencies.
+# Naming an example turns on the features of the tests, so that it reuses the crates that `lint` checked.
 api: ## documentation warnings, and the public API against each released one; API='--write COMMIT' records a release
-	$(STEP) documentation env RUSTDOC='$(CURDIR)/.ci/api/rustdoc-json' RUSTDOCFLAGS='-D warnings' \
-		cargo doc $(QUICK_WORKSPACE) --lib --example my_store --no-deps --features 'whitewater/command whitewater-raft/serde'
+	$(STEP) documentation $(WITH_CLIPPY) RUSTDOC='$(CURDIR)/.ci/api/rustdoc-json' RUSTDOCFLAGS='-D warnings' \
+		cargo doc --workspace $(FEATURES) --lib --example my_store --no-deps --features 'whitewater/command whitewater-raft/serde'
 	$(STEP) 'tests of the API check' cargo test --profile quick --package api-check
 	$(STEP) API $(call with,protoc,api) cargo run --profile quick --package api-check -- $(API) .ci/api/released $(TARGET)/doc
 test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how many
@@ -94,9 +96,12 @@ test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how
 test-noraft: ## every scenario on another Raft
 	$(CARGO_TEST) --no-run --quiet
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds 50 --system noraft --report-dir $(TARGET)/ci/reports
+# The first build optimises the simulator, in which these tests spend much of their time.
 test-libraries: ## the adapters for other Rust libraries, and what was found in them
 	$(STEP) 'protoc for sailing' $(call with,protoc,sailing) true
-	$(STEP) libraries cargo test $(QUICK_WORKSPACE) --test raftbare --test raft_rs --test published --test openraft
+	$(CARGO_TEST) --no-run --quiet --test allocations
+	$(STEP) libraries env RUSTC_WRAPPER='$(CURDIR)/.ci/rustc-quick' $(CARGO_TEST) $(FEATURES) \
+		--test raftbare --test raft_rs --test published --test openraft
 test-browser: ## the web pages in Chromium
 	$(STEP) browser $(call with,chromedriver,browser) $(CARGO_TEST) --test browser -- --test-threads 1
 test-playground: ## build the playground, and use it in Chromium
@@ -108,8 +113,9 @@ else
 endif
 test-languages: ## the clients for other languages, and the Raft libraries written in them
 	$(STEP) languages $(TEST_BUILD) crates/clients/test $(abspath $(TESTED))
+# redb allocates megabytes for each crash state, and glibc would return them to the kernel each time.
 test-kv-store: ## the kv example's storage under crashes; STORE_PROFILE=ci tries far more
-	$(STEP) 'storage of the kv example' $(CARGO_TEST) --test command -- --ignored store::kv::
+	$(STEP) 'storage of the kv example' env MALLOC_TOP_PAD_=67108864 $(CARGO_TEST) --test command -- --ignored store::kv::
 test-machines: ## a campaign on Slurm, and the example for Kubernetes
 	$(STEP) 'Slurm and Kubernetes' .ci/machines $(TESTED)
 packages: ## the command and a new crate as users get them: from the packages, the wheel and a Git repository
