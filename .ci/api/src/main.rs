@@ -11,11 +11,12 @@ mod renames;
 
 use crate::listing::{CrateApi, Listing};
 use crate::renames::Renames;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 use std::{env, fs, io};
 
 fn main() -> Result<ExitCode, Box<dyn Error>> {
@@ -42,9 +43,10 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
     Ok(ExitCode::from(u8::from(!has_passed)))
 }
 
-/// Today's API of every crate that any release lists, by the name of its listing.
+/// Today's API of every published crate, by the name of its listing.
 fn current_apis(listings: &Path, documents: &Path) -> Result<BTreeMap<OsString, CrateApi>, Box<dyn Error>> {
-    let mut files = BTreeSet::new();
+    let mut files = published_listings()?;
+    // A released crate is still promised if it is no longer published.
     for release in entries(listings)? {
         files.extend(entries(&release)?.iter().filter_map(|file| file.file_name()).map(OsString::from));
     }
@@ -54,6 +56,27 @@ fn current_apis(listings: &Path, documents: &Path) -> Result<BTreeMap<OsString, 
         Ok((file, api))
     };
     files.into_iter().map(read).collect()
+}
+
+/// The name of the listing of each library that the workspace publishes.
+fn published_listings() -> Result<BTreeSet<OsString>, Box<dyn Error>> {
+    let output =
+        Command::new(env!("CARGO")).args(["metadata", "--no-deps", "--format-version=1"]).output()?;
+    if !output.status.success() {
+        return Err(format!("cargo metadata: {}", String::from_utf8_lossy(&output.stderr)).into());
+    }
+    let metadata: Value = serde_json::from_slice(&output.stdout)?;
+    Ok(items(&metadata["packages"])
+        // Cargo reports `publish = false` as an empty list of registries.
+        .filter(|package| package["publish"] != json!([]))
+        .flat_map(|package| items(&package["targets"]))
+        .filter(|target| items(&target["kind"]).any(|kind| kind == "lib"))
+        .filter_map(|target| Some(format!("{}.txt", target["name"].as_str()?).into()))
+        .collect())
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
 }
 
 /// Prints what a release declared and today's API lacks. Returns true if there is nothing.
@@ -78,4 +101,16 @@ fn check(release: &Path, current: &BTreeMap<OsString, CrateApi>) -> io::Result<b
 
 fn entries(folder: &Path) -> io::Result<BTreeSet<PathBuf>> {
     fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_published_libraries_get_a_listing() {
+        let listings = published_listings().unwrap();
+        let is_listed = |name: &str| listings.contains(&OsString::from(format!("whitewater_{name}.txt")));
+        assert_eq!(["machine", "store", "bench", "playground"].map(is_listed), [true, true, false, false]);
+    }
 }
