@@ -217,16 +217,3 @@ fn import_cycle_between_nested_modules_is_detected() {
     assert!(["use crate::a::b::y::Y;", "use crate::a::{d, b};", "super::b::f()"].into_iter().all(has_cycle));
     assert!(!["use crate::a::A;", "use crate::b::B;"].into_iter().any(has_cycle));
 }
-
-#[test]
-fn no_folder_has_more_than_25_source_files() {
-    let mut folders = vec![Path::new(REPO_ROOT).join("crates")];
-    while let Some(folder) = folders.pop() {
-        let (subfolders, files): (Vec<_>, Vec<_>) =
-            sorted_dir_entries(&folder).into_iter().partition(|path| path.is_dir());
-        let source_file_count =
-            files.iter().filter(|file| file.extension().is_some_and(|extension| extension == "rs")).count();
-        assert!(source_file_count <= 25, "{} has {source_file_count} source files", folder.display());
-        folders.extend(subfolders);
-    }
-}

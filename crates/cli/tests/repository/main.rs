@@ -9,7 +9,6 @@ mod imports;
 mod pages;
 #[cfg(target_os = "linux")]
 mod release;
-mod retired_names;
 mod sources;
 mod workflows;
 

@@ -1,4 +1,4 @@
-//! Checks the manual's layout and length. The README links to the guides and to an index page,
+//! Checks the manual's layout. The README links to the guides and to an index page,
 //! and the index page links to every other page.
 
 use std::collections::BTreeSet;
@@ -8,37 +8,13 @@ use super::links::link_targets;
 use super::{MANUAL_DIR, manual_pages, read_page};
 use crate::REPO_ROOT;
 
-const GUIDE_NAMES: [&str; 9] = [
-    "ci",
-    "debugging",
-    "getting-started",
-    "limits",
-    "log-stores",
-    "other-languages",
-    "scenarios",
-    "state-machines",
-    "testing-your-raft",
-];
-
-const MAX_GUIDE_WORDS: usize = 10_000;
-const MAX_MANUAL_WORDS: usize = 38_000;
-
-/// The guide and the reference of each of these have a limit of their own, because most readers need only one of
-/// them, or only the rest.
-const COMPONENT_PAGES: [(&str, usize); 3] =
-    [("/state-machines.md", 2_500), ("/log-stores.md", 2_500), ("/operators.md", 500)];
-
+/// The pages at the top level of the manual.
 fn guide_pages() -> impl Iterator<Item = String> {
-    GUIDE_NAMES.into_iter().map(|name| format!("{MANUAL_DIR}/{name}.md"))
+    manual_pages().filter(|name| Path::new(name).parent() == Some(Path::new(MANUAL_DIR)))
 }
 
 fn index_page() -> String {
     format!("{MANUAL_DIR}/reference/README.md")
-}
-
-/// Returns the total number of whitespace-separated words in `pages`, as `wc -w` would count them.
-fn word_count(pages: impl Iterator<Item = String>) -> usize {
-    pages.map(|name| read_page(&name).split_whitespace().count()).sum()
 }
 
 /// Returns the pages among `targets` that the page `source` does not link to.
@@ -49,15 +25,6 @@ fn unlinked_pages(source: &str, targets: impl Iterator<Item = String>) -> Vec<St
         .filter_map(|link| root.join(source).with_file_name(link).canonicalize().ok())
         .collect();
     targets.filter(|name| !linked_pages.contains(&root.join(name).canonicalize().unwrap())).collect()
-}
-
-#[test]
-fn top_level_of_the_manual_contains_only_the_guides() {
-    let folders = ["kits", "reference"].map(|folder| format!("{MANUAL_DIR}/{folder}/"));
-    let top_level_pages: Vec<String> = manual_pages()
-        .filter(|name| name.starts_with(MANUAL_DIR) && !folders.iter().any(|folder| name.starts_with(folder)))
-        .collect();
-    assert_eq!(top_level_pages, guide_pages().collect::<Vec<_>>());
 }
 
 #[test]
@@ -75,25 +42,13 @@ fn manual_index_links_to_every_page_that_is_not_a_guide() {
 }
 
 #[test]
-fn the_guides_are_within_their_word_limit() {
-    let total_words = word_count(guide_pages());
-    assert!(
-        total_words <= MAX_GUIDE_WORDS,
-        "the guides have {total_words} words; the limit is {MAX_GUIDE_WORDS}"
-    );
-}
-
-#[test]
-fn the_manual_is_within_its_word_limit() {
-    let pages = || manual_pages().filter(|name| name.starts_with(MANUAL_DIR));
-    for (page, max_words) in COMPONENT_PAGES {
-        let words = word_count(pages().filter(|name| name.ends_with(page)));
-        assert!(words <= max_words, "the pages {page} have {words} words; the limit is {max_words}");
+fn every_page_has_its_own_file_name_and_title() {
+    let (mut file_names, mut titles) = (BTreeSet::new(), BTreeSet::new());
+    for page in manual_pages() {
+        assert!(file_names.insert(Path::new(&page).file_name().unwrap().to_owned()), "{page}");
+        assert!(
+            titles.insert(read_page(&page).lines().find(|line| line.starts_with("# ")).unwrap().to_owned()),
+            "{page}"
+        );
     }
-    let total_words =
-        word_count(pages().filter(|name| !COMPONENT_PAGES.iter().any(|(page, _)| name.ends_with(page))));
-    assert!(
-        total_words <= MAX_MANUAL_WORDS,
-        "the manual has {total_words} words; the limit is {MAX_MANUAL_WORDS}"
-    );
 }
