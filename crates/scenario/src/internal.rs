@@ -1,5 +1,6 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
+pub use crate::file::condition::ALWAYS_TRUE;
 pub use crate::model::annotations::{
     DecodedAction, DecodedEntry, chaos_actions, has_partial_writes, restart_options_mut, set_partial_writes,
     timeline_actions, timeline_entries,

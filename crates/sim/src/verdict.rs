@@ -110,8 +110,8 @@ impl ExpectationResult {
     pub fn title_for_key(key: &str) -> &str {
         match ExpectationKind::from_key(key) {
             ExpectationKind::Recovery => "cluster recovers after faults end",
-            ExpectationKind::RecoverySkipped => "liveness check skipped",
-            ExpectationKind::ProbeOmitted => "liveness probe omitted",
+            ExpectationKind::RecoverySkipped => "recovery not checked",
+            ExpectationKind::ProbeOmitted => "recovery partly checked",
             ExpectationKind::SearchFinishes => "linearizability search finishes",
             ExpectationKind::TimelineRuns => "every timeline action runs",
             ExpectationKind::Termination => "run terminates",
@@ -168,6 +168,12 @@ impl ExpectationResult {
             }
             ExpectationKind::Condition(Quantifier::Never, predicate) => {
                 format!("expected `{predicate}` never to be true, but it was {measured}")
+            }
+            ExpectationKind::Condition(Quantifier::Always, predicate) => {
+                format!("expected `{predicate}` after every step, but it was {measured}")
+            }
+            ExpectationKind::Condition(Quantifier::Eventually, predicate) => {
+                format!("expected `{predicate}` to end up true, but it was {measured}")
             }
             ExpectationKind::Condition(..)
             | ExpectationKind::Percentile(..)

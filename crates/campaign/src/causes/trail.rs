@@ -10,7 +10,6 @@ use crate::causes::steps::causal_chain;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::Kind;
 use whitewater_check::property::Property;
-use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};
@@ -46,8 +45,16 @@ pub(crate) const UNMET_EXPECTATION_LABEL: &str = "expectation";
 /// The kinds of scenario expectation whose failures are grouped separately, each with its own
 /// capsule (saved failing run). Each label is the kind's keyword in scenario files. All other kinds
 /// share one capsule.
-const EXPECTATION_KIND_LABELS: [&str; 6] =
-    ["violates", "leader_within", "committed_at_least", "finally", "sometimes", "never"];
+const EXPECTATION_KIND_LABELS: [&str; 8] = [
+    "violates",
+    "leader_within",
+    "committed_at_least",
+    "finally",
+    "sometimes",
+    "never",
+    "always",
+    "eventually",
+];
 
 /// The kinds of liveness failure that are grouped separately, each with the label of its group.
 const STALL_LABELS: [(Stall, &str); 5] = [
@@ -62,15 +69,14 @@ const STALL_LABELS: [(Stall, &str); 5] = [
 /// the label of `kind` if that kind has one.
 #[expect(clippy::wildcard_enum_match_arm, reason = "all other kinds share one trail")]
 pub(crate) fn expectation_labels(kind: ExpectationKind<'_>) -> Vec<&'static str> {
-    let [violates_label, leader_within_label, min_commits_label, finally_label, sometimes_label, never_label] =
-        EXPECTATION_KIND_LABELS;
+    let [violates_label, leader_within_label, min_commits_label, ..] = EXPECTATION_KIND_LABELS;
     let kind_label = match kind {
         ExpectationKind::Violation(_) => Some(violates_label),
         ExpectationKind::LeaderWithin(_) => Some(leader_within_label),
         ExpectationKind::CommittedAtLeast(_) => Some(min_commits_label),
-        ExpectationKind::Condition(Quantifier::Finally, _) => Some(finally_label),
-        ExpectationKind::Condition(Quantifier::Sometimes, _) => Some(sometimes_label),
-        ExpectationKind::Condition(Quantifier::Never, _) => Some(never_label),
+        ExpectationKind::Condition(quantifier, _) => {
+            EXPECTATION_KIND_LABELS.into_iter().find(|label| *label == quantifier.name())
+        }
         _ => None,
     };
     [UNMET_EXPECTATION_LABEL].into_iter().chain(kind_label).collect()

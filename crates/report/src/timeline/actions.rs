@@ -76,7 +76,7 @@ fn affected_node_mask(action: &Action, record: &Record) -> Option<u64> {
             Action::Isolate(..)
                 | Action::Flap(..)
                 | Action::Bridge(_)
-                | Action::Traffic(TrafficAction::Halve)
+                | Action::Traffic(TrafficAction::Halve | TrafficAction::Partition(_))
         );
         return partition_names_nodes.then_some(partition.nodes);
     }

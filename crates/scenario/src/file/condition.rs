@@ -41,9 +41,12 @@ impl ConditionSpec {
     /// returns an always-true placeholder, and the action's `AnnotatedAction` wrapper holds the real
     /// condition.
     pub(crate) fn predicate_or_placeholder(&self) -> Predicate {
-        self.as_predicate().unwrap_or(Predicate::Count(NodeGroup::Up, CompareOp::AtLeast, 0))
+        self.as_predicate().unwrap_or(ALWAYS_TRUE)
     }
 }
+
+/// A predicate that holds in every state. A timeline entry that has only `after` waits for it.
+pub const ALWAYS_TRUE: Predicate = Predicate::Count(NodeGroup::Up, CompareOp::AtLeast, 0);
 
 impl<'de> Deserialize<'de> for ConditionSpec {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

@@ -125,6 +125,9 @@ impl<'de> Visitor<'de> for DistributionVisitor {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<DistributionSpec, E> {
+        if text.trim_start_matches('-').contains('-') || text.contains("..") {
+            return Err(E::custom(r#"write a range as {"uniform": ["20ms", "80ms"]}"#));
+        }
         DurationSpec::deserialize(text.into_deserializer())
             .map(MaybeRandom::Constant)
             .map(DistributionSpec::Constant)

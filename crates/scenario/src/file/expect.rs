@@ -29,8 +29,12 @@ pub(crate) enum Expectation {
     BeforeRecovery(ConditionSpec),
     /// The predicate is true after at least one step. In a campaign, one seed is enough.
     Sometimes(ConditionSpec),
-    /// The predicate is false after every step.
+    /// The predicate is false after every step of `run_for`.
     Never(ConditionSpec),
+    /// The predicate is true after every step of `run_for`.
+    Always(ConditionSpec),
+    /// The predicate ends up true in every run: at the end of `run_for`, or else once the faults have ended.
+    Eventually(ConditionSpec),
     /// A percentile of a measure is within a bound.
     Measured(MeasureBound),
 }
@@ -100,7 +104,7 @@ impl Expectation {
             Self::Finally(condition) => plan::Expect::Finally(condition.as_predicate()?),
             Self::Sometimes(condition) => plan::Expect::Sometimes(condition.as_predicate()?),
             Self::Never(condition) => plan::Expect::Never(condition.as_predicate()?),
-            Self::BeforeRecovery(_) => return None,
+            Self::BeforeRecovery(_) | Self::Always(_) | Self::Eventually(_) => return None,
             Self::Measured(measure_bound) => measure_bound.resolve(),
         })
     }
@@ -119,6 +123,8 @@ impl Expectation {
             Self::Finally(condition) => Some((Quantifier::Finally, condition)),
             Self::Sometimes(condition) => Some((Quantifier::Sometimes, condition)),
             Self::Never(condition) => Some((Quantifier::Never, condition)),
+            Self::Always(condition) => Some((Quantifier::Always, condition)),
+            Self::Eventually(condition) => Some((Quantifier::Eventually, condition)),
             Self::BeforeRecovery(condition) => Some((Quantifier::BeforeRecovery, condition)),
             Self::Violates(_) | Self::LeaderWithin(_) | Self::CommittedAtLeast(_) | Self::Measured(_) => None,
         }

@@ -12,6 +12,7 @@ pub(crate) mod decimal;
 pub(crate) mod distribution;
 pub(crate) mod exemptions;
 pub(crate) mod expect;
+pub(crate) mod groups;
 pub(crate) mod message;
 pub(crate) mod names;
 pub(crate) mod option_value;
@@ -58,9 +59,9 @@ pub(crate) struct ScenarioFile {
     /// The scenario's name. By convention it matches the file name.
     #[schemars(extend("pattern" = "^[a-z0-9_/-]{1,64}$"))]
     pub(crate) name: String,
-    /// A short description of what the scenario tests.
+    /// A short description of what the scenario tests. Default: its name.
     #[schemars(extend("pattern" = "\\S"))]
-    pub(crate) about: String,
+    pub(crate) about: Option<String>,
     /// The number of nodes.
     #[schemars(schema_with = "crate::file::schema::node_count_schema")]
     pub(crate) nodes: MaybeRandom<u64>,
@@ -278,13 +279,14 @@ impl InitialStateSpec {
 
 /// A scripted action and its trigger.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, expecting = "an object with `at` or `when`, and `do` or `note`")]
+#[serde(deny_unknown_fields, expecting = "an object with `at`, `when` or `after`, and `do` or `note`")]
 #[schemars(extend(
-    "oneOf" = [{"required": ["at"]}, {"required": ["when"]}],
+    "oneOf" = [{"required": ["at"]}, {"anyOf": [{"required": ["when"]}, {"required": ["after"]}]}],
     "anyOf" = [{"required": ["do"]}, {"required": ["note"]}],
     "examples" = [
         {"at": "1s", "do": {"isolate": {"node": "leader"}}, "for": "2s"},
         {"when": "leader elected", "after": "500ms", "do": {"crash": {"node": "leader"}}},
+        {"after": "1s", "do": "heal"},
     ],
 ))]
 #[schemars(rename = "Entry")]
@@ -301,7 +303,8 @@ pub(crate) struct TimelineEntrySpec {
     /// several triggers can be pending at once.
     #[serde(default = "default_waits_for_previous")]
     pub(crate) waits: bool,
-    /// The delay between `when` becoming true and the action.
+    /// The delay between `when` becoming true and the action. Without `when`, the delay since the previous entry
+    /// ran, or since the start for the first entry.
     pub(crate) after: Option<MaybeRandom<DurationSpec>>,
     /// The action. If omitted, the entry only adds its `note` to the trace.
     #[serde(rename = "do")]

@@ -6,7 +6,7 @@
 use crate::duration::DurationSpec;
 use crate::family::Family;
 use crate::file::action::allow_undetected_loss;
-use crate::file::condition::ConditionSpec;
+use crate::file::condition::{ALWAYS_TRUE, ConditionSpec};
 use crate::file::distribution::DistributionSpec;
 use crate::file::expect::Expectation;
 use crate::file::probability::Probability;
@@ -258,7 +258,7 @@ impl TimelineEntrySpec {
             sample_duration("for", &self.lasts),
         );
         let trigger = match &self.when {
-            None => Trigger::At(start_time.unwrap_or(0)),
+            None => start_time.map_or(Trigger::When(ALWAYS_TRUE, delay.unwrap_or(0)), Trigger::At),
             Some(condition) if self.waits => {
                 Trigger::When(condition.predicate_or_placeholder(), delay.unwrap_or(0))
             }

@@ -8,6 +8,7 @@ use crate::duration::DurationSpec;
 use crate::file::condition::{ConditionSpec, coverage_marker_names};
 use crate::file::distribution::{DistributionSpec, ExponentialParams, LognormalParams};
 use crate::file::expect::MeasureLimit;
+use crate::file::groups::{HALVES_KEYWORD, PartitionGroups, REST_KEYWORDS};
 use crate::file::message::{MessageKind, RaftMessageKind};
 use crate::file::names::{MeasureName, PropertyName};
 use crate::file::option_value::OptionValue;
@@ -15,7 +16,7 @@ use crate::file::probability::Probability;
 use crate::file::random_value::MaybeRandom;
 use crate::file::rate::ClockRate;
 use crate::file::system::SystemSpec;
-use crate::file::target::{HALVES_KEYWORD, NodeSet, PartitionGroups, TARGET_ROLES, TargetSpec};
+use crate::file::target::{NodeSet, TARGET_ROLES, TargetSpec};
 use crate::file::{MAX_KEYS, ScenarioFile};
 use crate::measure::Measure;
 use schemars::transform::{Transform, transform_subschemas};
@@ -268,11 +269,14 @@ impl JsonSchema for PartitionGroups {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let target = json!({"anyOf": [generator.subschema_for::<TargetSpec>(), {"enum": REST_KEYWORDS}]});
+        let group = json!({"anyOf": [target, {"type": "array", "items": target, "minItems": 1}]});
         json_schema!({
             "description": "A list of groups, or `halves` for a random split each time the action runs. \
-                            With an odd number of nodes, the larger half is a majority.",
-            "anyOf": [{"enum": [HALVES_KEYWORD]}, {"type": "array", "items": generator.subschema_for::<NodeSet>()}],
-            "examples": [HALVES_KEYWORD, [["n1", "n2"], ["n3"]]],
+                            With an odd number of nodes, the larger half is a majority. A group lists nodes and \
+                            roles; each role adds nodes that are not in a group yet.",
+            "anyOf": [{"enum": [HALVES_KEYWORD]}, {"type": "array", "items": group}],
+            "examples": [HALVES_KEYWORD, [["n1", "n2"], ["n3"]], [["leader", "follower"]]],
         })
     }
 }
@@ -287,7 +291,7 @@ impl JsonSchema for ConditionSpec {
             "A condition on the cluster: `leader elected`, `logs equal`, `count(leaders) > 1` (also \
              candidates, followers, up, down, voters, learners, outsiders), `term > 5` (also commit, applied, \
              last; the max over live nodes), `n3.commit >= 10`, `n3.commit >= leader.commit - 5`, \
-             `n3.role == leader` (also candidate, follower, voter, learner, outsider), `joint`, or \
+             `n3.role == leader` (also candidate, follower, voter, learner, outsider), `leader == n3`, `joint`, or \
              `completed(ID)` and `answered(ID)` (a refusal counts), optionally followed by `within 100ms`. \
              Combine them with `and`, `or`, `not` and \
              parentheses. The name of a marker is true once that event has occurred: {}.",

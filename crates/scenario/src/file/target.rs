@@ -45,18 +45,6 @@ pub(crate) struct TargetSpec(pub(crate) Target);
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NodeSet(pub(crate) u64);
 
-/// The groups of nodes into which a network partition splits the cluster.
-#[derive(Clone, Debug)]
-pub(crate) enum PartitionGroups {
-    /// A random split into two halves.
-    RandomHalves,
-    /// Explicit groups. Unlisted nodes form one more group.
-    Explicit(Vec<NodeSet>),
-}
-
-/// The keyword for [`PartitionGroups::RandomHalves`].
-pub(crate) const HALVES_KEYWORD: &str = "halves";
-
 /// The 1-based number of the highest node in a bitmask.
 pub(crate) fn highest_node_number(node_mask: u64) -> u64 {
     u64::from(u64::BITS - node_mask.leading_zeros())
@@ -71,36 +59,6 @@ impl<'de> Deserialize<'de> for TargetSpec {
 impl<'de> Deserialize<'de> for NodeSet {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(NodeSetVisitor)
-    }
-}
-
-impl<'de> Deserialize<'de> for PartitionGroups {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(PartitionGroupsVisitor)
-    }
-}
-
-struct PartitionGroupsVisitor;
-
-impl<'de> Visitor<'de> for PartitionGroupsVisitor {
-    type Value = PartitionGroups;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a list of groups, or \"halves\" for a random split")
-    }
-
-    fn visit_str<E: de::Error>(self, text: &str) -> Result<PartitionGroups, E> {
-        (text == HALVES_KEYWORD)
-            .then_some(PartitionGroups::RandomHalves)
-            .ok_or_else(|| E::unknown_variant(text, &[HALVES_KEYWORD]))
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<PartitionGroups, A::Error> {
-        let mut groups = Vec::new();
-        while let Some(group) = seq.next_element()? {
-            groups.push(group);
-        }
-        Ok(PartitionGroups::Explicit(groups))
     }
 }
 
@@ -139,7 +97,15 @@ impl<'de> Visitor<'de> for NodeSetVisitor {
     fn visit_str<E: de::Error>(self, text: &str) -> Result<NodeSet, E> {
         let node = parse_node_name(text);
         node.map(|node| NodeSet(node.bit())).ok_or_else(|| {
-            E::custom(format_args!("expected the name of a node from \"n1\" to \"n63\", found \"{text}\""))
+            let is_role = TARGET_ROLES.iter().any(|(name, _)| *name == text);
+            let remedy = if is_role {
+                r#"; an action takes one role, so add an entry with "after": "0s" for another"#
+            } else {
+                ""
+            };
+            E::custom(format_args!(
+                "expected the name of a node from \"n1\" to \"n63\", found \"{text}\"{remedy}"
+            ))
         })
     }
 

@@ -2,7 +2,7 @@
 //! only a fixed subset of that language.
 
 use crate::predicate::{
-    ClusterView, CompareOp, NodeField, NodeGroup, Predicate, StateDependencies, live_node, live_nodes,
+    ClusterView, CompareOp, NodeField, NodeGroup, Predicate, StateDependencies, live_node,
 };
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
@@ -21,6 +21,7 @@ pub(super) enum Expression {
     SimplePredicate(Predicate),
     Comparison(Operand, CompareOp, Operand),
     HasMemberRole { node: NodeId, role: MemberRole, is_negated: bool },
+    IsLeader { node: NodeId, is_negated: bool },
     InJointConsensus,
     RequestFinished { outcome: RequestOutcome, id: String, time_limit: Option<Nanos> },
     Not(Box<Self>),
@@ -183,6 +184,9 @@ impl Expression {
             Self::HasMemberRole { node, role, is_negated } => {
                 (MemberRole::of_node(*node, cluster) == *role) != *is_negated
             }
+            Self::IsLeader { node, is_negated } => {
+                leader(cluster).is_some_and(|leader| (leader == *node) != *is_negated)
+            }
             Self::InJointConsensus => cluster.committed_configuration().is_joint(),
             Self::RequestFinished { outcome, id, time_limit } => outcome
                 .request_latency(id, cluster)
@@ -209,7 +213,7 @@ impl Expression {
         match self {
             Self::SimplePredicate(predicate) => predicate.highest_node(),
             Self::Comparison(left, _, right) => left.quantity.named_node().max(right.quantity.named_node()),
-            Self::HasMemberRole { node, .. } => Some(*node),
+            Self::HasMemberRole { node, .. } | Self::IsLeader { node, .. } => Some(*node),
             Self::InJointConsensus
             | Self::RequestFinished { .. }
             | Self::Not(_)
@@ -230,6 +234,7 @@ impl Expression {
             Self::SimplePredicate(_)
             | Self::Comparison(..)
             | Self::HasMemberRole { .. }
+            | Self::IsLeader { .. }
             | Self::InJointConsensus
             | Self::RequestFinished { .. } => {}
         }
@@ -264,15 +269,20 @@ impl Quantity {
             }
             Self::MaxOverLiveNodes(field) => field.max_over_live_nodes(cluster),
             Self::FieldOfNode(node, field) => field.value_of(live_node(cluster, node)?),
-            Self::FieldOfLeader(field) => field.value_of(
-                live_nodes(cluster).filter(|node| node.role == Role::Leader).max_by_key(|node| node.term)?,
-            ),
+            Self::FieldOfLeader(field) => field.value_of(cluster.node(leader(cluster)?.slot())),
         })
     }
 
     pub(super) fn named_node(self) -> Option<NodeId> {
         if let Self::FieldOfNode(node, _) = self { Some(node) } else { None }
     }
+}
+
+/// The live leader of the highest term.
+pub(super) fn leader(cluster: &impl ClusterView) -> Option<NodeId> {
+    let nodes = (0..cluster.nodes()).map(|slot| (NodeId(slot as u8), cluster.node(slot)));
+    let leaders = nodes.filter(|(_, state)| state.up && state.role == Role::Leader);
+    leaders.max_by_key(|(_, state)| state.term).map(|(node, _)| node)
 }
 
 impl MemberRole {

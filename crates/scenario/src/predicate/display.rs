@@ -3,8 +3,10 @@
 //! The parser uses the same keyword tables, so every formatted predicate can be parsed again.
 
 use crate::duration::DisplayDuration;
-use crate::predicate::condition::{Condition, Expression, MemberRole, Operand, Quantity, RequestOutcome};
-use crate::predicate::{ClusterView, CompareOp, NodeField, NodeGroup, Predicate};
+use crate::predicate::condition::{
+    Condition, Expression, MemberRole, Operand, Quantity, RequestOutcome, leader,
+};
+use crate::predicate::{ClusterView, CompareOp, NodeField, NodeGroup, Predicate, live_node};
 use crate::text::format_duration;
 use std::fmt;
 use whitewater_check::observe::Role;
@@ -115,6 +117,9 @@ impl fmt::Display for Expression {
                     keyword_for(&MEMBER_ROLE_KEYWORDS, role)
                 )
             }
+            Self::IsLeader { node, is_negated } => {
+                write!(f, "leader {} {node}", if *is_negated { "!=" } else { "==" })
+            }
             Self::InJointConsensus => f.write_str("joint"),
             Self::RequestFinished { outcome, id, time_limit: None } => write!(f, "{outcome}({id})"),
             Self::RequestFinished { outcome, id, time_limit: Some(time_limit) } => {
@@ -178,23 +183,46 @@ impl Condition {
     }
 }
 
-impl Expression {
-    fn describe_direct_values(&self, cluster: &impl ClusterView) -> Vec<String> {
-        let describe_quantity = |quantity: Quantity| match (quantity.evaluate(cluster), quantity.named_node())
-        {
-            (Some(value), _) => format!("{quantity} is {value}"),
+impl Quantity {
+    fn describe_value(self, cluster: &impl ClusterView) -> String {
+        match (self.evaluate(cluster), self.named_node()) {
+            (Some(value), _) => format!("{self} is {value}"),
             (None, Some(node)) => format!("{node} is down"),
             (None, None) => "there is no leader".to_owned(),
-        };
-        match self {
-            Self::SimplePredicate(predicate) => {
-                vec![format!("`{predicate}` is {}", predicate.holds(cluster))]
+        }
+    }
+}
+
+impl Predicate {
+    fn describe_values(&self, cluster: &impl ClusterView) -> Vec<String> {
+        vec![match self {
+            Self::LeaderElected | Self::LogsEqual | Self::Marker { .. } => {
+                format!("`{self}` is {}", self.holds(cluster))
             }
+            Self::Count(group, ..) => Quantity::NodeCount(*group).describe_value(cluster),
+            Self::Highest(field, ..) => Quantity::MaxOverLiveNodes(*field).describe_value(cluster),
+            Self::OfNode(node, field, ..) => Quantity::FieldOfNode(*node, *field).describe_value(cluster),
+            Self::Plays(node, _) | Self::PlaysNot(node, _) => match live_node(cluster, *node) {
+                Some(state) => format!("{node}.role is {}", keyword_for(&ROLE_KEYWORDS, &state.role)),
+                None => format!("{node} is down"),
+            },
+            Self::Not(inner) => return inner.describe_values(cluster),
+            Self::All(operands) | Self::Any(operands) => {
+                return operands.iter().flat_map(|operand| operand.describe_values(cluster)).collect();
+            }
+        }]
+    }
+}
+
+impl Expression {
+    fn describe_direct_values(&self, cluster: &impl ClusterView) -> Vec<String> {
+        match self {
+            Self::SimplePredicate(predicate) => predicate.describe_values(cluster),
             Self::Comparison(left, _, right) => {
                 let quantities = [left.quantity, right.quantity].into_iter();
                 quantities
                     .filter(|quantity| !matches!(quantity, Quantity::Number(_)))
-                    .map(describe_quantity)
+                    .map(|quantity| quantity.describe_value(cluster))
                     .collect()
             }
             Self::HasMemberRole { node, .. } => {
@@ -202,6 +230,9 @@ impl Expression {
                     "{node}.role is {}",
                     keyword_for(&MEMBER_ROLE_KEYWORDS, &MemberRole::of_node(*node, cluster))
                 )]
+            }
+            Self::IsLeader { .. } => {
+                vec![leader(cluster).map_or("there is no leader".to_owned(), |node| format!("{node} leads"))]
             }
             Self::InJointConsensus => {
                 vec![format!("`joint` is {}", cluster.committed_configuration().is_joint())]

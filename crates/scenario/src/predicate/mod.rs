@@ -6,6 +6,7 @@
 //! denial    = "not" denial | "(" either ")" | fact
 //! fact      = "leader" "elected" | "logs" "equal" | "joint"
 //!           | quantity [ offset ] compare ( quantity | number ) [ offset ]
+//!           | "leader" ("==" | "!=") node           the live leader of the highest term
 //!           | node "." "role" ("==" | "!=") role
 //!           | ("completed" | "answered") "(" id ")" [ "within" duration ]
 //!           | marker                                it was seen in this run

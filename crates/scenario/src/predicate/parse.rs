@@ -129,6 +129,10 @@ impl Parser<'_> {
         let mut lookahead = self.lexer;
         let is_followed_by_dot = lookahead.next().is_text(".");
         match token.text {
+            "leader" if ["==", "!="].contains(&self.lexer.peek().text) => {
+                let is_negated = self.lexer.next().is_text("!=");
+                Ok(Expression::IsLeader { node: parse_node(self.lexer.next())?, is_negated })
+            }
             "leader" if !is_followed_by_dot => {
                 self.expect_token("elected").map(|()| Expression::SimplePredicate(Predicate::LeaderElected))
             }
@@ -156,6 +160,15 @@ impl Parser<'_> {
     }
 
     fn unknown_predicate_error(&self, token: Token<'_>) -> SyntaxError {
+        if ["follower", "followers"].contains(&token.text) {
+            return token.error(
+                "a predicate cannot pick a follower; name one, as in `n2.commit`, or use `logs equal`",
+            );
+        }
+        let longer_name_of = FIELD_KEYWORDS
+            .iter()
+            .map(|(name, _)| *name)
+            .find(|name| token.text.starts_with(name) && token.text.len() <= name.len() + "_index".len());
         let field_names = FIELD_KEYWORDS.iter().map(|(name, _)| *name);
         let known_words = ["leader", "logs", "count", "not", "joint", "completed", "answered"]
             .into_iter()
@@ -167,7 +180,7 @@ impl Parser<'_> {
                  `count(leaders) > 1`, `term > 5`, `n3.commit >= n1.commit`, `completed(ID)` or \
                  the name of a marker"
             ))
-            .with_suggestion(closest_match(token.text, known_words))
+            .with_suggestion(longer_name_of.or_else(|| closest_match(token.text, known_words)))
     }
 
     fn parse_request_outcome(&mut self, outcome: RequestOutcome) -> Result<Expression, SyntaxError> {

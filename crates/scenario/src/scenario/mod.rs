@@ -145,7 +145,7 @@ impl Scenario {
     /// The description of what the scenario tests.
     #[must_use]
     pub fn about(&self) -> &str {
-        &self.file.about
+        self.file.about.as_ref().unwrap_or(&self.file.name)
     }
 
     /// The source text with `--set` overrides applied and comments removed. Parsing this text gives the

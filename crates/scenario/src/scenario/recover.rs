@@ -29,10 +29,9 @@ const SINGLE_FIELD_MESSAGE: &str = "expected an object with a single field";
 
 /// The value that error recovery inserts for each missing required field, by field name. The values
 /// are chosen to cause as few further errors as possible, and errors inside them are suppressed.
-const FIELD_PLACEHOLDERS: [(&str, &str); 29] = [
+const FIELD_PLACEHOLDERS: [(&str, &str); 28] = [
     ("version", "1"),
     ("name", "\"x\""),
-    ("about", "\"x\""),
     ("nodes", "63"),
     ("run_for", "\"86400s\""),
     ("node", "\"n1\""),
@@ -142,7 +141,8 @@ impl<'t> Repairer<'t> {
     }
 
     fn report_error(&mut self, range: Range<usize>, message: String) {
-        let help = suggestion_for(&message).map(|suggestion| format!("did you mean `{suggestion}`?"));
+        let spelling = suggestion_for(&message).map(|suggestion| format!("did you mean `{suggestion}`?"));
+        let help = advice_for(&message).map(str::to_owned).or(spelling);
         let message = match message.split_once(", expected one of ") {
             Some((message_start, valid_names))
                 if help.is_some() && valid_names.split(", ").count() > MAX_LISTED_NAMES =>
@@ -340,7 +340,23 @@ fn suggestion_for(message: &str) -> Option<&str> {
     let quoted_words = message.strip_prefix("unknown ")?.split('`').skip(1).step_by(2);
     let words: Vec<&str> = quoted_words.collect();
     let (unknown_word, known_words) = words.split_first()?;
+    // People also lengthen a name, as in `transfer_leadership`.
+    let first_part = unknown_word.split_once('_').map(|(first_part, _)| first_part);
     closest_match(unknown_word, known_words.iter().copied())
+        .or_else(|| first_part.filter(|part| known_words.contains(part)))
+}
+
+/// Says how to write what a common mistake was meant to express, where no spelling is at fault.
+fn advice_for(message: &str) -> Option<&'static str> {
+    let is_in_timeline = message.contains("`standing`");
+    match message.strip_prefix("unknown ")?.split('`').nth(1)? {
+        "every" | "repeat" if is_in_timeline => Some(
+            r#"repeat a fault with a top-level "chaos": [{ "every": "1s", "pick": [{ "do": ..., "for": "300ms" }] }]"#,
+        ),
+        "followers" => Some(r#"`follower` is one follower; for another, add an entry with "after": "0s""#),
+        "description" if message.contains("`about`") => Some("did you mean `about`?"),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

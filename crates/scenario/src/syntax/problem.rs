@@ -54,7 +54,7 @@ pub(crate) fn simplify_serde_message(message: &str) -> String {
         ("map with a single key", "object with a single field"),
         ("expected a sequence", "expected a list"),
         ("expected u64", "expected a whole number"),
-        ("expected a tuple of size 2", "expected two values"),
+        ("expected a tuple of size 2", EXPECTED_PAIR_MESSAGE),
     ];
     rewrites.iter().fold(message.to_owned(), |message, (serde_text, replacement)| {
         message.replacen(serde_text, replacement, 1)

@@ -32,6 +32,8 @@ impl Validator<'_> {
             Expectation::Finally(condition) => self.check_condition(&path.field("finally"), condition),
             Expectation::Sometimes(condition) => self.check_condition(&path.field("sometimes"), condition),
             Expectation::Never(condition) => self.check_condition(&path.field("never"), condition),
+            Expectation::Always(condition) => self.check_condition(&path.field("always"), condition),
+            Expectation::Eventually(condition) => self.check_condition(&path.field("eventually"), condition),
             Expectation::Measured(bound) => self.check_measure_bound(bound, &path.field("measured")),
         }
     }

@@ -10,6 +10,7 @@ mod capsule;
 mod clients;
 mod conditions;
 mod expect;
+mod groups;
 mod initial_state;
 mod targets;
 mod timeline;
@@ -171,7 +172,7 @@ impl Validator<'_> {
             let message = "a name must have 1 to 64 characters from a-z, 0-9, `-`, `_` and `/`";
             self.report_problem(&root_path.field("name"), message.to_owned());
         }
-        if file.about.trim().is_empty() {
+        if file.about.as_ref().is_some_and(|about| about.trim().is_empty()) {
             self.report_problem(
                 &root_path.field("about"),
                 "`about` is empty; describe what the scenario tests".to_owned(),

@@ -101,7 +101,7 @@ impl Validator<'_> {
         is_always_majority || 2 * self.min_selected_nodes(target) > self.max_node_count()
     }
 
-    fn max_node_count(&self) -> u64 {
+    pub(super) fn max_node_count(&self) -> u64 {
         self.scenario.nodes.possible_range().map_or(u64::MAX, |(_, high)| high)
     }
 

@@ -8,7 +8,7 @@ use crate::file::action::{
 use crate::file::distribution::DistributionSpec;
 use crate::file::message::MessageFilter;
 use crate::file::random_value::MaybeRandom;
-use crate::file::target::{PartitionGroups, TargetSpec, highest_node_number};
+use crate::file::target::{TargetSpec, highest_node_number};
 use crate::file::{ChaosSpec, TimelineEntrySpec};
 use crate::model::plan::{MembershipChange, Target};
 use crate::syntax::path::JsonPath;
@@ -29,20 +29,21 @@ impl Validator<'_> {
         self.check_timeline_entry_action(timeline_entry, path);
     }
 
-    /// Requires a timeline entry to have exactly one trigger: `"at"` (a time) or `"when"` (a condition). A
-    /// malformed field that error recovery removed still counts as present.
+    /// Requires a timeline entry to have exactly one trigger: `"at"` (a time), `"when"` (a condition) or `"after"`
+    /// alone (a delay). A malformed field that error recovery removed still counts as present.
     fn check_timeline_trigger(&mut self, timeline_entry: &TimelineEntrySpec, path: &JsonPath<'_>) {
         let has_start_time = timeline_entry.at.is_some() || self.field_was_removed(path, "at");
         let has_condition = timeline_entry.when.is_some() || self.field_was_removed(path, "when");
+        let has_delay = timeline_entry.after.is_some() || self.field_was_removed(path, "after");
         if has_start_time && timeline_entry.when.is_some() {
             self.report_problem(&path.field("when"), "use `at` or `when`, not both".to_owned());
-        } else if !has_start_time && !has_condition {
-            self.report_problem(path, "missing trigger: expected `at` or `when`".to_owned());
-        } else if !has_condition && timeline_entry.after.is_some() {
-            let message = "`after` requires `when`; add the delay to `at` instead";
+        } else if !has_start_time && !has_condition && !has_delay {
+            self.report_problem(path, "missing trigger: expected `at`, `when` or `after`".to_owned());
+        } else if has_start_time && !has_condition && timeline_entry.after.is_some() {
+            let message = "use `at` (since the start) or `after` (since the previous entry), not both";
             self.report_problem(&path.field("after"), message.to_owned());
         } else if !has_condition && !timeline_entry.waits {
-            let message = "`waits` requires `when`; it has no effect with `at`";
+            let message = "`waits` requires `when`; remove it";
             self.report_problem(&path.field("waits"), message.to_owned());
         }
     }
@@ -287,26 +288,6 @@ impl Validator<'_> {
                 path,
                 "this action needs a running node, so it cannot target `crashed`".to_owned(),
             );
-        }
-    }
-
-    pub(crate) fn check_partition_groups(&mut self, path: &JsonPath<'_>, groups: &PartitionGroups) {
-        let PartitionGroups::Explicit(groups) = groups else { return };
-        if groups.is_empty() && self.parsed_cleanly(path) {
-            self.report_problem(path, "expected at least one group of nodes".to_owned());
-        }
-        let mut grouped_nodes_mask = 0;
-        for (index, group) in groups.iter().enumerate() {
-            let path = path.item(index);
-            self.check_nodes_exist(&path, group.0);
-            if grouped_nodes_mask & group.0 != 0 {
-                let node_number = (grouped_nodes_mask & group.0).trailing_zeros() + 1;
-                self.report_problem(
-                    &path,
-                    format!("the groups overlap: n{node_number} is in an earlier one"),
-                );
-            }
-            grouped_nodes_mask |= group.0;
         }
     }
 

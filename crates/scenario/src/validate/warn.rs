@@ -162,6 +162,8 @@ impl Validator<'_> {
                 | Expectation::BeforeRecovery(_)
                 | Expectation::Sometimes(_)
                 | Expectation::Never(_)
+                | Expectation::Always(_)
+                | Expectation::Eventually(_)
                 | Expectation::Measured(_) => {}
             }
         }
@@ -191,7 +193,7 @@ impl Validator<'_> {
                 None if timeline_entry.waits => earliest_time.saturating_add(delay),
                 None => delay,
             };
-            if timeline_entry.when.is_some() && earliest_time >= run_end {
+            if timeline_entry.at.is_none() && earliest_time >= run_end {
                 let message = format!(
                     "this action never runs: its delay and the actions before it take at least {}, and the \
                      run ends at {}; raise `run_for`",

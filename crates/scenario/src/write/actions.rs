@@ -1,6 +1,7 @@
 //! Serializes a plan's scripted timeline and its random faults (`"chaos"`).
 
 use crate::file::action::action_to_json;
+use crate::file::condition::ALWAYS_TRUE;
 use crate::file::to_json::{distribution_to_json, duration_to_json, json_list, json_object, number_to_json};
 use crate::model::annotations::{DecodedAction, chaos_actions, timeline_actions};
 use crate::model::plan::{Action, Chaos, ChaosTrigger, FaultChoice, Plan, Trigger};
@@ -26,6 +27,9 @@ pub(super) fn timeline_entry_to_json(decoded_action: DecodedAction<'_>) -> Json 
     id.iter().for_each(|id| json.push_field("id", Json::string(id)));
     match &timeline_entry.due {
         Trigger::At(start_time) => json.push_field("at", duration_to_json(*start_time)),
+        Trigger::When(_, delay) if timeline_entry.trigger() == Some(ALWAYS_TRUE.into()) => {
+            json.push_field("after", duration_to_json(*delay));
+        }
         Trigger::When(_, delay) | Trigger::Whenever(_, delay) => {
             timeline_entry
                 .trigger()

@@ -28,7 +28,7 @@ const SCENARIO_WITH_MANY_ERRORS: &str = r#"{
     { "tint": 1, "do": "heal" }, //? missing trigger //? unknown field `tint`
     { "at": "1s", "do": { "crash": { "node": "n8" } } }, //? there is no n8
     { "at": "1s", "do": { "crash": { "node": "leeder", "after_effects": 9999 } } }, //? `leeder` //? 0 to 1000
-    { "at": "1s", "do": { "partition": { "groups": [["n1", "n2"], ["n2", "x"]] } } }, //? n2 is in an earlier one //? found "x"
+    { "at": "1s", "do": { "partition": { "groups": [["n1", "n2"], ["n2", "x"]] } } }, //? n2 is in an earlier one //? unknown name `x`
     { "at": "9 s", "do": "sail", "for": "0s" }, //? after the end of the run //? unknown name `sail` //? at least 1ns
     { "when": "count(leader) > 1", "do": "heal" }, //? `leader`
     { "at": "99s", "do": "heal", "for": "1s" }, //? 99s is after the end of the run //? is instantaneous

@@ -88,7 +88,7 @@ const TIMELINE_CASES: &[ErrorCase] = &[
     (r#"{ "at": "1s", "note": "a", "for": "1s" }"#, 2, "`for` requires an action; add `do`", ""),
     (r#"{ "at": "1s", "note": " " }"#, 24, "`note` must not be empty", ""),
     (r#"{ "at": "1s", "note": 5 }"#, 24, "expected a string", ""),
-    (r#"{ "note": "a" }"#, 2, "expected `at` or `when`", ""),
+    (r#"{ "note": "a" }"#, 2, "expected `at`, `when` or `after`", ""),
     (r#"{ "at": "8001ms", "note": "a" }"#, 10, "8.001s is after the end of the run (`run_for` is 8s)", ""),
     (r#"{ "when": "leader elected", "after": "9s", "note": "a" }"#, 39, "after the end of the run", ""),
     (r#"{ "at": "1s", "waits": false, "note": "a" }"#, 25, "`waits` requires `when`", ""),

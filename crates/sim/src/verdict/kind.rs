@@ -17,8 +17,14 @@ const VIOLATES_PREFIX: &str = "violates ";
 const LEADER_WITHIN_PREFIX: &str = "leader within ";
 const COMMITTED_AT_LEAST_PREFIX: &str = "committed at least ";
 
-const QUANTIFIERS: [Quantifier; 4] =
-    [Quantifier::Finally, Quantifier::Sometimes, Quantifier::Never, Quantifier::BeforeRecovery];
+const QUANTIFIERS: [Quantifier; 6] = [
+    Quantifier::Finally,
+    Quantifier::Sometimes,
+    Quantifier::Never,
+    Quantifier::BeforeRecovery,
+    Quantifier::Always,
+    Quantifier::Eventually,
+];
 
 /// The parsed form of an expectation's key. Parameters are slices of the key's text, and the
 /// [`fmt::Display`] implementation formats the key again.
@@ -30,8 +36,7 @@ pub enum ExpectationKind<'a> {
     LeaderWithin(&'a str),
     /// At least this many client commands are committed.
     CommittedAtLeast(&'a str),
-    /// The condition holds at the times that the quantifier specifies: finally, sometimes, never, or
-    /// before recovery.
+    /// The condition holds at the times that the quantifier specifies.
     Condition(Quantifier, &'a str),
     /// A percentile of a metric is within a bound. The text has the percentile and then the bound, as
     /// in `99 at most 1s`.

@@ -12,6 +12,7 @@ use crate::world::watch::WatchedExpectation;
 use whitewater_check::property::Property;
 use whitewater_scenario::measure::{Histogram, Measure, Unit};
 use whitewater_scenario::plan::{Bound, Expect, Quantifier};
+use whitewater_scenario::predicate::Condition;
 
 #[doc(hidden)]
 pub use crate::compat::expectations::*;
@@ -24,9 +25,14 @@ impl<S: System> World<S> {
         let violated_property = self.violated_safety_property();
         let stall = self.liveness_violation();
         let is_applicable = |expectation: &&WatchedExpectation| match expectation.quantifier {
-            Quantifier::Finally => stall.is_none() && ended_normally,
+            _ if expectation.depends_on_final_state() => stall.is_none() && ended_normally,
             Quantifier::BeforeRecovery => expectation.result_before_recovery.is_some(),
-            Quantifier::Sometimes | Quantifier::Never | _ => true,
+            Quantifier::Finally
+            | Quantifier::Eventually
+            | Quantifier::Sometimes
+            | Quantifier::Never
+            | Quantifier::Always
+            | _ => true,
         };
         let applicable_conditions = self.expectation_watcher.expectations.iter().filter(is_applicable);
         let mut indexed_results: Vec<_> = applicable_conditions
@@ -146,6 +152,7 @@ impl<S: System> World<S> {
 
     /// Evaluates the end-of-run conditions before the recovery phase changes the cluster.
     pub(crate) fn evaluate_before_recovery(&mut self) {
+        self.accept_eventual_conditions();
         for position in 0..self.expectation_watcher.expectations.len() {
             let expectation = &self.expectation_watcher.expectations[position];
             if matches!(expectation.quantifier, Quantifier::Finally | Quantifier::BeforeRecovery) {
@@ -157,7 +164,7 @@ impl<S: System> World<S> {
 
     pub(crate) fn condition_result(&self, expectation: &WatchedExpectation) -> ExpectationResult {
         let before_recovery = expectation.result_before_recovery.as_ref();
-        let saved_result = before_recovery.filter(|_| expectation.quantifier == Quantifier::BeforeRecovery);
+        let saved_result = before_recovery.filter(|_| !expectation.depends_on_final_state());
         // Prefer a saved result, because the recovery phase and its liveness checks have changed the
         // cluster.
         if let Some(result) = saved_result.or(self.probes.result_before_probes(expectation.expectation_index))
@@ -184,7 +191,16 @@ impl<S: System> World<S> {
         result
     }
 
-    fn evaluate_condition(&self, expectation: &WatchedExpectation) -> ExpectationResult {
+    /// Describes the current value of a condition, as in `false at 1.200s (term is 3)`.
+    pub(crate) fn describe_condition_now(&self, condition: &Condition) -> String {
+        let cluster = self.cluster_view();
+        let (holds, values) = (condition.holds(&cluster), condition.describe_values(&cluster).join(", "));
+        let text = format!("{holds} at {}", format_duration(self.environment.now));
+        // A condition such as `logs equal` has no value but its own.
+        if values == format!("`{condition}` is {holds}") { text } else { format!("{text} ({values})") }
+    }
+
+    pub(crate) fn evaluate_condition(&self, expectation: &WatchedExpectation) -> ExpectationResult {
         let WatchedExpectation { quantifier, condition, first_true_at: first_true_time, .. } = expectation;
         let describe_first_true_time = |prefix: &str| {
             first_true_time.map_or("never".to_owned(), |time| format!("{prefix} {}", format_duration(time)))
@@ -193,6 +209,11 @@ impl<S: System> World<S> {
             (first_true_time.is_some(), describe_first_true_time("first at"))
         } else if *quantifier == Quantifier::Never {
             (first_true_time.is_none(), describe_first_true_time("at"))
+        } else if *quantifier == Quantifier::Always {
+            let counterexample = expectation.counterexample.clone();
+            (counterexample.is_none(), counterexample.unwrap_or_else(|| "true throughout run_for".to_owned()))
+        } else if *quantifier == Quantifier::Eventually {
+            self.evaluate_eventual_condition(expectation)
         } else if condition.holds(&self.cluster_view()) {
             (true, "yes".to_owned())
         } else if condition.as_predicate().is_some() {

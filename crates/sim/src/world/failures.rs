@@ -75,10 +75,12 @@ impl<S: System> World<S> {
                 }
             } else if !result.held {
                 // A run that a violation or stall stopped early had no chance to meet its expectations.
-                // Only an unmet `never` expectation is still a failure of its own.
-                let is_never_expectation =
-                    matches!(result.kind(), ExpectationKind::Condition(Quantifier::Never, _));
-                result.held = match stopped_by_failure && !is_never_expectation {
+                // Only an unmet `never` or `always` expectation is still a failure of its own.
+                let is_invariant = matches!(
+                    result.kind(),
+                    ExpectationKind::Condition(Quantifier::Never | Quantifier::Always, _)
+                );
+                result.held = match stopped_by_failure && !is_invariant {
                     true => violation.is_none() && reported_stall.is_none(),
                     false => !record_cause(self.scenario_specific_cause(&format!("unmet `{}`", result.what))),
                 };

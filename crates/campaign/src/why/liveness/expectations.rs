@@ -46,7 +46,7 @@ impl Explainer<'_> {
             let kind = unmet_expectation.kind();
             let is_explained =
                 if let Some(history) = self.recording.condition_history(&unmet_expectation.what) {
-                    self.show_unmet_condition(history)
+                    self.show_invariant_false_from_start(history) || self.show_unmet_condition(history)
                 } else if matches!(kind, ExpectationKind::LeaderWithin(_)) {
                     self.show_late_first_election()
                 } else if matches!(kind, ExpectationKind::CommittedAtLeast(_)) {
@@ -87,15 +87,30 @@ impl Explainer<'_> {
             .for_each(|recovery_start| self.add_recovery_start_line(recovery_start));
     }
 
+    /// Shows that an `always` condition failed before any step could change it. Returns true if so.
+    fn show_invariant_false_from_start(&mut self, history: &ConditionHistory) -> bool {
+        let first_true_time =
+            history.truth_changes.first().map(|(time_point, _)| self.recording.moments()[*time_point].time);
+        let applies = history.quantifier == Quantifier::Always && first_true_time != Some(0);
+        if applies {
+            let text = format!("`{}` is false from the start", history.condition);
+            self.add_line(Priority::UNMET_EXPECTATION, 0, "", (LineTopic::ExpectationOutcome, text));
+        }
+        applies
+    }
+
     /// Shows the step or scenario action at which an expectation failed: the first one that made a
-    /// `never` condition true, or the last one that made any other condition false. Returns true if
-    /// anything was shown.
+    /// `never` condition true or an `always` condition false, or the last one that made any other condition false.
+    /// Returns true if anything was shown.
     fn show_unmet_condition(&mut self, history: &ConditionHistory) -> bool {
         let ConditionHistory { quantifier, condition, truth_changes: value_changes } = history;
         let recovery_start = self.recovery_phase_start();
         // Only expectations on the final state (`finally`) are evaluated after fault injection has ended.
-        let (expects_never, expects_finally) =
-            (*quantifier == Quantifier::Never, *quantifier == Quantifier::Finally);
+        let (expects_never, expects_finally) = (
+            *quantifier == Quantifier::Never,
+            matches!(quantifier, Quantifier::Finally | Quantifier::Eventually),
+        );
+        let is_invariant = expects_never || *quantifier == Quantifier::Always;
         let end_pos =
             recovery_start.filter(|_| !expects_finally).unwrap_or(self.recording.trace().records().len());
         let mut changes_to_failing = value_changes.iter().filter(|(time_point, condition_holds)| {
@@ -103,7 +118,7 @@ impl Explainer<'_> {
                 && (expects_never || self.recording.trace_len(*time_point) <= end_pos)
         });
         let Some(&(time_point, _)) =
-            (if expects_never { changes_to_failing.next() } else { changes_to_failing.next_back() })
+            (if is_invariant { changes_to_failing.next() } else { changes_to_failing.next_back() })
         else {
             if !expects_never {
                 self.show_run_overview();
@@ -139,7 +154,7 @@ impl Explainer<'_> {
         }
         self.show_faults_and_elections(Priority::EVENT_AT_FAILED_EXPECTATION, (from_pos, to_pos));
         self.show_faults_and_elections(Priority::EVENT_BEFORE_FAILING_PERIOD, (0, from_pos));
-        if !expects_never {
+        if !is_invariant {
             self.show_faults_and_elections(Priority::EVENT_IN_FAILING_PERIOD, (to_pos, end_pos));
         }
         let event = self.recording.moments()[time_point]

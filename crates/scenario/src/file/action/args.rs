@@ -2,10 +2,11 @@
 //! conversion to and from a plan (the scenario with its random values sampled for one seed).
 
 use crate::duration::DurationSpec;
+use crate::file::groups::PartitionGroups;
 use crate::file::message::{FilterWithLatency, RaftMessageKind};
 use crate::file::random_value::{MaybeRandom, Sampler};
 use crate::file::rate::ClockRate;
-use crate::file::target::{PartitionGroups, TargetSpec};
+use crate::file::target::TargetSpec;
 use crate::file::to_json::{duration_to_json, json_object, number_to_json, target_to_json};
 use crate::model::plan;
 use crate::syntax::json::Json;
@@ -141,17 +142,6 @@ pub(crate) enum TrafficDirection {
 pub(crate) struct PartitionArgs {
     /// The groups. Unlisted nodes form one additional group.
     pub(crate) groups: PartitionGroups,
-}
-
-impl PartitionArgs {
-    pub(crate) fn resolve(&self) -> plan::Action {
-        match &self.groups {
-            PartitionGroups::RandomHalves => plan::Action::Traffic(plan::TrafficAction::Halve),
-            PartitionGroups::Explicit(groups) => {
-                plan::Action::Partition(groups.iter().map(|group| group.0).collect())
-            }
-        }
-    }
 }
 
 impl CrashArgs {

@@ -21,10 +21,10 @@ use crate::file::action::args::{
 use crate::file::action::late_message::LateMessageArgs;
 use crate::file::action::members::{AddNodesArgs, RemoveNodesArgs, ReplaceNodesArgs, SetMembersArgs};
 use crate::file::action::operator::{StateLossArgs, restart_to_json, state_loss_to_json};
+use crate::file::groups::HALVES_KEYWORD;
 use crate::file::message::{FilterWithLatency, MessageFilter};
 use crate::file::random_value::Sampler;
 use crate::file::rate::ClockRate;
-use crate::file::target::HALVES_KEYWORD;
 use crate::file::to_json::{
     duration_to_json, json_list, json_object, nodes_to_json, number_to_json, target_to_json,
 };
@@ -237,7 +237,7 @@ impl Action {
             Self::Pause(args) => plan::Action::Pause(args.node.0),
             Self::Resume(args) => plan::Action::Resume(args.node.0),
             Self::Isolate(args) => plan::Action::Isolate(args.node.0, resolve_direction(args.one_way)),
-            Self::Partition(partition) => partition.resolve(),
+            Self::Partition(partition) => partition.groups.to_action(),
             Self::Bridge(args) => plan::Action::Bridge(args.node.0),
             Self::Ring => plan::Action::Ring,
             Self::Clog(args) => plan::Action::Clog(args.node.0, resolve_direction(args.one_way)),
@@ -369,6 +369,14 @@ fn traffic_action_to_json(action: &plan::TrafficAction) -> Json {
     match action {
         plan::TrafficAction::Halve => {
             json_object([("partition", json_object([("groups", Json::string(HALVES_KEYWORD))]))])
+        }
+        plan::TrafficAction::Partition(groups) => {
+            let names = |target: &plan::Target| match target_to_json(*target) {
+                Json::List(names) => names,
+                name @ (Json::Scalar(_) | Json::Object(_)) => vec![name],
+            };
+            let groups = json_list(groups.iter().map(|group| json_list(group.iter().flat_map(names))));
+            json_object([("partition", json_object([("groups", groups)]))])
         }
         plan::TrafficAction::Intercept(selector, interference) => {
             message_fault_to_json(*selector, *interference)

@@ -52,6 +52,11 @@ pub enum Quantifier {
     Never,
     /// The condition must hold at the end of `run_for`, before the recovery check.
     BeforeRecovery,
+    /// The condition must hold after every step of `run_for`.
+    Always,
+    /// The condition must hold at the end of `run_for`, or else once the faults have ended. Holding earlier does not count,
+    /// because a condition such as `logs equal` holds before the first fault of any run.
+    Eventually,
 }
 
 impl Quantifier {
@@ -63,6 +68,8 @@ impl Quantifier {
             Self::Sometimes => "sometimes",
             Self::Never => "never",
             Self::BeforeRecovery => "before_recovery",
+            Self::Always => "always",
+            Self::Eventually => "eventually",
         }
     }
 }

@@ -361,7 +361,7 @@ impl Action {
             Self::Isolate(target, Direction::In | Direction::Out) => {
                 undoable_fault(Family::OneWay, Some(target))
             }
-            Self::Partition(_) | Self::Traffic(TrafficAction::Halve) => {
+            Self::Partition(_) | Self::Traffic(TrafficAction::Halve | TrafficAction::Partition(_)) => {
                 undoable_fault(Family::Partition, None)
             }
             Self::Bridge(target) => undoable_fault(Family::Bridge, Some(target)),

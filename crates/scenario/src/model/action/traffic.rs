@@ -28,6 +28,9 @@ pub enum TrafficAction {
     CutQuorum(Target),
     /// Suspends the injection of random faults. Random client and admin requests continue.
     Quiet,
+    /// Partitions the cluster into groups of roles and nodes. Each role adds nodes that are not in a group yet, and the
+    /// remaining nodes form one more group.
+    Partition(Vec<Vec<Target>>),
 }
 
 /// Selects messages for an action. Unlike a [`MessageFilter`], it can refer to nodes by role.
@@ -126,7 +129,12 @@ impl TrafficAction {
     #[must_use]
     pub fn message_selector(&self) -> Option<&MessageSelector> {
         match self {
-            Self::Halve | Self::Heartbeat(_) | Self::Straggle(_) | Self::CutQuorum(_) | Self::Quiet => None,
+            Self::Halve
+            | Self::Heartbeat(_)
+            | Self::Straggle(_)
+            | Self::CutQuorum(_)
+            | Self::Quiet
+            | Self::Partition(_) => None,
             Self::Intercept(selector, _) | Self::Deliver(selector) | Self::DeliverCopy(selector) => {
                 Some(selector)
             }
@@ -139,6 +147,10 @@ impl TrafficAction {
     pub fn map_targets(&self, remap: impl Fn(Target) -> Option<Target>) -> Option<Self> {
         Some(match self {
             Self::Halve | Self::Quiet => self.clone(),
+            Self::Partition(groups) => {
+                let remap_group = |group: &Vec<Target>| group.iter().copied().map(&remap).collect();
+                Self::Partition(groups.iter().map(remap_group).collect::<Option<_>>()?)
+            }
             Self::Straggle(late_message_fault) => Self::Straggle(LateMessagePlan {
                 from: remap(late_message_fault.from)?,
                 to: remap(late_message_fault.to)?,
@@ -166,6 +178,17 @@ impl TrafficAction {
                     "partition {} from a majority of the voters",
                     describe_target(*target, resolved_nodes)
                 )
+            }
+            Self::Partition(groups) => {
+                let describe_group = |group: &Vec<Target>| {
+                    Vec::from_iter(group.iter().map(|target| describe_target(*target, 0))).join(" and ")
+                };
+                let mut sides = Vec::from_iter(groups.iter().map(describe_group));
+                // With several groups, the bitmask does not say which node is in which.
+                if let ([side], 1..) = (&mut sides[..], resolved_nodes) {
+                    *side += &format!(" ({})", node_names(resolved_nodes));
+                }
+                format!("partition into {} | the rest", sides.join(" | "))
             }
             Self::Quiet => "suspend random faults".to_owned(),
             Self::Intercept(selector, interference) => describe_message_fault(selector, *interference),

@@ -4,6 +4,7 @@
 //! them, and only the simulator applies them, in `apply_action`. An action that has a duration or
 //! several stages returns a [`FollowUp`], which is scheduled to end or continue the action.
 
+mod groups;
 pub(crate) mod nemesis;
 pub(crate) mod node;
 pub(crate) mod operator;

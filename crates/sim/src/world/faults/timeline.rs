@@ -13,7 +13,7 @@ use crate::world::faults::FollowUp;
 use crate::world::faults::operator::is_operator_action;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose};
-use whitewater_scenario::internal::timeline_actions;
+use whitewater_scenario::internal::{ALWAYS_TRUE, timeline_actions};
 use whitewater_scenario::plan::{Action, Plan, TrafficAction, Trigger};
 use whitewater_scenario::predicate::{Condition, StateDependencies};
 use whitewater_scenario::scenario::is_terminal_control;
@@ -109,6 +109,14 @@ impl Timeline {
         let condition_text =
             self.trigger_conditions[action_index].as_ref().map(Condition::to_string).unwrap_or_default();
         match (&plan.timeline[action_index].due, self.action_states[action_index]) {
+            (_, ActionState::AwaitingTarget)
+                if matches!(
+                    plan.timeline[action_index].act,
+                    Action::Traffic(TrafficAction::Partition(_))
+                ) =>
+            {
+                "no node had one of its roles, or that node is named in another group".to_owned()
+            }
             (_, ActionState::AwaitingTarget) => self.blocked_reasons[action_index]
                 .unwrap_or("no node or message matched its target")
                 .to_owned(),
@@ -117,6 +125,14 @@ impl Timeline {
             }
             (Trigger::When(..), _) if !has_previous_action_run => {
                 format!("it was waiting for action {action_index}")
+            }
+            (Trigger::When(_, delay), _)
+                if self.trigger_conditions[action_index] == Some(ALWAYS_TRUE.into()) =>
+            {
+                format!(
+                    "it was due {} after the previous entry, past the end of `run_for`",
+                    format_duration(*delay)
+                )
             }
             (Trigger::When(_, delay) | Trigger::Whenever(_, delay), _) => {
                 format!(
@@ -223,10 +239,11 @@ impl<S: System> World<S> {
     fn poll_action_target(&mut self, action_index: usize) {
         let key = self.timeline.key.subkey(action_index as u64);
         let action = &self.plan.timeline[action_index].act;
-        let is_runnable = match action.target() {
-            Some(_) if matches!(action, Action::Traffic(TrafficAction::CutQuorum(_))) => {
-                self.can_apply_traffic_action(action, key)
-            }
+        // A partition needs more than a matching node: there must be a link to cut.
+        let is_partition =
+            matches!(action, Action::Traffic(TrafficAction::CutQuorum(_) | TrafficAction::Partition(_)));
+        let target = if is_partition { None } else { action.target() };
+        let is_runnable = match target {
             Some(_) if is_operator_action(action) => self.resolve_target(action, key).is_some(),
             Some(target) => self.select_nodes(target, key).is_some() && self.admin_targets_exist(action),
             None => matches!(action, Action::Traffic(_)) && self.can_apply_traffic_action(action, key),

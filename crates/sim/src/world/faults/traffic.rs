@@ -9,6 +9,7 @@ use crate::record::trace::{PartitionShape, RecordKind};
 use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::FollowUp;
+use crate::world::faults::groups::assign_nodes;
 use crate::world::faults::targets::pick_random_nodes;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::Nanos;
@@ -38,6 +39,10 @@ impl<S: System> World<S> {
     ) -> Option<FollowUp> {
         match action {
             TrafficAction::Halve => self.partition_in_half(duration, key),
+            TrafficAction::Partition(groups) => {
+                let sides = assign_nodes(groups, key, |target| self.matching_nodes_and_count(target))?;
+                self.partition_from_rest(&sides[..groups.len()], duration)
+            }
             TrafficAction::Intercept(selector, interference) => {
                 let selector = self.resolve_sender_and_receiver(selector, key)?;
                 self.start_interception(selector, *interference, duration)
@@ -80,8 +85,10 @@ impl<S: System> World<S> {
             TrafficAction::Straggle(late_message_fault) => {
                 self.start_late_message_fault(*late_message_fault, duration, key)
             }
-            TrafficAction::CutQuorum(_) => self
-                .partition_from_rest(pick_majority_excluding(self.current_members(), nodes, key), duration),
+            TrafficAction::CutQuorum(_) => self.partition_from_rest(
+                &[pick_majority_excluding(self.current_members(), nodes, key)],
+                duration,
+            ),
             TrafficAction::Quiet => {
                 self.nemesis.suspend(self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX)));
                 Some(FollowUp::Nothing)
@@ -120,13 +127,13 @@ impl<S: System> World<S> {
 
     fn partition_in_half(&mut self, duration: Option<Nanos>, key: Key) -> Option<FollowUp> {
         let half_of_nodes = pick_random_nodes(self.nodes_where(|_| true), self.plan.nodes / 2, key);
-        self.partition_from_rest(half_of_nodes, duration)
+        self.partition_from_rest(&[half_of_nodes], duration)
     }
 
-    /// Partitions the nodes in the bitmask `group` from all other nodes.
-    fn partition_from_rest(&mut self, group: u64, duration: Option<Nanos>) -> Option<FollowUp> {
-        let follow_up = self.cut_links(PartitionShape::Groups, &[group], partition_reachability(&[group]))?;
-        self.log_action(Action::Partition(vec![group]), duration);
+    /// Partitions the nodes in each bitmask of `groups` from all other nodes.
+    fn partition_from_rest(&mut self, groups: &[u64], duration: Option<Nanos>) -> Option<FollowUp> {
+        let follow_up = self.cut_links(PartitionShape::Groups, groups, partition_reachability(groups))?;
+        self.log_action(Action::Partition(groups.to_vec()), duration);
         Some(follow_up)
     }
 
@@ -233,6 +240,9 @@ impl<S: System> World<S> {
     pub(crate) fn can_apply_traffic_action(&self, action: &Action, key: Key) -> bool {
         if let Action::Traffic(TrafficAction::Straggle(late_message_fault)) = action {
             return self.late_message_selector(late_message_fault, key).is_some();
+        }
+        if let Action::Traffic(TrafficAction::Partition(groups)) = action {
+            return assign_nodes(groups, key, |target| self.matching_nodes_and_count(target)).is_some();
         }
         if let Action::Traffic(TrafficAction::CutQuorum(target)) = action {
             return self

@@ -390,6 +390,7 @@ impl<S: System> World<S> {
 
     /// Completes a recovery stage that the cluster has passed. Returns true if no stage remains.
     fn end_stage(&mut self, stage: RecoveryStage) -> bool {
+        self.note_first_convergence();
         if stage == RecoveryStage::Idle {
             // Crash the excluded minority now, unless it includes the leader. The leader must first show
             // that it can complete a write.

@@ -1,7 +1,8 @@
-//! Evaluates expectations that a condition is true at some point (`sometimes`) or at no point
-//! (`never`) of a run. These expectations apply only before the recovery phase.
+//! Evaluates expectations that a condition is true at some point (`sometimes`), at no point (`never`) or at
+//! every point (`always`) of a run. These expectations apply only before the recovery phase.
 
 mod completions;
+mod eventually;
 
 use crate::environment::Environment;
 use crate::replica::{Replica, System};
@@ -12,7 +13,7 @@ use completions::CompletionTracker;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observe, Role};
-use whitewater_check::types::{Command, Nanos, NodeId};
+use whitewater_check::types::{Command, Nanos, NodeId, Term};
 use whitewater_scenario::plan::{Expect, Plan, Quantifier};
 use whitewater_scenario::predicate::{ClusterView, Condition, NodeView, StateDependencies};
 
@@ -28,6 +29,8 @@ pub(crate) struct ExpectationWatcher {
     /// the last check.
     seen_coverage_markers: u32,
     pub completions: CompletionTracker,
+    /// The leader and term with which the cluster recovered, before the recovery check forced any election.
+    recovered_leader: Option<(NodeId, Term)>,
 }
 
 /// An expectation that a condition on the cluster state holds, and its evaluation so far.
@@ -37,14 +40,25 @@ pub(crate) struct WatchedExpectation {
     pub expectation_index: usize,
     pub quantifier: Quantifier,
     pub condition: Condition,
-    /// The time at which the condition was first true. Recorded only for `sometimes` and `never`
-    /// expectations.
+    /// The time at which the condition was first true. Recorded only for `sometimes`, `never` and
+    /// `eventually` expectations.
     pub first_true_at: Option<Nanos>,
+    /// For an `always` expectation, when the condition was first false and which values it read.
+    pub counterexample: Option<String>,
     /// For an end-of-run or pre-recovery expectation, the result at the end of the fault phase.
     pub result_before_recovery: Option<ExpectationResult>,
     /// The parts of the cluster state that the condition depends on. Empty if the condition is not
     /// being watched.
     dependencies: StateDependencies,
+}
+
+impl WatchedExpectation {
+    /// Returns true if the state at the end of the run decides the expectation.
+    pub(crate) fn depends_on_final_state(&self) -> bool {
+        let held_before_recovery = self.result_before_recovery.as_ref().is_some_and(|result| result.held);
+        self.quantifier == Quantifier::Finally
+            || self.quantifier == Quantifier::Eventually && !held_before_recovery
+    }
 }
 
 impl ExpectationWatcher {
@@ -63,13 +77,14 @@ impl ExpectationWatcher {
         let all_conditions = plan_conditions.chain(plan.expected_conditions().cloned().map(Some)).enumerate();
         let expectations = Vec::from_iter(all_conditions.filter_map(|(expectation_index, expectation)| {
             let (quantifier, condition) = expectation?;
-            let is_watched = matches!(quantifier, Quantifier::Sometimes | Quantifier::Never);
+            let is_watched = !matches!(quantifier, Quantifier::Finally | Quantifier::BeforeRecovery);
             let dependencies = if is_watched { condition.dependencies() } else { StateDependencies::NOTHING };
             Some(WatchedExpectation {
                 expectation_index,
                 quantifier,
                 condition,
                 first_true_at: None,
+                counterexample: None,
                 result_before_recovery: None,
                 dependencies,
             })
@@ -78,6 +93,7 @@ impl ExpectationWatcher {
             dependencies: combined_dependencies(&expectations),
             expectations,
             seen_coverage_markers: 0,
+            recovered_leader: None,
             completions: CompletionTracker::new(plan),
         }
     }
@@ -141,9 +157,17 @@ impl<S: System> World<S> {
     fn evaluate_watched_expectations(&mut self, changed_inputs: StateDependencies) {
         let mut expectations = std::mem::take(&mut self.expectation_watcher.expectations);
         for expectation in &mut expectations {
-            if expectation.dependencies.intersects(changed_inputs)
-                && expectation.condition.holds(&self.cluster_view())
-            {
+            if !expectation.dependencies.intersects(changed_inputs) {
+                continue;
+            }
+            let holds = expectation.condition.holds(&self.cluster_view());
+            if expectation.quantifier == Quantifier::Always {
+                // Nodes start one after another, and have no state to judge until they do.
+                if !holds && self.environment.processes.iter().all(|process| process.incarnation > 0) {
+                    expectation.counterexample = Some(self.describe_condition_now(&expectation.condition));
+                    expectation.dependencies = StateDependencies::NOTHING;
+                }
+            } else if holds {
                 // Only the first occurrence matters, so stop watching the condition.
                 (expectation.first_true_at, expectation.dependencies) =
                     (Some(self.environment.now), StateDependencies::NOTHING);
@@ -161,6 +185,7 @@ impl<S: System> World<S> {
             committed_config: self.membership.committed_configs.members(),
             completions: &self.expectation_watcher.completions,
             admin_requests: &self.admin_requests,
+            assumed_leader: None,
         }
     }
 }
@@ -173,6 +198,8 @@ pub(crate) struct LiveClusterView<'a, R: Replica> {
     pub committed_config: Membership,
     completions: &'a CompletionTracker,
     admin_requests: &'a AdminRequestLog,
+    /// Shows the roles and terms as if there had been no election after this one.
+    assumed_leader: Option<(NodeId, Term)>,
 }
 
 impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
@@ -182,10 +209,16 @@ impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
 
     fn node(&self, node_index: usize) -> NodeView {
         let observation = &self.environment.observations[node_index];
+        let (role, term) = match self.assumed_leader {
+            Some((leader, term)) if observation.term > term => {
+                (if leader.slot() == node_index { Role::Leader } else { Role::Follower }, term)
+            }
+            _ => (observation.role, observation.term),
+        };
         NodeView {
             up: self.environment.processes[node_index].is_up,
-            role: observation.role,
-            term: observation.term,
+            role,
+            term,
             commit_index: observation.commit_index,
             last_applied: observation.last_applied,
             last_index: observation.last_index,

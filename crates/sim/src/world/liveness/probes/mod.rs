@@ -26,7 +26,6 @@ use transfer::TransferProbe;
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, Nanos, Term};
-use whitewater_scenario::plan::Quantifier;
 use whitewater_scenario::predicate::Predicate;
 
 /// The number of times that the active probe is polled per maximum election timeout.
@@ -92,7 +91,7 @@ impl<S: System> World<S> {
             .expectation_watcher
             .expectations
             .iter()
-            .filter(|expectation| expectation.quantifier == Quantifier::Finally);
+            .filter(|expectation| expectation.depends_on_final_state());
         // Probes change the leader, the membership and the log, which must not affect end-of-run
         // (`finally`) expectations. Save their results first, or postpone the probes to the last stage.
         if is_last_stage {
