@@ -138,9 +138,10 @@ samples: ## the pages and exports that the README shows
 	$(WHITEWATER) export mermaid $(FIGURE_8) -o reports/samples/figure-8.mermaid
 paper: ## reproduce figure 16 of the Raft paper, and write the report
 	cargo run --release --package whitewater-bench --features paper --example paper
-bench: ## measure speed, CPU time per bug and scaling, and write the report
+bench: ## measure speed, time per bug and scaling, and write the report
+	cargo build --release --package whitewater-cli
 	cargo bench --package whitewater-bench --features raft-rs,bench-turmoil --bench speed -- --report-dir $(CURDIR)/reports \
-		"$$(date +%F)" "$$(rustc --version)" "$$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)"
+		--command $(abspath $(TARGET))/release/whitewater "$$(date +%F)" "$$(rustc --version)" "$$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)"
 bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go and cc
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/commands.py $(TARGET)/release/whitewater --report reports/shrinking.md

@@ -2,10 +2,10 @@
 //! the CLI, each thread has its own runner and takes seeds from a shared counter.
 
 use crate::table::{Table, format_number};
-use crate::timing::{CpuTimer, DEFAULT_SETTINGS, runner_for};
+use crate::timing::{DEFAULT_SETTINGS, runner_for};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use whitewater_built_in::ALL;
 use whitewater_scenario::scenario::Scenario;
 
@@ -50,8 +50,8 @@ impl CampaignThroughput {
 /// Builds a table of seeds per second, with one row for each named campaign.
 pub(crate) fn throughput_table(throughputs: &[(&str, &CampaignThroughput)]) -> Table {
     let description = format!(
-        "{SEEDS_PER_ROUND} seeds with all checks enabled, best of {TIMING_ROUNDS} rounds. Time is the total CPU time \
-         divided by the number of threads, which never wait for each other."
+        "{SEEDS_PER_ROUND} seeds with all checks enabled, best of {TIMING_ROUNDS} rounds. Time is the elapsed time \
+         until the last thread ends, so the machine must be otherwise idle."
     );
     let mut table =
         Table::new("Seeds per second", &description, &["campaign", "1 thread", "2 threads", "speedup"]);
@@ -67,16 +67,16 @@ pub(crate) fn throughput_table(throughputs: &[(&str, &CampaignThroughput)]) -> T
     table
 }
 
-/// Runs one round's seeds on `thread_count` threads. Returns the mean CPU time per thread, and the
+/// Runs one round's seeds on `thread_count` threads. Returns the elapsed time, and the
 /// XOR of all run digests, which must not depend on the number of threads.
 fn run_seeds(scenario: &Scenario, thread_count: u32) -> (Duration, u64) {
     let next_seed = AtomicU64::new(1);
     let run_worker = || {
-        let (timer, mut runner, mut combined_digest) = (CpuTimer::start(), runner_for("whitewater"), 0);
+        let (mut runner, mut combined_digest) = (runner_for("whitewater"), 0);
         loop {
             let seed = next_seed.fetch_add(1, Ordering::Relaxed);
             if seed > SEEDS_PER_ROUND {
-                return (timer.elapsed(), combined_digest);
+                return combined_digest;
             }
             let verdict =
                 runner.run(scenario.plan(seed), &DEFAULT_SETTINGS).expect("our node can do all of it");
@@ -84,10 +84,11 @@ fn run_seeds(scenario: &Scenario, thread_count: u32) -> (Duration, u64) {
             combined_digest ^= verdict.digest;
         }
     };
-    let (cpu_time, combined_digest) = thread::scope(|scope| {
+    let start = Instant::now();
+    let combined_digest = thread::scope(|scope| {
         let workers: Vec<_> = (0..thread_count).map(|_| scope.spawn(run_worker)).collect();
         let worker_results = workers.into_iter().map(|worker| worker.join().expect("no run panics"));
-        worker_results.fold((Duration::ZERO, 0), |total, result| (total.0 + result.0, total.1 ^ result.1))
+        worker_results.fold(0, |total, digest| total ^ digest)
     });
-    (cpu_time / thread_count, combined_digest)
+    (start.elapsed(), combined_digest)
 }

@@ -2,7 +2,8 @@
 //!
 //! | subject | module |
 //! |---|---|
-//! | CPU time to find each planted bug | `detection` |
+//! | time to find each planted bug | `detection` |
+//! | CPU time to lose a committed entry | `figure_8` |
 //! | seeds per second | `campaign` |
 //! | simulator overhead, and third-party Raft libraries | `overhead` |
 //! | the node without the simulator, compared with raft-rs | `node` |
@@ -18,6 +19,7 @@
 
 mod campaign;
 mod detection;
+mod figure_8;
 mod memory;
 #[cfg(feature = "raft-rs")]
 mod node;
@@ -32,7 +34,7 @@ mod timing;
 mod turmoil_cluster;
 
 use crate::campaign::{CampaignThroughput, built_in_scenario};
-use crate::detection::{DetectionCosts, Figure8SearchCost};
+use crate::detection::DetectionTimes;
 use crate::overhead::{compare_libraries, simulator_overhead_table};
 use crate::scaling::ParameterSweep;
 use crate::table::Table;
@@ -66,12 +68,13 @@ fn main() {
     ];
     sweeps.iter().map(ParameterSweep::table).for_each(&mut add_table);
     add_table(memory::memory_usage_table());
-    add_table(Figure8SearchCost::measure().table());
-    let detection_costs = DetectionCosts::measure();
-    add_table(detection_costs.table());
+    add_table(figure_8::search_cost_table());
+    let detection_times =
+        DetectionTimes::measure(arguments.command.as_deref().unwrap_or("whitewater".as_ref()));
+    add_table(detection_times.table());
     if let Some(report_dir) = &arguments.report_dir {
         let markdown = report::render_markdown(
-            &report::headline_figures(&default_throughput, &detection_costs),
+            &report::headline_figures(&default_throughput, &detection_times),
             &arguments.environment_notes,
             &tables,
         );
@@ -92,6 +95,8 @@ fn print_table(table: &Table) {
 struct BenchArguments {
     /// The directory in which to write `performance.md` and `performance.svg`.
     report_dir: Option<PathBuf>,
+    /// The absolute path of the `whitewater` executable. By default, it is looked up in `PATH`.
+    command: Option<PathBuf>,
     /// Descriptions of the date and the machine, which are printed in the performance report.
     environment_notes: Vec<String>,
 }
@@ -103,6 +108,7 @@ impl BenchArguments {
         while let Some(arg) = args.next() {
             match arg.as_str() {
                 "--report-dir" => arguments.report_dir = args.next().map(PathBuf::from),
+                "--command" => arguments.command = args.next().map(PathBuf::from),
                 _ => arguments.environment_notes.push(arg),
             }
         }

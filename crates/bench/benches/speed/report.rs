@@ -1,34 +1,25 @@
 //! Assembles `reports/performance.md`: headline figures, the method, then the tables.
 
 use crate::campaign::CampaignThroughput;
-use crate::detection::DetectionCosts;
+use crate::detection::DetectionTimes;
 use crate::table::{Table, format_number};
-use whitewater_systems::bugs::BUGS;
 
 const EIGHT_HOURS_IN_SECONDS: f64 = 8.0 * 3600.0;
 
 /// A failure that occurs once in N seeds appears within 3 × N seeds with 95% probability.
 const SEED_FACTOR_FOR_95_PERCENT: f64 = 3.0;
 
-/// Formats the report's opening list: seeds per second, and the CPU time needed to find a planted bug.
-pub(crate) fn headline_figures(throughput: &CampaignThroughput, detection_costs: &DetectionCosts) -> String {
-    let seconds_per_bug = detection_costs.sorted_by_cost();
-    let (_, median_seconds) = seconds_per_bug[seconds_per_bug.len() / 2];
-    let (slowest_bug, max_seconds) = seconds_per_bug[seconds_per_bug.len() - 1];
-    let missed_bug_count = BUGS.len() - seconds_per_bug.len();
+/// Formats the report's opening list: seeds per second, and the time needed to find a planted bug.
+pub(crate) fn headline_figures(throughput: &CampaignThroughput, detection_times: &DetectionTimes) -> String {
     let seeds_in_8_hours = throughput.two_thread_rate * EIGHT_HOURS_IN_SECONDS;
     format!(
         "- `campaign/default` runs **{} seeds per second** on 1 thread and {} on 2 threads.\n\
-         - It finds a planted bug in a median of **{} ms of CPU time**, over a [subset of {} \
-         bugs](#time-to-find-a-planted-bug). The median leaves out the {missed_bug_count} bugs that were not found \
-         in time. The slowest bug found, `{slowest_bug}`, takes {} s.\n\
+         - {}\n\
          - Eight hours on 2 threads cover **{} seeds**, enough for a 95% chance of finding a failure that \
          occurs once in {} seeds.\n",
         format_number(throughput.one_thread_rate),
         format_number(throughput.two_thread_rate),
-        format_number(median_seconds * 1e3),
-        seconds_per_bug.len(),
-        format_number(max_seconds),
+        detection_times.headline(),
         format_number(seeds_in_8_hours),
         format_number(seeds_in_8_hours / SEED_FACTOR_FOR_95_PERCENT),
     )
