@@ -8,13 +8,32 @@ pub use crate::machine::capsule::{MachineCapsule, Origin};
 pub use crate::machine::cause::{causes_of, group_name, property_of, symptom_name};
 pub use crate::machine::explain::{ComponentExplanation, explain, step_count, trace_lines};
 pub use crate::machine::shrink::{depends_on_generator, reproduce, shrink_script};
+pub use crate::runner::fuzz::resume::Resumption;
 pub use crate::why::single_run::explain_single_run;
 
+use crate::jobs::batch::Batch;
+use crate::runner::fuzz::CauseCounts;
+use crate::runner::run::{RunEvent, RunOptions, run_batches};
 use crate::runner::summary::Summary;
+use std::sync::OnceLock;
+use std::sync::atomic::AtomicBool;
 use whitewater_sim::internal::ExpectationKind;
+use whitewater_sim::trace::Record;
 
 /// The number of runs in which the linearizability search did not finish.
 #[must_use]
 pub fn undecided_runs(summary: &Summary) -> u64 {
     summary.runs_failing_expectation(ExpectationKind::SearchFinishes)
+}
+
+/// Like [`run_with_causes`](crate::run::run_with_causes). `outline` receives the faults, elections and commits of the
+/// first run that ends.
+pub fn run_with_outline(
+    batches: &[Batch<'_>],
+    options: &RunOptions,
+    abort: &AtomicBool,
+    on_event: &mut dyn FnMut(RunEvent<'_>),
+    outline: Option<&OnceLock<Vec<Record>>>,
+) -> (Vec<Summary>, CauseCounts) {
+    run_batches(batches, options, abort, on_event, outline)
 }

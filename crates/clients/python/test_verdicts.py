@@ -257,7 +257,7 @@ def check_recovery() -> None:
         check(variant, "run busy.json behind.json restarted.json --seeds 4", 0)
     check("Raft", "run overloaded.json --seeds 2", 0)
     check("SendsOneEntryPerHeartbeat", "run backlog.json", 0, "a quorum was too far behind")
-    check("HibernatesEarly", "fuzz behind.json --seeds 6", 3, "note: not probed in 3 runs", "idle leader fell silent")
+    check("HibernatesEarly", "fuzz behind.json --seeds 6", 3, "note: recovery partly checked in 3 runs", "idle leader fell silent")
     # The load would add 60,000 entries before the limit, so it ends early and the idle stage finds the stall.
     check("NeverCommits", "run flooded.json", 3, "idle leader n3 does not commit", "ends at entry 1437")
     check("WaitsBeforeElections", "run restarted.json", 3, "settle_within")

@@ -3,6 +3,7 @@
 pub use crate::outcome::test_report::component::ComponentReportExt;
 pub use crate::outcome::test_report::conclusion::TestReportExt;
 pub use crate::outcome::test_report::suite::SuiteExt;
+pub use crate::overview::RunOverview;
 pub use crate::sections::checks::{check_not_run_message, unexercised_core_check_messages};
 pub use crate::sections::component::{ComponentRunReport, component_failure_name};
 pub use crate::sections::headline::{FailureSection, failure_name};

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `outcome` | the overall [`result`] of a command, and merging shards |
 //! | `sections` | the text about one scenario and its failures |
+//! | `overview` | one run on one screen |
 //! | `documents` | the JSON of `run`, `fuzz` and `merge`, written and read |
 //! | `ci` | [`junit`], [`github`] and [`markdown`] |
 //! | `commands` | the output of the other subcommands |
@@ -27,6 +28,7 @@ pub mod html;
 #[doc(hidden)]
 pub mod internal;
 mod outcome;
+mod overview;
 mod paper;
 mod sections;
 pub mod subject;

@@ -7,7 +7,7 @@ use crate::interleave::Interleaver;
 use crate::memory::{MemoryGuard, out_of_memory_message};
 use crate::net::payloads::Payloads;
 use crate::record::admin_requests::AdminCounts;
-use crate::record::trace::TraceRetention;
+use crate::record::trace::{Record, TraceRetention};
 use crate::replica::{Message, System, Unsupported};
 use crate::verdict::{RecoveryOutcome, Verdict};
 use crate::world::World;
@@ -202,6 +202,16 @@ pub trait Runner {
         None
     }
 
+    /// Makes later runs keep an outline: the trace records of faults, elections and commits.
+    #[doc(hidden)]
+    fn keep_outlines(&mut self) {}
+
+    /// Takes the outline of the last run. Empty by default.
+    #[doc(hidden)]
+    fn take_outline(&mut self) -> Vec<Record> {
+        Vec::new()
+    }
+
     /// Counts of the administrative requests in the last run. All zero by default.
     fn orders(&self) -> AdminCounts {
         AdminCounts::default()
@@ -226,6 +236,7 @@ pub struct Simulation<S: System> {
     exemptions: Exemptions,
     failure_causes: Vec<Cause>,
     exercised_checks: ExercisedChecks,
+    keeps_outlines: bool,
 }
 
 /// The former name of [`Simulation`].
@@ -242,6 +253,7 @@ impl<S: System> Simulation<S> {
             exemptions: Exemptions::default(),
             failure_causes: Vec::new(),
             exercised_checks: ExercisedChecks::default(),
+            keeps_outlines: false,
         }
     }
 }
@@ -310,6 +322,16 @@ impl<S: System> Runner for Simulation<S> {
         Some(self.exercised_checks)
     }
 
+    fn keep_outlines(&mut self) {
+        self.keeps_outlines = true;
+    }
+
+    fn take_outline(&mut self) -> Vec<Record> {
+        self.reusable_buffers
+            .as_mut()
+            .map_or_else(Vec::new, |(environment, _)| environment.trace.take_outline())
+    }
+
     fn orders(&self) -> AdminCounts {
         self.reusable_buffers
             .as_ref()
@@ -353,6 +375,9 @@ impl<S: System> Simulation<S> {
             world.environment.checks.ignore_replies();
         }
         world.environment.trace.reset(settings.keep);
+        if self.keeps_outlines {
+            world.environment.trace.keep_outline();
+        }
         let wants_message_contents = observer.as_ref().is_some_and(|observer| observer.wants_contents());
         // Recorded message contents are indexed by trace position, so they need the full trace.
         world

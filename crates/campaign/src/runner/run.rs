@@ -14,13 +14,13 @@ use crate::why::{Explanation, Line, run_and_explain};
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
 use whitewater_check::types::{At, NodeId};
 use whitewater_sim::internal::memory;
 use whitewater_sim::run::{RunMonitor, Settings};
-use whitewater_sim::trace::TraceRetention;
+use whitewater_sim::trace::{Record, TraceRetention};
 use whitewater_sim::verdict::{Outcome, Verdict};
 
 #[doc(hidden)]
@@ -93,6 +93,16 @@ pub fn run_with_causes(
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
 ) -> (Vec<Summary>, CauseCounts) {
+    run_batches(batches, options, abort, on_event, None)
+}
+
+pub(crate) fn run_batches(
+    batches: &[Batch<'_>],
+    options: &RunOptions,
+    abort: &AtomicBool,
+    on_event: &mut dyn FnMut(RunEvent<'_>),
+    outline: Option<&OnceLock<Vec<Record>>>,
+) -> (Vec<Summary>, CauseCounts) {
     let cause_log = CauseLog::default();
     let seed_queue = Mutex::new(SeedQueue::new(batches.iter().map(|batch| batch.seeds), Shard::WHOLE));
     let (result_sender, result_receiver) = sync_channel(MAX_PENDING_RESULTS);
@@ -102,13 +112,9 @@ pub fn run_with_causes(
             let (seed_queue, result_sender, monitor) =
                 (&seed_queue, result_sender.clone(), Arc::clone(monitor));
             scope.spawn(move || {
-                run_worker(
-                    Worker::new(options.settings, monitor, abort),
-                    batches,
-                    seed_queue,
-                    options,
-                    &result_sender,
-                )
+                let mut worker = Worker::new(options.settings, monitor, abort);
+                worker.outline = outline;
+                run_worker(worker, batches, seed_queue, options, &result_sender)
             })
         };
         let workers: Vec<_> = monitors.iter().map(spawn_worker).collect();

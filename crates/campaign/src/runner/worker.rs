@@ -9,9 +9,10 @@ use crate::runner::determinism::run_twice;
 use crate::runner::finished::FinishedRun;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
 use whitewater_sim::run::{RunMonitor, Runner, Settings};
+use whitewater_sim::trace::Record;
 
 /// One thread of a campaign.
 pub(crate) struct Worker<'a> {
@@ -22,11 +23,13 @@ pub(crate) struct Worker<'a> {
     is_stopped: &'a AtomicBool,
     /// One cached runner per system, so that a run reuses the allocations of the previous one.
     runners_by_system: BTreeMap<String, Box<dyn Runner>>,
+    /// Receives the outline of the first run that ends.
+    pub(crate) outline: Option<&'a OnceLock<Vec<Record>>>,
 }
 
 impl<'a> Worker<'a> {
     pub(crate) fn new(settings: Settings, monitor: Arc<RunMonitor>, is_stopped: &'a AtomicBool) -> Self {
-        Self { settings, monitor, is_stopped, runners_by_system: BTreeMap::new() }
+        Self { settings, monitor, is_stopped, runners_by_system: BTreeMap::new(), outline: None }
     }
 
     /// Takes the next run with `take_next_run`. Returns `None` if none is left or the campaign was stopped.
@@ -49,6 +52,7 @@ impl<'a> Worker<'a> {
             self.runners_by_system.entry(plan.system.name.clone()).or_insert_with(make_runner).as_mut();
         // The cached runner is reused across scenarios, so set this scenario's exemptions for every run.
         runner.exempt(batch.scenario.exemptions());
+        self.outline.iter().for_each(|_| runner.keep_outlines());
         let result = match check_determinism {
             true => run_twice(plan, &self.settings, runner, make_runner().as_mut()),
             false => runner.run(plan, &self.settings).map(|verdict| (verdict, None)),
@@ -57,6 +61,7 @@ impl<'a> Worker<'a> {
             Ok((mut verdict, difference)) => {
                 // The per-step digests are only needed to compare the two runs.
                 verdict.ladder = Vec::new();
+                self.outline.iter().for_each(|outline| _ = outline.set(runner.take_outline()));
                 FinishedRun::new(job_index, seed, Ok((verdict, difference)), runner)
             }
             // Do not read statistics from the runner here: they may be left over from its previous run.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use whitewater_campaign::batch::{Overrides, RunnerFactory};
 use whitewater_campaign::fuzz::{Fuzz, FuzzListener, FuzzOptions, Job, Results, ResumeState};
 use whitewater_campaign::group::FailureGroup;
+use whitewater_campaign::internal::Resumption;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::Plan;
@@ -323,4 +324,40 @@ fn progress_counts_each_failing_run_once() {
     }
     let progress = fuzz_campaign.progress();
     assert_eq!((progress.unmet, progress.found), (2, [(Property::LogMatching, 2)].into()));
+}
+
+/// Holds up the run of seed 23 while later seeds finish, and then the run of seed 40.
+#[derive(Default)]
+struct GapListener(BlockingListener);
+
+impl FuzzListener for GapListener {
+    fn capsule(&self, name: &str, text: &str) -> io::Result<String> {
+        self.0.capsule(name, text)
+    }
+
+    fn begins(&self, thread_index: usize, job: &Job, seed: u64) {
+        if [23, 40].contains(&seed) {
+            self.0.begins(thread_index, job, seed);
+        }
+    }
+
+    fn failed(&self, _: &FailureGroup) {}
+}
+
+#[test]
+fn runs_that_were_cancelled_between_finished_ones_are_run_once_on_resuming() {
+    let (jobs, listener) = (vec![new_job("21..95", MOCK_RUNNER_FACTORY)], Arc::new(GapListener::default()));
+    let campaign = Fuzz::start(jobs.clone(), fuzz_options(2, "1/1"), Arc::clone(&listener) as _);
+    while listener.0.runs_started.load(Ordering::SeqCst) < 2 {
+        thread::yield_now();
+    }
+    campaign.cancel();
+    listener.0.is_released.store(true, Ordering::SeqCst);
+    while !campaign.is_finished() {
+        thread::park_timeout(Duration::from_secs(60));
+    }
+    let resumption = Resumption::of(&campaign);
+    assert_eq!(resumption.unfinished_runs, [(0, 23), (0, 40)]);
+    let resumed = wait_for_results(resumption.start(jobs, fuzz_options(3, "1/1"), listener, false));
+    assert_eq!(format!("{resumed:?}"), format!("{:?}", run_fuzz(&["21..95"], 1, "1/1").0));
 }

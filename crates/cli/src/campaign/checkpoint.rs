@@ -15,7 +15,7 @@ use whitewater_report::restore::restore_report;
 use whitewater_report::test_report::{Status, TestReport};
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 
-/// Writes the checkpoint. The results must cover a contiguous prefix of the seeds.
+/// Writes the checkpoint. The results and the cancelled runs must together cover a prefix of the seeds.
 pub(crate) fn save(folder: &ReportFolder, partial_report: &TestReport) -> io::Result<()> {
     write(&folder.checkpoint_file(), partial_report.document(partial_report.status().exit_code(), None))
 }

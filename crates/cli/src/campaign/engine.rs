@@ -23,6 +23,7 @@ use std::time::Instant;
 use whitewater_campaign::capsule::violation_messages;
 use whitewater_campaign::fuzz::{Fuzz as Fuzzer, FuzzOptions, Job, Results, WorkerStatus};
 use whitewater_campaign::group::FailureGroup;
+use whitewater_campaign::internal::Resumption;
 use whitewater_campaign::shard::Shard;
 use whitewater_report::format::pluralize;
 use whitewater_report::test_report::{Suite, TestReport};
@@ -92,7 +93,7 @@ impl Campaign<'_> {
         if let (Some(resume_state), false) = (&resume_state, global_args.quiet) {
             eprint(format_args!(
                 "resuming after {}",
-                pluralize(sum_totals(&resume_state.summaries).runs, "run")
+                pluralize(sum_totals(&resume_state.finished.summaries).runs, "run")
             ));
         }
         let ndjson_stream = NdjsonStream::begin(
@@ -101,24 +102,30 @@ impl Campaign<'_> {
             &mut output,
         );
         let (listener, failure_receiver) = files.create_listener(scenario_rows);
-        let start_fuzzer = if args.fail_fast { Fuzzer::fail_fast } else { Fuzzer::resume };
         let pending_jobs = if should_skip_runs { Vec::new() } else { jobs.clone() };
-        let campaign = start_fuzzer(pending_jobs, options, listener, resume_state.unwrap_or_default());
+        let campaign =
+            resume_state.unwrap_or_default().start(pending_jobs, options, listener, args.fail_fast);
         state.causes = campaign.causes();
         let deadline = args.limit.map(|limit| Instant::now() + limit);
         let mut progress = CampaignProgress::new(campaign.progress(), args.limit, global_args);
         progress.names_capsules = self.suite.is_none();
-        let mut observer = CampaignObserver { failure_receiver, ndjson_stream, state };
+        let mut observer = CampaignObserver { failure_receiver, ndjson_stream, state, final_progress: None };
         let (mut results, mut hung_workers) =
             supervise(campaign, stop_flag, deadline, progress, &mut observer);
         if args.fail_fast {
             hung_workers =
                 first_hung_worker(hung_workers, &results, &jobs, options.shard).into_iter().collect();
         }
-        if hung_workers.is_empty() && !stop_flag.load(Ordering::Relaxed) {
-            observer.state.write_checkpoint(&results.summaries, &results.groups, true);
+        if let Some(progress) =
+            observer.final_progress.as_ref().filter(|_| !stop_flag.load(Ordering::Relaxed))
+        {
+            observer.state.write_checkpoint(progress, true);
         }
         self.shrink_and_explain(&mut results, &mut files, threads);
+        // An interruption during shrinking must not cost the runs either.
+        if let Some(progress) = observer.final_progress.filter(|_| stop_flag.load(Ordering::Relaxed)) {
+            observer.state.write_last_checkpoint(&progress);
+        }
         let mut report = observer.state.finish(&results);
         report.capsule_seeds = results.groups.iter().filter_map(capsule_path_and_seed).collect();
         report.failed_fast = should_skip_runs || (args.fail_fast && results.has_failed_run());
@@ -243,6 +250,8 @@ struct CampaignObserver<'a> {
     failure_receiver: Receiver<FailureGroup>,
     ndjson_stream: NdjsonStream<'a>,
     state: CampaignState<'a>,
+    /// `None` while a worker is running, which a hung one does forever.
+    final_progress: Option<Resumption>,
 }
 
 impl WatchdogHooks for CampaignObserver<'_> {
@@ -253,7 +262,11 @@ impl WatchdogHooks for CampaignObserver<'_> {
         }
     }
 
-    fn on_checkpoint(&mut self, partial_results: &Results) {
-        self.state.write_checkpoint(&partial_results.summaries, &partial_results.groups, false);
+    fn on_end(&mut self, campaign: &Fuzzer) {
+        self.final_progress = Some(Resumption::of(campaign));
+    }
+
+    fn on_checkpoint(&mut self, campaign: &Fuzzer) {
+        self.state.write_checkpoint(&Resumption::of(campaign), false);
     }
 }

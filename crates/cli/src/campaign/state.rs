@@ -14,12 +14,16 @@ use std::cell::OnceCell;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::fuzz::{CauseCounts, CauseLog, FuzzOptions, Job, Results, ResumeState};
 use whitewater_campaign::group::FailureGroup;
+use whitewater_campaign::internal::Resumption;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
+use whitewater_report::format::pluralize;
 use whitewater_report::identity::Identity;
+use whitewater_report::internal::TestReportExt;
 use whitewater_report::record::{Record, Shards};
 use whitewater_report::test_report::{Suite, TestReport};
+use whitewater_report::totals::sum_totals;
 
 /// The state of a campaign, apart from the results of its runs.
 pub(crate) struct CampaignState<'a> {
@@ -96,7 +100,7 @@ impl<'a> CampaignState<'a> {
         store: &mut CapsuleStore,
         resume: bool,
         program: &str,
-    ) -> Result<Option<ResumeState>, CliError> {
+    ) -> Result<Option<Resumption>, CliError> {
         self.checkpoint_folder = Some(store.folder.clone());
         if self.options.shard != Shard::WHOLE {
             self.compute_reference_digest();
@@ -122,19 +126,25 @@ impl<'a> CampaignState<'a> {
         Ok(resume_state)
     }
 
-    fn resume(&mut self, folder: &ReportFolder, program: &str) -> Option<ResumeState> {
+    fn resume(&mut self, folder: &ReportFolder, program: &str) -> Option<Resumption> {
         self.compute_reference_digest();
         // If the user interrupted the retries that verify the checkpoint, keep the checkpoint.
         if self.stop_flag.load(Ordering::Relaxed) {
+            eprint(
+                "note: interrupted before the checkpoint was read; it is unchanged, and its runs are not counted below",
+            );
+            self.checkpoint_folder = None;
             return None;
         }
-        let Some(checkpoint_report) =
+        let Some(mut checkpoint_report) =
             checkpoint::load(folder, &self.build_report(&[], &[]), &self.retried_capsules, program)
         else {
-            self.write_checkpoint(&[], &[], false);
+            self.write_checkpoint(&Resumption::default(), false);
             return None;
         };
         self.has_checkpoint = true;
+        let mut unfinished_runs = std::mem::take(checkpoint_report.cancelled_runs());
+        unfinished_runs.retain(|(job_index, _)| *job_index < self.jobs.len());
         self.resumed_causes = checkpoint_report.causes;
         let checkpoint_record = checkpoint_report.record;
         let is_in_checkpoint = |capsule: &RetriedCapsule| {
@@ -150,22 +160,38 @@ impl<'a> CampaignState<'a> {
             .into_iter()
             .zip(self.runnable_flags())
             .filter_map(|(summary, is_runnable)| is_runnable.then_some(summary));
-        Some(ResumeState { summaries: summaries.collect(), groups: checkpoint_record.groups })
+        let finished = ResumeState { summaries: summaries.collect(), groups: checkpoint_record.groups };
+        Some(Resumption { finished, unfinished_runs })
+    }
+
+    /// Writes the checkpoint of an interrupted campaign, and says how to resume it.
+    pub(crate) fn write_last_checkpoint(&mut self, progress: &Resumption) {
+        let runs = sum_totals(&progress.finished.summaries).runs;
+        // A campaign that achieved nothing must not replace an earlier checkpoint.
+        if runs == 0 {
+            return;
+        }
+        self.write_checkpoint(progress, false);
+        if self.checkpoint_folder.is_some() {
+            eprint(format_args!(
+                "note: saved a checkpoint after {}; to continue, repeat the command with --resume",
+                pluralize(runs, "run")
+            ));
+        }
     }
 
     /// Writes a checkpoint. If the campaign has finished and has no checkpoint yet, writes nothing.
-    pub(crate) fn write_checkpoint(
-        &mut self,
-        summaries: &[Summary],
-        groups: &[FailureGroup],
-        is_finished: bool,
-    ) {
+    pub(crate) fn write_checkpoint(&mut self, progress: &Resumption, is_finished: bool) {
         let Some(folder) = self.checkpoint_folder.as_ref().filter(|_| self.has_checkpoint || !is_finished)
         else {
             return;
         };
-        self.compute_reference_digest();
-        let mut report = self.build_report(summaries, groups);
+        // A checkpoint without the digest could not be resumed, so these few runs ignore the first Ctrl-C.
+        self.reference_runs_digest.get_or_init(|| {
+            identity::reference_runs_digest(self.jobs, self.options, &AtomicBool::new(false))
+        });
+        let mut report = self.build_report(&progress.finished.summaries, &progress.finished.groups);
+        report.cancelled_runs().clone_from(&progress.unfinished_runs);
         report.interrupted = !is_finished;
         self.has_checkpoint = true;
         if let Err(error) = checkpoint::save(folder, &report) {

@@ -19,9 +19,11 @@ pub(crate) trait WatchdogHooks {
     /// Called each time the watchdog polls the campaign, and once more when the campaign ends.
     fn on_tick(&mut self, _progress: &mut CampaignProgress) {}
 
-    /// Called at each checkpoint interval, while the workers are paused. The results cover a
-    /// contiguous prefix of the seeds.
-    fn on_checkpoint(&mut self, _partial_results: &Results) {}
+    /// Called when every worker has ended, whether or not the campaign was interrupted.
+    fn on_end(&mut self, _campaign: &Fuzz) {}
+
+    /// Called at each checkpoint interval, while the workers are paused.
+    fn on_checkpoint(&mut self, _campaign: &Fuzz) {}
 }
 
 /// Callers that need no callbacks pass `()`.
@@ -66,13 +68,16 @@ pub(crate) fn supervise(
         if is_stopping || !is_pausing || !campaign.is_finished() {
             break;
         }
-        hooks.on_checkpoint(&campaign.partial_results());
+        hooks.on_checkpoint(&campaign);
         campaign.restart_workers();
         last_checkpoint = Instant::now();
     }
     hooks.on_tick(&mut progress);
     drop(progress);
     let is_finished = campaign.is_finished();
+    if is_finished {
+        hooks.on_end(&campaign);
+    }
     (campaign.results(), if is_finished { Vec::new() } else { hung_workers })
 }
 

@@ -48,6 +48,12 @@ pub(crate) fn discover_project_file() -> Result<Option<PathBuf>, Box<FileError>>
 /// Finds the nearest project file in a subfolder of the current directory. Such a file is only
 /// mentioned in a warning, never loaded.
 pub(crate) fn find_project_in_subfolder() -> Option<PathBuf> {
+    // In Whitewater's own repository the built-in Raft is the system to test, and the projects below are examples.
+    if std::fs::read_to_string("crates/raft/Cargo.toml")
+        .is_ok_and(|manifest| manifest.contains("name = \"whitewater-raft\""))
+    {
+        return None;
+    }
     let mut files = walk_files(Path::new(""), MAX_DIR_ENTRIES_TO_SCAN).map(|file| file.path);
     files.find(|file| file.ends_with(FILE_NAME) && file.is_file())
 }

@@ -160,7 +160,7 @@ fn page_heading_mentions_expected_violations_and_skipped_checks() {
     std::fs::write(&file, scenario).unwrap();
     browser.visit(&write_html_report("unchecked.html", &[&file]));
     assert!(
-        heading().contains("liveness check skipped") && heading().contains("`sometimes term > 500`"),
+        heading().contains("recovery not checked") && heading().contains("`sometimes term > 500`"),
         "{}",
         heading()
     );

@@ -94,3 +94,8 @@ pub(crate) fn stderr(output: &Output) -> String {
 pub(crate) fn path_str(path: &Path) -> &str {
     path.to_str().expect("the paths of tests are text")
 }
+
+/// Joins wrapped lines, and reduces each run of spaces to one.
+pub(crate) fn unwrapped(text: &str) -> String {
+    Vec::from_iter(text.split_whitespace()).join(" ")
+}

@@ -17,6 +17,7 @@ mod linearizability;
 mod machine;
 mod memory;
 mod output_documentation;
+mod overview;
 mod partitions;
 mod program;
 mod project;

@@ -340,3 +340,29 @@ fn progress_bar_shows_the_eta_on_a_narrow_terminal() {
         assert!(printed.contains(" runs, eta "), "{args:?}: {printed}");
     }
 }
+
+#[cfg(unix)]
+#[test]
+fn signal_writes_a_checkpoint_from_which_the_campaign_resumes() {
+    for signal in ["-INT", "-TERM"] {
+        let folder = temp_dir(&format!("checkpoint{signal}"));
+        let interrupt = |extra_args: &[&str]| {
+            let mut command = cli_command(&["fuzz", "campaign/small", "--seeds", "100000000", "-j", "3"]);
+            command.args(extra_args).current_dir(&folder).stdout(Stdio::piped()).stderr(Stdio::piped());
+            let child = command.spawn().unwrap();
+            while !is_simulating(&child) {
+                thread::sleep(Duration::from_millis(20));
+            }
+            assert!(Process::new("kill").args([signal, &child.id().to_string()]).status().unwrap().success());
+            stderr(&child.wait_with_output().unwrap())
+        };
+        let first = interrupt(&[]);
+        let runs = first
+            .split_once("saved a checkpoint after ")
+            .and_then(|(_, rest)| rest.split_once(';'))
+            .expect(&first)
+            .0;
+        let second = interrupt(&["--resume"]);
+        assert!(second.contains(&format!("resuming after {runs}")), "{first}{second}");
+    }
+}

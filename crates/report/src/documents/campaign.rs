@@ -38,6 +38,8 @@ pub(crate) struct CampaignDocumentJson {
     pub(crate) shards: Option<Shards>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) identity: Option<Identity>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) cancelled_runs: Vec<(usize, u64)>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) suite: Option<Suite>,
     pub(crate) scenarios: Vec<CampaignScenarioJson>,
@@ -185,6 +187,7 @@ impl TestReport {
             asked: record.options_json(),
             shards: (!record.shards.are_complete()).then(|| record.shards.clone()),
             identity: self.identity.clone(),
+            cancelled_runs: self.cancelled_runs.clone(),
             suite: self.suite.clone(),
             regressions: self.regressions.as_ref().map(Regressions::with_file_names_only),
             scenarios: record.results().into_iter().zip(&self.skipped_runs).map(scenario_json).collect(),

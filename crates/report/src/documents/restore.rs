@@ -99,7 +99,7 @@ pub fn restore_report(
         || value["result"]["status"] == Status::Interrupted.name();
     let document = serde_path_to_error::deserialize(value);
     let mut document: CampaignDocumentJson = document.map_err(|error| format!("invalid report: {error}"))?;
-    let identity = document.identity.take();
+    let (identity, cancelled_runs) = (document.identity.take(), std::mem::take(&mut document.cancelled_runs));
     let regressions = document
         .regressions
         .take()
@@ -132,6 +132,7 @@ pub fn restore_report(
     Ok(TestReport {
         interrupted,
         identity,
+        cancelled_runs,
         suite,
         components,
         regressions,

@@ -311,6 +311,10 @@ impl RepresentativeGroup<'_> {
                     };
                     detail_line(format!("{seed_prefix}Steps of the saved capsule:"))
                 }
+                // Its step is the last one of the run, not the one that failed.
+                None if explanation.lines.is_empty() && self.group.is_unmet_expectation() => {
+                    detail_line(format!("Seed {seed}."))
+                }
                 None if explanation.lines.is_empty() => {
                     detail_line(format!("Seed {seed}. Failed at step {}.", format_number(self.group.step)))
                 }

@@ -1,5 +1,6 @@
 //! The sections that make up a text report: scenario results, failures, explanations and totals.
 
+pub(crate) mod activity;
 pub mod admin_requests;
 pub(crate) mod checks;
 pub(crate) mod component;

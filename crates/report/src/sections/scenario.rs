@@ -1,6 +1,7 @@
 //! Formats the report section of one scenario: its trace if requested, its result line, its
 //! measurements and its failures.
 
+use crate::sections::activity::checked_properties;
 use crate::sections::failure::{TraceMode, failure_sections, random_parameters_with_label};
 use crate::sections::measures;
 use crate::sections::scenario_line::{Columns, counters_line, has_failed};
@@ -136,8 +137,14 @@ fn passed_run_trace(
 fn expectation_label(expectation: &str) -> String {
     // A skipped liveness check is recorded in the list of expectation results, but the scenario did
     // not declare it as an expectation, so it gets no `expect` prefix.
-    let prefix =
-        if ExpectationKind::from_key(expectation) == ExpectationKind::ProbeOmitted { "" } else { "expect " };
+    let prefix = if matches!(
+        ExpectationKind::from_key(expectation),
+        ExpectationKind::ProbeOmitted | ExpectationKind::RecoverySkipped
+    ) {
+        ""
+    } else {
+        "expect "
+    };
     format!("{prefix}{}", ExpectationResult::title_for_key(expectation))
 }
 
@@ -150,6 +157,8 @@ fn expectation_lines(subject: &Subject, summary: &Summary) -> StyledText {
     match &summary.only {
         Some(verdict) => verdict.expected.iter().enumerate().for_each(|(expectation_index, result)| {
             let has_enough_runs = !result.over_seeds
+                || result.held
+                    && matches!(ExpectationKind::from_key(&result.what), ExpectationKind::Condition(..))
                 || bound_results.contains_key(&expectation_index)
                 || subject.scenario.single_run_can_fail();
             let suffix = if has_enough_runs { "" } else { " (needs more seeds)" };
@@ -174,7 +183,10 @@ fn expectation_lines(subject: &Subject, summary: &Summary) -> StyledText {
             })
         }
     }
-    for (label, properties) in [("not observed", &summary.not_observed), ("waived", &summary.waived)] {
+    let checked = Vec::from_iter(checked_properties(std::slice::from_ref(summary)));
+    for (label, properties) in
+        [("checked", &checked), ("not observed", &summary.not_observed), ("waived", &summary.waived)]
+    {
         let property_names = properties.iter().map(|property| property.name().to_owned());
         output.append(labeled_list(&format!("     {label}: "), property_names));
     }

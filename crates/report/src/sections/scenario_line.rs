@@ -112,13 +112,14 @@ fn status_note(subject: &Subject, summary: &Summary) -> Option<(Style, String)> 
                 .only
                 .as_ref()
                 .and_then(|verdict| verdict.liveness_skip_reason())
-                .unwrap_or("liveness check skipped");
+                .unwrap_or("a fault prevents recovery");
             Some((Style::Notice, with_run_count(summary.totals.impossible, reason)))
         }
         ScenarioStatus::Held if summary.omitted_probes() > 0 => {
             let liveness_skip_reason = summary.only.as_ref().and_then(|verdict| verdict.omitted_probe());
-            let text = liveness_skip_reason
-                .map_or("liveness probe omitted".to_owned(), |reason| format!("not probed: {reason}"));
+            let text = liveness_skip_reason.map_or("recovery partly checked".to_owned(), |reason| {
+                format!("recovery partly checked: {reason}")
+            });
             Some((Style::Notice, with_run_count(summary.omitted_probes(), &text)))
         }
         ScenarioStatus::Held if summary.wanted < subject.seeds.count() => {

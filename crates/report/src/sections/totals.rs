@@ -188,7 +188,7 @@ fn liveness_summary(totals: &Totals) -> StyledText {
 }
 
 /// Formats a count with its noun. Unlike `pluralize`, adds "es" to a noun that ends in "h".
-fn pluralize_with_es(count: u64, noun: &str) -> String {
+pub(crate) fn pluralize_with_es(count: u64, noun: &str) -> String {
     match noun.ends_with('h') && count != 1 {
         true => format!("{} {noun}es", format_number(count)),
         false => pluralize(count, noun),

@@ -8,4 +8,5 @@ pub mod decoded;
 pub(crate) mod digest;
 pub(crate) mod gauges;
 pub(crate) mod node_log;
+pub(crate) mod outline;
 pub mod trace;

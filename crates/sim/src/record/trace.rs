@@ -4,6 +4,7 @@
 //! as text only when they are shown. To see what led to a failure, run the same seed again with
 //! tracing enabled: the same seed gives the same run.
 
+use crate::record::outline::Outline;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{At, Index, NodeId, Term};
 use whitewater_scenario::plan::Direction;
@@ -220,13 +221,26 @@ pub enum TraceRetention {
 pub(crate) struct Trace {
     retention: TraceRetention,
     records: Vec<Record>,
+    outline: Option<Outline>,
+    /// Whether `records` or `outline` is kept, so that a run that keeps neither tests one flag per event.
+    is_enabled: bool,
 }
 
 impl Trace {
     /// Clears the records, keeping their allocation, and sets the retention for the next run.
     pub(crate) fn reset(&mut self, retention: TraceRetention) {
-        self.retention = retention;
+        self.outline = None;
+        self.set_retention(retention);
         self.records.clear();
+    }
+
+    /// Keeps the outline of this run, whatever the retention.
+    pub(crate) fn keep_outline(&mut self) {
+        (self.outline, self.is_enabled) = (Some(Outline::default()), true);
+    }
+
+    pub(crate) fn take_outline(&mut self) -> Vec<Record> {
+        self.outline.take().unwrap_or_default().records
     }
 
     /// Sets how much of the trace is kept, and returns the previous setting. `TraceRetention::Nothing` also
@@ -235,23 +249,24 @@ impl Trace {
         if retention == TraceRetention::Nothing {
             self.records.clear();
         }
+        self.is_enabled = retention == TraceRetention::All || self.outline.is_some();
         std::mem::replace(&mut self.retention, retention)
     }
 
     /// Returns true if records are kept.
     pub(crate) fn is_enabled(&self) -> bool {
-        self.retention != TraceRetention::Nothing
+        self.is_enabled
     }
 
     /// Appends a record for an event at the time, step and node given by `at`. Does nothing if tracing
     /// is disabled.
     #[inline(always)]
     pub(crate) fn record(&mut self, at: At, kind: RecordKind, detail: RecordDetail) {
-        if self.retention == TraceRetention::Nothing {
+        if !self.is_enabled {
             return;
         }
         let RecordDetail { cause_step, peer, term, a, b } = detail;
-        self.records.push(Record {
+        self.push(Record {
             time: at.time,
             step: at.step,
             cause: cause_step,
@@ -262,6 +277,16 @@ impl Trace {
             peer,
             what: kind,
         });
+    }
+
+    #[inline(never)]
+    fn push(&mut self, record: Record) {
+        if let Some(outline) = &mut self.outline {
+            outline.offer(record);
+        }
+        if self.retention == TraceRetention::All {
+            self.records.push(record);
+        }
     }
 
     /// The records so far, oldest first.

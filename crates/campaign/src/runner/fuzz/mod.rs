@@ -11,6 +11,8 @@
 //! | stopping at the first failure | `fail_fast` |
 
 mod fail_fast;
+mod open_runs;
+pub(crate) mod resume;
 mod shared;
 mod thread;
 
@@ -186,7 +188,7 @@ impl Fuzz {
         listener: Arc<dyn FuzzListener>,
         resume_state: ResumeState,
     ) -> Self {
-        Self::start_workers(SharedState::new(jobs, options, listener, resume_state, false))
+        Self::start_workers(SharedState::new(jobs, options, listener, resume_state, Vec::new(), false))
     }
 
     /// Like [`Fuzz::resume`], but stops at the first failing run. "First" refers to the order in which a
@@ -198,7 +200,7 @@ impl Fuzz {
         listener: Arc<dyn FuzzListener>,
         resume_state: ResumeState,
     ) -> Self {
-        Self::start_workers(SharedState::new(jobs, options, listener, resume_state, true))
+        Self::start_workers(SharedState::new(jobs, options, listener, resume_state, Vec::new(), true))
     }
 
     fn start_workers(shared_state: SharedState) -> Self {

@@ -8,6 +8,7 @@ use crate::jobs::schedule::SeedQueue;
 use crate::runner::exemptions::CauseLog;
 use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::fail_fast::FailFastBuffer;
+use crate::runner::fuzz::open_runs::OpenRuns;
 use crate::runner::fuzz::{
     FuzzListener, FuzzOptions, Job, Progress, Results, ResumeState, WorkerStatus, has_failed_run,
 };
@@ -27,6 +28,7 @@ pub(super) struct SharedState {
     pub(super) listener: Arc<dyn FuzzListener>,
     /// The remaining runs.
     pub(super) seed_queue: Mutex<SeedQueue>,
+    pub(super) open_runs: Mutex<OpenRuns>,
     /// The buffer that records runs in start order. `Some` only if the campaign stops at its first failure.
     pub(super) fail_fast_buffer: Option<FailFastBuffer<FinishedRun>>,
     /// For each job, the number of seeds that the system refused.
@@ -71,6 +73,7 @@ impl SharedState {
         options: FuzzOptions,
         listener: Arc<dyn FuzzListener>,
         resume_state: ResumeState,
+        unfinished_runs: Vec<(usize, u64)>,
         is_fail_fast: bool,
     ) -> Self {
         let new_thread_state = |_| ThreadState {
@@ -95,6 +98,8 @@ impl SharedState {
             // because all threads' results are merged at the end.
             thread_states[0].add_resumed_summary(job_index, summary, options.named);
         }
+        // The interrupted campaign took these seeds from the queue too.
+        unfinished_runs.iter().for_each(|(job_index, _)| seed_queue.skip(*job_index, 1));
         seed_queue.restore_round_robin();
         let find_job_index =
             |group: &FailureGroup| jobs.iter().position(|candidate| candidate.file == group.scenario);
@@ -106,6 +111,7 @@ impl SharedState {
         Self {
             thread_states,
             seed_queue: Mutex::new(seed_queue),
+            open_runs: Mutex::new(OpenRuns::new(unfinished_runs)),
             // If the interrupted campaign had already failed, no further run may start.
             fail_fast_buffer: is_fail_fast
                 .then(|| FailFastBuffer::new(has_failed_run(&resume_state.summaries))),

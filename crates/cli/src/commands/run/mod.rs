@@ -3,7 +3,7 @@
 pub(crate) mod event_files;
 pub(crate) mod printer;
 
-use crate::args::choices::{StopCondition, TraceDetail};
+use crate::args::choices::{RunFormat, StopCondition, TraceDetail};
 use crate::args::{GlobalArgs, RunCommandArgs};
 use crate::commands::run::event_files::RunExportFiles;
 use crate::commands::run::printer::ResultPrinter;
@@ -16,11 +16,13 @@ use crate::output::campaign::report_environment;
 use crate::output::progress::RunProgress;
 use crate::output::{Output, eprint, print_and_silence, print_error};
 use crate::replay::node_logs;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use whitewater_campaign::batch::Batch;
 use whitewater_campaign::fuzz::CauseCounts;
-use whitewater_campaign::run::{RunEvent, RunOptions, run_with_causes};
+use whitewater_campaign::internal::run_with_outline;
+use whitewater_campaign::run::{RunEvent, RunOptions};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
 use whitewater_report::run_json::CommandSummary;
@@ -49,7 +51,8 @@ pub(crate) fn run_scenarios(
     let rows = prepare_scenarios(&scenarios, seeds, &command_options, systems)?;
     let export_files = RunExportFiles::open(args, &rows)?;
     let output = Output::open(args.runs.results.output.as_deref(), global_args.color)?;
-    let mut printer = ResultPrinter::new(&rows, args, global_args, output);
+    let outline = shows_overview(args, global_args, &rows).then(OnceLock::new);
+    let mut printer = ResultPrinter::new(&rows, args, global_args, output, outline.as_ref());
     let should_explain = args.trace != Some(TraceDetail::None);
     let options = RunOptions {
         settings: run_settings(args),
@@ -78,6 +81,14 @@ pub(crate) fn run_scenarios(
         report_environment(options.threads, start_time),
     );
     printer.finish(&report, command_summary).map(|()| exit)
+}
+
+/// Returns true if a person asked for one run, and did not choose another view of it with `--trace`.
+fn shows_overview(args: &RunCommandArgs, global_args: &GlobalArgs, rows: &[PreparedScenario<'_>]) -> bool {
+    matches!(rows, [row] if row.scenario_info.seeds.count() == 1)
+        && args.runs.results.format == RunFormat::Human
+        && args.trace.is_none()
+        && !global_args.quiet
 }
 
 fn run_settings(args: &RunCommandArgs) -> Settings {
@@ -122,7 +133,8 @@ fn run_batches(
         eprint(format_args!("{}, {}", start_message(&runnable_scenarios), batch.seeds));
     }
     let mut progress = RunProgress::new(total_runs, global_args);
-    let (summaries, causes) = run_with_causes(&batches, options, stop_flag, &mut |event| match event {
+    let outline = printer.outline;
+    let mut on_event = |event: RunEvent<'_>| match event {
         RunEvent::Run { done: finished_runs, total, failed: failed_runs } => {
             progress.update(finished_runs, total, failed_runs)
         }
@@ -134,7 +146,8 @@ fn run_batches(
                 stop_flag.store(true, Ordering::Relaxed);
             }
         }
-    });
+    };
+    let (summaries, causes) = run_with_outline(&batches, options, stop_flag, &mut on_event, outline);
     drop(progress);
     let mut summaries = summaries.into_iter();
     let summary_of = |row: &PreparedScenario<'_>| match &row.batch {

@@ -7,10 +7,11 @@ use crate::input::batches::PreparedScenario;
 use crate::output::Output;
 use crate::output::campaign::finish_report;
 use crate::replay::node_logs::collect_node_logs;
+use std::sync::OnceLock;
 use whitewater_campaign::summary::Summary;
 use whitewater_report::admin_requests::admin_request_totals;
 use whitewater_report::failure::{TraceMode, failure_sections_with_logs};
-use whitewater_report::internal::TestReportExt;
+use whitewater_report::internal::{RunOverview, TestReportExt};
 use whitewater_report::junit;
 use whitewater_report::run_json::{CommandSummary, Document, end_line, scenario_line};
 use whitewater_report::scenario::{Verbosity, scenario_result_with_logs};
@@ -20,7 +21,7 @@ use whitewater_report::subject::Subject;
 use whitewater_report::test_report::TestReport;
 use whitewater_report::totals::{determinism_summary, sum_totals, totals_text};
 use whitewater_report::trace::LogSource;
-use whitewater_sim::trace::NodeLog;
+use whitewater_sim::trace::{NodeLog, Record};
 use whitewater_sim::verdict::Verdict;
 
 /// Prints the result of each scenario, in the order in which the scenarios were given.
@@ -34,6 +35,8 @@ pub(crate) struct ResultPrinter<'a> {
     github: &'a GithubEnv,
     /// The number of scenarios whose result has been printed so far.
     printed_count: usize,
+    /// Receives the outline of the only run, if its overview is to be shown.
+    pub(super) outline: Option<&'a OnceLock<Vec<Record>>>,
 }
 
 impl<'a> ResultPrinter<'a> {
@@ -42,6 +45,7 @@ impl<'a> ResultPrinter<'a> {
         args: &RunCommandArgs,
         global_args: &'a GlobalArgs,
         output: Output,
+        outline: Option<&'a OnceLock<Vec<Record>>>,
     ) -> Self {
         let trace_mode = select_trace_mode(args.trace, global_args.verbose);
         let verbosity = Verbosity::from_flags(global_args.quiet, global_args.verbose, rows.len());
@@ -55,6 +59,7 @@ impl<'a> ResultPrinter<'a> {
             output,
             github: &global_args.github,
             printed_count: 0,
+            outline,
         }
     }
 
@@ -72,10 +77,19 @@ impl<'a> ResultPrinter<'a> {
         self.output.has_write_error()
     }
 
+    fn overview<'s>(&self, summary: &'s Summary) -> Option<RunOverview<'s>>
+    where
+        'a: 's,
+    {
+        RunOverview::new(&self.rows.first()?.scenario_info, summary, self.outline?.get()?)
+    }
+
     fn print_row(&mut self, summary: &Summary) {
         let scenario_info = &self.rows[self.printed_count].scenario_info;
         self.printed_count += 1;
         match self.format {
+            // The overview starts with the result line. It is printed last, when the room for it is known.
+            RunFormat::Human if self.verbosity != Verbosity::Verbose && self.overview(summary).is_some() => {}
             RunFormat::Human => {
                 self.output.write_styled(&scenario_result_with_logs(
                     scenario_info,
@@ -104,13 +118,18 @@ impl<'a> ResultPrinter<'a> {
         }
         let results = report.record.results();
         match self.format {
-            RunFormat::Human => self.output.write_styled(&final_summary(
-                report,
-                command_summary.twice,
-                self.trace_mode,
-                self.verbosity,
-                &node_log_collector(self.rows),
-            )),
+            RunFormat::Human => {
+                let logs = node_log_collector(self.rows);
+                let ending =
+                    final_summary(report, command_summary.twice, self.trace_mode, self.verbosity, &logs);
+                if let Some(overview) = results.first().and_then(|(_, summary)| self.overview(summary)) {
+                    self.output.write_styled(&match self.verbosity == Verbosity::Verbose {
+                        true => overview.in_detail(),
+                        false => overview.on_screen_with(&ending),
+                    });
+                }
+                self.output.write_styled(&ending);
+            }
             RunFormat::Json => {
                 self.output.write_text(&Document::new(&results, self.trace_mode, command_summary).to_json())
             }

@@ -89,7 +89,7 @@ fn github_annotations_are_appended_to_text_but_not_to_json_output() {
     let passing_file = folder.join("calm.json");
     assert_eq!(
         stdout(&run_in_github_actions(&["run", path_str(&passing_file)], None)),
-        "PASS calm  seed 1\nPASSED built-in Raft: 1 run passed, 0 failed\n"
+        stdout(&whitewater(&["run", path_str(&passing_file)]))
     );
 }
 
@@ -161,7 +161,7 @@ fn unwritable_github_summary_exits_with_74_after_printing_results() {
     let output =
         run_in_github_actions(&["run", &figure_8_path()], Some(Path::new("/no/such/folder/summary.md")));
     assert_eq!(output.status.code(), Some(74));
-    assert_eq!(stdout(&output), "PASS figure-8  seed 8\nPASSED built-in Raft: 1 run passed, 0 failed\n");
+    assert_eq!(stdout(&output), stdout(&whitewater(&["run", "paper/figure-8"])));
     let errors = stderr(&output);
     assert!(errors.starts_with("error: cannot write /no/such/folder/summary.md: "), "{errors}");
     assert_eq!(errors.lines().count(), 1, "{errors}");

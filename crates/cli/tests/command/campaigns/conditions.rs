@@ -1,7 +1,7 @@
 //! Tests of scenario conditions (boolean expressions about membership, nodes and requests), as used
 //! in fault triggers, expectations, capsules (saved failing runs) and debugger breakpoints.
 
-use crate::common::{path_str, stdout, temp_dir_with, whitewater};
+use crate::common::{path_str, stderr, stdout, temp_dir_with, unwrapped, whitewater};
 use std::fs;
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use std::path::PathBuf;
 /// Returns the path of the scenario file.
 fn write_scenario(test_name: &str, timeline: &str, extra_fields: &str) -> PathBuf {
     let scenario_json = format!(
-        r#"{{ version: 1, name: "a", about: "A.", nodes: 4, seed: 1, run_for: "2s", network: {{ latency: "2ms" }},
+        r#"{{ version: 1, name: "a", nodes: 4, seed: 1, run_for: "2s", network: {{ latency: "2ms" }},
         system: {{ whitewater: {{ members: 3 }} }},
         timeline: [{{ at: "10ms", do: {{ timeout: {{ node: "n1" }} }} }}, {timeline}], {extra_fields} }}"#
     );
@@ -139,7 +139,10 @@ fn disk_swap_wipes_a_node_only_after_its_removal_from_the_cluster() {
 fn condition_that_no_run_reaches_fails_only_after_the_minimum_run_count() {
     let file = write_scenario("conditions-single", "", r#"expect: [{ sometimes: "joint" }]"#);
     let (exit_code, printed) = run_cli(&["run", path_str(&file)]);
-    assert!(exit_code == Some(0) && printed.contains("min_runs=1): `sometimes joint`"), "{printed}");
+    assert!(
+        exit_code == Some(0) && printed.contains("`sometimes joint` in a; run with --seeds 2 or more"),
+        "{printed}"
+    );
     assert_eq!(run_cli(&["run", path_str(&file), "--set", "min_runs=1"]).0, Some(3));
 }
 
@@ -225,4 +228,98 @@ fn a_node_that_is_wiped_after_its_removal_may_vote_again() {
     assert!(exit_code == Some(0) && !printed.contains("skipped"), "{printed}");
     let (exit_code, printed) = run_node_removal("n4");
     assert!(exit_code == Some(1) && printed.contains("one_vote_a_term"), "{printed}");
+}
+
+#[test]
+fn always_and_eventually_fail_a_single_run_and_say_why() {
+    let crash = r#"{ after: "490ms", do: { crash: { node: "n2" } }, for: "1ms" }"#;
+    let cut =
+        r#"{ at: "1s", do: { isolate: { node: "n2" } } }, { after: "1ms", do: { request: { node: "n1" } } }"#;
+    let lasting_cut = cut.replacen("} },", "}, standing: true },", 1);
+    for (timeline, expectation, expected_code, expected_text) in [
+        (crash, r#"always: "count(up) >= 3""#, 0, "true throughout run_for"),
+        (crash, r#"always: "count(up) == 4""#, 3, "false at 500.0ms (count(up) is 3)"),
+        (crash, r#"always: "n2.term < 9""#, 3, "(n2 is down)"),
+        (crash, r#"always: "leader elected""#, 3, "is false from the start"),
+        // The recovery check crashes the leader, which is not the scenario's doing.
+        (crash, r#"always: "term <= 1""#, 0, "true throughout run_for"),
+        (crash, r#"eventually: "n1.role == leader""#, 0, "true at 2.000s"),
+        (crash, r#"eventually: "count(down) == 1""#, 3, "It was true at 500.0ms"),
+        (crash, r#"eventually: "term > 1""#, 3, "only after the recovery check"),
+        (crash, r#"eventually: "leader != n1""#, 3, "only after the recovery check"),
+        (crash, r#"eventually: "leader == n1""#, 0, "(n1 leads)"),
+        (
+            r#"{ at: "1s", do: { crash: { node: "all" } } }"#,
+            r#"eventually: "term == 0""#,
+            3,
+            "to end up true",
+        ),
+        (cut, r#"eventually: "logs equal and leader elected""#, 0, "once faults ended"),
+        // The logs are equal at the start, and when the fault begins.
+        (&lasting_cut, r#"eventually: "logs equal""#, 3, "to end up true"),
+    ] {
+        let file = write_scenario("conditions-temporal", timeline, &format!("expect: [{{ {expectation} }}]"));
+        let (exit_code, printed) = run_cli(&["run", path_str(&file)]);
+        assert!(
+            exit_code == Some(expected_code) && unwrapped(&printed).contains(expected_text),
+            "{expectation}: {printed}"
+        );
+    }
+}
+
+#[test]
+fn capsule_keeps_roles_in_groups_relative_times_and_always() {
+    let timeline =
+        r#"{ after: "0s", do: { partition: { groups: [["leader", "n4"]] } } }, { after: "1s", do: "heal" }"#;
+    let file = write_scenario("conditions-roles", timeline, r#"expect: [{ always: "count(leaders) < 2" }]"#);
+    let reports = file.with_file_name("reports");
+    let (exit_code, printed) = run_cli(&[
+        "fuzz",
+        path_str(&file),
+        "--seeds",
+        "2",
+        "--no-shrink",
+        "--report-dir",
+        path_str(&reports),
+    ]);
+    assert_eq!(exit_code, Some(3), "{printed}");
+    let capsule = fs::read_dir(reports.join("failures")).unwrap().next().unwrap().unwrap().path();
+    let text = fs::read_to_string(&capsule).unwrap();
+    assert!(text.contains(r#"["leader", "n4"]"#) && !text.contains("\"when\""), "{text}");
+    let (_, printed) = run_cli(&["replay", path_str(&capsule)]);
+    assert!(printed.contains("count(leaders) is 2"), "{printed}");
+}
+
+#[test]
+fn partition_whose_roles_cannot_be_filled_is_refused() {
+    for (groups, expected) in [
+        (r#"["leader", ["leader", "n2"]]"#, "`leader` is listed twice"),
+        (r#"[["n1", "n2", "follower"], ["random", "random"]]"#, "need 5 nodes"),
+        (r#"["n1", "followers"]"#, "needs `leader`"),
+        (r#"["rest"]"#, "nothing is partitioned"),
+        (r#"[["leeder"]]"#, "did you mean `leader`"),
+    ] {
+        let file = write_scenario(
+            "conditions-groups",
+            &format!(r#"{{ at: "1s", do: {{ partition: {{ groups: {groups} }} }} }}"#),
+            "",
+        );
+        let output = whitewater(&["run", path_str(&file)]);
+        assert!(output.status.code() == Some(2) && stderr(&output).contains(expected), "{output:?}");
+    }
+}
+
+#[test]
+fn natural_guesses_are_answered_with_the_right_spelling() {
+    for (timeline, fields, expected) in [
+        (r#"{ every: "1s", do: "ring" }"#, "", r#""chaos": ["#),
+        (r#"{ at: "1s", do: { transfer_leadership: { to: "n2" } } }"#, "", "did you mean `transfer`"),
+        (r#"{ at: "1s", do: { crash: { node: ["follower", "follower"] } } }"#, "", r#""after": "0s""#),
+        ("", r#"disk: { sync: "2-8ms" }"#, r#"{"uniform": ["#),
+        ("", r#"expect: [{ eventually: "committed > 3" }]"#, "did you mean `commit`"),
+        ("", r#"expect: [{ eventually: "follower.commit > 3" }]"#, "name one"),
+    ] {
+        let output = whitewater(&["run", path_str(&write_scenario("conditions-guesses", timeline, fields))]);
+        assert!(stderr(&output).contains(expected), "{output:?}");
+    }
 }

@@ -1,7 +1,9 @@
 //! Tests of liveness failures. A run that stops making progress is saved and shrunk like any other
 //! failing run, but the exit code is 3 instead of 1.
 
-use crate::common::{SCENARIOS_DIR, path_str, stderr, stdout, temp_dir, temp_dir_with, whitewater};
+use crate::common::{
+    SCENARIOS_DIR, path_str, stderr, stdout, temp_dir, temp_dir_with, unwrapped, whitewater,
+};
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -157,7 +159,7 @@ fn wiped_node_that_never_catches_up_is_not_a_liveness_failure() {
     assert_eq!(output.status.code(), Some(0), "{printed}");
     let expected_note = "a wipe erased the log of n3, and a leader need not resend acknowledged entries; \
                   leader n1 completes new requests but n3 did not catch up";
-    assert!(printed.contains(expected_note), "{printed}");
+    assert!(unwrapped(&printed).contains(expected_note), "{printed}");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! subcommands and output formats report the same result.
 
 use crate::campaigns::fake_system::{TempProject, assert_formats_agree};
-use crate::common::{FAULT_FREE_JSON, cli_command, path_str, stdout, temp_dir_with, whitewater};
+use crate::common::{FAULT_FREE_JSON, cli_command, path_str, stdout, temp_dir_with, unwrapped, whitewater};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
@@ -90,7 +90,7 @@ fn skipped_seed_does_not_disable_an_expectation_over_all_seeds() {
     for shard in 1..=2 {
         let (exit_code, text) =
             project.fuzz(&format!("shards/{shard}"), &format!("--seeds 3 --shard {shard}/2"));
-        assert!(exit_code == 0 && text.contains("1 expectation over all seeds not checked"), "{text}");
+        assert!(exit_code == 0 && text.contains("too few runs to check `sometimes seen`"), "{text}");
     }
     let (exit_code, result) = assert_formats_agree(|format| project.merge(format));
     assert_eq!((exit_code, &result["notes"][0]), (3, &json!("skipped 1 run of a-nns: not seed 3")));
@@ -139,13 +139,15 @@ fn skipped_liveness_checks_are_counted_in_runs_and_merged_shards() {
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stdout).unwrap()
     };
-    assert!(run_cli("run lost.json").contains("not probed: leadership transfer did not complete"));
+    assert!(
+        unwrapped(&run_cli("run lost.json"))
+            .contains("recovery partly checked: leadership transfer did not complete")
+    );
     for shard in 1..=2 {
         run_cli(&format!("fuzz lost.json --seeds 4 --shard {shard}/2 --report-dir shards/{shard}"));
     }
-    assert!(run_cli("merge shards/1 shards/2").contains("0 failed; liveness probe omitted in 4 runs"));
-    let expected_line =
-        "not probed in 4 runs, such as seed 1 of lost.json: leadership transfer did not complete";
+    assert!(run_cli("merge shards/1 shards/2").contains("0 failed; recovery partly checked in 4 runs"));
+    let expected_line = "recovery partly checked in 4 runs, such as seed 1 of lost.json: leadership transfer did not complete";
     for command_line in ["merge shards/1 shards/2", "run lost.json --seeds 4", "fuzz lost.json --seeds 4"] {
         assert!(run_cli(&format!("{command_line} -v")).contains(expected_line), "{command_line}");
     }

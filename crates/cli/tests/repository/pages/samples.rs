@@ -4,6 +4,9 @@
 //! or need other tools, so only their subcommands and option names are checked.
 
 use super::{code_blocks, empty_folder, manual_pages, read_page, run_whitewater};
+use std::fs;
+
+const README_SCENARIO: &str = "scenarios/partition/leader-in-minority.json";
 
 struct SampleCommand<'a> {
     arguments: &'a str,
@@ -46,6 +49,11 @@ fn output_matches(expected: &[&str], printed: &[&str]) -> bool {
 /// code or output differs from what the page shows.
 fn sample_mismatches(page_name: &str, text: &str) -> Vec<String> {
     let folder = empty_folder(page_name);
+    // The README's commands run in a checkout.
+    if page_name == "README.md" {
+        fs::create_dir_all(folder.join(README_SCENARIO).parent().unwrap()).unwrap();
+        fs::write(folder.join(README_SCENARIO), read_page(README_SCENARIO)).unwrap();
+    }
     let mut mismatches = Vec::new();
     for SampleCommand { arguments, exit_code, expected_output } in parse_samples(text) {
         let actual = run_whitewater(&folder, arguments);
@@ -122,4 +130,12 @@ fn ellipsis_in_documented_output_matches_any_number_of_lines() {
     let expected = ["one", "  ..."];
     assert!(output_matches(&expected, &["one"]) && output_matches(&expected, &["one", "two", "three"]));
     assert!(!output_matches(&expected, &["two", "one"]) && !output_matches(&["one"], &["one", "two"]));
+}
+
+#[test]
+fn readme_shows_the_scenario_file_that_it_runs() {
+    let file = read_page(README_SCENARIO);
+    let without_schema =
+        String::from_iter(file.split_inclusive('\n').filter(|line| !line.contains("$schema")));
+    assert_eq!(code_blocks(&read_page("README.md"), "json")[0], without_schema);
 }

@@ -189,9 +189,10 @@ impl TestReport {
         let reproduced_failure_count = self.record.still_violated_properties().count() as u64;
         let details = [
             describe_if_nonzero(runs.excused, |n| {
-                format!("liveness check skipped in {}", pluralize(n, "run"))
+                format!("recovery not checked in {} (a fault prevents it)", pluralize(n, "run"))
             }),
-            runs.unprobed.map(|n| format!("liveness probe omitted in {}", pluralize(n, "run"))),
+            runs.unprobed
+                .map(|n| format!("recovery partly checked in {} (-v says why)", pluralize(n, "run"))),
             describe_if_nonzero(self.sum_over_scenarios(|summary| summary.differing), |n| {
                 pluralize(n, "nondeterministic run")
             }),
@@ -260,7 +261,10 @@ impl TestReport {
         // With a single run, the scenario's result line already gives the reason.
         let has_many_runs = self.record.summaries.iter().any(|summary| summary.wanted > 1);
         has_many_runs.then(|| {
-            format!("not probed in {}, such as {example}: {reason}", pluralize(skip_occurrences.runs, "run"))
+            format!(
+                "recovery partly checked in {}, such as {example}: {reason}",
+                pluralize(skip_occurrences.runs, "run")
+            )
         })
     }
 
@@ -285,7 +289,7 @@ impl TestReport {
     /// scenario) that could not be decided, because too few runs finished or this is only one shard.
     fn undecided_expectations_note(&self) -> Option<String> {
         const MAX_LISTED_EXPECTATIONS: usize = 3;
-        let (mut names, mut has_unfinished_runs) = (Vec::new(), false);
+        let (mut names, mut has_unfinished_runs, mut needed_seeds) = (Vec::new(), false, 2);
         for (subject, summary) in self.record.results() {
             let undecided_metric_bounds = summary.expectations.keys().filter(|(expectation_index, _)| {
                 !summary.is_complete() && summary.bounds.contains_key(expectation_index)
@@ -297,21 +301,21 @@ impl TestReport {
             {
                 names.push(format!("`{expectation}` in {}", subject.name));
                 has_unfinished_runs |= !summary.is_complete();
+                needed_seeds = needed_seeds.max(subject.scenario.min_runs());
             }
         }
-        let reason = match (self.assigned_shard == Shard::WHOLE, has_unfinished_runs) {
-            (false, _) => "needs `merge`",
-            (true, true) => "some runs did not finish",
-            (true, false) => "needs more seeds, or --set min_runs=1",
+        let remedy = match (self.assigned_shard == Shard::WHOLE, has_unfinished_runs) {
+            (false, _) => "`merge` the shards".to_owned(),
+            (true, true) => "let every run finish".to_owned(),
+            (true, false) if self.suite.is_some() => "raise --budget".to_owned(),
+            (true, false) => format!("run with --seeds {needed_seeds} or more"),
         };
-        let listed_names = names[..names.len().min(MAX_LISTED_EXPECTATIONS)].join(", ");
-        let ellipsis = if names.len() > MAX_LISTED_EXPECTATIONS { ", ..." } else { "" };
-        describe_if_nonzero(names.len() as u64, |n| {
-            format!(
-                "{} over all seeds not checked ({reason}): {listed_names}{ellipsis}",
-                pluralize(n, "expectation")
-            )
-        })
+        let expectations = match names.len() {
+            0 => return None,
+            1..=MAX_LISTED_EXPECTATIONS => names.join(", "),
+            count => format!("{count} expectations, such as {} (-v lists them)", names[0]),
+        };
+        Some(format!("too few runs to check {expectations}; {remedy}"))
     }
 }
 
@@ -341,9 +345,16 @@ pub trait TestReportExt {
     /// The failure with which the text output ends.
     #[must_use]
     fn worst_failure(&self) -> Option<FailureSection>;
+
+    /// In a checkpoint: the job index and seed of each run that was in progress.
+    fn cancelled_runs(&mut self) -> &mut Vec<(usize, u64)>;
 }
 
 impl TestReportExt for TestReport {
+    fn cancelled_runs(&mut self) -> &mut Vec<(usize, u64)> {
+        &mut self.cancelled_runs
+    }
+
     fn worst_failure(&self) -> Option<FailureSection> {
         self.failure_sections(false).into_iter().max_by_key(|section| section.severity)
     }

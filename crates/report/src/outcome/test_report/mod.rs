@@ -66,6 +66,8 @@ pub struct TestReport {
     pub(crate) skipped_runs: Vec<u128>,
     /// The shard of the campaign that this command was asked to run, or `Shard::WHOLE`.
     pub(crate) assigned_shard: Shard,
+    /// In a checkpoint: the job index and seed of each run that was in progress.
+    pub(crate) cancelled_runs: Vec<(usize, u64)>,
 }
 
 impl TestReport {
@@ -121,6 +123,7 @@ impl TestReport {
             regressions: None,
             suite: None,
             components: Vec::new(),
+            cancelled_runs: Vec::new(),
             evidence,
             skipped_runs,
             assigned_shard,

@@ -2,7 +2,8 @@
 
 use crate::outcome::record::Record;
 use crate::outcome::test_report::conclusion::TestReportExt;
-use crate::outcome::test_report::{Regressions, TestReport};
+use crate::outcome::test_report::{Regressions, Status, TestReport};
+use crate::sections::activity::activity_lines;
 use crate::sections::admin_requests::admin_request_totals;
 use crate::sections::component;
 use crate::sections::failure::TraceMode;
@@ -33,6 +34,7 @@ impl TestReport {
             output.append(regressions.passed_lines(verbose));
         }
         let columns = Columns::of(subjects);
+        let is_quiet = verbosity == Verbosity::Quiet;
         // A suite has dozens of scenarios, so print no line for those that pass. The coverage summary at
         // the end accounts for them.
         let verbosity = if self.suite.is_some() && !verbose { Verbosity::Quiet } else { verbosity };
@@ -50,6 +52,9 @@ impl TestReport {
             output.append(self.omitted_probe_lines());
         }
         let sections = self.failure_sections(verbose);
+        if self.status() == Status::Passed && !is_quiet {
+            output.append(activity_lines(summaries));
+        }
         // What is untested does not matter until the failure is fixed.
         if verbose || sections.is_empty() {
             output.append(self.coverage_lines());

@@ -145,7 +145,10 @@ impl FuzzThread<'_> {
     }
 
     fn claim_next_seed(&self) -> Option<ClaimedSeed> {
-        let take_seed = || lock_ignoring_poison(&self.shared.seed_queue).take();
+        let take_seed = || {
+            lock_ignoring_poison(&self.shared.open_runs)
+                .start(|| lock_ignoring_poison(&self.shared.seed_queue).take())
+        };
         let (sequence_number, (job_index, seed)) =
             self.worker.next_run(|| match &self.shared.fail_fast_buffer {
                 None => Some((0, take_seed()?)),

@@ -27,6 +27,7 @@ impl FuzzThread<'_> {
         // A rejected seed is not a failure. It is counted so that a resumed campaign skips it.
         let Ok((verdict, difference)) = &mut run.result else {
             lock_ignoring_poison(&shared.rejected_seed_counts)[job_index] += 1;
+            lock_ignoring_poison(&shared.open_runs).finish((job_index, seed));
             return run.add_to_summary(
                 &mut lock_ignoring_poison(&thread_state.summaries)[job_index],
                 batch.scenario,
@@ -47,11 +48,19 @@ impl FuzzThread<'_> {
             Outcome::Held => false,
         };
         if needs_rerun {
-            let nondeterminism = self.with_seed_monitored(job_index, seed, |thread| {
-                thread.rerun_and_save_failure(job_index, &batch, verdict)
+            let rerun = self.with_seed_monitored(job_index, seed, |thread| {
+                thread.rerun_to_end(&batch, seed, outcome == Outcome::Violated)
             });
-            *difference = difference.or(nondeterminism);
+            match rerun {
+                Some((plan, rerun)) => {
+                    *difference = difference.or(self.save_rerun(job_index, verdict, &plan, &rerun))
+                }
+                // The run stays unfinished, so that a resumed campaign repeats it and writes its capsule.
+                None if self.worker.is_cancelled() => return true,
+                None => {}
+            }
         }
+        lock_ignoring_poison(&shared.open_runs).finish((job_index, seed));
         shared.cause_log.add_exercised_checks(run.exercised_checks);
         thread_state.runs_done.fetch_add(1, Ordering::Relaxed);
         thread_state.total_virtual_time.fetch_add(verdict.time, Ordering::Relaxed);
@@ -86,16 +95,16 @@ impl FuzzThread<'_> {
         needs_only_counting
     }
 
-    /// Reruns a failing seed to the end of its plan and adds the rerun to its failure group. Returns a
-    /// determinism failure if the rerun's digest differs from that of the original run.
-    fn rerun_and_save_failure(
+    /// Adds the rerun of a failing seed to its failure group. Returns a determinism failure if the rerun's
+    /// digest differs from that of the original run.
+    fn save_rerun(
         &self,
         job_index: usize,
-        batch: &Batch<'_>,
         verdict: &Verdict,
+        plan: &Plan,
+        rerun: &Verdict,
     ) -> Option<Difference> {
-        let (plan, rerun) = self.rerun_to_end(batch, verdict.seed, verdict.outcome() == Outcome::Violated)?;
-        self.save_failure(job_index, batch, &plan, &rerun);
+        self.save_failure(job_index, &self.shared.jobs[job_index].batch(), plan, rerun);
         if rerun.failure_of(Property::Panicked).is_none() {
             self.report_unreproduced_panic(job_index, verdict);
         }

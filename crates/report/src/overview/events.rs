@@ -1,0 +1,255 @@
+//! Lists the events of a run that matter most, in as many lines as there is room for.
+
+use crate::overview::layout::{fits_line, height, paragraph, shorten_node_lists};
+use crate::overview::states::NodeState;
+use crate::sections::activity::format_time;
+use crate::text::format::pluralize;
+use crate::text::styled::{Style, StyledText};
+use crate::timeline::describe::{describe_event, format_entry_count};
+use crate::timeline::highlights::select_key_events;
+use std::collections::BTreeMap;
+use whitewater_check::observe::Role;
+use whitewater_check::types::{Nanos, NodeId};
+use whitewater_scenario::family::Family;
+use whitewater_scenario::plan::{Action, TimelineEntry};
+use whitewater_scenario::text::node_names;
+use whitewater_sim::trace::{PartitionShape, Record, RecordKind};
+
+/// The same event on several nodes is listed once if it happens within this time.
+const MERGE_WINDOW: Nanos = 100_000_000;
+
+/// When events do not all fit, the later ranks are left out first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Rank {
+    Violation,
+    /// A scripted fault, a crash, a partition, or the outcome of an election or an admin request.
+    Plot,
+    /// A scripted fault of single messages, or what a fault did to a node's role or log.
+    Consequence,
+    Detail,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Event {
+    pub(super) time: Nanos,
+    rank: Rank,
+    /// The subjects of `text`, which then starts with a verb in the singular. 0 if `text` is a whole clause.
+    nodes: u64,
+    text: String,
+}
+
+impl Event {
+    pub(super) fn new(time: Nanos, rank: Rank, text: String) -> Self {
+        Self { time, rank, nodes: 0, text }
+    }
+
+    fn of_node(record: &Record, rank: Rank, text: impl Into<String>) -> Self {
+        Self { time: record.time, rank, nodes: record.node.bit(), text: text.into() }
+    }
+
+    fn clause(&self) -> String {
+        let (verb, rest) = self.text.split_at(self.text.find(' ').unwrap_or(self.text.len()));
+        shorten_node_lists(&match self.nodes.count_ones() {
+            0 => self.text.clone(),
+            1 => format!("{} {}", node_names(self.nodes), self.text),
+            _ => format!(
+                "{} {}{rest}",
+                node_names(self.nodes),
+                if verb == "crashes" { "crash" } else { verb.trim_end_matches('s') }
+            ),
+        })
+    }
+}
+
+/// Lists the events in `records`, which must not include the recovery check.
+pub(super) fn scenario_events(records: &[Record], mut timeline: Vec<TimelineEntry>) -> Vec<Event> {
+    // A note says what the author expects, which this seed or system may not do.
+    timeline.iter_mut().for_each(|entry| entry.note = None);
+    // An election's line here also names rival leaders, so it replaces that of the key events.
+    let mut by_position = fault_events(records, &timeline);
+    by_position.extend(node_events(records, &timeline));
+    let mut events: Vec<Event> = Vec::new();
+    for event in by_position.into_values() {
+        let mut recent = events
+            .iter_mut()
+            .rev()
+            .take_while(|earlier| earlier.nodes != 0 && event.time - earlier.time <= MERGE_WINDOW);
+        match recent.find(|earlier| earlier.text == event.text && earlier.nodes & event.nodes == 0) {
+            Some(earlier) => earlier.nodes |= event.nodes,
+            None => events.push(event),
+        }
+    }
+    events
+}
+
+fn entry_of<'a>(record: &Record, timeline: &'a [TimelineEntry]) -> Option<&'a TimelineEntry> {
+    timeline.get((record.a as usize).checked_sub(1)?).filter(|_| record.what == RecordKind::Act)
+}
+
+/// The faults, repairs and requests, by position in `records`.
+fn fault_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize, Event> {
+    let mut events = BTreeMap::new();
+    for key_event in select_key_events(records, timeline).into_iter().filter(|event| !event.text.is_empty()) {
+        let (position, mut text) = (key_event.record_index, key_event.text);
+        let record = &records[position];
+        let rank = match (entry_of(record, timeline), record.what) {
+            (Some(entry), _) => {
+                let action = text
+                    .rsplit_once(" for ")
+                    .filter(|_| entry.lasts.is_some())
+                    .map_or(&*text, |(action, _)| action);
+                text = sides_of_partition(&records[..position], entry).unwrap_or_else(|| action.to_owned());
+                text.extend(entry.lasts.map(|duration| format!(" for {}", format_time(duration))));
+                text.extend(entry.standing.then_some(", for good"));
+                let steers_messages = matches!(entry.act, Action::Timeout(_) | Action::Release)
+                    || entry.act.message_selector().is_some();
+                if steers_messages { Rank::Consequence } else { Rank::Plot }
+            }
+            (None, RecordKind::Crashed) if record.b == 0 => {
+                events.insert(position, Event::of_node(record, Rank::Plot, "crashes"));
+                continue;
+            }
+            (
+                None,
+                RecordKind::Crashed
+                | RecordKind::Halted
+                | RecordKind::DidNotStart
+                | RecordKind::Partitioned(_)
+                | RecordKind::Sent(_),
+            ) => Rank::Plot,
+            (None, _) => Rank::Detail,
+        };
+        events.insert(position, Event::new(record.time, rank, text));
+    }
+    events
+}
+
+/// Names the nodes on each side of a scripted partition, which the action itself may give only by role.
+fn sides_of_partition(earlier_records: &[Record], entry: &TimelineEntry) -> Option<String> {
+    let is_split = |record: &Record| record.what == RecordKind::Partitioned(PartitionShape::Groups);
+    let [.., before, last] = earlier_records else { return None };
+    // A partition into many groups takes several records, of which the last describes only one group.
+    let is_whole = is_split(last) && !(is_split(before) && before.time == last.time);
+    (is_whole && entry.act.fault_kind() == Some(Family::Partition))
+        .then(|| describe_event(last).replacen("partitioned", "partition", 1))
+}
+
+/// What the nodes did, by position in `records`.
+fn node_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize, Event> {
+    let (mut events, mut states) = (BTreeMap::new(), [NodeState::default(); NodeId::MAX]);
+    // For each node, the position of the first of its consecutive candidacies, and the step in which it started.
+    let (mut first_candidacies, mut start_steps) = ([None; NodeId::MAX], [0; NodeId::MAX]);
+    let mut truncations = BTreeMap::new();
+    for (position, record) in records.iter().enumerate() {
+        let (slot, term) = (record.node.slot(), record.term);
+        let was_leader = states[slot].role == Role::Leader;
+        states[slot].apply(record);
+        let mut add = |rank, text: String| _ = events.insert(position, Event::of_node(record, rank, text));
+        #[expect(clippy::wildcard_enum_match_arm, reason = "the others are faults, or do not matter")]
+        match record.what {
+            RecordKind::Became(Role::Leader) => {
+                let leaders = (0..)
+                    .map(NodeId)
+                    .zip(&states)
+                    .filter(|(node, state)| *node != record.node && state.role == Role::Leader);
+                let rivals = String::from_iter(
+                    leaders.map(|(node, state)| format!(", {node} still leads term {}", state.term)),
+                );
+                add(Rank::Plot, format!("wins term {term}{rivals}"));
+                first_candidacies[slot] = None;
+            }
+            RecordKind::Became(_) if was_leader => add(Rank::Consequence, "steps down".to_owned()),
+            RecordKind::Became(Role::Candidate) => {
+                let (first, count) = first_candidacies[slot].get_or_insert((position, 0));
+                *count += 1;
+                // One lost election is routine.
+                if *count > 2 {
+                    events.insert(
+                        *first,
+                        Event::of_node(&records[*first], Rank::Consequence, "keeps losing elections"),
+                    );
+                }
+            }
+            RecordKind::Truncated if record.b > record.a => {
+                // Some systems replace a conflicting suffix entry by entry.
+                let (first, count) = truncations.entry((slot, term)).or_insert((position, 0));
+                *count += record.b - record.a;
+                events.insert(
+                    *first,
+                    Event::of_node(
+                        &records[*first],
+                        Rank::Consequence,
+                        format!("drops {}", format_entry_count(*count)),
+                    ),
+                );
+            }
+            // A node that restarts restores its own snapshot.
+            RecordKind::Restored if record.step != start_steps[slot] => {
+                add(Rank::Consequence, "installs a snapshot".to_owned())
+            }
+            RecordKind::Started => {
+                (start_steps[slot], first_candidacies[slot]) = (record.step, None);
+                let mut same_time = records[position..].iter().take_while(|later| later.time == record.time);
+                let is_scripted = same_time.any(|later| {
+                    entry_of(later, timeline).is_some_and(|entry| matches!(entry.act, Action::Restart(_)))
+                });
+                if record.time == 0 && record.a > 0 {
+                    add(Rank::Detail, format!("starts with {}", format_entry_count(record.a)));
+                } else if record.time > 0 && !is_scripted {
+                    add(Rank::Detail, "restarts".to_owned());
+                }
+            }
+            // A node that follows the leader of its term has stopped campaigning.
+            RecordKind::Became(Role::Follower)
+                if states.iter().any(|state| state.role == Role::Leader && state.term == term) =>
+            {
+                first_candidacies[slot] = None
+            }
+            _ => {}
+        }
+    }
+    events
+}
+
+/// Formats the events in at most `max_height` lines: one per line if they fit, else several, else only the most important.
+/// `remedy` names the option that shows more.
+pub(super) fn event_lines(events: &[Event], max_height: usize, remedy: &str) -> StyledText {
+    const MAX_EVENTS_PER_LINE: usize = 4;
+    let roomy = (events.len() <= max_height).then(|| format_events(events.iter(), false, None));
+    let mut by_rank = Vec::from_iter(0..events.len());
+    by_rank.sort_by_key(|index| events[*index].rank);
+    let packed = (1..=events.len().min(max_height * MAX_EVENTS_PER_LINE)).rev().map(|count| {
+        let mut shown = by_rank[..count].to_vec();
+        shown.sort_unstable();
+        let omission = (count < events.len())
+            .then(|| format!("({} with {remedy})", pluralize((events.len() - count) as u64, "more event")));
+        format_events(shown.iter().map(|index| &events[*index]), true, omission)
+    });
+    roomy.into_iter().chain(packed).find(|text| height(text) <= max_height).unwrap_or_default()
+}
+
+fn format_events<'a>(
+    events: impl Iterator<Item = &'a Event>,
+    shares_lines: bool,
+    omission: Option<String>,
+) -> StyledText {
+    let (mut lines, mut last_time): (Vec<(String, String)>, _) = (Vec::new(), String::new());
+    let clauses = events.map(|event| (format_time(event.time), event.clause()));
+    for (time, clause) in clauses.chain(omission.map(|omission| (String::new(), omission))) {
+        let addition = match &*time {
+            "" => format!(" {clause}"),
+            _ if time == last_time => format!("; {clause}"),
+            _ => format!("; {time} {clause}"),
+        };
+        last_time.clone_from(&time);
+        match lines.last_mut().filter(|(_, line)| shares_lines && fits_line(&format!("{line}{addition}"))) {
+            Some((_, line)) => *line += &addition,
+            None => lines.push((time, clause)),
+        }
+    }
+    let mut output = StyledText::new();
+    lines
+        .into_iter()
+        .for_each(|(time, line)| _ = output.append(paragraph(&time, "", [(Style::Plain, line)])));
+    output
+}

@@ -1,0 +1,285 @@
+//! Shows one run on one screen: a lane per node, the events that matter, the expectations and the checks.
+
+mod chart;
+mod events;
+mod layout;
+mod states;
+
+use crate::overview::chart::Chart;
+use crate::overview::events::{Event, Rank, event_lines, scenario_events};
+use crate::overview::layout::{height, paragraph, shorten_node_lists};
+use crate::overview::states::node_changes;
+use crate::sections::activity::{event_counts, format_time, property_phrases};
+use crate::sections::scenario_line::{has_failed, status_label};
+use crate::subject::Subject;
+use crate::text::format::pluralize;
+use crate::text::styled::{Style, StyledText};
+use whitewater_campaign::summary::Summary;
+use whitewater_check::observe::Role;
+use whitewater_scenario::plan::{Action, MEMBERS_OPTION, Plan, Quantifier};
+use whitewater_scenario::text::node_names;
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
+use whitewater_sim::trace::{Record, RecordKind};
+use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
+
+/// A terminal's 24 rows, less one for the next prompt.
+const SCREEN_HEIGHT: usize = 23;
+const MAX_LANES: usize = 9;
+const MIN_LANES: usize = 7;
+const MIN_EVENT_LINES: usize = 4;
+const EVENT_LINES_IN_DETAIL: usize = 100;
+
+/// The only run of a scenario, with its outline.
+#[derive(Debug)]
+pub struct RunOverview<'a> {
+    subject: &'a Subject,
+    summary: &'a Summary,
+    verdict: &'a Verdict,
+    plan: Plan,
+    /// The outline without its commits, which are most of it.
+    records: Vec<Record>,
+    commits: Vec<Record>,
+    /// The position in `records` at which the recovery check begins, or their number if it never does.
+    recovery_position: usize,
+}
+
+impl<'a> RunOverview<'a> {
+    /// Returns `None` unless the scenario ran exactly once, on a runner that keeps outlines.
+    #[must_use]
+    pub fn new(subject: &'a Subject, summary: &'a Summary, outline: &[Record]) -> Option<Self> {
+        let verdict = summary.only.as_deref().filter(|_| !outline.is_empty())?;
+        let (commits, records): (_, Vec<Record>) =
+            outline.iter().partition(|record| record.what == RecordKind::Committed);
+        let recovery_position =
+            records.iter().take_while(|record| record.what != RecordKind::Settling).count();
+        let plan = subject.scenario.plan(verdict.seed).without_annotations();
+        Some(Self { subject, summary, verdict, plan, records, commits, recovery_position })
+    }
+
+    /// Formats the overview so that `ending`, which is printed after it, still fits on the screen.
+    #[must_use]
+    pub fn on_screen_with(&self, ending: &StyledText) -> StyledText {
+        let (chart, room) = (self.chart(), SCREEN_HEIGHT.saturating_sub(height(ending)));
+        let format_results = |lists_unseen| {
+            let (mut results, properties) =
+                (self.whole_run_line(&chart), property_phrases(self.summary).into_iter());
+            results.append(self.recovery_line()).append(self.expectation_lines(lists_unseen));
+            results.append(paragraph("checked", " ", properties.map(|phrase| (Style::Plain, phrase))));
+            results
+        };
+        let (mut output, mut results) = (self.heading(), format_results(true));
+        let mut free_lines = room.saturating_sub(height(&output) + height(&results));
+        let mut lane_choices = (MIN_LANES..=MAX_LANES).rev().map(|max_lanes| chart.render(max_lanes));
+        let lanes = lane_choices
+            .find(|lanes| height(lanes) + MIN_EVENT_LINES <= free_lines)
+            .unwrap_or_else(|| chart.render(MIN_LANES));
+        // A note in `ending` already covers the expectations that this seed cannot decide.
+        if height(&lanes) + 2 > free_lines {
+            results = format_results(false);
+            free_lines = room.saturating_sub(height(&output) + height(&results));
+        }
+        let event_height = free_lines.saturating_sub(height(&lanes));
+        // The explanation of a failure has its own events, and matters more than the rest.
+        if has_failed(self.subject, self.summary) && event_height < 2 {
+            let mut output = StyledText::new();
+            for part in [lanes, self.whole_run_line(&chart), self.expectation_lines(false)] {
+                if self.verdict.time == 0 || height(&output) + height(&part) > room {
+                    break;
+                }
+                output.append(part);
+            }
+            return output;
+        }
+        output
+            .append(lanes)
+            .append(event_lines(&self.events(&chart), event_height.max(2), "-v"))
+            .append(results);
+        output
+    }
+
+    /// Formats every lane and more events, for `-v`, which lists the expectations and checks itself.
+    #[must_use]
+    pub fn in_detail(&self) -> StyledText {
+        let chart = self.chart();
+        let mut output = chart.render(usize::MAX);
+        output.append(event_lines(&self.events(&chart), EVENT_LINES_IN_DETAIL, "--trace short"));
+        output.append(self.whole_run_line(&chart)).append(self.recovery_line());
+        output
+    }
+
+    fn chart(&self) -> Chart<'_> {
+        let has_standing_clog =
+            self.plan.timeline.iter().any(|entry| entry.standing && matches!(entry.act, Action::Clog(..)));
+        let changes = node_changes(&self.records, self.verdict.nodes.into(), has_standing_clog);
+        let recovery_start = self.records.get(self.recovery_position).map(|record| record.time);
+        Chart::new(
+            changes,
+            &self.commits,
+            recovery_start,
+            self.verdict.time,
+            self.verdict.violation.is_some(),
+        )
+    }
+
+    /// The result, and the settings that shape the run but are no events.
+    fn heading(&self) -> StyledText {
+        let Plan { nodes, clients, network, clock, system, chaos, .. } = &self.plan;
+        let mut settings = vec![
+            pluralize(*nodes, "node"),
+            pluralize(clients.iter().map(|group| group.count).sum::<u32>(), "client"),
+        ];
+        for (chance, noun) in [
+            (network.all.loss, "loss"),
+            (network.all.duplicate, "duplicates"),
+            (network.all.reorder, "reordering"),
+        ] {
+            if chance.to_per_billion() > 0 {
+                settings.push(format!("{}% {noun}", (chance.to_per_billion() as f64 / 1e5).round() / 100.0));
+            }
+        }
+        // A campaign draws every rate, and they would take the room of its events.
+        settings.truncate(if chaos.is_empty() { usize::MAX } else { 3 });
+        let traits = [
+            (!network.links.is_empty(), "uneven links"),
+            (clock.drift_ppm > 0 && chaos.is_empty(), "clock drift"),
+            (!chaos.is_empty(), "random faults"),
+        ];
+        settings.extend(traits.into_iter().filter(|(applies, _)| *applies).map(|(_, name)| name.to_owned()));
+        // Options belong to the scenario's own system, and a campaign draws too many to list.
+        if self.verdict.system == system.name && chaos.is_empty() {
+            settings.extend(system.options.iter().map(|(name, value)| match name.as_str() {
+                MEMBERS_OPTION => format!("the first {value} start as members"),
+                _ => format!("{name}={value}"),
+            }));
+        }
+        let (style, status) = status_label(self.summary.evaluate(&self.subject.scenario).status());
+        let mut title = StyledText::new();
+        title.add(style, status).plain(format!(" {}  {}", self.subject.name, self.subject.seeds()));
+        let mut one_line = title.clone();
+        if height(one_line.plain(format!("  ({})", settings.join(", "))).end_line()) == 1 {
+            return one_line;
+        }
+        title.end_line().append(paragraph("with", "", [(Style::Plain, settings.join(", "))]));
+        title
+    }
+
+    fn events(&self, chart: &Chart<'_>) -> Vec<Event> {
+        let records = &self.records[..self.recovery_position];
+        let drawn_count = records.partition_point(|record| record.time <= *chart.times().end());
+        let mut events = scenario_events(&records[..drawn_count], self.plan.timeline.clone());
+        events.retain(|event| chart.times().contains(&event.time));
+        let violations = self.verdict.violations();
+        events.extend(violations.map(|finding| {
+            Event::new(
+                finding.at.time,
+                Rank::Violation,
+                format!("VIOLATION on {}: {}", finding.at.node, finding.property.violation_heading()),
+            )
+        }));
+        events.sort_by_key(|event| event.time);
+        events
+    }
+
+    /// Sums up a run of which only a part is drawn.
+    fn whole_run_line(&self, chart: &Chart<'_>) -> StyledText {
+        if !chart.is_excerpt {
+            return StyledText::new();
+        }
+        let ((start, end), run_end) = (chart.times().into_inner(), self.verdict.time.min(self.plan.run_for));
+        let part = if start == 0 { "first" } else { "last" };
+        let mut text = format!(
+            "only the {part} {} are drawn; {} had {}",
+            format_time(end - start),
+            format_time(run_end),
+            event_counts(&self.summary.totals)
+        );
+        let times = || self.commits.iter().map(|commit| commit.time).take_while(|time| *time <= run_end);
+        let gaps = [0].into_iter().chain(times()).zip(times().chain([run_end]));
+        if let Some((from, to)) =
+            gaps.max_by_key(|(from, to)| to - from).filter(|_| !self.plan.clients.is_empty())
+        {
+            text += &format!("; longest gap in commits: {} at {}", format_time(to - from), format_time(from));
+        }
+        paragraph("in all", "", [(Style::Plain, text)])
+    }
+
+    /// Says what the simulator did after the scenario, and with which result.
+    fn recovery_line(&self) -> StyledText {
+        let records = &self.records[self.recovery_position..];
+        let Some(first_record) = records.first() else {
+            let text = (!self.plan.settles).then(|| {
+                (Style::Notice, "the run ends; `\"settle\": false` turns the recovery check off".to_owned())
+            });
+            return paragraph(&format_time(self.verdict.time), "", text);
+        };
+        // A node that stops itself also leaves the record of a crash.
+        let crashes = records
+            .windows(2)
+            .filter(|pair| pair[1].what == RecordKind::Crashed && pair[0].what != RecordKind::Halted);
+        let crashed_nodes = crashes.fold(0, |nodes, pair| nodes | pair[1].node.bit());
+        let mut text = "recovery check: ".to_owned();
+        text.extend(
+            (crashed_nodes != 0).then(|| format!("simulator crashes {}; ", node_names(crashed_nodes))),
+        );
+        let election = records.iter().rfind(|record| record.what == RecordKind::Became(Role::Leader));
+        text.extend(election.map(|record| format!("{} wins term {}; ", record.node, record.term)));
+        let (style, outcome) = match (self.verdict.settling, self.verdict.omitted_probe()) {
+            (RecoveryOutcome::Settled, None) => (Style::Plain, "recovered".to_owned()),
+            (RecoveryOutcome::Settled, Some(reason)) => {
+                (Style::Notice, format!("recovery partly checked: {reason}"))
+            }
+            (RecoveryOutcome::Stalled, _) => (Style::Bad, "cluster stalls".to_owned()),
+            (RecoveryOutcome::NotReached, _) => (Style::Notice, "ended early".to_owned()),
+            (RecoveryOutcome::Impossible, _) => (
+                Style::Notice,
+                format!(
+                    "skipped: {}",
+                    self.verdict.liveness_skip_reason().unwrap_or("a fault prevents recovery")
+                ),
+            ),
+        };
+        paragraph(&format_time(first_record.time), "", [(style, shorten_node_lists(&(text + &outcome)))])
+    }
+
+    fn expectation_lines(&self, lists_unseen: bool) -> StyledText {
+        let evaluation = self.summary.evaluate(&self.subject.scenario);
+        let mut unseen_conditions = Vec::new();
+        let describe = |result: &'a ExpectationResult| {
+            let fails_scenario = !result.over_seeds
+                || evaluation.never_met().any(|key| key == result.what)
+                || evaluation.bound_results().any(|(_, bound)| bound.what == result.what && !bound.held);
+            let (style, status) = match (result.held, fails_scenario) {
+                (true, _) if result.measured.ends_with("(known failure)") => (Style::Notice, "unmet"),
+                (true, _) => (Style::Plain, "ok"),
+                (false, true) => (Style::Bad, "unmet"),
+                (false, false) => (Style::Notice, "not in this seed"),
+            };
+            #[expect(clippy::wildcard_enum_match_arm, reason = "the scenario did not ask for the others")]
+            let value = match result.kind() {
+                // A campaign has many of these, and most seeds miss most of them.
+                ExpectationKind::Condition(Quantifier::Sometimes, condition) if !result.held && !fails_scenario => {
+                    unseen_conditions.push(condition);
+                    return None;
+                }
+                ExpectationKind::Violation(_) if result.held => ", as expected".to_owned(),
+                ExpectationKind::Condition(Quantifier::Never, _) if status == "ok" => ": never true".to_owned(),
+                ExpectationKind::Violation(_)
+                | ExpectationKind::LeaderWithin(_)
+                | ExpectationKind::CommittedAtLeast(_)
+                | ExpectationKind::Condition(..)
+                // Any further sentence is advice, which the failure repeats.
+                | ExpectationKind::Percentile(..) => format!(": {}", result.measured.split(". ").next()?),
+                _ => return None,
+            };
+            Some((style, format!("[{status}] {}{value}", result.what)))
+        };
+        let mut phrases = Vec::from_iter(self.verdict.expected.iter().filter_map(describe));
+        if lists_unseen && !unseen_conditions.is_empty() {
+            phrases.push((
+                Style::Notice,
+                format!("[not in this seed] sometimes {}", unseen_conditions.join("; ")),
+            ));
+        }
+        paragraph("expect", "  ", phrases)
+    }
+}
