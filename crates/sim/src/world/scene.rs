@@ -112,6 +112,13 @@ pub trait ClusterState {
     /// The contents of a node's disk.
     fn stored(&self, node: NodeId) -> DiskContents<'_>;
 
+    /// A lower bound on how many entries at the start of [`DiskContents::log`] are unchanged since the
+    /// previous call of [`RunObserver::sees`]. Not part of the stable API.
+    #[doc(hidden)]
+    fn unchanged_stored_entries(&self, _node: NodeId) -> usize {
+        0
+    }
+
     /// The entry at `index` in a node's durable log, or `None` beyond the end of the log. A compacted
     /// entry is returned if the checkers saw the entry before it was compacted.
     fn stored_entry(&self, node: NodeId, index: Index) -> Option<Entry>;
@@ -232,6 +239,7 @@ impl<S: System> World<S> {
         let Some(mut observer) = self.observer.take() else { return };
         self.stop_requested = observer.sees(&self.cluster_view()).is_break();
         self.observer = Some(observer);
+        self.environment.processes.iter_mut().for_each(|process| process.disk.mark_log_observed());
     }
 
     /// Passes the final cluster state to the observer, if there is one.
@@ -308,6 +316,10 @@ impl<R: Replica> ClusterState for LiveClusterView<'_, R> {
             unsynced: disk.unsynced_record_count(),
             state: disk_state(disk),
         }
+    }
+
+    fn unchanged_stored_entries(&self, node: NodeId) -> usize {
+        self.environment.processes[node.slot()].disk.unchanged_log_len()
     }
 
     fn stored_entry(&self, node: NodeId, index: Index) -> Option<Entry> {

@@ -111,6 +111,8 @@ pub(crate) struct Disk {
     snapshot: Snapshot,
     /// The durable entries after the snapshot.
     log: Vec<Entry>,
+    /// How many entries at the start of `log` have not changed since the run's observer last saw them.
+    unchanged_log_len: usize,
     /// Records written but not yet durable, oldest first. The records' entries are in
     /// `unsynced_entries`.
     unsynced_records: Fifo<DiskRecord>,
@@ -178,7 +180,7 @@ impl Disk {
 
     fn clear(&mut self) {
         (self.hard_state, self.snapshot) = (HardState::default(), Snapshot::default());
-        self.log.clear();
+        self.truncate_log(0);
         *self.metadata = Metadata::default();
         self.discard_unsynced();
         self.torn_write = None;
@@ -227,6 +229,22 @@ impl Disk {
     /// The durable log after the snapshot.
     pub(crate) fn log(&self) -> &[Entry] {
         &self.log
+    }
+
+    /// How many entries at the start of the durable log have not changed since `mark_log_observed`.
+    pub(crate) fn unchanged_log_len(&self) -> usize {
+        // A process that panics while it starts never returns the log.
+        self.unchanged_log_len.min(self.log.len())
+    }
+
+    pub(crate) fn mark_log_observed(&mut self) {
+        self.unchanged_log_len = self.log.len();
+    }
+
+    #[cold]
+    fn truncate_log(&mut self, len: usize) {
+        self.log.truncate(len);
+        self.unchanged_log_len = self.unchanged_log_len.min(len);
     }
 
     /// Lends the durable log after the snapshot to a starting process. Nothing may become durable until
@@ -377,7 +395,10 @@ impl Disk {
             self.metadata.apply(self.unsynced_metadata.pop().unwrap_or_default());
         }
         if let Some((first_index, entry_count)) = record.suffix {
-            self.log.truncate((first_index - self.snapshot.last_index) as usize - 1);
+            let kept_count = (first_index - self.snapshot.last_index) as usize - 1;
+            if kept_count < self.log.len() {
+                self.truncate_log(kept_count);
+            }
             for _ in 0..entry_count {
                 self.log.extend(self.unsynced_entries.pop());
             }
@@ -404,7 +425,7 @@ impl Disk {
             // A snapshot outside the durable log replaces the whole log (§7).
             _ => self.log.clear(),
         }
-        self.snapshot = snapshot;
+        (self.snapshot, self.unchanged_log_len) = (snapshot, 0);
     }
 
     /// Randomly chooses how many of the oldest unsynced records survive a power loss. The caller
