@@ -411,6 +411,7 @@ impl<S: System> Simulation<S> {
             self.exercised_checks.insert(OptionalCheck::Recovery);
         }
         world.notify_observer_of_end();
+        let verdict = Verdict { trace: world.environment.trace.finish(), ..verdict };
         self.reusable_buffers = Some((world.environment, world.payloads));
         Ok(verdict)
     }
@@ -583,7 +584,7 @@ impl<S: System> World<S> {
             history: settings.history.then(|| environment.checks.history().clone()),
             drawn: std::mem::take(&mut self.plan.drawn),
             story: self.environment.action_log.take(),
-            trace: self.environment.trace.records().to_vec(),
+            trace: Vec::new(),
         };
         (verdict, causes)
     }

@@ -293,6 +293,17 @@ impl Trace {
     pub(crate) fn records(&self) -> &[Record] {
         &self.records
     }
+
+    /// Returns the records of a run that has ended. A short trace is copied, so that the next run can reuse
+    /// the allocation. A long one is moved, because a copy would double the run's memory.
+    pub(crate) fn finish(&mut self) -> Vec<Record> {
+        const MAX_COPIED_RECORDS: usize = 1 << 16;
+        if self.records.len() <= MAX_COPIED_RECORDS {
+            return self.records.clone();
+        }
+        self.records.shrink_to_fit();
+        std::mem::take(&mut self.records)
+    }
 }
 
 /// The kind-specific fields of a trace record. Most kinds leave some of the fields at 0.
