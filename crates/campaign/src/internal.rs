@@ -8,8 +8,9 @@ pub use crate::machine::capsule::{MachineCapsule, Origin};
 pub use crate::machine::cause::{causes_of, group_name, property_of, symptom_name};
 pub use crate::machine::explain::{ComponentExplanation, explain, step_count, trace_lines};
 pub use crate::machine::shrink::{depends_on_generator, reproduce, shrink_script};
+pub use crate::recording::lean::{RecordedDetail, discard_explanation_data, record_lean};
 pub use crate::runner::fuzz::resume::Resumption;
-pub use crate::why::single_run::explain_single_run;
+pub use crate::why::single_run::{explain_single_run, explain_unless_contents_are_missing};
 
 use crate::jobs::batch::Batch;
 use crate::runner::fuzz::CauseCounts;

@@ -5,7 +5,7 @@
 //! for its disk.
 
 use crate::causes::steps;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeSet;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;
 use whitewater_sim::decoded::Payload;
@@ -20,8 +20,8 @@ pub use crate::compat::recording_indexed_trace::*;
 #[derive(Clone, Debug, Default)]
 pub struct IndexedTrace {
     records: Vec<Record>,
-    /// A `(step, trace position)` pair for every record, sorted.
-    positions_by_step: Vec<(u32, u32)>,
+    /// The trace position of every record, sorted by step number.
+    positions_by_step: Vec<u32>,
 }
 
 /// The trace positions at which a message was sent and received.
@@ -37,11 +37,11 @@ impl IndexedTrace {
     /// Builds the index of a trace.
     #[must_use]
     pub fn new(records: Vec<Record>) -> Self {
-        let numbered_records = (0..).zip(&records);
-        let mut positions_by_step: Vec<(u32, u32)> =
-            numbered_records.map(|(pos, record)| (record.step, pos)).collect();
-        positions_by_step.sort_unstable();
-        Self { records, positions_by_step }
+        Self { positions_by_step: sort_positions_by_step(&records), records }
+    }
+
+    pub(super) fn into_records(self) -> Vec<Record> {
+        self.records
     }
 
     /// Every record, in chronological order.
@@ -53,18 +53,20 @@ impl IndexedTrace {
     /// Iterates over the records that carry this step number, with their trace positions. These are the
     /// records of the step itself, and any later records of the same node before the node's next step.
     pub fn step_records(&self, step: u32) -> impl Iterator<Item = (usize, &Record)> {
-        let first_match = self.positions_by_step.partition_point(|(other_step, _)| *other_step < step);
-        let step_positions = self.positions_by_step[first_match..]
+        let first_match =
+            self.positions_by_step.partition_point(|pos| self.records[*pos as usize].step < step);
+        let later_records = self.positions_by_step[first_match..]
             .iter()
-            .take_while(move |(other_step, _)| *other_step == step);
-        step_positions.map(|(_, pos)| (*pos as usize, &self.records[*pos as usize]))
+            .map(|pos| (*pos as usize, &self.records[*pos as usize]));
+        later_records.take_while(move |(_, record)| record.step == step)
     }
 
     /// Returns the trace position and the record of the event that began `step`, or `None` if the trace
     /// has no such step.
     #[must_use]
     pub fn step_start(&self, step: u32) -> Option<(usize, &Record)> {
-        steps::step_start_pos(&self.records, step).map(|pos| (pos, &self.records[pos]))
+        // A search without the index would scan over long steps, such as a restart that applies the whole log.
+        self.step_records(step).find(|(_, record)| begins_step(record.what))
     }
 
     /// Iterates backwards over the causal chain of `step`: the event that began the step, then the
@@ -102,30 +104,56 @@ impl IndexedTrace {
     #[must_use]
     pub fn message_paths(&self) -> Vec<MessagePath> {
         let mut paths: Vec<MessagePath> = Vec::new();
-        let mut in_flight_paths: BTreeMap<MessageKey, VecDeque<usize>> = BTreeMap::new();
-        let mut delivered_send_positions: BTreeMap<MessageKey, usize> = BTreeMap::new();
+        let mut in_flight_paths: BTreeSet<(MessageKey, usize)> = BTreeSet::new();
         for (pos, record) in self.records.iter().enumerate() {
             if let Some((kind, can_arrive)) = sent_kind(record.what).filter(|_| is_sent(record)) {
                 if can_arrive {
-                    in_flight_paths
-                        .entry(message_key(record, kind, true))
-                        .or_default()
-                        .push_back(paths.len());
+                    in_flight_paths.insert((message_key(record, kind, true), paths.len()));
                 }
                 paths.push(MessagePath { sent: pos, arrived: None });
             } else if let Some(kind) = received_kind(record.what) {
                 let key = message_key(record, kind, false);
-                if let Some(i) = in_flight_paths.get_mut(&key).and_then(VecDeque::pop_front) {
+                if let Some(&(_, i)) = in_flight_paths.range((key, 0)..=(key, usize::MAX)).next() {
+                    in_flight_paths.remove(&(key, i));
                     paths[i].arrived = Some(pos);
-                    delivered_send_positions.insert(key, paths[i].sent);
-                } else if let Some(send_pos) = delivered_send_positions.get(&key) {
-                    paths.push(MessagePath { sent: *send_pos, arrived: Some(pos) });
+                } else if let Some(send_pos) = self.send_pos_of_duplicate(key, pos) {
+                    paths.push(MessagePath { sent: send_pos, arrived: Some(pos) });
                 }
             }
         }
-        paths.sort_by_key(|path| (path.sent, path.arrived));
+        paths.sort_unstable_by_key(|path| (path.sent, path.arrived));
         paths
     }
+
+    /// Returns the position of the last send of the message `key` before `arrival_pos` that was not lost.
+    fn send_pos_of_duplicate(&self, key: MessageKey, arrival_pos: usize) -> Option<usize> {
+        let is_matching_send = |(_, record): &(usize, &Record)| {
+            let send = sent_kind(record.what).filter(|(_, can_arrive)| *can_arrive && is_sent(record));
+            send.is_some_and(|(kind, _)| message_key(record, kind, true) == key)
+        };
+        let earlier_records =
+            self.step_records(self.records[arrival_pos].cause).take_while(|(pos, _)| *pos < arrival_pos);
+        earlier_records.filter(is_matching_send).last().map(|(pos, _)| pos)
+    }
+}
+
+/// Returns the positions of all records, ordered by step and then by position. This is a counting sort.
+fn sort_positions_by_step(records: &[Record]) -> Vec<u32> {
+    // A whole trace has more records than steps. In a part of one, the higher steps share the last bucket.
+    let last_bucket = records.iter().map(|record| record.step as usize).max().unwrap_or(0).min(records.len());
+    let bucket_of = |record: &Record| (record.step as usize).min(last_bucket);
+    let mut next_slots = vec![0_u32; last_bucket + 2];
+    records.iter().for_each(|record| next_slots[bucket_of(record) + 1] += 1);
+    (1..=last_bucket).for_each(|bucket| next_slots[bucket] += next_slots[bucket - 1]);
+    let last_bucket_start = next_slots[last_bucket] as usize;
+    let mut positions = vec![0; records.len()];
+    for (pos, record) in (0..).zip(records) {
+        let slot = &mut next_slots[bucket_of(record)];
+        positions[*slot as usize] = pos;
+        *slot += 1;
+    }
+    positions[last_bucket_start..].sort_by_key(|pos| records[*pos as usize].step);
+    positions
 }
 
 /// Identifies a message by its sending step, sender, receiver, kind, term and payload.
@@ -208,6 +236,13 @@ mod tests {
             peer: NodeId(peer),
             what: record_kind,
         }
+    }
+
+    #[test]
+    fn positions_are_sorted_by_step_even_in_a_part_of_a_trace() {
+        let records = [u32::MAX, 2, 90, 0, 2, 90].map(|step| trace_record(step, 0, 0, 0, RecordKind::Wrote));
+        assert_eq!(sort_positions_by_step(&records), [3, 1, 4, 2, 5, 0]);
+        assert!(sort_positions_by_step(&[]).is_empty());
     }
 
     #[test]

@@ -11,9 +11,11 @@
 //! | one node: its state and its logs over time | [`node_history`] |
 //! | the trace, indexed by step, and the path of each message | [`indexed_trace`] |
 //! | the observer that records the run | `recorder` |
+//! | recordings without redundant data, for long runs | `lean` |
 //! | the details for which a failing run is recorded again | `second_pass` |
 
 pub mod indexed_trace;
+pub(crate) mod lean;
 pub mod node_history;
 pub(crate) mod node_log;
 mod recorder;
@@ -67,9 +69,8 @@ pub struct MomentInfo {
 #[derive(Clone, Debug)]
 pub struct Recording {
     time_points: Vec<MomentInfo>,
-    /// For every completed step: the step number, the node, and the time point at which the step ended.
-    /// Sorted by step number.
-    step_ends: Vec<(u32, NodeId, Moment)>,
+    /// The time points at which a step ended, sorted by step number and node.
+    step_ends: Vec<u32>,
     node_histories: Vec<NodeHistory>,
     trace: IndexedTrace,
     /// The metadata bytes of each durable snapshot, keyed by node and by the snapshot's last index.
@@ -112,6 +113,16 @@ pub struct Recording {
     condition_histories: Vec<ConditionHistory>,
 }
 
+/// Whether a recording holds the redundant data that the public API promises.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Footprint {
+    /// The verdict has its own copy of the trace, and every restart records the node's log from index 1.
+    #[default]
+    Full,
+    /// See [`lean::record_lean`].
+    Lean,
+}
+
 /// Runs `plan` and records the run. If the run fails and explaining the failure needs more detail,
 /// such as message contents, the plan is run and recorded a second time.
 ///
@@ -123,7 +134,7 @@ pub fn record(
     plan: Plan,
     settings: &Settings,
 ) -> Result<(Verdict, Recording), Unsupported> {
-    record_then_add_detail(runner, plan, settings, u32::MAX, OptionalDetail::default())
+    record_then_add_detail(runner, plan, settings, u32::MAX, OptionalDetail::default(), Footprint::Full)
 }
 
 /// Like [`record()`], but stops the run after `last_step` at the latest.
@@ -146,6 +157,7 @@ pub fn record_until(
         settings,
         last_step,
         OptionalDetail { include_node_log: true, ..OptionalDetail::default() },
+        Footprint::Full,
     )
 }
 
@@ -165,6 +177,7 @@ pub fn record_with_contents(
         settings,
         u32::MAX,
         OptionalDetail { include_node_log: true, include_record_contents: true, ..OptionalDetail::default() },
+        Footprint::Full,
     )
 }
 
@@ -174,16 +187,17 @@ fn record_then_add_detail(
     settings: &Settings,
     last_step: u32,
     detail_level: OptionalDetail,
+    footprint: Footprint,
 ) -> Result<(Verdict, Recording), Unsupported> {
     let (verdict, recording) =
-        run_and_record(runner, plan.clone(), settings, last_step, detail_level.clone())?;
+        run_and_record(runner, plan.clone(), settings, last_step, detail_level.clone(), footprint)?;
     let detail_for_explanation =
         second_pass::detail_to_explain_run(&detail_level, &plan, &verdict, &recording);
     if detail_for_explanation == detail_level {
         return Ok((verdict, recording));
     }
     drop((verdict, recording));
-    run_and_record(runner, plan, settings, last_step, detail_for_explanation)
+    run_and_record(runner, plan, settings, last_step, detail_for_explanation, footprint)
 }
 
 fn run_and_record(
@@ -192,6 +206,7 @@ fn run_and_record(
     settings: &Settings,
     last_step: u32,
     detail_level: OptionalDetail,
+    footprint: Footprint,
 ) -> Result<(Verdict, Recording), Unsupported> {
     let election_timeout_min = plan.timing.election_timeout_min;
     let election_timeout_max = plan.timing.election_timeout_max;
@@ -208,11 +223,15 @@ fn run_and_record(
         .map(NodeId)
         .filter(has_recover_wiped_option)
         .fold(0, |node_mask, node| node_mask | node.bit());
-    let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes, &detail_level)));
+    let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes, &detail_level, footprint)));
     let observer = RecordingObserver { recorder: Rc::clone(&recorder), last_step, detail_level };
     let settings = Settings { keep: TraceRetention::All, ..*settings };
-    let verdict = runner.watched(plan, &settings, Box::new(observer))?;
-    let recording = recorder.take().into_recording(verdict.trace.clone());
+    let mut verdict = runner.watched(plan, &settings, Box::new(observer))?;
+    let records = match footprint {
+        Footprint::Full => verdict.trace.clone(),
+        Footprint::Lean => std::mem::take(&mut verdict.trace),
+    };
+    let recording = recorder.take().into_recording(records);
     Ok((
         verdict,
         Recording {
@@ -364,7 +383,7 @@ impl Recording {
     /// no such entry or the node is down.
     #[must_use]
     pub fn entry(&self, node: NodeId, index: Index, moment: Moment) -> Option<Entry> {
-        self.history(node).memory.entry(index, moment)
+        self.history(node).memory.entry(index, moment).filter(|_| self.state(node, moment).up)
     }
 
     /// Returns the term of the entry at `index` in `node`'s in-memory log at `moment`, or `None` if
@@ -392,14 +411,11 @@ impl Recording {
     /// because the node crashed, returns the first time point after the step began.
     #[must_use]
     pub fn step_end(&self, step: u32, node: NodeId) -> Moment {
-        let i = self
-            .step_ends
-            .partition_point(|(ended_step, step_node, _)| (*ended_step, *step_node) < (step, node));
-        let step_end = self
-            .step_ends
-            .get(i)
-            .filter(|(ended_step, step_node, _)| (*ended_step, *step_node) == (step, node));
-        step_end.map(|(.., time_point)| *time_point).unwrap_or_else(|| {
+        let ended_step = |time_point: &u32| self.time_points[*time_point as usize].ended;
+        let i = self.step_ends.partition_point(|time_point| ended_step(time_point) < Some((step, node)));
+        let step_end =
+            self.step_ends.get(i).filter(|time_point| ended_step(time_point) == Some((step, node)));
+        step_end.map(|time_point| *time_point as Moment).unwrap_or_else(|| {
             let pos = self.trace.step_records(step).map(|(pos, _)| pos).next();
             pos.map_or(0, |pos| self.moment_after(pos))
         })

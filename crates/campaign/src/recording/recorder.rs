@@ -1,15 +1,13 @@
 //! The observer that records a run.
 //!
 //! After every step, the recorder compares each node with the node's previous state and stores only
-//! what changed. Of an in-memory log, it reads only the part that the node reports as changed. It
-//! rereads a disk if the log length, last entry, snapshot or number of unsynced writes has changed.
-//! It also rereads the disk when the node has just changed its log or gone down, because the disk
-//! may then differ although those four values are the same. Entries that are compacted into a
+//! what changed. It reads only the part of a log that the node or its disk reports as changed, so the
+//! cost of a step does not depend on the length of the log. Entries that are compacted into a
 //! snapshot stay in the recording.
 
 use crate::recording::indexed_trace::IndexedTrace;
 use crate::recording::node_history::{LogChange, LogHistory, NodeFaults, NodeHistory, NodeState, Timers};
-use crate::recording::{Moment, MomentInfo, Recording};
+use crate::recording::{Footprint, Moment, MomentInfo, Recording};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -23,6 +21,10 @@ use whitewater_scenario::predicate::Condition;
 use whitewater_sim::contents::RecordContent;
 use whitewater_sim::scene::{ClusterState, DiskContents, LeaseStatus, RunObserver};
 use whitewater_sim::trace::{NodeLog, Record};
+
+/// How many of the entries in a snapshot a lean recording removes at a crash and adds again at the restart.
+/// An explanation can follow these entries through the restart.
+const COMPACTED_ENTRIES_PER_RESTART: Index = 256;
 
 /// Feeds cluster states to the recorder, and stops the run after a given step.
 #[derive(Debug)]
@@ -111,6 +113,7 @@ pub(super) struct Recorder {
 /// the next observation is compared.
 #[derive(Debug, Default)]
 struct NodeRecorder {
+    footprint: Footprint,
     history: NodeHistory,
     timer_changes: Vec<(Moment, Timers)>,
     inbox_length_changes: Vec<(Moment, usize)>,
@@ -123,12 +126,14 @@ struct NodeRecorder {
     memory_log: Vec<Entry>,
     disk_log: Vec<Entry>,
     disk_snapshot_index: Index,
-    unsynced_write_count: usize,
+    /// Whether `disk_log` has every compacted entry. With the safety checks disabled, it may not.
+    is_disk_log_complete: bool,
 }
 
 impl Recorder {
-    pub(super) fn new(node_count: u8, detail_level: &OptionalDetail) -> Self {
-        let node_recorders = (0..node_count).map(|_| NodeRecorder::default()).collect();
+    pub(super) fn new(node_count: u8, detail_level: &OptionalDetail, footprint: Footprint) -> Self {
+        let node_recorders =
+            (0..node_count).map(|_| NodeRecorder { footprint, ..NodeRecorder::default() }).collect();
         let empty_history =
             |(quantifier, condition)| ConditionHistory { quantifier, condition, truth_changes: Vec::new() };
         Self {
@@ -174,12 +179,10 @@ impl Recorder {
         let (node_histories, timer_changes) =
             node_recorders.into_iter().map(|node| (node.history, node.timer_changes)).unzip();
         let trace = IndexedTrace::new(records);
-        let completed_steps = (0..).zip(&time_points).filter_map(|(time_point, time_point_info)| {
-            let (step, node) = time_point_info.ended?;
-            Some((step, node, time_point))
-        });
-        let mut step_ends: Vec<_> = completed_steps.collect();
-        step_ends.sort_unstable();
+        let ended_step = |time_point: &u32| time_points[*time_point as usize].ended;
+        let mut step_ends: Vec<u32> =
+            (0..time_points.len() as u32).filter(|time_point| ended_step(time_point).is_some()).collect();
+        step_ends.sort_by_key(ended_step);
         Recording {
             time_points,
             step_ends,
@@ -217,8 +220,6 @@ impl NodeRecorder {
         time_point: Moment,
     ) -> Option<u32> {
         let (process, disk_contents) = (cluster.server(node), cluster.stored(node));
-        let has_restarted = process.life != self.last_state.life;
-        let went_down = self.last_state.up && (has_restarted || !process.up);
         let is_step_finished = !process.blocked && process.up;
         let step_just_ended =
             is_step_finished && (process.step != self.last_seen_step || !self.was_step_finished);
@@ -259,17 +260,23 @@ impl NodeRecorder {
         if step_just_ended {
             self.record_memory_log(cluster, node, &observation, &previous_state, time_point);
             self.record_match_indexes(cluster, node, time_point);
-        } else if !process.up && !self.memory_log.is_empty() {
-            self.memory_log.clear();
-            self.history.memory.changes.push(LogChange { moment: time_point, from: 1, entries: Vec::new() });
+        } else if !process.up {
+            let kept_count = self.entries_kept_in_crash() as usize;
+            replace_suffix(&mut self.memory_log, kept_count, &[], time_point, &mut self.history.memory);
         }
-        self.record_disk_log(
-            cluster,
-            node,
-            went_down || step_just_ended && observation.changed_from.is_some(),
-            time_point,
-        );
+        self.record_disk_log(cluster, node, &disk_contents, time_point);
         step_just_ended.then_some(process.step)
+    }
+
+    /// How many entries at the start of the recorded in-memory log are unaffected by a crash and a restart.
+    fn entries_kept_in_crash(&self) -> Index {
+        match self.footprint {
+            Footprint::Full => 0,
+            Footprint::Lean => {
+                let old_entry_count = self.last_state.covered.saturating_sub(COMPACTED_ENTRIES_PER_RESTART);
+                old_entry_count.min(self.memory_log.len() as Index)
+            }
+        }
     }
 
     fn record_match_indexes(&mut self, cluster: &dyn ClusterState, node: NodeId, time_point: Moment) {
@@ -300,8 +307,9 @@ impl NodeRecorder {
         if !has_restarted && !snapshot_changed && changed_from == u64::MAX && old_len == new_len {
             return;
         }
-        let from_index = if has_restarted { 1 } else { changed_from.min(old_len.min(new_len) + 1) };
-        let from_index = if snapshot_changed {
+        let changed_from = if has_restarted { self.entries_kept_in_crash() + 1 } else { changed_from };
+        let from_index = changed_from.min(old_len.min(new_len) + 1);
+        let from_index = if snapshot_changed || has_restarted {
             first_differing_index(&self.memory_log, from_index, |index| cluster.entry(node, index))
         } else {
             from_index
@@ -321,23 +329,24 @@ impl NodeRecorder {
         &mut self,
         cluster: &dyn ClusterState,
         node: NodeId,
-        always_reread_disk: bool,
+        disk_contents: &DiskContents<'_>,
         time_point: Moment,
     ) {
-        let DiskContents { covered: snapshot_index, log, unsynced: unsynced_write_count, .. } =
-            cluster.stored(node);
-        let same_length = snapshot_index.saturating_add(log.len() as Index) == self.disk_log.len() as Index;
-        let same_log_end = same_length && (log.is_empty() || log.last() == self.disk_log.last());
+        let DiskContents { covered: snapshot_index, log, .. } = *disk_contents;
         let snapshot_changed =
             std::mem::replace(&mut self.disk_snapshot_index, snapshot_index) != snapshot_index;
-        if same_log_end
-            && !snapshot_changed
-            && unsynced_write_count == self.unsynced_write_count
-            && !always_reread_disk
-        {
-            return;
+        if self.is_disk_log_complete && !snapshot_changed {
+            let unchanged_count = cluster.unchanged_stored_entries(node);
+            let (prefix_len, new_entries) =
+                (snapshot_index as usize + unchanged_count, &log[unchanged_count..]);
+            return replace_suffix(
+                &mut self.disk_log,
+                prefix_len,
+                new_entries,
+                time_point,
+                &mut self.history.disk,
+            );
         }
-        self.unsynced_write_count = unsynced_write_count;
         let entry_at = |index| cluster.stored_entry(node, index);
         let from_index = snapshot_index.min(self.disk_log.len() as Index) + 1;
         let from_index = if snapshot_changed {
@@ -354,6 +363,7 @@ impl NodeRecorder {
             time_point,
             &mut self.history.disk,
         );
+        self.is_disk_log_complete = (self.disk_log.len() - log.len()) as Index == snapshot_index;
     }
 }
 

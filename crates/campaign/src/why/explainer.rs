@@ -6,7 +6,7 @@ use crate::recording::{Moment, Recording};
 use crate::why::Line;
 use crate::why::format::{format_trigger, nodes_in_mask};
 use crate::why::priority::{Priority, line_weight};
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeSet, VecDeque};
 use whitewater_check::types::{At, Command, Entry, Index, NodeId, Term};
 use whitewater_sim::trace::{Record, RecordKind};
@@ -107,6 +107,8 @@ pub(super) struct Explainer<'a> {
     pub(super) cached_has_append_fields: OnceCell<bool>,
     /// Whether the trace shows the fields of AppendEntries replies. Computed on first use.
     pub(super) cached_has_ack_fields: OnceCell<bool>,
+    /// Whether the explanation looked for the entries of a message, and the recording did not have them.
+    pub(super) lacks_contents: Cell<bool>,
     pending_tasks: VecDeque<(u8, ExplainTask)>,
     completed_tasks: BTreeSet<ExplainTask>,
     /// The number of cause-and-effect links between the violation and the event that is being
@@ -145,6 +147,7 @@ impl<'a> Explainer<'a> {
             cached_has_append_fields: OnceCell::new(),
             cached_has_ack_fields: OnceCell::new(),
             lines: Vec::new(),
+            lacks_contents: Cell::new(false),
             pending_tasks: VecDeque::new(),
             completed_tasks: BTreeSet::new(),
             causal_depth: 0,

@@ -63,7 +63,8 @@ mod transfer;
 pub(crate) use crate::why::liveness::expectations::apply_expectations_to_run;
 
 use crate::jobs::batch::Batch;
-use crate::recording::{Recording, record};
+use crate::recording::Recording;
+use crate::recording::lean::{RecordedDetail, record_lean};
 use crate::why::explainer::Explainer;
 use std::borrow::Cow;
 use whitewater_check::types::At;
@@ -105,11 +106,17 @@ pub struct Line {
 /// Explains why a recorded run failed. The explanation is empty if the run passed.
 #[must_use]
 pub fn explain(recording: &Recording, verdict: &Verdict) -> Explanation {
+    build_explanation(recording, verdict).0
+}
+
+/// Returns the explanation, and whether it looked for message contents that the recording lacks.
+fn build_explanation(recording: &Recording, verdict: &Verdict) -> (Explanation, bool) {
     let mut explainer = Explainer::new(recording, verdict);
     explainer.explain_primary_failure();
     explainer.run_explain_tasks();
     explainer.finish_explanation();
-    Explanation { lines: explainer.select_lines(), needs: None }
+    let lacks_contents = explainer.lacks_contents.get();
+    (Explanation { lines: explainer.select_lines(), needs: None }, lacks_contents)
 }
 
 /// Runs one seed of the batch's scenario and explains the result. Returns the verdict, which
@@ -146,9 +153,11 @@ fn record_and_explain(
     adjust_verdict: impl FnOnce(&mut Verdict),
 ) -> Result<(Verdict, Explanation), Unsupported> {
     let settings_with_history = Settings { history: true, ..*settings };
-    let (mut verdict, recording) = record(runner, plan, &settings_with_history)?;
+    let (mut verdict, recording) =
+        record_lean(runner, plan, &settings_with_history, u32::MAX, RecordedDetail::States)?;
     adjust_verdict(&mut verdict);
     let explanation = explain(&recording, &verdict);
+    verdict.trace = recording.into_records();
     verdict.history = verdict.history.filter(|_| settings.history);
     Ok((verdict, explanation))
 }

@@ -1,7 +1,8 @@
 //! Explains one run, and evaluates the scenario's multi-seed expectations on that run alone.
 
+use crate::recording::Recording;
 use crate::why::liveness::expectations::apply_expectations_to_run;
-use crate::why::{Explanation, record_and_explain};
+use crate::why::{Explanation, build_explanation, record_and_explain};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
@@ -23,4 +24,12 @@ pub fn explain_single_run(
     record_and_explain(runner, plan, settings, |verdict| {
         apply_expectations_to_run(verdict, enforce_sometimes)
     })
+}
+
+/// Like [`explain`](crate::why::explain), but returns `None` if the explanation depends on the contents of a
+/// message that were not recorded.
+#[must_use]
+pub fn explain_unless_contents_are_missing(recording: &Recording, verdict: &Verdict) -> Option<Explanation> {
+    let (explanation, lacks_contents) = build_explanation(recording, verdict);
+    (!lacks_contents).then_some(explanation)
 }

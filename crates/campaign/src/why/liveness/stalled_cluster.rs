@@ -105,14 +105,15 @@ impl Explainer<'_> {
         };
         let begins_transfer = |record: &Record| {
             let refusal_event = Some(AdminEvent::TransferEnded(Transferred::Refused));
-            let is_refused = self
-                .recording
-                .trace()
-                .step_records(record.step)
-                .any(|(_, other_record)| AdminEvent::from_record(other_record) == refusal_event);
+            let is_refused = || {
+                self.recording
+                    .trace()
+                    .step_records(record.step)
+                    .any(|(_, other_record)| AdminEvent::from_record(other_record) == refusal_event)
+            };
             is_on_leader(record)
                 && AdminEvent::from_record(record) == Some(AdminEvent::TransferAsked)
-                && !is_refused
+                && !is_refused()
         };
         let since_pos =
             self.records(0, pos).rfind(|(_, record)| ends_transfer(record)).map_or(0, |(pos, _)| pos);

@@ -433,6 +433,9 @@ impl Explainer<'_> {
         let message_entries = [pos, send_pos]
             .into_iter()
             .find_map(|record_pos| self.recording.content(record_pos)?.carries.as_ref());
+        if message_entries.is_none() {
+            self.lacks_contents.set(true);
+        }
         let (stored_text, leader_entry_text) =
             (format_entry_with_command(index, stored_entry), format_entry_with_command(index, leader_entry));
         let (faulty_party, text) = match message_entries
