@@ -100,19 +100,19 @@ pub struct InFlightMessage {
 /// Numbers the given in-flight messages and returns them in send order.
 pub(crate) fn in_flight_messages(trace: &[Record], in_flight: &[MessageInFlight]) -> Vec<InFlightMessage> {
     let mut send_counts_by_link: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
-    let mut sends_by_link_sequence = BTreeMap::new();
+    let mut sends_by_link_sequence: BTreeMap<_, _> =
+        in_flight.iter().map(|message| ((message.from, message.to, message.number), None)).collect();
     for (message_number, position) in (1..).zip(send_positions(trace)) {
         let Record { node: from, peer: to, .. } = trace[position];
         let link_send_count = send_counts_by_link.entry((from, to)).or_default();
         *link_send_count += 1;
-        sends_by_link_sequence.insert((from, to, *link_send_count), (message_number, position));
+        if let Some(send) = sends_by_link_sequence.get_mut(&(from, to, *link_send_count)) {
+            *send = Some((message_number, position));
+        }
     }
     let to_numbered_message = |in_flight_message: &MessageInFlight| {
-        let (message_number, position) = *sends_by_link_sequence.get(&(
-            in_flight_message.from,
-            in_flight_message.to,
-            in_flight_message.number,
-        ))?;
+        let MessageInFlight { from, to, number, .. } = *in_flight_message;
+        let (message_number, position) = sends_by_link_sequence[&(from, to, number)]?;
         Some(InFlightMessage { number: message_number, place: position, flight: *in_flight_message })
     };
     let mut messages: Vec<InFlightMessage> = in_flight.iter().filter_map(to_numbered_message).collect();

@@ -35,7 +35,9 @@ use crate::debug::causes::{
 use crate::debug::command::{Command, CommandSpec, GotoTarget};
 use crate::debug::edits::RunEdit;
 use crate::debug::paused::{PausedCluster, PausedNode};
-use crate::debug::recording::{Stop, StopTable, full_trace_settings, record_stops, run_with_observer};
+use crate::debug::recording::{
+    Stop, StopTable, find_hits, full_trace_settings, record_stops, rerun_settings, run_with_observer,
+};
 use crate::jobs::batch::Batch;
 use crate::why::single_run::explain_single_run;
 use crate::why::{Explanation, apply_expectations_to_run};
@@ -365,10 +367,10 @@ impl Debugger {
                 self.breakpoints.iter().filter(|existing| existing.trap == *breakpoint).cloned().collect(),
             );
         }
-        match record_stops(self.runner.as_mut(), self.plan.clone(), self.stop_on_invariant, &[breakpoint]) {
-            Ok((_, _, mut hits)) => {
+        let (runner, plan) = (self.runner.as_mut(), self.plan.clone());
+        match find_hits(runner, plan, self.stop_on_invariant, &self.stop_table, breakpoint) {
+            Ok(hits) => {
                 self.last_breakpoint_number += 1;
-                let hits = hits.pop().unwrap_or_default();
                 let numbered_breakpoint = NumberedBreakpoint {
                     number: self.last_breakpoint_number,
                     trap: breakpoint.clone(),
@@ -431,7 +433,7 @@ impl Debugger {
         let cursor = self.cursor;
         if self.cached_cluster.as_ref().is_none_or(|(cached_cursor, _)| *cached_cursor != cursor) {
             let state_number = self.current_stop().state_number;
-            let run_settings = full_trace_settings(self.stop_on_invariant);
+            let run_settings = rerun_settings(self.stop_on_invariant);
             let count_and_cluster = (0, None);
             let plan = self.plan.clone();
             let (count_and_cluster, _) = run_with_observer(

@@ -47,6 +47,11 @@ pub(crate) fn full_trace_settings(stop_on_invariant: bool) -> Settings {
     Settings { keep: TraceRetention::All, ladder: true, stop_early: stop_on_invariant, ..Settings::default() }
 }
 
+/// The settings for repeating a run whose trace the debugger already has.
+pub(crate) fn rerun_settings(stop_on_invariant: bool) -> Settings {
+    Settings { stop_early: stop_on_invariant, ..Settings::default() }
+}
+
 /// Runs a plan. Returns the positions at which the debugger can stop, the lines that the nodes
 /// logged, and the hits of each breakpoint.
 pub(crate) fn record_stops(
@@ -78,6 +83,25 @@ pub(crate) fn record_stops(
     Ok((stop_table, node_log.take(), hits))
 }
 
+/// Repeats the run of `stop_table`, and returns the hits of a breakpoint.
+pub(crate) fn find_hits(
+    runner: &mut dyn Runner,
+    plan: Plan,
+    stop_on_invariant: bool,
+    stop_table: &StopTable,
+    breakpoint: &Breakpoint,
+) -> Result<Vec<Hit>, Unsupported> {
+    let mut state_number = 0;
+    let observe = move |tracker: &mut BreakpointTracker, cluster: &dyn ClusterState| {
+        state_number += 1;
+        tracker.observe(cluster, state_number);
+        ControlFlow::Continue(())
+    };
+    let (settings, tracker) = (rerun_settings(stop_on_invariant), BreakpointTracker::new(breakpoint.clone()));
+    let (tracker, _) = run_with_observer(runner, plan, &settings, None, tracker, observe)?;
+    Ok(stop_table.map_hits_to_stops(tracker.into_hits()))
+}
+
 /// Runs a plan and returns the sequence numbers, counted from 1, of the cluster states in which
 /// `condition` changes from false to true.
 pub(crate) fn states_where_condition_becomes_true(
@@ -90,7 +114,7 @@ pub(crate) fn states_where_condition_becomes_true(
     let (state_numbers, _) = run_with_observer(
         runner,
         plan,
-        &full_trace_settings(stop_on_invariant),
+        &rerun_settings(stop_on_invariant),
         None,
         Vec::new(),
         move |state_numbers, cluster| {

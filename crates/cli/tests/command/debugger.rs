@@ -6,6 +6,7 @@ use crate::replay::figure_8_failure;
 use std::io::Write;
 use std::path::Path;
 use std::process::Stdio;
+use whitewater_campaign::debug::command::COMMANDS;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
 
@@ -206,4 +207,23 @@ fn debugger_shows_the_durable_state_of_a_crashed_node() {
         printed.contains("down, with term 4 on disk\n  log     last index 3 (term 4) on disk\n"),
         "{printed}"
     );
+}
+
+#[test]
+fn help_fits_one_screen_and_leads_to_every_description() {
+    let script = COMMANDS
+        .iter()
+        .fold("help".to_owned(), |script, command| format!("{script}; help {}", command.names[0]));
+    let printed = stdout(&whitewater(&["replay", "paper/figure-8", "--exec", &script]));
+    let responses: Vec<&str> = printed.split("> help").skip(1).collect();
+    assert_eq!(responses.len(), COMMANDS.len() + 1, "{printed}");
+    for response in &responses {
+        // The next prompt needs the last row.
+        assert!(response.lines().count() < 24 && response.lines().all(|line| line.len() < 80), "{response}");
+    }
+    for (command, details) in COMMANDS.iter().zip(&responses[1..]) {
+        let is_named = responses[0].split([' ', '|', '\n']).any(|word| word == command.names[0]);
+        assert!(is_named && responses[0].contains(command.takes), "{command:?}: {}", responses[0]);
+        assert!(details.contains(&command.usage()) && details.contains(command.about), "{details}");
+    }
 }

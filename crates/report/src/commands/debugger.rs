@@ -26,8 +26,15 @@ pub use crate::compat::debugger::*;
 /// The maximum number of trace lines or log entries that one debugger response shows.
 const MAX_RESPONSE_LINES: usize = 20;
 
-/// The width of the usage column in the debugger's help text.
-const USAGE_COLUMN_WIDTH: usize = 28;
+/// The max width of a line of the debugger's help text.
+const HELP_WIDTH: usize = 79;
+
+/// The width of the column of headings in the debugger's help text.
+const HELP_HEADING_WIDTH: usize = 12;
+
+/// The groups of the help text, each as the name of its first command and its heading.
+const HELP_GROUPS: [(&str, &str); 5] =
+    [("step", "Move"), ("break", "Stop"), ("print", "Inspect"), ("crash", "Modify"), ("save", "Session")];
 
 /// Formats the debugger prompt: the current step, the virtual time and, if the user has modified
 /// the run, the step of the first modification.
@@ -471,14 +478,10 @@ fn format_pending_request(request: &PendingRequest, now: Nanos) -> StyledText {
 fn format_trace(debugger: &Debugger, count: usize) -> StyledText {
     let records = &debugger.stop_table().verdict.trace;
     let plan = debugger.plan();
-    let table = ShortTraceTable::with_log(
-        records,
-        0..debugger.current_stop().noted,
-        &plan.timeline,
-        plan.nodes.into(),
-        debugger.log(),
-    );
-    table.keep_last(count).render("")
+    let (end, node_count) = (debugger.current_stop().noted, plan.nodes.into());
+    let build_table =
+        |range| ShortTraceTable::with_log(records, range, &plan.timeline, node_count, debugger.log());
+    ShortTraceTable::last_rows(count, end, build_table).render("")
 }
 
 fn format_causal_chain(debugger: &Debugger, causal_chain: &[CauseLink]) -> StyledText {
@@ -495,22 +498,38 @@ fn format_causal_chain(debugger: &Debugger, causal_chain: &[CauseLink]) -> Style
     concat_or_placeholder("this step has no recorded cause", causal_chain.iter().map(format_cause))
 }
 
+/// Lists every command with its arguments, in groups that fit one screen together.
 fn format_help() -> StyledText {
-    let mut text = StyledText::new();
+    const GAP: &str = "   ";
+    let heading_of = |command: &CommandSpec| {
+        HELP_GROUPS.iter().find(|(name, _)| command.names.contains(name)).map(|(_, heading)| *heading)
+    };
+    let (mut text, mut column) = (StyledText::new(), 0);
     for command in &COMMANDS {
-        let names: Vec<&str> = command.names.iter().copied().take(2).collect();
-        let usage = format!("{} {}", names.join(", "), command.takes);
-        text.plain("  ");
-        match usage.len() < USAGE_COLUMN_WIDTH {
-            true => text.add(Style::Strong, format!("{usage:<USAGE_COLUMN_WIDTH$}")),
-            false => text.add(Style::Strong, usage).end_line().plain(" ".repeat(USAGE_COLUMN_WIDTH + 2)),
-        };
-        text.plain(command.about).end_line();
+        let names = command.names[..command.names.len().min(2)].join("|");
+        let arguments = format!(" {}", command.takes).trim_end().to_owned();
+        let (heading, width) = (heading_of(command), names.len() + arguments.len());
+        if heading.is_none() && column + GAP.len() + width <= HELP_WIDTH {
+            text.plain(GAP);
+            column += GAP.len() + width;
+        } else {
+            if column > 0 {
+                text.end_line();
+            }
+            let heading = format!("  {}", heading.unwrap_or_default());
+            text.plain(format!("{heading:<HELP_HEADING_WIDTH$}"));
+            column = HELP_HEADING_WIDTH + width;
+        }
+        text.add(Style::Strong, names).plain(arguments);
     }
-    text.plain("  An empty line repeats the last command.").end_line();
+    text.end_line().end_line();
+    text.append(text_line("`help COMMAND` explains a command. An empty line repeats the last command."));
     text
 }
 
 fn format_usage(command: &CommandSpec) -> StyledText {
-    text_line(&format!("{}   {}", command.usage(), command.about))
+    let mut text = StyledText::new();
+    text.plain("  ").add(Style::Strong, command.usage()).end_line();
+    text.plain(format!("      {}", command.about)).end_line();
+    text
 }

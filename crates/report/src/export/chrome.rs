@@ -21,7 +21,7 @@
 use crate::html::RunView;
 use crate::timeline::describe::describe_event;
 use crate::timeline::messages::{Delivery, message_trips};
-use crate::timeline::trace::describe_record_at;
+use crate::timeline::trace::RecordDescriber;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use whitewater_campaign::recording::Recording;
@@ -257,9 +257,10 @@ fn add_message_flows(recording: &Recording, spans: &BTreeMap<u32, StepSpan>, eve
 fn add_instant_events(run: &RunView<'_>, events: &mut Vec<String>) {
     let records = run.film.trace().records();
     let timeline = run.subject.timeline(run.verdict.seed);
+    let mut describer = RecordDescriber::new(records, &timeline);
     for (record_index, record) in records.iter().enumerate() {
         let Some(scope) = instant_event_scope(record.what) else { continue };
-        let text = describe_record_at(records, record_index, &timeline);
+        let text = describer.describe(record_index);
         events.push(format_event(
             'i',
             record.node,

@@ -1,7 +1,7 @@
 //! Selects the key events that summarise a run when there is no failure explanation: faults,
 //! elections, and the results of leadership transfers and membership changes, in time order.
 
-use crate::timeline::trace::{describe_record_at, is_cluster_wide};
+use crate::timeline::trace::{RecordDescriber, is_cluster_wide};
 use std::borrow::Cow;
 use whitewater_campaign::why::{Explanation, Line};
 use whitewater_check::observe::Role;
@@ -25,6 +25,7 @@ pub(crate) struct KeyEvent {
 /// recorded just before the action with the same timestamp. They are merged into the action's event.
 pub(crate) fn select_key_events(records: &[Record], timeline: &[TimelineEntry]) -> Vec<KeyEvent> {
     let mut events: Vec<KeyEvent> = Vec::new();
+    let mut describer = RecordDescriber::new(records, timeline);
     for (index, record) in records.iter().enumerate().filter(|(_, record)| is_key_event(record)) {
         let is_halt_of_same_node = |event: &KeyEvent| {
             let Record { what: kind, time, node, .. } = records[event.record_index];
@@ -36,7 +37,7 @@ pub(crate) fn select_key_events(records: &[Record], timeline: &[TimelineEntry]) 
         let mut event = KeyEvent {
             record_index: index,
             node: affected_node(record),
-            text: describe_key_event(records, index, timeline),
+            text: describe_key_event(records, index, &mut describer),
         };
         let is_effect_of_action = |event: &&KeyEvent| {
             let Record { what: kind, time, .. } = records[event.record_index];
@@ -100,18 +101,18 @@ fn affected_node(record: &Record) -> NodeId {
     nodes_in_mask(partition.nodes).next().unwrap_or(record.node)
 }
 
-fn describe_key_event(records: &[Record], index: usize, timeline: &[TimelineEntry]) -> String {
+fn describe_key_event(records: &[Record], index: usize, describer: &mut RecordDescriber<'_>) -> String {
     let record = &records[index];
     let Record { node, term, .. } = *record;
     if let TraceEvent::Act { number: action_number } = record.event() {
-        let line = describe_record_at(records, index, timeline);
+        let line = describer.describe(index);
         let text = line.trim_start_matches(&format!("action {action_number}")).trim_start_matches([':', ' ']);
         return text.replacen("   ", ". ", 1);
     }
     if record.what == RecordKind::Became(Role::Leader) {
         return format!("{node} becomes leader of term {term}");
     }
-    let text = describe_record_at(records, index, timeline).replace(" it ", &format!(" {node} "));
+    let text = describer.describe(index).replace(" it ", &format!(" {node} "));
     match text.strip_prefix("its ") {
         Some(rest) => format!("{node}'s {rest}"),
         None if is_cluster_wide(record.what) || text.starts_with("messages ") => text,

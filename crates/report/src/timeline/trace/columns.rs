@@ -13,7 +13,7 @@ use crate::text::styled::{Style, StyledText};
 use crate::timeline::actions;
 use crate::timeline::describe::{describe_event, format_entry_count};
 use crate::timeline::trace::{
-    ShortTraceFilter, describe_record_at, format_log_message, format_seconds, is_cluster_wide, is_heartbeat,
+    RecordDescriber, ShortTraceFilter, format_log_message, format_seconds, is_cluster_wide, is_heartbeat,
 };
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -29,6 +29,9 @@ pub use crate::compat::columns::*;
 
 /// The maximum cluster size for which each node gets its own column.
 const MAX_NODE_COLUMNS: usize = 9;
+
+/// The factor by which [`ShortTraceTable::last_rows`] extends the part of the trace that it formats.
+const TAIL_GROWTH_FACTOR: usize = 16;
 
 /// A trace without routine events (the "short" form), as a table with a row for each notable event
 /// and a column for each node's role and term.
@@ -84,6 +87,23 @@ impl ShortTraceTable {
         (0..range.start).for_each(|index| builder.skip_record(index));
         range.for_each(|index| builder.add_record(index));
         builder.finish()
+    }
+
+    /// Returns the last `row_count` rows of `build_table(0..end)`, without formatting all the earlier ones.
+    pub(crate) fn last_rows(
+        row_count: usize,
+        end: usize,
+        build_table: impl Fn(Range<usize>) -> Self,
+    ) -> Self {
+        let mut record_count = row_count.saturating_add(1).saturating_mul(TAIL_GROWTH_FACTOR);
+        loop {
+            let table = build_table(end.saturating_sub(record_count)..end);
+            // The first row may be only a part of a step, or of a count of heartbeats.
+            if table.len() > row_count || record_count >= end {
+                return table.keep_last(row_count);
+            }
+            record_count = record_count.saturating_mul(TAIL_GROWTH_FACTOR);
+        }
     }
 
     /// The number of lines without the header.
@@ -262,6 +282,7 @@ struct ShortTraceBuilder<'a> {
     timeline: &'a [TimelineEntry],
     log: &'a NodeLog,
     filter: ShortTraceFilter,
+    describer: RecordDescriber<'a>,
     node_states: Vec<NodeState>,
     rows: Vec<Row>,
     /// The trace indexes of the records that will form the next row.
@@ -286,6 +307,7 @@ impl<'a> ShortTraceBuilder<'a> {
             timeline,
             log,
             filter,
+            describer: RecordDescriber::new(records, timeline),
             node_states,
             rows: Vec::new(),
             next_row_records: Vec::new(),
@@ -359,9 +381,9 @@ impl<'a> ShortTraceBuilder<'a> {
         let record = &self.records[first_index];
         let (affected_node_mask, text) = if record.what == RecordKind::Act {
             let affected_node_mask = actions::target_node_mask(self.records, first_index, self.timeline);
-            (affected_node_mask, describe_record_at(self.records, first_index, self.timeline))
+            (affected_node_mask, self.describer.describe(first_index))
         } else if is_cluster_wide(record.what) {
-            (0, describe_record_at(self.records, first_index, self.timeline))
+            (0, self.describer.describe(first_index))
         } else {
             (
                 record.node.bit(),

@@ -128,18 +128,42 @@ pub(crate) fn describe_record_at(records: &[Record], index: usize, timeline: &[T
 }
 
 /// Describes every record as [`describe_record_at`] would, in a single pass over the trace.
-pub(crate) fn describe_all_records(
-    records: &[Record],
-    timeline: &[TimelineEntry],
+pub(crate) fn describe_all_records<'a>(
+    records: &'a [Record],
+    timeline: &'a [TimelineEntry],
 ) -> impl Iterator<Item = String> {
-    let mut links = LinkState::default();
-    records.iter().enumerate().map(move |(index, record)| {
-        links.apply(index, record);
-        match record.what == RecordKind::Act {
-            true => describe_record_at(records, index, timeline),
-            false => describe_with_partitions(record, || links.clone()),
+    let mut describer = RecordDescriber::new(records, timeline);
+    (0..records.len()).map(move |index| describer.describe(index))
+}
+
+/// Describes any number of records, in trace order, in a single pass over the trace. In contrast, each call of
+/// [`describe_record_at`] may search the whole trace for the partitions that remain.
+pub(crate) struct RecordDescriber<'a> {
+    records: &'a [Record],
+    timeline: &'a [TimelineEntry],
+    /// The state of the links after the first `applied_count` records.
+    links: LinkState,
+    applied_count: usize,
+}
+
+impl<'a> RecordDescriber<'a> {
+    pub(crate) fn new(records: &'a [Record], timeline: &'a [TimelineEntry]) -> Self {
+        Self { records, timeline, links: LinkState::default(), applied_count: 0 }
+    }
+
+    /// Describes the record at `index` as [`describe_record_at`] would.
+    pub(crate) fn describe(&mut self, index: usize) -> String {
+        let Self { records, timeline, applied_count, .. } = *self;
+        assert!(applied_count <= index + 1, "record {index} is described after {applied_count} records");
+        if records[index].what == RecordKind::Act {
+            return describe_record_at(records, index, timeline);
         }
-    })
+        describe_with_partitions(&records[index], || {
+            (applied_count..=index).for_each(|position| self.links.apply(position, &records[position]));
+            self.applied_count = index + 1;
+            self.links.clone()
+        })
+    }
 }
 
 /// Formats a record as a trace line. A timeline action is shown only by its number, because no
