@@ -81,14 +81,17 @@ async function move(by) {
 /** Shows the lesson that the current run belongs to, if any. @returns {void} */
 export function updateGuide() {
   const position = current()?.lesson;
-  viewer.isGuided = Boolean(position);
+  // Once the reader has begun an exercise, they need the player and undo, and the step's text is no longer true.
+  const isGuided = Boolean(position) && !current()?.setup.edits.length;
+  viewer.isGuided = isGuided;
   lessonText.hidden = back.hidden = next.hidden = !position;
-  undo.hidden = !canUndo() || Boolean(position) && viewer.isSimple;
+  undo.hidden = !canUndo() || isGuided && viewer.isSimple;
   tabs.forEach((tab, lesson) => { tab.ariaCurrent = lesson === position?.lesson ? "true" : null; });
   if (!position) return;
   const { steps } = LESSONS[position.lesson];
   const counter = Object.assign(document.createElement("b"), { textContent: `${position.step + 1}/${steps.length}` });
-  lessonText.replaceChildren(counter, ` ${steps[position.step].text}`);
+  const { text, exercise } = steps[position.step];
+  lessonText.replaceChildren(counter, isGuided ? ` ${text}` : "", exercise ? ` ${exercise}` : "");
   // Unlike `disabled`, this keeps the keyboard focus on the button.
   back.ariaDisabled = String(!neighbour(-1));
   next.ariaDisabled = String(!neighbour(1));

@@ -45,7 +45,8 @@ const ELECTION_STEPS = [
   },
   {
     run: ELECTION,
-    text: "The votes of n1 and n3 arrive first and elect n4. Your turn: click two of the “vote” arrows and drop them. Can n4 still win term 2?",
+    text: "The votes of n1 and n3 arrive first and elect n4.",
+    exercise: "Your turn: click two of the “vote” arrows and drop them. Can n4 still win term 2?",
     from: "n2 crashes", at: "n4 becomes leader of term 2", to: "n4 commitIndex 1 -> 2",
     after: ["n4 <- n1 RequestVote reply term 2, granted", "n4 <- n3 RequestVote reply term 2, granted"],
     nodes: "follower 2 [1*] | down | follower 2 [1*] | leader 2 [1* 2] | follower 2 [1*]",

@@ -2,6 +2,7 @@
 
 import { byId } from "./dom.js";
 import { fillForm, lockFields, readForm, text } from "./form.js";
+import { LESSONS } from "./lessons.js";
 import { announce, simulator, status } from "./tasks.js";
 import { Viewer } from "./viewer.js";
 
@@ -56,8 +57,10 @@ export async function show(setup, { form = setup, fillsForm = false, camera, les
 
 /** @param {Choice} choice @returns {Promise<void>} */
 export async function change({ edit, done }) {
-  const { setup, form } = shown[shown.length - 1];
-  const { page, run } = await show({ ...setup, edits: [...setup.edits, edit] }, { form, camera: viewer.camera });
+  const { setup, form, lesson: position } = shown[shown.length - 1];
+  // A change leaves the lesson, unless the lesson asks for it.
+  const lesson = position && LESSONS[position.lesson].steps[position.step].exercise ? position : undefined;
+  const { page, run } = await show({ ...setup, edits: [...setup.edits, edit] }, { form, camera: viewer.camera, lesson });
   page.select(page.run.momentAfter(run.changed_at - 1));
   status.textContent = `${done} The run is the same up to here. Press “play” to watch what follows, or make another change.`;
 }

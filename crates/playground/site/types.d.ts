@@ -70,6 +70,8 @@ interface LessonPosition { lesson: number; step: number }
 interface LessonStep {
   run: { scenario: string; bug?: string };
   text: string;
+  /** A task for the reader. Unlike `text`, it stays on the screen when the reader changes the run. */
+  exercise?: string;
   /** The event to select, and the first and last one to have in view. */
   at: string;
   from: string;

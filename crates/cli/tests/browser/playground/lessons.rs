@@ -54,3 +54,33 @@ fn lesson_that_does_not_match_its_run_shows_an_error_instead_of_its_text() {
     );
     assert_eq!(playground.read_field("lesson-text"), "");
 }
+
+#[test]
+#[ignore = "needs `make playground`"]
+fn exercise_keeps_its_question_while_the_reader_changes_the_run() {
+    for screen in [Screen::Laptop, Screen::Phone] {
+        let playground = Playground::open_on(screen, &server::playground_dir());
+        (0..5).for_each(|_| playground.click("#lesson-next"));
+        let original_text = playground.read_field("lesson-text");
+        assert!(original_text.contains("elect n4. Your turn"), "{original_text}");
+        for voter in [1, 3] {
+            playground.press_diagram(&format!(
+                "page.diagram.arrows.filter(({{ y0, y1 }}) => y0 === page.diagram.y({voter} - 1) && y1 > y0)
+                   .map(({{ x0, y0, x1, y1 }}) => [(x0 + x1) / 2, (y0 + y1) / 2]).find(([x]) => x > 30)"
+            ));
+            playground.click("#menu [data-action=drop]");
+            let (text, status) = (playground.read_field("lesson-text"), playground.read_field("status"));
+            assert!(status.starts_with(&format!("You dropped the message from n{voter} to n4")), "{status}");
+            assert!(text.ends_with("Can n4 still win term 2?") && !text.contains("elect n4"), "{text}");
+            assert_eq!(playground.eval_in_viewer("inner.getElementById('play').checkVisibility()"), true);
+        }
+        save_screenshot(&playground.browser, &format!("playground-exercise-{screen:?}.png").to_lowercase());
+        (0..2).for_each(|_| playground.click("#undo"));
+        assert_eq!(playground.read_field("lesson-text"), original_text);
+
+        playground.press_node(5);
+        playground.click("#menu [data-action=crash]");
+        playground.click("#lesson-next");
+        assert!(playground.read_field("lesson-text").contains("the network splits"));
+    }
+}
