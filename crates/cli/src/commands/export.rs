@@ -8,6 +8,7 @@ use crate::output::Output;
 use crate::replay::recorded_run::record_run;
 use whitewater_report::events;
 use whitewater_report::export::{chrome, mermaid, svg};
+use whitewater_report::internal::RunOutput;
 use whitewater_systems::SystemEntry;
 
 /// Runs the `whitewater export` subcommand.
@@ -17,7 +18,12 @@ pub(crate) fn export(
     program: &str,
     systems: &[SystemEntry],
 ) -> Result<Exit, CliError> {
-    let (recorded_run, exit) = record_run(&args.run, global_args, program, systems)?;
+    let run_output = match args.form {
+        ExportFormat::Ndjson => RunOutput::Events,
+        ExportFormat::ChromeTrace => RunOutput::Steps,
+        ExportFormat::Svg | ExportFormat::Mermaid => RunOutput::Diagram,
+    };
+    let (recorded_run, exit) = record_run(&args.run, run_output, global_args, program, systems)?;
     let mut output = Output::open(Some(&args.run.output), ColorMode::Never)?;
     let view = recorded_run.view();
     match args.form {
@@ -26,8 +32,8 @@ pub(crate) fn export(
                 .for_each(|line| output.write_text(&line));
         }
         ExportFormat::ChromeTrace => chrome::chunks(&view).for_each(|chunk| output.write_text(&chunk)),
-        ExportFormat::Svg => output.write_text(&svg::picture(&recorded_run.view_past_violation())),
-        ExportFormat::Mermaid => output.write_text(&mermaid::diagram(&recorded_run.view_past_violation())),
+        ExportFormat::Svg => output.write_text(&svg::picture(&view)),
+        ExportFormat::Mermaid => output.write_text(&mermaid::diagram(&view)),
     }
     output.finish()?;
     Ok(exit)

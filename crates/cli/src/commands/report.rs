@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 use whitewater_report::format::printable;
 use whitewater_report::html::campaign::{CampaignFiles, EmbeddedRuns, campaign_page_with_runs};
 use whitewater_report::html::run_page;
+use whitewater_report::internal::RunOutput;
 use whitewater_report::restore::format_error;
 use whitewater_report::subject::shell_quote;
 use whitewater_systems::SystemEntry;
@@ -42,13 +43,14 @@ pub(crate) fn report(
                 let file = run_args.which.file.join("failures").join(name);
                 let recorded_run =
                     record_capsule(&folder.join("failures").join(name), &file, program, systems);
-                recorded_run.inspect(|recorded_run| runs.add(name, &recorded_run.view_past_violation()));
+                recorded_run.inspect(|recorded_run| runs.add(name, &recorded_run.view()));
             }
             (campaign_page_with_runs(&files, &runs), Exit::Held)
         }
         None => {
-            let (recorded_run, exit) = record_run(&run_args, global_args, program, systems)?;
-            (run_page(&recorded_run.view_past_violation()), exit)
+            let (recorded_run, exit) =
+                record_run(&run_args, RunOutput::Diagram, global_args, program, systems)?;
+            (run_page(&recorded_run.view()), exit)
         }
     };
     let mut output = Output::open(Some(&run_args.output), ColorMode::Never)?;

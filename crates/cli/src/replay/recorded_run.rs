@@ -1,4 +1,4 @@
-//! Loads a scenario or a saved failing run, and records it as a [`RecordedRun`] for `report` and
+//! Loads a scenario or a saved failing run, and records it as a [`LeanRun`] for `report` and
 //! `export`.
 
 use crate::args::{GlobalArgs, SingleRunArgs};
@@ -13,7 +13,7 @@ use crate::output::{eprint, refuse_to_overwrite_input};
 use std::path::Path;
 use std::slice;
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_report::html::recorded::RecordedRun;
+use whitewater_report::internal::{LeanRun, RunOutput};
 use whitewater_report::subject::{CommandOptions, Subject};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_systems::SystemEntry;
@@ -29,10 +29,11 @@ const MAX_EMBEDDED_RUN_STEPS: u64 = 100_000;
 /// Returns an error if there is no such scenario, or it cannot be run.
 pub(crate) fn record_run(
     args: &SingleRunArgs,
+    run_output: RunOutput,
     global_args: &GlobalArgs,
     program: &str,
     systems: &[SystemEntry],
-) -> Result<(RecordedRun, Exit), CliError> {
+) -> Result<(LeanRun, Exit), CliError> {
     refuse_to_overwrite_input(Some(&args.output), slice::from_ref(&args.which.file))?;
     let scenario_overrides = ScenarioOverrides::from_args(&args.which.changes, systems)?;
     let load_request = LoadRequest {
@@ -55,7 +56,7 @@ pub(crate) fn record_run(
     let batch = single_run::prepare_run(&loaded_scenario, seed, &overrides, program, systems)?;
     let scenario_info =
         single_run::scenario_info(&loaded_scenario, seed, args.which.changes.command_options(program));
-    let run = RecordedRun::new(scenario_info, batch.runner).map_err(|unsupported| {
+    let run = LeanRun::new(scenario_info, batch.runner, run_output).map_err(|unsupported| {
         single_run::usage_error(&loaded_scenario, &unsupported_message(unsupported, &batch, program))
     })?;
     if run.is_reproduced() {
@@ -83,7 +84,7 @@ pub(crate) fn record_capsule(
     display_path: &Path,
     program: &str,
     systems: &[SystemEntry],
-) -> Option<RecordedRun> {
+) -> Option<LeanRun> {
     let file = display_path.display().to_string();
     let scenario = Scenario::parse(&file, &read_generated_file(capsule_path).ok()?).ok()?;
     let failure = scenario.recorded_failure().filter(|failure| failure.step <= MAX_EMBEDDED_RUN_STEPS)?;
@@ -95,5 +96,5 @@ pub(crate) fn record_capsule(
     );
     let scenario_info =
         Subject { name, file, scenario, seeds: SeedRange::single(seed), fixed: true, asked: options };
-    RecordedRun::new(scenario_info, runner).ok().filter(RecordedRun::is_reproduced)
+    LeanRun::new(scenario_info, runner, RunOutput::Diagram).ok().filter(LeanRun::is_reproduced)
 }

@@ -110,11 +110,23 @@ fn shrunk_figure_8_shows_commit_election_and_overwrite_in_order() {
 }
 
 #[test]
+fn step_total_includes_the_steps_shown_after_a_violation() {
+    let browser = Browser::open(1400, 1000, false);
+    browser.visit(&figure_8_page("total.html"));
+    let text_of =
+        |id: &str| browser.eval_text(&format!("return document.getElementById('{id}').textContent"));
+    assert!(text_of("where").starts_with("step 34 of 94 "), "{}", text_of("where"));
+    assert!(text_of("facts").ends_with("and 60 more after the violation"), "{}", text_of("facts"));
+    browser.eval("page.choose(43)");
+    assert!(text_of("where").starts_with("step 43 of 94, 9 after the violation"), "{}", text_of("where"));
+}
+
+#[test]
 fn playback_restarts_from_the_beginning_when_at_the_last_step() {
     let browser = Browser::open(1400, 1000, false);
     browser.visit(&figure_8_page("after.html"));
     let position_text = || browser.eval_text("return document.getElementById('where').textContent");
-    assert!(position_text().starts_with("step 34 of 34 "), "{}", position_text());
+    assert!(position_text().starts_with("step 34 of "), "{}", position_text());
     browser.press_key("\u{e010}");
     assert!(position_text().contains(" after the violation"), "{}", position_text());
     browser.press_key(" ");

@@ -7,7 +7,7 @@ async function unpack(text) {
   const bytes = new Uint8Array(await new Response(stream).arrayBuffer());
   const end = bytes.indexOf(10);
   const head = JSON.parse(new TextDecoder().decode(bytes.subarray(0, end)));
-  return { head, columns: readColumns(head.columns, bytes, end + 1) };
+  return { head, columns: readColumns(head, bytes, end + 1) };
 }
 
 function bytesOf(text) {
@@ -20,7 +20,7 @@ function bytesOf(text) {
 
 // Each number is the value itself or how much it is more than one above it: the one before it, or the last one of
 // the same key. Its sign is in the lowest bit; seven bits a byte, the lowest first.
-function readColumns(columns, bytes, at) {
+function readColumns({ columns, templates }, bytes, at) {
   const read = {};
   for (const { name, length, form } of columns) {
     const values = new Float64Array(length);
@@ -33,7 +33,7 @@ function readColumns(columns, bytes, at) {
         value += (byte & 127) * scale;
       }
       value = value % 2 ? -(value + 1) / 2 : value / 2;
-      const key = form === "keyed" ? read.what[i] * 64 + read.node[i] : 0;
+      const key = form === "keyed" ? templates[read.template[i]].what * 64 + read.node[i] : 0;
       if (form !== "plain") last[key] = value += last[key];
       values[i] = value;
     }

@@ -83,7 +83,7 @@ class Page {
   fit(most = Infinity) {
     const marks = this.axis.mode === "time" || !this.only ? [] : [...[...this.lit].map((step) => this.run.begin[step]), ...this.run.events, ...this.run.clients.places].filter((place) => place >= 0);
     const positions = marks.map((place) => this.axis.pos[place]);
-    const [low, high] = positions.length ? [Math.min(...positions), Math.max(...positions)] : [0, this.axis.length];
+    const [low, high] = positions.length ? [Math.min, Math.max].map((pick) => positions.reduce((a, b) => pick(a, b))) : [0, this.axis.length];
     const edge = Math.max((high - low) * 0.05, 0.5 * MARGIN);
     this.view.show(low - edge - (high - low) * 30 / this.view.width, Math.min(high + edge, low + most));
     this.redraw();
@@ -115,11 +115,12 @@ class Page {
     this.redraw();
   }
 
-  // Steps after a violation are shown, but they do not count as steps of the run.
+  // The total includes the steps that are shown after a violation, so that no step on the page exceeds it.
   stepWords(step) {
     const { steps } = this.run.head;
     if (!step) return "between steps";
-    return step > steps ? `step ${grouped(step)}, ${grouped(step - steps)} after the violation` : `step ${grouped(step)} of ${grouped(steps)}`;
+    const position = `step ${grouped(step)} of ${grouped(this.run.lastStep)}`;
+    return step > steps ? `${position}, ${grouped(step - steps)} after the violation` : position;
   }
 
   choose(step, moment) {

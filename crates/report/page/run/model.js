@@ -9,11 +9,11 @@ class Run {
   constructor({ head, columns }) {
     this.head = head;
     this.c = columns;
-    this.records = columns.what.length;
+    this.records = columns.template.length;
     this.count = columns.moment_noted.length;
     columns.time = columns.micros.map((micros) => micros * 1000);
     columns.moment_time = columns.moment_noted.map((noted) => columns.time[Math.max(0, noted - 1)]);
-    this.whats = Array.from(columns.what, (code) => head.whats[code]);
+    this.whats = Array.from(columns.template, (code) => head.whats[head.templates[code].what]);
     for (const name of ["kind", "peer", "folded"]) {
       columns[name] = columns.template.map((code) => head.templates[code][name]);
     }
@@ -62,6 +62,7 @@ class Run {
   // Where each step begins, and at which moment it is over.
   indexSteps() {
     const last = this.c.step.reduce((most, step) => Math.max(most, step), 0);
+    this.lastStep = Math.max(last, this.head.steps);
     this.begin = new Int32Array(last + 1).fill(-1);
     for (let place = 0; place < this.records; place++) {
       const step = this.c.step[place];
@@ -129,14 +130,19 @@ class Run {
     };
   }
 
+  // The number of the last change to a node's log, in memory or on disk, up to a moment; -1 if there is none.
+  lastChange(node, which, moment) {
+    const counts = this.head.counts[which];
+    const first = counts.slice(0, node).reduce((sum, count) => sum + count, 0);
+    return lastAtMost(this.c[which + "_moment"], moment, first, first + counts[node]) - first;
+  }
+
   // The entries of a node's log, in memory or on disk, between two indexes at a moment.
   log(node, which, moment, low, high) {
     const changes = this.nodes[node][which];
     const found = new Array(high - low + 1).fill(null);
     let limit = high + 1;
-    let i = changes.length - 1;
-    while (i >= 0 && changes[i].moment > moment) i--;
-    for (; i >= 0 && limit > low; i--) {
+    for (let i = this.lastChange(node, which, moment); i >= 0 && limit > low; i--) {
       const { from, at, length } = changes[i];
       for (let index = Math.max(from, low); index < Math.min(from + length, limit); index++) {
         const entry = at + index - from;

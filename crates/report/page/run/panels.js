@@ -26,7 +26,8 @@ class Panels {
     $("name").textContent = head.name;
     const bug = head.bug ? ` (bug: ${head.bug})` : "";
     $("subject").textContent = $("subject").title = $("about").textContent = head.about;
-    $("facts").textContent = `${head.system}${bug}, ${head.nodes} nodes, seed ${head.seed}, ${grouped(head.steps)} steps, ${seconds(head.time_ns)}`;
+    const later = this.run.lastStep > head.steps ? `, and ${grouped(this.run.lastStep - head.steps)} more after the violation` : "";
+    $("facts").textContent = `${head.system}${bug}, ${head.nodes} nodes, seed ${head.seed}, ${grouped(head.steps)} steps in ${seconds(head.time_ns)}${later}`;
     $("replay").textContent = head.replay;
     const box = $("finding");
     box.hidden = false;
@@ -202,12 +203,8 @@ class Panels {
   }
 
   storedEnd(node, moment) {
-    const { disk } = this.run.nodes[node];
-    let end = 0;
-    for (let i = disk.length - 1; i >= 0 && !end; i--) {
-      if (disk[i].moment <= moment) return disk[i].from + disk[i].length - 1;
-    }
-    return end;
+    const change = this.run.nodes[node].disk[this.run.lastChange(node, "disk", moment)];
+    return change ? change.from + change.length - 1 : 0;
   }
 
   showLogs(moment) {

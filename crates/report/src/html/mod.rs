@@ -3,7 +3,7 @@
 //! | part | file |
 //! |---|---|
 //! | the data of a run | `run` |
-//! | recording a run | [`recorded`] |
+//! | recording a run | [`recorded`], `lean_run` |
 //! | the log entry and client operations involved in a violation | `highlights` |
 //! | compact encoding of numeric columns | `columns` |
 //! | a campaign | [`campaign`] |
@@ -16,17 +16,20 @@
 pub mod campaign;
 mod columns;
 mod highlights;
+pub(crate) mod lean_run;
 pub mod recorded;
 mod records;
 mod run;
 mod template;
 
-use crate::html::template::{fill_template, gzip_base64};
+use crate::html::template::fill_template;
 use crate::sections::headline::violation_heading;
 use crate::sections::shrunk::{describe_faults, required_faults_text};
 use crate::subject::Subject;
 use crate::text::format::{escape_xml, format_number};
-use crate::timeline::trace::{TRACE_COLUMN_HEADINGS, short_trace_indexes, trace_line_at};
+use crate::timeline::trace::{
+    RecordDescriber, TRACE_COLUMN_HEADINGS, format_trace_line, short_trace_indexes,
+};
 use whitewater_campaign::recording::Recording;
 use whitewater_campaign::why::Explanation;
 use whitewater_sim::verdict::Verdict;
@@ -83,12 +86,7 @@ const RUN_PLACEHOLDERS: [&str; 3] = ["@@TITLE@@", "@@TEXT@@", "@@DATA@@"];
 /// view and the compressed run data.
 fn page_parts(run: &RunView<'_>) -> [String; 3] {
     let title = format!("{}, seed {}", run.subject.name, run.verdict.seed);
-    let (header_json, column_bytes) = run::encode_run(run);
-    [
-        escape_xml(&title),
-        escape_xml(&plain_text_view(run)),
-        gzip_base64(&[header_json.as_bytes(), b"\n", &column_bytes]),
-    ]
+    [escape_xml(&title), escape_xml(&plain_text_view(run)), run::encode_run(run)]
 }
 
 fn render_page(parts: [&str; 3]) -> String {
@@ -125,8 +123,7 @@ fn plain_text_view(run: &RunView<'_>) -> String {
     }
     let timeline = run.subject.timeline(run.verdict.seed);
     let records = run.film.trace().records();
-    let record_indexes: Vec<usize> = short_trace_indexes(records).collect();
-    let omitted_count = record_indexes.len().saturating_sub(MAX_TRACE_LINES);
+    let omitted_count = short_trace_indexes(records).count().saturating_sub(MAX_TRACE_LINES);
     if omitted_count > 0 {
         text += &format!(
             "{} earlier lines omitted; reproduce the run with `{}`\n",
@@ -135,8 +132,9 @@ fn plain_text_view(run: &RunView<'_>) -> String {
         );
     }
     text += &format!("{TRACE_COLUMN_HEADINGS}\n");
-    for record_index in &record_indexes[omitted_count..] {
-        text += &trace_line_at(records, *record_index, &timeline);
+    let mut describer = RecordDescriber::new(records, &timeline);
+    for record_index in short_trace_indexes(records).skip(omitted_count) {
+        text += &format_trace_line(&records[record_index], &describer.describe(record_index));
         text.push('\n');
     }
     text

@@ -8,9 +8,10 @@ use whitewater_campaign::recording::{Recording, record_until, record_with_conten
 use whitewater_campaign::shrink::needed_faults_of_capsule;
 use whitewater_campaign::why::{Explanation, explain};
 use whitewater_check::property::Property;
+use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::replica::Unsupported;
-use whitewater_sim::run::Settings;
+use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::verdict::Verdict;
 
 const MAX_STEPS_AFTER_VIOLATION: u32 = 60;
@@ -43,7 +44,7 @@ impl RecordedRun {
             Batch { scenario, seeds: *seeds, overrides: &options.overrides, runner: runner_factory },
             scenario.recorded_failure(),
         );
-        let (verdict, recording) = record_run(&batch, recorded_failure)?;
+        let (verdict, recording) = record_run(&batch, recorded_failure, record_with_contents)?;
         let is_reproduced = recorded_failure.is_none_or(|failure| failure.digest == verdict.digest);
         let explanation = explain(&recording, &verdict);
         let required_faults = recorded_failure
@@ -88,13 +89,14 @@ impl RecordedRun {
 /// Records the run. A capsule (saved failing run) does not store whether its run stopped at the first
 /// invariant violation. If the full run does not match the saved digest, this function therefore
 /// tries again with `stop_early`.
-fn record_run(
+pub(super) fn record_run(
     batch: &Batch<'_>,
     recorded_failure: Option<&RecordedFailure>,
+    record: impl Fn(&mut dyn Runner, Plan, &Settings) -> Result<(Verdict, Recording), Unsupported>,
 ) -> Result<(Verdict, Recording), Unsupported> {
     let record_once = |stop_early| {
         let settings = Settings { history: true, stop_early, ..Settings::default() };
-        record_with_contents(batch.new_runner().as_mut(), batch.plan(batch.seeds.first()), &settings)
+        record(batch.new_runner().as_mut(), batch.plan(batch.seeds.first()), &settings)
     };
     let full_run = record_once(false)?;
     match recorded_failure {
@@ -106,10 +108,10 @@ fn record_run(
     }
 }
 
-/// Repeats the run and continues past the violation, to record the violation's consequences. Further
-/// failures are ignored, and a plan without a recovery phase gets extra virtual time. Returns `None`
-/// if the repeated run does not begin with the same trace as `recording`.
-fn record_past_violation(batch: &Batch<'_>, verdict: &Verdict, recording: &Recording) -> Option<Recording> {
+/// Returns the plan, the settings and the last step for repeating a run past its violation, to record the
+/// violation's consequences. Further failures are ignored, and a plan without a recovery phase gets extra
+/// virtual time.
+pub(super) fn plan_past_violation(batch: &Batch<'_>, verdict: &Verdict) -> Option<(Plan, Settings, u32)> {
     let violation = verdict.violation.as_ref()?;
     if matches!(violation.property, Property::Panicked | Property::Progress) {
         return None;
@@ -120,6 +122,13 @@ fn record_past_violation(batch: &Batch<'_>, verdict: &Verdict, recording: &Recor
     if !plan.settles {
         plan.run_for = plan.run_for.saturating_add(MAX_NANOS_AFTER_VIOLATION);
     }
+    Some((plan, settings, last_step))
+}
+
+/// Repeats the run and continues past the violation. Returns `None` if the repeated run does not begin with
+/// the same trace as `recording`.
+fn record_past_violation(batch: &Batch<'_>, verdict: &Verdict, recording: &Recording) -> Option<Recording> {
+    let (plan, settings, last_step) = plan_past_violation(batch, verdict)?;
     let (_, extended_recording) =
         record_until(batch.new_runner().as_mut(), plan, &settings, last_step).ok()?;
     extended_recording

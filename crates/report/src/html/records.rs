@@ -4,11 +4,13 @@
 //! differ only in numbers share a text template, and the numbers are stored in columns.
 //! `page/run/model.js` fills the numbers back into the templates.
 
-use crate::html::columns::EncodedColumns;
+use crate::html::columns::{Column, ColumnEncoding, EncodedColumns};
 use crate::timeline::event_fields;
-use crate::timeline::trace::describe_all_records;
+use crate::timeline::trace::{RecordDescriber, is_cluster_wide};
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::mem::discriminant;
 use whitewater_campaign::recording::indexed_trace::is_sent;
 use whitewater_check::observe::Kind;
 use whitewater_scenario::plan::TimelineEntry;
@@ -18,6 +20,9 @@ use whitewater_sim::trace::{Record, RecordKind};
 
 /// The names of the columns that hold the numbers to insert into a record's text template.
 const VALUE_COLUMNS: [&str; 3] = ["value0", "value1", "value2"];
+
+/// The number of recently encoded records that are remembered.
+const RECENT_RECORD_COUNT: usize = 4096;
 
 /// Data that the HTML page stores once instead of per trace record: record kind names, text
 /// templates and network partitions.
@@ -31,6 +36,8 @@ pub(super) struct LookupTables {
 
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
 struct RecordTemplate {
+    /// The ID of the record kind: an index into [`LookupTables::whats`].
+    what: u64,
     kind: usize,
     peer: u8,
     /// Whether the record is routine, such as a heartbeat, so that the page may hide it.
@@ -68,15 +75,90 @@ pub(super) fn write_records(
     records: &[Record],
     timeline: &[TimelineEntry],
 ) -> LookupTables {
-    let (mut kind_ids, mut template_ids, mut rows) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
-    for ((record, text), is_routine) in
-        records.iter().zip(describe_all_records(records, timeline)).zip(routine_flags(records))
-    {
+    let field_of_each_record = |extract_value: fn(&Record) -> u64| records.iter().map(extract_value);
+    columns.add_deltas("micros", field_of_each_record(|record| record.time / 1000));
+    columns.add_deltas("step", field_of_each_record(|record| u64::from(record.step)));
+    columns.add_plain("back", field_of_each_record(|record| u64::from(steps_since_cause(record))));
+    let mut encoder = RecordEncoder::new(records, timeline);
+    let mut templates = Column::new("template", ColumnEncoding::Plain);
+    let mut value_columns = VALUE_COLUMNS.map(|name| Column::new(name, ColumnEncoding::Keyed));
+    for ((index, record), is_routine) in records.iter().enumerate().zip(routine_flags(records)) {
+        let EncodedRecord { kind_id, template_id, values } = encoder.encode_cached(index, record, is_routine);
+        templates.push(template_id);
+        for (column, value) in value_columns.iter_mut().zip(values) {
+            column.push_keyed(kind_id as usize * 64 + record.node.slot(), value);
+        }
+    }
+    columns.add(templates);
+    columns.add_plain("node", field_of_each_record(|record| u64::from(record.node.0)));
+    value_columns.into_iter().for_each(|column| columns.add(column));
+    LookupTables {
+        whats: values_by_id(encoder.kind_ids),
+        templates: values_by_id(encoder.template_ids),
+        bands: partition_intervals(records),
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct EncodedRecord {
+    kind_id: u64,
+    template_id: u64,
+    values: [u64; VALUE_COLUMNS.len()],
+}
+
+/// Splits records, in trace order, into templates and values.
+struct RecordEncoder<'a> {
+    describer: RecordDescriber<'a>,
+    kind_ids: BTreeMap<&'static str, u64>,
+    template_ids: BTreeMap<RecordTemplate, u64>,
+    /// A direct-mapped cache of events, each with whether it was routine, and its encoding.
+    recent_records: Vec<Option<(TraceEvent, bool, EncodedRecord)>>,
+}
+
+impl<'a> RecordEncoder<'a> {
+    fn new(records: &'a [Record], timeline: &'a [TimelineEntry]) -> Self {
+        Self {
+            describer: RecordDescriber::new(records, timeline),
+            kind_ids: BTreeMap::new(),
+            template_ids: BTreeMap::new(),
+            recent_records: vec![None; RECENT_RECORD_COUNT],
+        }
+    }
+
+    /// Like `encode`, but avoids formatting most records: all followers receive, write and apply the same entries.
+    fn encode_cached(&mut self, index: usize, record: &Record, is_routine: bool) -> EncodedRecord {
+        // The descriptions of these depend on their place in the trace, and not only on the event.
+        if is_cluster_wide(record.what) || record.what == RecordKind::Started {
+            return self.encode(index, record, is_routine);
+        }
+        let event = record.event();
+        let mut hasher = DefaultHasher::new();
+        let peer = event.message().map(|message| message.peer.0);
+        (discriminant(&event), peer, [record.a, record.b]).hash(&mut hasher);
+        let slot = hasher.finish() as usize % RECENT_RECORD_COUNT;
+        match self.recent_records[slot] {
+            Some((recent_event, was_routine, encoded))
+                if (recent_event, was_routine) == (event, is_routine) =>
+            {
+                encoded
+            }
+            Some(_) | None => {
+                let encoded = self.encode(index, record, is_routine);
+                self.recent_records[slot] = Some((event, is_routine, encoded));
+                encoded
+            }
+        }
+    }
+
+    fn encode(&mut self, index: usize, record: &Record, is_routine: bool) -> EncodedRecord {
         // Pass an empty network partition state: only the event's numeric fields are used here, and
         // they do not depend on which links are cut.
         let (kind_name, details) = event_fields::event_name_and_fields(record, &LinkState::default());
-        let (field_names, values): (Vec<_>, Vec<_>) =
-            details.numeric_fields().take(VALUE_COLUMNS.len()).unzip();
+        let (mut field_names, mut values) = (Vec::new(), [0; VALUE_COLUMNS.len()]);
+        for (value, (name, field_value)) in values.iter_mut().zip(details.numeric_fields()) {
+            field_names.push(name);
+            *value = field_value;
+        }
         let event = record.event();
         let peer =
             if event.message().is_some() || kind_name.starts_with("transfer") { record.peer.0 } else { 0 };
@@ -84,33 +166,17 @@ pub(super) fn write_records(
         let message_name = message_kind
             .filter(|kind| matches!(kind, Kind::Named(_) | Kind::InstallSnapshot))
             .map(Kind::name);
+        let kind_id = intern(&mut self.kind_ids, kind_name);
         let template = RecordTemplate {
+            what: kind_id,
             kind: event_symbol_index(event),
             peer,
             folded: is_routine,
             message: message_name,
+            text: template_parts(&self.describer.describe(index), &values[..field_names.len()]),
             fields: field_names,
-            text: template_parts(&text, &values),
         };
-        rows.push((intern(&mut kind_ids, kind_name), intern(&mut template_ids, template), values));
-    }
-    let field_of_each_record = |extract_value: fn(&Record) -> u64| records.iter().map(extract_value);
-    columns.add_deltas("micros", field_of_each_record(|record| record.time / 1000));
-    columns.add_deltas("step", field_of_each_record(|record| u64::from(record.step)));
-    columns.add_plain("back", field_of_each_record(|record| u64::from(steps_since_cause(record))));
-    columns.add_plain("what", rows.iter().map(|(kind_id, ..)| *kind_id));
-    columns.add_plain("template", rows.iter().map(|(_, template_id, _)| *template_id));
-    columns.add_plain("node", field_of_each_record(|record| u64::from(record.node.0)));
-    for (value_index, name) in VALUE_COLUMNS.into_iter().enumerate() {
-        let keyed_values = rows.iter().zip(records).map(|((kind_id, _, values), record)| {
-            (kind_id * 64 + u64::from(record.node.0), values.get(value_index).copied().unwrap_or(0))
-        });
-        columns.add_keyed_deltas(name, keyed_values);
-    }
-    LookupTables {
-        whats: values_by_id(kind_ids),
-        templates: values_by_id(template_ids),
-        bands: partition_intervals(records),
+        EncodedRecord { kind_id, template_id: intern(&mut self.template_ids, template), values }
     }
 }
 
@@ -134,7 +200,9 @@ fn template_parts(text: &str, values: &[u64]) -> Vec<TemplatePart> {
         // value would only create more distinct templates.
         if chunk[0].is_ascii_digit()
             && !text[..start].ends_with('n')
-            && let Some(value_index) = values.iter().position(|value| value.to_string().as_bytes() == chunk)
+            && (chunk[0] != b'0' || chunk.len() == 1)
+            && let Ok(number) = text[start..end].parse::<u64>()
+            && let Some(value_index) = values.iter().position(|value| *value == number)
         {
             parts.extend([
                 TemplatePart::Text(text[literal_start..start].to_owned()),
@@ -202,7 +270,25 @@ fn event_symbol_index(event: TraceEvent) -> usize {
 mod tests {
     use super::*;
     use crate::timeline::sample_records::records_of_every_kind;
+    use crate::timeline::trace::describe_all_records;
+    use whitewater_check::types::NodeId;
     use whitewater_sim::trace::PartitionShape;
+
+    #[test]
+    fn cache_does_not_change_the_encoding_of_any_record() {
+        let variants = |record: Record| {
+            let elsewhere = Record { time: 9, step: 9, node: NodeId(4), ..record };
+            [Record { time: 0, ..record }, elsewhere, Record { peer: NodeId(3), ..record }, record]
+        };
+        let records = Vec::from_iter(records_of_every_kind().into_iter().flat_map(variants));
+        let mut encoder = RecordEncoder::new(&records, &[]);
+        for (index, record) in records.iter().enumerate() {
+            for is_routine in [false, true, false] {
+                let cached = encoder.encode_cached(index, record, is_routine);
+                assert_eq!(cached, encoder.encode(index, record, is_routine), "{record:?}");
+            }
+        }
+    }
 
     #[test]
     fn text_templates_round_trip_for_every_trace_record_kind() {

@@ -16,7 +16,6 @@ use crate::timeline::messages::{Delivery, message_trips};
 use crate::timeline::slice::relevant_steps;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter::repeat_n;
 use whitewater_campaign::recording::Recording;
 use whitewater_campaign::recording::node_history::{LogChange, NodeHistory, NodeState};
 use whitewater_campaign::why::Line;
@@ -147,10 +146,10 @@ struct RowCounts {
     disk: Vec<usize>,
 }
 
-/// Encodes a run as a JSON header and binary columns.
-pub(super) fn encode_run(run: &RunView<'_>) -> (String, Vec<u8>) {
-    let mut columns = EncodedColumns::default();
+/// Encodes a run as a line with the JSON header, followed by binary columns, in gzip and base64.
+pub(super) fn encode_run(run: &RunView<'_>) -> String {
     let records = run.film.trace().records();
+    let mut columns = EncodedColumns::new(records.len());
     let timeline = run.subject.timeline(run.verdict.seed);
     let lookup_tables = write_records(&mut columns, records, &timeline);
     write_messages(&mut columns, run.film);
@@ -180,7 +179,8 @@ pub(super) fn encode_run(run: &RunView<'_>) -> (String, Vec<u8>) {
         values_by_id(configurations.0),
         &columns.descriptors,
     );
-    (serde_json::to_string(&header).expect("words and numbers can be written"), columns.bytes)
+    let header_line = serde_json::to_string(&header).expect("words and numbers can be written") + "\n";
+    columns.stream.into_base64(header_line.as_bytes())
 }
 
 fn build_header<'a>(
@@ -399,9 +399,10 @@ fn write_node_states(
     columns.add_deltas("frame_stored_term", column_values(|state| state.stored_term));
     // Interning formats the configuration as text, so intern only once for each sequence of consecutive
     // equal configurations.
-    let memberships = node_states().map(|(_, state)| state.members).collect::<Vec<_>>();
-    let configuration_ids = memberships.chunk_by(PartialEq::eq).flat_map(|equal_memberships| {
-        repeat_n(configurations.intern(equal_memberships[0]), equal_memberships.len())
+    let mut previous = None;
+    let configuration_ids = node_states().map(|(_, state)| match previous {
+        Some((members, id)) if members == state.members => id,
+        Some(_) | None => previous.insert((state.members, configurations.intern(state.members))).1,
     });
     columns.add_plain("frame_configuration", configuration_ids);
     columns.add_plain(

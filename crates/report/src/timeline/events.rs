@@ -125,10 +125,11 @@ pub fn lines_with_state<'a>(
     });
     let timeline = subject.timeline(verdict.seed);
     let mut links = LinkState::default();
-    let events = (0..verdict.trace.len()).map(move |record_index| {
+    let records = recording.trace().records();
+    let events = (0..records.len()).map(move |record_index| {
         let log_lines =
             recording.log().lines_after_record(record_index).map(|line| line.text.clone()).collect();
-        let event = event_json(&verdict.trace, record_index, &timeline, &mut links);
+        let event = event_json(records, record_index, &timeline, &mut links);
         json_line(&EventJson { full: state_index.fields_at(record_index), log_lines, ..event })
     });
     std::iter::once(header)

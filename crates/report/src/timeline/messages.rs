@@ -53,21 +53,15 @@ pub fn message_trips(trace: &IndexedTrace) -> Vec<MessageTrip> {
     let records = trace.records();
     let mut dropped_messages = DroppedMessages::from_records(records);
     let mut previous_send_index = None;
-    let mut trips: Vec<MessageTrip> = Vec::new();
-    for MessagePath { sent: send_index, arrived: arrival_index } in trace.message_paths() {
+    let to_trip = |MessagePath { sent: send_index, arrived: arrival_index }| {
         let is_duplicate = previous_send_index.replace(send_index) == Some(send_index);
         let (end_index, delivery) = match arrival_index {
             Some(end_index) => (end_index, Delivery::Arrived),
             None => dropped_messages.take_drop_outcome(records, send_index),
         };
-        trips.push(MessageTrip {
-            sent: send_index,
-            end: end_index,
-            fate: delivery,
-            copy: is_duplicate,
-            late: false,
-        });
-    }
+        MessageTrip { sent: send_index, end: end_index, fate: delivery, copy: is_duplicate, late: false }
+    };
+    let mut trips: Vec<MessageTrip> = trace.message_paths().into_iter().map(to_trip).collect();
     mark_overtaken(records, &mut trips);
     trips
 }

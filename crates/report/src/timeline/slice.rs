@@ -7,7 +7,7 @@
 use crate::timeline::messages::{Delivery, MessageTrip, message_trips};
 use std::collections::BTreeSet;
 use whitewater_campaign::recording::Recording;
-use whitewater_campaign::why::{Explanation, Line};
+use whitewater_campaign::why::Explanation;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::NodeId;
 use whitewater_sim::trace::{Record, RecordKind};
@@ -109,9 +109,11 @@ pub(crate) fn add_step_with_causes(
 
 /// Returns the node and term of each leader election that the explanation mentions.
 fn elected_leaders(recording: &Recording, explanation: &Explanation) -> BTreeSet<(NodeId, u32)> {
+    let mentioned_steps: BTreeSet<_> =
+        explanation.lines.iter().map(|line| (line.at.step, line.at.node)).collect();
     let is_mentioned_election = |record: &&Record| {
-        let is_same_step = |line: &Line| line.at.step == record.step && line.at.node == record.node;
-        record.what == RecordKind::Became(Role::Leader) && explanation.lines.iter().any(is_same_step)
+        record.what == RecordKind::Became(Role::Leader)
+            && mentioned_steps.contains(&(record.step, record.node))
     };
     recording
         .trace()

@@ -7,7 +7,7 @@ use crate::exit::Exit;
 use crate::input::batches::PreparedScenario;
 use crate::output::{Output, eprint, print_and_silence, refuse_to_overwrite_input};
 use std::path::Path;
-use whitewater_campaign::recording::record_with_contents;
+use whitewater_campaign::internal::{RecordedDetail, record_lean};
 use whitewater_campaign::summary::Summary;
 use whitewater_check::history::History;
 use whitewater_report::{events, history_export};
@@ -116,7 +116,8 @@ fn write_events(
     settings: &Settings,
 ) -> Result<(), CliError> {
     let recorded_rerun = row.batch.as_ref().ok().and_then(|batch| {
-        record_with_contents(batch.new_runner().as_mut(), batch.plan(verdict.seed), settings).ok()
+        let plan = batch.plan(verdict.seed);
+        record_lean(batch.new_runner().as_mut(), plan, settings, u32::MAX, RecordedDetail::Contents).ok()
     });
     let Some((rerun_verdict, recording)) = recorded_rerun else {
         return write_lines(output, events::lines(&row.scenario_info, verdict));
