@@ -1,4 +1,4 @@
-"""Measures whole commands: `fuzz` with shrinking, and the speed of external programs.
+"""Measures whole commands: `fuzz` with shrinking, the speed of external programs, and reports of long runs.
 
     python3 commands.py WHITEWATER [--languages FOLDER] [--every N] [--only PART] [--report FILE]
 
@@ -10,6 +10,7 @@ from __future__ import annotations
 import argparse
 import json
 import math
+import os
 import resource
 import shutil
 import statistics
@@ -34,6 +35,8 @@ GO_BUGS = {
     "the log is not compared in an election": ("isFree && isUpToDate", "isFree && (isUpToDate || true)"),
     "the vote is not stored": ("Record{Term: term, Vote: vote}", "Record{Term: term}"),
 }
+LONG_RUN_SECONDS = (150, 600)
+LONG_RUN_COMMANDS = (["run", "-q"], ["report", "-o", "run.html"], ["why"], ["replay", "--exec", "g end; p; t"])
 
 
 class Result(NamedTuple):
@@ -127,6 +130,30 @@ def default_profile(whitewater: Path, name: str, *arguments: str) -> str:
     return f"| {name} | {runs:,} | {steps:,} | {seconds:.1f} |\n"
 
 
+def cost(command: list[str], folder: Path) -> tuple[float, float]:
+    """Returns the CPU seconds and the peak megabytes of a command."""
+    with subprocess.Popen(command, cwd=folder, stdout=subprocess.DEVNULL) as process:
+        _, status, usage = os.wait4(process.pid, 0)
+    if status != 0:
+        raise SystemExit(f"{command} failed")
+    bytes_per_unit = 1 if sys.platform == "darwin" else 1024
+    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss * bytes_per_unit / 1e6
+
+
+def long_run(whitewater: Path, folder: Path, run_for: int) -> str:
+    """Returns a row for each command, with its cost relative to that of the plain run."""
+    scenario = [str(HERE / "long-run.json"), "--set", f"run_for={run_for}s"]
+    # The commands take turns, so that a change in the machine's load affects them alike.
+    rounds = [[cost([str(whitewater), *command, *scenario], folder) for command in LONG_RUN_COMMANDS] for _ in range(3)]
+    run_seconds, run_megabytes = min(costs[0] for costs in rounds)
+    rows = ""
+    for index, command in enumerate(LONG_RUN_COMMANDS):
+        seconds, megabytes = min(costs[index] for costs in rounds)
+        rows += f"| {run_for} s | `{command[0]}` | {seconds:.2f} | {seconds / run_seconds:.1f} "
+        rows += f"| {megabytes:.0f} | {megabytes / run_megabytes:.1f} |\n"
+    return rows
+
+
 def summary(system: str, results: list[Result]) -> str:
     def spread(values: list[int]) -> str:
         ranked = sorted(values)
@@ -142,7 +169,7 @@ def main() -> None:
     parser.add_argument("whitewater", type=Path)
     parser.add_argument("--languages", type=Path, default=CRATES / "clients")
     parser.add_argument("--every", type=int, default=3, help="measure every Nth bug of the zoo")
-    parser.add_argument("--only", choices=["built-in", "Python", "Go", "speed", "profile"])
+    parser.add_argument("--only", choices=["built-in", "Python", "Go", "speed", "profile", "long"])
     parser.add_argument("--report", type=Path, help="write the tables to this file")
     arguments = parser.parse_args()
     whitewater, languages, shrinking, speeds = arguments.whitewater.resolve(), arguments.languages, "", ""
@@ -160,10 +187,13 @@ def main() -> None:
             for language in SPEED_SEEDS:
                 program = build(languages, language, Path(folder))
                 profiles += default_profile(whitewater, f"{language} example", "--program", program)
-    print(shrinking + speeds + profiles, end="")
+        long_runs = ""
+        if arguments.only in (None, "long"):
+            long_runs = "".join(long_run(whitewater, Path(folder), run_for) for run_for in LONG_RUN_SECONDS)
+    print(shrinking + speeds + profiles + long_runs, end="")
     if arguments.report:
         template = (HERE / "commands.md").read_text(encoding="utf-8")
-        report = template.format(shrinking=shrinking, speeds=speeds, profiles=profiles)
+        report = template.format(shrinking=shrinking, speeds=speeds, profiles=profiles, long_runs=long_runs)
         arguments.report.write_text(report, encoding="utf-8")
 
 
