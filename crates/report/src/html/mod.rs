@@ -30,6 +30,7 @@ use crate::text::format::{escape_xml, format_number};
 use crate::timeline::trace::{
     RecordDescriber, TRACE_COLUMN_HEADINGS, format_trace_line, short_trace_indexes,
 };
+use std::collections::VecDeque;
 use whitewater_campaign::recording::Recording;
 use whitewater_campaign::why::Explanation;
 use whitewater_sim::verdict::Verdict;
@@ -123,17 +124,24 @@ fn plain_text_view(run: &RunView<'_>) -> String {
     }
     let timeline = run.subject.timeline(run.verdict.seed);
     let records = run.film.trace().records();
-    let omitted_count = short_trace_indexes(records).count().saturating_sub(MAX_TRACE_LINES);
+    let (mut last_indexes, mut omitted_count) = (VecDeque::new(), 0_u64);
+    for record_index in short_trace_indexes(records) {
+        if last_indexes.len() == MAX_TRACE_LINES {
+            last_indexes.pop_front();
+            omitted_count += 1;
+        }
+        last_indexes.push_back(record_index);
+    }
     if omitted_count > 0 {
         text += &format!(
             "{} earlier lines omitted; reproduce the run with `{}`\n",
-            format_number(omitted_count as u64),
+            format_number(omitted_count),
             run.subject.reproduce_command(run.verdict.seed)
         );
     }
     text += &format!("{TRACE_COLUMN_HEADINGS}\n");
     let mut describer = RecordDescriber::new(records, &timeline);
-    for record_index in short_trace_indexes(records).skip(omitted_count) {
+    for record_index in last_indexes {
         text += &format_trace_line(&records[record_index], &describer.describe(record_index));
         text.push('\n');
     }

@@ -9,8 +9,6 @@ use crate::timeline::event_fields;
 use crate::timeline::trace::{RecordDescriber, is_cluster_wide};
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
-use std::mem::discriminant;
 use whitewater_campaign::recording::indexed_trace::is_sent;
 use whitewater_check::observe::Kind;
 use whitewater_scenario::plan::TimelineEntry;
@@ -21,8 +19,8 @@ use whitewater_sim::trace::{Record, RecordKind};
 /// The names of the columns that hold the numbers to insert into a record's text template.
 const VALUE_COLUMNS: [&str; 3] = ["value0", "value1", "value2"];
 
-/// The number of recently encoded records that are remembered.
-const RECENT_RECORD_COUNT: usize = 4096;
+/// The lowest number that has no special meaning in a record, such as "none", a singular or a flag.
+const MIN_ORDINARY_NUMBER: u32 = 3;
 
 /// Data that the HTML page stores once instead of per trace record: record kind names, text
 /// templates and network partitions.
@@ -111,8 +109,9 @@ struct RecordEncoder<'a> {
     describer: RecordDescriber<'a>,
     kind_ids: BTreeMap<&'static str, u64>,
     template_ids: BTreeMap<RecordTemplate, u64>,
-    /// A direct-mapped cache of events, each with whether it was routine, and its encoding.
-    recent_records: Vec<Option<(TraceEvent, bool, EncodedRecord)>>,
+    /// For each [`record_shape`], the encoding of the first such record, and which of the record's numbers each
+    /// value is.
+    encodings_by_shape: BTreeMap<u64, (EncodedRecord, [Option<usize>; VALUE_COLUMNS.len()])>,
 }
 
 impl<'a> RecordEncoder<'a> {
@@ -121,33 +120,23 @@ impl<'a> RecordEncoder<'a> {
             describer: RecordDescriber::new(records, timeline),
             kind_ids: BTreeMap::new(),
             template_ids: BTreeMap::new(),
-            recent_records: vec![None; RECENT_RECORD_COUNT],
+            encodings_by_shape: BTreeMap::new(),
         }
     }
 
-    /// Like `encode`, but avoids formatting most records: all followers receive, write and apply the same entries.
+    /// Like `encode`, but formats only the first record of each shape.
     fn encode_cached(&mut self, index: usize, record: &Record, is_routine: bool) -> EncodedRecord {
-        // The descriptions of these depend on their place in the trace, and not only on the event.
-        if is_cluster_wide(record.what) || record.what == RecordKind::Started {
+        let Some(shape) = record_shape(record, is_routine) else {
             return self.encode(index, record, is_routine);
+        };
+        let numbers = [record.term, record.a, record.b].map(u64::from);
+        if let Some(&(first, sources)) = self.encodings_by_shape.get(&shape) {
+            return EncodedRecord { values: sources.map(|source| source.map_or(0, |i| numbers[i])), ..first };
         }
-        let event = record.event();
-        let mut hasher = DefaultHasher::new();
-        let peer = event.message().map(|message| message.peer.0);
-        (discriminant(&event), peer, [record.a, record.b]).hash(&mut hasher);
-        let slot = hasher.finish() as usize % RECENT_RECORD_COUNT;
-        match self.recent_records[slot] {
-            Some((recent_event, was_routine, encoded))
-                if (recent_event, was_routine) == (event, is_routine) =>
-            {
-                encoded
-            }
-            Some(_) | None => {
-                let encoded = self.encode(index, record, is_routine);
-                self.recent_records[slot] = Some((event, is_routine, encoded));
-                encoded
-            }
-        }
+        let encoded = self.encode(index, record, is_routine);
+        let sources = encoded.values.map(|value| numbers.iter().position(|number| *number == value));
+        self.encodings_by_shape.insert(shape, (encoded, sources));
+        encoded
     }
 
     fn encode(&mut self, index: usize, record: &Record, is_routine: bool) -> EncodedRecord {
@@ -178,6 +167,34 @@ impl<'a> RecordEncoder<'a> {
         };
         EncodedRecord { kind_id, template_id: intern(&mut self.template_ids, template), values }
     }
+}
+
+/// Returns a key that is equal only for records with the same template. Only the frequent kinds of record have
+/// one, and only if their descriptions and fields use the record's numbers unchanged.
+fn record_shape(record: &Record, is_routine: bool) -> Option<u64> {
+    let Record { what: kind, peer, term, a, b, .. } = *record;
+    #[expect(clippy::wildcard_enum_match_arm, reason = "any other record is formatted on its own")]
+    let kind_number = match kind {
+        RecordKind::Sent(Kind::AppendEntries) => 0,
+        RecordKind::Sent(Kind::AppendEntriesReply) => 1,
+        RecordKind::Received(Kind::AppendEntries) => 2,
+        RecordKind::Received(Kind::AppendEntriesReply) => 3,
+        // A write without entries is a truncation, and its description has the index before `a`.
+        RecordKind::Wrote if b > 0 => 4,
+        RecordKind::Syncing => 5,
+        RecordKind::Synced => 6,
+        RecordKind::Committed => 7,
+        RecordKind::Applied => 8,
+        RecordKind::Asked => 9,
+        RecordKind::Requested => 10,
+        RecordKind::Replied => 11,
+        RecordKind::Answered => 12,
+        _ => return None,
+    };
+    // A template refers to the first of several equal values, so it does not fit a record in which they differ.
+    let equalities = u8::from(term == a) | u8::from(term == b) << 1 | u8::from(a == b) << 2;
+    let [term, a, b] = [term, a, b].map(|number| number.min(MIN_ORDINARY_NUMBER) as u8);
+    Some(u64::from_be_bytes([0, kind_number, peer.0, is_routine.into(), equalities, term, a, b]))
 }
 
 pub(super) fn intern<T: Ord>(ids: &mut BTreeMap<T, u64>, value: T) -> u64 {
@@ -230,7 +247,9 @@ fn routine_flags(records: &[Record]) -> impl Iterator<Item = bool> {
 
 fn partition_intervals(records: &[Record]) -> Vec<PartitionInterval> {
     let (mut link_state, mut intervals) = (LinkState::default(), BTreeMap::new());
-    for (record_index, record) in records.iter().enumerate() {
+    let may_bound_interval =
+        |(index, record): &(usize, &Record)| is_cluster_wide(record.what) || index + 1 == records.len();
+    for (record_index, record) in records.iter().enumerate().filter(may_bound_interval) {
         for (start_index, partition) in link_state.partitions() {
             let groups = || partition.groups().into_iter().map(node_numbers).collect();
             let new_interval = || PartitionInterval {
@@ -276,14 +295,30 @@ mod tests {
 
     #[test]
     fn cache_does_not_change_the_encoding_of_any_record() {
-        let variants = |record: Record| {
-            let elsewhere = Record { time: 9, step: 9, node: NodeId(4), ..record };
-            [Record { time: 0, ..record }, elsewhere, Record { peer: NodeId(3), ..record }, record]
-        };
-        let records = Vec::from_iter(records_of_every_kind().into_iter().flat_map(variants));
+        const NUMBERS: [u32; 7] = [0, 1, 2, 3, 4, 5, 1_234_567];
+        let samples = records_of_every_kind();
+        let message_kinds = [Kind::AppendEntries, Kind::AppendEntriesReply]
+            .map(|kind| [RecordKind::Sent(kind), RecordKind::Received(kind)]);
+        let mut records = Vec::new();
+        for what in samples.iter().map(|record| record.what).chain(message_kinds.concat()) {
+            for (i, peer) in (0..7 * 7 * 7).flat_map(|i| [(i, NodeId(0)), (i, NodeId(3))]) {
+                let [term, a, b] = [i, i / 7, i / 49].map(|digits| NUMBERS[digits % 7]);
+                records.push(Record {
+                    what,
+                    peer,
+                    term,
+                    a,
+                    b,
+                    time: i as u64,
+                    node: NodeId(i as u8 % 5),
+                    ..samples[0]
+                });
+            }
+        }
+        records.retain(|record| record_shape(record, false).is_some());
         let mut encoder = RecordEncoder::new(&records, &[]);
         for (index, record) in records.iter().enumerate() {
-            for is_routine in [false, true, false] {
+            for is_routine in [false, true] {
                 let cached = encoder.encode_cached(index, record, is_routine);
                 assert_eq!(cached, encoder.encode(index, record, is_routine), "{record:?}");
             }
