@@ -2,13 +2,13 @@
 //! asks it to stop and write them, and the second exits the process. Other commands exit on the
 //! first signal.
 
-use crate::component::scratch::remove_scratch_folders;
 use crate::exit::Exit;
 use crate::output::eprint;
 use crate::program::kill_all_programs;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use whitewater_host::internal::remove_scratch_folders;
 
 /// Signals that arrive within this time of the first signal count as one, because the Unix
 /// `timeout` utility sends two.

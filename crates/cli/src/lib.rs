@@ -20,16 +20,15 @@
 //! | `files`, `input` | finding and loading scenarios, and choosing their seeds and systems |
 //! | `project`, `startup` | the project file, and applying it before a command runs |
 //! | `suite`, `test_api` | the scenarios of `test`, and its entry points for `cargo test` |
-//! | `program`, `command_line`, `timeouts` | an external program, its command and time limits |
+//! | `program`, `timeouts` | an external Raft, and time limits |
 //! | `component` | the user's state machine and log store: their processes, seeds and failures |
 //! | `output` | the terminal, progress, GitHub Actions and the report folder |
 //! | `error`, [`exit`], `interrupt`, `panics` | errors, exit codes, signals and panics |
 //!
-//! Only this crate prints to the terminal and reads the real time.
+//! Only this crate prints to the terminal.
 
 mod args;
 mod campaign;
-mod command_line;
 mod commands;
 mod component;
 mod error;

@@ -1,13 +1,13 @@
 //! `whitewater test` as functions for `cargo test`.
 
 use crate::args::TestedPart;
-use crate::command_line;
 use crate::exit::Exit;
 use std::ffi::OsString;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::{env, thread};
 use whitewater_campaign::internal::ComponentKind;
+use whitewater_host::internal::command_line;
 use whitewater_machine::Machine;
 use whitewater_store::Store;
 use whitewater_systems::{SYSTEMS, SystemEntry};

@@ -3,6 +3,7 @@
 use clap::Args;
 use std::cell::Cell;
 use std::time::Duration;
+use whitewater_host::internal as host;
 use whitewater_scenario::scenario::duration;
 
 const DEFAULT_START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -58,20 +59,19 @@ impl Timeouts {
             .collect()
     }
 
-    pub(crate) fn program_start_timeout(self) -> Duration {
-        self.start_timeout.unwrap_or(DEFAULT_START_TIMEOUT)
-    }
-
-    pub(crate) fn program_step_timeout(self) -> Duration {
-        self.step_timeout.unwrap_or(DEFAULT_PROGRAM_STEP_TIMEOUT)
+    pub(crate) fn for_programs(self) -> host::Timeouts {
+        host::Timeouts {
+            start: self.start_timeout.unwrap_or(DEFAULT_START_TIMEOUT),
+            step: self.step_timeout.unwrap_or(DEFAULT_PROGRAM_STEP_TIMEOUT),
+        }
     }
 
     /// Returns how long a worker thread may make no progress before it counts as hung. For an external
     /// program, this is long enough for the program's own start and step timeouts to expire first.
     pub(crate) fn watchdog_timeout(self, has_external_program: bool) -> Duration {
         if has_external_program {
-            self.program_start_timeout()
-                + self.program_step_timeout() * MAX_STARTUP_ROUND_TRIPS
+            self.for_programs().start
+                + self.for_programs().step * MAX_STARTUP_ROUND_TRIPS
                 + DEFAULT_RUST_STEP_TIMEOUT
         } else {
             self.step_timeout.unwrap_or(DEFAULT_RUST_STEP_TIMEOUT)

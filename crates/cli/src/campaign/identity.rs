@@ -3,7 +3,6 @@
 
 use crate::args::GlobalArgs;
 use crate::campaign::retry::rerun::rerun;
-use crate::command_line;
 use crc32fast::Hasher;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ffi::OsStr;
@@ -13,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::fuzz::{FuzzOptions, Job};
 use whitewater_campaign::shard::Shard;
+use whitewater_host::internal::command_line;
 use whitewater_report::identity::Identity;
 use whitewater_report::subject::Subject;
 use whitewater_scenario::draws::mix;

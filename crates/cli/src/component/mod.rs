@@ -4,26 +4,22 @@
 //! | module | job |
 //! |---|---|
 //! | `runs` | running the seeds of `test` on many threads |
-//! | `connection` | starting a component's program, and exchanging JSON lines with it |
-//! | `scratch` | temporary folders that are removed after any exit |
 //! | `regression` | the result of running a saved failure |
 //! | `machine`, `store` | each component's protocol, runs and failures |
 
-mod connection;
 pub(crate) mod machine;
 pub(crate) mod regression;
 pub(crate) mod runs;
-pub(crate) mod scratch;
 pub(crate) mod store;
 
-use crate::args::GlobalArgs;
+use crate::args::{ComponentCommand, GlobalArgs};
 use crate::component::machine::MachineTarget;
 use crate::component::store::StoreTarget;
 use crate::error::CliError;
 use crate::files::read_generated_file;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
-use whitewater_campaign::internal::capsule_kind;
+use whitewater_campaign::internal::{ComponentKind, capsule_kind};
 
 /// The components under test.
 #[derive(Default)]
@@ -53,4 +49,11 @@ impl<'a> Components<'a> {
 /// Returns the text of a file if it is a component's capsule.
 pub(crate) fn read_if_capsule(path: &Path) -> Option<String> {
     path.is_file().then(|| read_generated_file(path).ok())?.filter(|text| capsule_kind(text).is_some())
+}
+
+/// The error for a program that does not answer its first `hello`.
+fn greeting_error(kind: ComponentKind, command: &ComponentCommand<'_>, reason: &str) -> CliError {
+    CliError::usage(format!("the {} `{}` does not answer: {reason}", kind.noun(), command.line)).with_help(
+        format!("check {}; `whitewater schema {}` describes the protocol", command.source, kind.key()),
+    )
 }

@@ -1,24 +1,21 @@
 //! `--program`: runs an external Raft, written in any language, as an additional system.
 
 pub(crate) mod attach;
-mod group;
-mod pipes;
-pub(crate) mod process;
-mod stderr;
+mod peer;
 
 use crate::Invocation;
 use crate::args::CliCommand;
-use crate::command_line;
-use crate::program::process::{ExternalProcess, LaunchOptions};
+use crate::program::peer::ProgramPeer;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
+use whitewater_host::internal::command_line;
+use whitewater_host::internal::{ExternalProcess, LaunchOptions};
 use whitewater_report::subject::with_external_program;
 use whitewater_systems::SystemEntry;
 use whitewater_systems::program::{self, Peer};
 
-pub(crate) use group::kill_all_programs;
-pub(crate) use stderr::has_written_to_stderr;
+pub(crate) use whitewater_host::internal::{has_written_to_stderr, kill_all_programs};
 
 /// The time limit for shrinking an external program's failure during a campaign.
 pub(crate) const CAMPAIGN_SHRINK_TIME_LIMIT: Duration = Duration::from_secs(15);
@@ -53,18 +50,16 @@ pub(crate) fn start_external_program(
         working_dir: invocation.args.common.program_folder.clone(),
         // Without a fixed hash seed, Python's sets iterate in a different order in each process.
         env: vec![("PYTHONHASHSEED", "0".to_owned())],
-        prints_startup_output,
         runs_in_debugger: will_be_debugged,
-        timeouts: invocation.args.common.timeouts,
+        timeouts: invocation.args.common.timeouts.for_programs(),
     };
     let is_first_process = AtomicBool::new(true);
-    let start_process =
-        move || {
-            Ok(Box::new(ExternalProcess::start(
-                &launch_options,
-                is_first_process.swap(false, Ordering::Relaxed),
-            )?) as Box<dyn Peer>)
-        };
+    let start_process = move || {
+        let is_first = is_first_process.swap(false, Ordering::Relaxed);
+        let process = ExternalProcess::start(&launch_options, is_first)?;
+        Ok(Box::new(ProgramPeer { process, prints_startup_output: prints_startup_output && is_first })
+            as Box<dyn Peer>)
+    };
     let external_system = program::register(program_command, Box::new(start_process))?;
     // The project file selects its own program, so suggested commands need no `--program`.
     if invocation.args.common.program_folder.is_some() {

@@ -1,6 +1,5 @@
 //! The keys of the project file, and the rules for their values.
 
-use crate::command_line;
 use crate::files::names::SCENARIO_DIR;
 use crate::project::options::AllowedValues;
 use crate::project::reader::{TomlItem, TomlReader, collect_spans, suggest_spelling};
@@ -13,6 +12,7 @@ use whitewater_check::exemptions::{
     ExemptionSource, Exemptions, FailureFrequency, InvalidExemption, KnownFailure, Waiver,
 };
 use whitewater_check::property::Property;
+use whitewater_host::internal::command_line;
 use whitewater_scenario::scenario::Diagnostic;
 
 /// The keys of the `[assume]` table.

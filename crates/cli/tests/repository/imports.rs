@@ -9,12 +9,13 @@ use std::path::{Path, PathBuf};
 
 /// The crates from the lowest layer to the highest. A crate, including its tests, may depend only
 /// on earlier ones.
-const CRATE_LAYERS: [&str; 15] = [
+const CRATE_LAYERS: [&str; 16] = [
     "built-in",
     "clients",
     "raft",
     "machine",
     "store",
+    "host",
     "check",
     "scenario",
     "sim",

@@ -3,7 +3,6 @@
 
 use crate::args::GlobalArgs;
 use crate::atomic_file::{check_writable, write_with};
-use crate::command_line;
 use crate::error::CliError;
 use crate::output::{eprint, write_error};
 use std::fmt::Display;
@@ -14,6 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use whitewater_campaign::explore::{Search, SearchCheckpoint, SearchIdentity};
 use whitewater_check::exemptions::Exemptions;
+use whitewater_host::internal::command_line;
 use whitewater_sim::explore::fingerprint;
 
 /// The minimum time between two checkpoints.

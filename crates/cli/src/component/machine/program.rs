@@ -1,16 +1,16 @@
 //! Speaks the state machine protocol with the user's program.
 
 use crate::args::ComponentCommand;
-use crate::component::connection::{Connection, Launcher, greeting_error};
+use crate::component::greeting_error;
 use crate::error::CliError;
 use crate::timeouts::Timeouts;
 use serde_json::json;
 use whitewater_campaign::internal::ComponentKind;
+use whitewater_host::internal::{Connection, Launcher};
 use whitewater_machine::internal::{
     Call, Declarations, Host, HostError, Outcome, PROGRAM_ENV_VAR, PROTOCOL_VERSION, Request, Response,
     engine_fingerprint,
 };
-use whitewater_systems::program::Peer;
 
 /// The number of processes for a machine whose hash order is fixed for the life of a process.
 const HASH_SEED_COUNT: usize = 4;
@@ -27,7 +27,8 @@ impl MachineProgram {
     /// Starts the program once, to learn its declarations.
     pub(super) fn greet(command: &ComponentCommand<'_>, timeouts: Timeouts) -> Result<Self, CliError> {
         let error = |reason: String| greeting_error(ComponentKind::Machine, command, &reason);
-        let launcher = Launcher::new(command, timeouts).map_err(error)?;
+        let launcher =
+            Launcher::new(command.line, command.working_dir, timeouts.for_programs()).map_err(error)?;
         let program = Self { launcher, declarations: Declarations::default(), can_run_seeds: false };
         let (_, mut declarations) = program.spawn(0).map_err(error)?;
         let can_run_seeds = declarations.engine.take() == Some(engine_fingerprint()) && !declarations.durable;

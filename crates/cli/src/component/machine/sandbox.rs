@@ -1,10 +1,10 @@
 //! Keeps a durable replica's files in a temporary folder.
 
-use crate::component::scratch::ScratchFolder;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, thread};
+use whitewater_host::internal::ScratchFolder;
 use whitewater_machine::internal::{Sandbox, copy_folder};
 
 /// The folders of one thread. They are created on first use, and deleted on drop.

@@ -1,13 +1,13 @@
 //! Speaks the log store protocol with the user's program. One process runs the workloads while it is recorded,
 //! and another opens the crashed folders at full speed.
 
-use crate::component::connection::{Connection, Launcher};
-use crate::component::scratch::ScratchFolder;
-use crate::component::store::recorder::Recorder;
 use crate::error::CliError;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{fs, io};
+use whitewater_host::internal::Recorder;
+use whitewater_host::internal::ScratchFolder;
+use whitewater_host::internal::{Connection, Launcher};
 use whitewater_machine::internal::HostError;
 use whitewater_store::Loaded;
 use whitewater_store::internal::{

@@ -2,7 +2,6 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `recorder` | observing the file operations of a child process |
 //! | `host` | speaking the log store protocol with one recorded and one plain process |
 //! | `runs` | running the seeds of `test` |
 //! | `example` | shrinking, explaining and saving one failing run |
@@ -10,17 +9,17 @@
 
 pub(crate) mod example;
 pub(crate) mod host;
-mod recorder;
 pub(crate) mod regression;
 mod runs;
 
 use crate::args::GlobalArgs;
-use crate::component::connection::{Launcher, greeting_error};
+use crate::component::greeting_error;
 use crate::component::store::host::StoreProgram;
 use crate::error::CliError;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::internal::{ClusterDisk, ComponentKind};
+use whitewater_host::internal::Launcher;
 use whitewater_store::internal::Declarations;
 
 /// The subfolder of a report folder that has the crashed folders.
@@ -50,10 +49,15 @@ impl<'a> StoreTarget<'a> {
         let Some(command) = command.filter(|_| global_args.covers(ComponentKind::Store)) else {
             return Ok(None);
         };
-        recorder::check_platform()?;
+        if !whitewater_host::internal::CAN_RECORD {
+            let help = "run this command in a Linux container or virtual machine; to test the rest here, use a project file without `store`";
+            return Err(CliError::usage("a log store can be tested only on Linux, on x86-64 or arm64")
+                .with_help(help));
+        }
         let error = |reason: String| greeting_error(ComponentKind::Store, &command, &reason);
-        let program =
-            Launcher::new(&command, global_args.timeouts).and_then(StoreProgram::greet).map_err(error)?;
+        let program = Launcher::new(command.line, command.working_dir, global_args.timeouts.for_programs())
+            .and_then(StoreProgram::greet)
+            .map_err(error)?;
         if program.declarations.parts.is_empty() {
             return Err(error("its `parts` are empty, so there is nothing to test".to_owned()));
         }

@@ -28,10 +28,10 @@ use std::sync::{Arc, mpsc};
 use std::thread::{self, JoinHandle};
 use whitewater_store::internal::{Fault, Image, Recording};
 
-pub(super) const IS_SUPPORTED: bool = true;
+pub const CAN_RECORD: bool = true;
 
 /// Traces the descendants of one process. Dropping it kills them.
-pub(crate) struct Recorder {
+pub struct Recorder {
     shared: Arc<Shared>,
     /// The identity of the pipe on which the program responds.
     output_pipe: procfs::FileId,
@@ -40,7 +40,7 @@ pub(crate) struct Recorder {
 
 impl Recorder {
     /// Attaches to the descendants of the process `parent_id`, which share its standard output.
-    pub(crate) fn attach(parent_id: u32) -> Result<Self, String> {
+    pub fn attach(parent_id: u32) -> Result<Self, String> {
         let parent = Pid::from_raw(parent_id as i32);
         let output =
             procfs::descriptor_metadata(parent, 1).map_err(|error| format!("cannot read /proc: {error}"))?;
@@ -57,19 +57,19 @@ impl Recorder {
     }
 
     /// Starts to record the folder `root`, which has the content `image`.
-    pub(crate) fn begin(&self, root: &Path, image: &Image, fault: Option<Fault>) -> Result<(), String> {
+    pub fn begin(&self, root: &Path, image: &Image, fault: Option<Fault>) -> Result<(), String> {
         let session = Session::new(root, image, fault, self.output_pipe).map_err(|refusal| refusal.0)?;
         self.shared.lock().session = Some(session);
         Ok(())
     }
 
     /// Records that the program's last output was a response.
-    pub(crate) fn note_response(&self) {
+    pub fn note_response(&self) {
         self.shared.lock().session.iter_mut().for_each(Session::note_response);
     }
 
     /// Returns the recording, or why it cannot be trusted. `has_closed` is false if a request failed.
-    pub(crate) fn finish(&self, has_closed: bool) -> Result<Recording, String> {
+    pub fn finish(&self, has_closed: bool) -> Result<Recording, String> {
         let mut state = self.shared.lock_between_calls();
         let session = state.session.take().ok_or("nothing was recorded")?;
         state.refusal.clone().map_or(Ok(()), Err)?;

@@ -11,7 +11,7 @@ type SharedOwner = Mutex<Option<Owner>>;
 static OPEN_FOLDERS: Mutex<Vec<Weak<SharedOwner>>> = Mutex::new(Vec::new());
 
 /// Removes all scratch folders, for an exit that runs no destructors.
-pub(crate) fn remove_scratch_folders() {
+pub fn remove_scratch_folders() {
     let open_folders = OPEN_FOLDERS.lock().unwrap_or_else(PoisonError::into_inner);
     for owner in open_folders.iter().filter_map(Weak::upgrade) {
         owner.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -19,13 +19,13 @@ pub(crate) fn remove_scratch_folders() {
 }
 
 /// A new folder, in memory if possible. It is removed on drop.
-pub(super) struct ScratchFolder {
+pub struct ScratchFolder {
     path: PathBuf,
     _owner: Arc<SharedOwner>,
 }
 
 impl ScratchFolder {
-    pub(super) fn new() -> io::Result<Self> {
+    pub fn new() -> io::Result<Self> {
         // The recorder compares this path with those in /proc, which have no symbolic links.
         let root = if cfg!(unix) { temp_root().canonicalize()? } else { std::path::absolute(temp_root())? };
         let folder = TempDir::with_prefix_in("whitewater-", root)?;
@@ -37,7 +37,7 @@ impl ScratchFolder {
         Ok(Self { path, _owner: owner })
     }
 
-    pub(super) fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         &self.path
     }
 }

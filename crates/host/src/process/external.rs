@@ -1,11 +1,9 @@
 //! Starts an external program and exchanges lines with it, within limits on time and size.
 
-use crate::output::eprint;
-use crate::program::attach::wait_for_debugger;
-use crate::program::group::ProcessGroup;
-use crate::program::pipes::{Input, Output};
-use crate::program::stderr::Stderr;
-use crate::timeouts::Timeouts;
+use crate::process::group::ProcessGroup;
+use crate::process::pipes::{Input, Output};
+use crate::process::stderr::Stderr;
+use crate::process::timeouts::Timeouts;
 use std::io::{self, BufRead, BufReader, ErrorKind};
 #[cfg(unix)]
 use std::os::unix::process::CommandExt;
@@ -13,7 +11,6 @@ use std::path::{Path, PathBuf, absolute};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use whitewater_systems::program::Peer;
 
 /// How long to wait for an external program to exit after it unexpectedly closes a pipe.
 const CRASH_GRACE_PERIOD: Duration = Duration::from_secs(1);
@@ -33,18 +30,16 @@ const DEBUG_ENV_VAR: &str = "WHITEWATER_DEBUG";
 const STEP_TIMEOUT_ENV_VAR: &str = "WHITEWATER_STEP_TIMEOUT_MS";
 
 /// How to start a program.
-pub(crate) struct LaunchOptions {
+pub struct LaunchOptions {
     /// The executable and its arguments.
-    pub(crate) argv: Vec<String>,
+    pub argv: Vec<String>,
     /// The program's working directory. `None` means the working directory of this process.
-    pub(crate) working_dir: Option<PathBuf>,
+    pub working_dir: Option<PathBuf>,
     /// Additional environment variables.
-    pub(crate) env: Vec<(&'static str, String)>,
-    /// Whether to print what the program writes to standard error before its first step.
-    pub(crate) prints_startup_output: bool,
+    pub env: Vec<(&'static str, String)>,
     /// Whether the program will be paused in a debugger, and so needs the terminal and no timeouts.
-    pub(crate) runs_in_debugger: bool,
-    pub(crate) timeouts: Timeouts,
+    pub runs_in_debugger: bool,
+    pub timeouts: Timeouts,
 }
 
 impl LaunchOptions {
@@ -69,7 +64,7 @@ impl LaunchOptions {
             #[cfg(unix)]
             command.process_group(0);
         }
-        command.env(STEP_TIMEOUT_ENV_VAR, self.timeouts.program_step_timeout().as_millis().to_string());
+        command.env(STEP_TIMEOUT_ENV_VAR, self.timeouts.step.as_millis().to_string());
         command.envs(self.env.iter().cloned());
         command.args(&self.argv[1..]).stdin(Stdio::piped()).stdout(Stdio::piped());
         Ok(command)
@@ -77,7 +72,7 @@ impl LaunchOptions {
 }
 
 /// A running program.
-pub(crate) struct ExternalProcess {
+pub struct ExternalProcess {
     process_group: Arc<ProcessGroup>,
     input: Option<Input>,
     output: BufReader<Output>,
@@ -85,8 +80,6 @@ pub(crate) struct ExternalProcess {
     response: Vec<u8>,
     /// `None` if standard error is not captured.
     stderr: Option<Arc<Stderr>>,
-    /// Whether to print what the program writes to standard error before its first response.
-    prints_startup_output: bool,
     /// The start and step timeouts. `None` if the program runs under a debugger.
     timeouts: Option<Timeouts>,
     /// Whether the program has responded at least once.
@@ -97,7 +90,7 @@ pub(crate) struct ExternalProcess {
 
 /// The reason why the program gave no response.
 #[derive(Clone, Copy)]
-pub(crate) enum NoResponseReason {
+pub(super) enum NoResponseReason {
     Exited,
     TimedOut(Duration),
     ResponseTooLong,
@@ -110,7 +103,7 @@ impl ExternalProcess {
     /// # Errors
     ///
     /// Returns a message if the program cannot be started.
-    pub(crate) fn start(launch_options: &LaunchOptions, is_handshake_only: bool) -> Result<Self, String> {
+    pub fn start(launch_options: &LaunchOptions, is_handshake_only: bool) -> Result<Self, String> {
         let start_error = |error| format!("cannot start `{}`: {error}", launch_options.argv[0]);
         let mut command = launch_options.build_command().map_err(start_error)?;
         let captures_stderr = is_handshake_only || !launch_options.runs_in_debugger;
@@ -128,28 +121,27 @@ impl ExternalProcess {
             output: BufReader::with_capacity(1 << 16, Output::new(output).map_err(start_error)?),
             response: Vec::new(),
             stderr,
-            prints_startup_output: is_handshake_only && launch_options.prints_startup_output,
             timeouts: (!launch_options.runs_in_debugger).then_some(launch_options.timeouts),
             has_responded: false,
             no_response_reason: None,
         })
     }
 
-    pub(crate) fn id(&self) -> u32 {
+    pub fn id(&self) -> u32 {
         self.process_group.id()
     }
 
-    pub(crate) fn no_response_reason(&self) -> Option<NoResponseReason> {
+    pub(super) fn no_response_reason(&self) -> Option<NoResponseReason> {
         self.no_response_reason
     }
 
     /// Keeps the start timeout in force, although the program has printed a line.
-    pub(crate) fn continue_startup(&mut self) {
+    pub(super) fn continue_startup(&mut self) {
         self.has_responded = false;
     }
 
     /// Forgets what the program has written to standard error so far.
-    pub(crate) fn discard_stderr(&self) {
+    pub fn discard_stderr(&self) {
         self.stderr.iter().for_each(|stderr| _ = stderr.begin_step(self.output.get_ref()));
     }
 
@@ -160,11 +152,8 @@ impl ExternalProcess {
         mut expected_lines: usize,
     ) -> Result<(), NoResponseReason> {
         let start_time = Instant::now();
-        let timeout = self.timeouts.map(if self.has_responded {
-            Timeouts::program_step_timeout
-        } else {
-            Timeouts::program_start_timeout
-        });
+        let timeout =
+            self.timeouts.map(|timeouts| if self.has_responded { timeouts.step } else { timeouts.start });
         let mut has_crashed = false;
         self.response.clear();
         loop {
@@ -257,30 +246,23 @@ impl ExternalProcess {
             timeout.as_millis() as f64 / 1e3
         )
     }
-}
 
-impl Peer for ExternalProcess {
-    fn ask(&mut self, line: &[u8], response: &mut String) -> Result<(), String> {
-        self.ask_all(line, 1, response)
-    }
-
-    fn ask_all(&mut self, lines: &[u8], count: usize, responses: &mut String) -> Result<(), String> {
+    /// Sends `lines`, and appends the next `count` lines of output to `responses`.
+    pub fn ask(&mut self, lines: &[u8], count: usize, responses: &mut String) -> Result<(), String> {
         self.send_and_receive(lines, count).map_err(|failure| self.abort(&failure))?;
         self.has_responded = true;
-        if std::mem::take(&mut self.prints_startup_output) {
-            self.log().lines().for_each(eprint);
-        }
         responses.push_str(str::from_utf8(&self.response).map_err(|error| {
             format!("invalid response at byte {}; encode it as UTF-8", error.valid_up_to() + 1)
         })?);
         Ok(())
     }
 
-    fn has_timed_out(&self) -> bool {
+    pub fn has_timed_out(&self) -> bool {
         matches!(self.no_response_reason, Some(NoResponseReason::TimedOut(_)))
     }
 
-    fn unasked(&mut self) -> Option<String> {
+    /// Returns a line that the program printed although no request was pending.
+    pub fn unasked(&mut self) -> Option<String> {
         let has_unread_stdout =
             self.stderr.as_ref().is_some_and(|stderr| stderr.begin_step(self.output.get_ref()));
         if self.output.buffer().is_empty() && !has_unread_stdout {
@@ -290,12 +272,9 @@ impl Peer for ExternalProcess {
         String::from_utf8_lossy(self.output.fill_buf().ok()?).lines().next().map(str::to_owned)
     }
 
-    fn log(&mut self) -> String {
+    /// What the program wrote to standard error during the last step.
+    pub fn log(&mut self) -> String {
         self.stderr.as_deref().map(Stderr::step_output).unwrap_or_default()
-    }
-
-    fn wait_for_debugger(&mut self) {
-        wait_for_debugger(self.process_group.id());
     }
 }
 

@@ -6,7 +6,7 @@
 //! therefore either in the buffer or still in the pipe. On other platforms, attribution is best
 //! effort.
 
-use crate::program::pipes::Output;
+use crate::process::pipes::Output;
 use anstream::adapter::strip_str;
 #[cfg(unix)]
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -32,7 +32,7 @@ static HAS_WRITTEN_TO_STDERR: AtomicBool = AtomicBool::new(false);
 static OPEN_PIPES: Mutex<Vec<Weak<Stderr>>> = Mutex::new(Vec::new());
 
 /// Returns true if any process has written to standard error after its handshake.
-pub(crate) fn has_written_to_stderr() -> bool {
+pub fn has_written_to_stderr() -> bool {
     let open_pipes = OPEN_PIPES.lock().unwrap_or_else(PoisonError::into_inner);
     open_pipes.iter().filter_map(Weak::upgrade).for_each(|stderr| _ = stderr.drain());
     HAS_WRITTEN_TO_STDERR.load(Ordering::Relaxed)

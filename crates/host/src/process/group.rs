@@ -13,7 +13,7 @@ static RUNNING_GROUPS: Mutex<Vec<Weak<ProcessGroup>>> = Mutex::new(Vec::new());
 
 /// Kills all running external programs. A program stuck in an endless loop would otherwise outlive
 /// this process.
-pub(crate) fn kill_all_programs() {
+pub fn kill_all_programs() {
     for group in lock(&RUNNING_GROUPS).drain(..).filter_map(|group| group.upgrade()) {
         group.terminate(Duration::ZERO);
     }

@@ -2,12 +2,12 @@
 
 /// Splits a command line into the executable and its arguments. Returns `None` if a quote is not
 /// closed.
-pub(crate) fn split(command: &str) -> Option<Vec<String>> {
+pub fn split(command: &str) -> Option<Vec<String>> {
     if cfg!(windows) { split_windows(command) } else { shlex::split(command) }
 }
 
 /// Quotes a word so that [`split`] returns it unchanged, on every platform.
-pub(crate) fn quote(word: &str) -> String {
+pub fn quote(word: &str) -> String {
     format!("'{}'", word.replace('\'', r#"'"'"'"#))
 }
 

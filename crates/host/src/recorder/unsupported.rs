@@ -3,25 +3,25 @@
 use std::path::Path;
 use whitewater_store::internal::{Fault, Image, Recording};
 
-pub(super) const IS_SUPPORTED: bool = false;
+pub const CAN_RECORD: bool = false;
 
 /// It has no values, so only `attach` can be called.
-pub(crate) enum Recorder {}
+pub enum Recorder {}
 
 impl Recorder {
-    pub(crate) fn attach(_: u32) -> Result<Self, String> {
+    pub fn attach(_: u32) -> Result<Self, String> {
         Err("this platform has no recorder".to_owned())
     }
 
-    pub(crate) fn begin(&self, _: &Path, _: &Image, _: Option<Fault>) -> Result<(), String> {
+    pub fn begin(&self, _: &Path, _: &Image, _: Option<Fault>) -> Result<(), String> {
         match *self {}
     }
 
-    pub(crate) fn note_response(&self) {
+    pub fn note_response(&self) {
         match *self {}
     }
 
-    pub(crate) fn finish(&self, _: bool) -> Result<Recording, String> {
+    pub fn finish(&self, _: bool) -> Result<Recording, String> {
         match *self {}
     }
 }

@@ -1,18 +1,14 @@
 //! Starts a component's program, and exchanges JSON lines with it.
 
-use crate::args::ComponentCommand;
-use crate::command_line;
-use crate::error::CliError;
-use crate::program::process::{ExternalProcess, LaunchOptions, NoResponseReason};
-use crate::timeouts::Timeouts;
+use crate::process::command_line;
+use crate::process::external::{ExternalProcess, LaunchOptions, NoResponseReason};
+use crate::process::timeouts::Timeouts;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
-use whitewater_campaign::internal::ComponentKind;
 use whitewater_machine::internal::HostError;
-use whitewater_systems::program::Peer;
 
 /// How Go, Rust and Python begin the report of a fatal error. What follows is often a long stack dump.
 const FATAL_ERROR_MARKERS: [&str; 5] =
@@ -20,21 +16,21 @@ const FATAL_ERROR_MARKERS: [&str; 5] =
 
 /// How to start a component's program.
 #[derive(Clone)]
-pub(super) struct Launcher {
-    pub(super) argv: Vec<String>,
+pub struct Launcher {
+    pub argv: Vec<String>,
     working_dir: Option<PathBuf>,
     timeouts: Timeouts,
 }
 
 impl Launcher {
-    pub(super) fn new(command: &ComponentCommand<'_>, timeouts: Timeouts) -> Result<Self, String> {
-        let argv = command_line::split(command.line).filter(|argv| !argv.is_empty());
+    pub fn new(command: &str, working_dir: Option<&Path>, timeouts: Timeouts) -> Result<Self, String> {
+        let argv = command_line::split(command).filter(|argv| !argv.is_empty());
         let argv = argv.ok_or("the command is empty or has an unclosed quote")?;
-        Ok(Self { argv, working_dir: command.working_dir.map(PathBuf::from), timeouts })
+        Ok(Self { argv, working_dir: working_dir.map(PathBuf::from), timeouts })
     }
 
     /// Starts a process with additional environment variables, and returns it with its response to `hello`.
-    pub(super) fn greet<T: DeserializeOwned>(
+    pub fn greet<T: DeserializeOwned>(
         &self,
         env: Vec<(&'static str, String)>,
         protocol: u32,
@@ -43,7 +39,6 @@ impl Launcher {
             argv: self.argv.clone(),
             working_dir: self.working_dir.clone(),
             env,
-            prints_startup_output: false,
             runs_in_debugger: false,
             timeouts: self.timeouts,
         };
@@ -63,20 +58,13 @@ impl Launcher {
     }
 }
 
-/// The error for a program that does not answer its first `hello`.
-pub(super) fn greeting_error(kind: ComponentKind, command: &ComponentCommand<'_>, reason: &str) -> CliError {
-    CliError::usage(format!("the {} `{}` does not answer: {reason}", kind.noun(), command.line)).with_help(
-        format!("check {}; `whitewater schema {}` describes the protocol", command.source, kind.key()),
-    )
-}
-
 /// A running process of the program.
-pub(super) struct Connection {
-    pub(super) process: ExternalProcess,
+pub struct Connection {
+    pub process: ExternalProcess,
     timeouts: Timeouts,
     line: String,
     /// The lines of standard output during the last call that were not its response.
-    pub(super) output: String,
+    pub output: String,
 }
 
 /// The field by which a response differs from log output.
@@ -86,32 +74,25 @@ struct ReplyField {
 }
 
 impl Connection {
-    pub(super) fn ask_json<T: DeserializeOwned>(
-        &mut self,
-        request: &serde_json::Value,
-    ) -> Result<T, HostError> {
+    pub fn ask_json<T: DeserializeOwned>(&mut self, request: &serde_json::Value) -> Result<T, HostError> {
         let parse =
             |line: &str| Ok((serde_json::from_str::<ReplyField>(line)?.reply, serde_json::from_str(line)?));
         self.ask(format!("{request}\n").as_bytes(), request["call"].as_str().unwrap_or_default(), parse)
     }
 
     /// Sends a request and reads lines until one is a response. `parse` also returns the field `reply`.
-    pub(super) fn ask<T>(
+    pub fn ask<T>(
         &mut self,
         mut request: &[u8],
         call: &str,
         parse: impl Fn(&str) -> serde_json::Result<(String, T)>,
     ) -> Result<T, HostError> {
         let start_time = Instant::now();
-        let time_limit = if call == "hello" {
-            self.timeouts.program_start_timeout()
-        } else {
-            self.timeouts.program_step_timeout()
-        };
+        let time_limit = if call == "hello" { self.timeouts.start } else { self.timeouts.step };
         self.output.clear();
         loop {
             self.line.clear();
-            if let Err(message) = self.process.ask(std::mem::take(&mut request), &mut self.line) {
+            if let Err(message) = self.process.ask(std::mem::take(&mut request), 1, &mut self.line) {
                 return Err(self.classify(message));
             }
             // Output without a line break, such as a test harness's, ends up in front of the response.
