@@ -137,7 +137,7 @@ def main() -> None:
     version = ".".join(platform.release().split(".")[:2])
     print(f"""# What ext4 and XFS leave after a power failure
 
-This is the evidence for the [crash models](../crates/whitewater/docs/reference/log-stores.md#crash-models). `make bench-file-systems`
+This is the evidence for the [crash models](../crates/whitewater/docs/reference/store-checks.md#crash-models). `make bench-file-systems`
 ran each experiment {REPETITIONS} times on Linux {version}, on a loop device with default mount options, and then shut the file system down without flushing
 its journal. A test checks that the model allows every state below.
 

@@ -1,6 +1,6 @@
 //! What a file system can contain after a crash. This module does not know how the changes were observed.
 //!
-//! The rules allow what ext4 or XFS can do with their default options. `reference/log-stores.md` in the
+//! The rules allow what ext4 or XFS can do with their default options. `reference/store-checks.md` in the
 //! manual gives the evidence for each.
 //!
 //! | module | job |
