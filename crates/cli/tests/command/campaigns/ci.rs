@@ -2,6 +2,7 @@
 
 use crate::common::{
     FAULT_FREE_JSON, SCENARIOS_DIR, cli_command, path_str, stderr, stdout, temp_dir, temp_dir_with,
+    whitewater,
 };
 use crate::replay::figure_8_failure;
 use std::fs;
