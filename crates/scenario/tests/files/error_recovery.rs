@@ -142,13 +142,13 @@ fn file_without_required_fields_is_still_validated() {
     let errors = parse_errors("{ \"timeline\": [{ \"do\": { \"crash\": { \"nide\": \"n1\" } } }] }");
     let messages: Vec<&str> = errors.iter().map(|(_, message)| message.as_str()).collect();
     let missing_field_messages =
-        ["version", "name", "about", "nodes", "run_for"].map(|name| format!("missing field `{name}`"));
-    assert_eq!(messages[..5], missing_field_messages);
+        ["version", "name", "nodes", "run_for"].map(|name| format!("missing field `{name}`"));
+    assert_eq!(messages[..4], missing_field_messages);
     assert!(
-        messages[5].contains("missing trigger") && messages[6].contains("unknown field `nide`"),
+        messages[4].contains("missing trigger") && messages[5].contains("unknown field `nide`"),
         "{messages:?}"
     );
-    assert_eq!(messages.len(), 7);
+    assert_eq!(messages.len(), 6);
 }
 
 #[test]
