@@ -10,3 +10,4 @@ pub(crate) mod gauges;
 pub(crate) mod node_log;
 pub(crate) mod outline;
 pub mod trace;
+pub(crate) mod trace_buffer;

@@ -4,9 +4,8 @@
 //! as text only when they are shown. To see what led to a failure, run the same seed again with
 //! tracing enabled: the same seed gives the same run.
 
-use crate::record::outline::Outline;
 use whitewater_check::observe::{Kind, Role};
-use whitewater_check::types::{At, Index, NodeId, Term};
+use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_scenario::plan::Direction;
 
 pub use crate::record::node_log::{LogLine, NodeLog};
@@ -216,96 +215,6 @@ pub enum TraceRetention {
     All,
 }
 
-/// The trace of one run.
-#[derive(Debug, Default)]
-pub(crate) struct Trace {
-    retention: TraceRetention,
-    records: Vec<Record>,
-    outline: Option<Outline>,
-    /// Whether `records` or `outline` is kept, so that a run that keeps neither tests one flag per event.
-    is_enabled: bool,
-}
-
-impl Trace {
-    /// Clears the records, keeping their allocation, and sets the retention for the next run.
-    pub(crate) fn reset(&mut self, retention: TraceRetention) {
-        self.outline = None;
-        self.set_retention(retention);
-        self.records.clear();
-    }
-
-    /// Keeps the outline of this run, whatever the retention.
-    pub(crate) fn keep_outline(&mut self) {
-        (self.outline, self.is_enabled) = (Some(Outline::default()), true);
-    }
-
-    pub(crate) fn take_outline(&mut self) -> Vec<Record> {
-        self.outline.take().unwrap_or_default().records
-    }
-
-    /// Sets how much of the trace is kept, and returns the previous setting. `TraceRetention::Nothing` also
-    /// clears the existing records.
-    pub(crate) fn set_retention(&mut self, retention: TraceRetention) -> TraceRetention {
-        if retention == TraceRetention::Nothing {
-            self.records.clear();
-        }
-        self.is_enabled = retention == TraceRetention::All || self.outline.is_some();
-        std::mem::replace(&mut self.retention, retention)
-    }
-
-    /// Returns true if records are kept.
-    pub(crate) fn is_enabled(&self) -> bool {
-        self.is_enabled
-    }
-
-    /// Appends a record for an event at the time, step and node given by `at`. Does nothing if tracing
-    /// is disabled.
-    #[inline(always)]
-    pub(crate) fn record(&mut self, at: At, kind: RecordKind, detail: RecordDetail) {
-        if !self.is_enabled {
-            return;
-        }
-        let RecordDetail { cause_step, peer, term, a, b } = detail;
-        self.push(Record {
-            time: at.time,
-            step: at.step,
-            cause: cause_step,
-            term: saturate_to_u32(term),
-            a: saturate_to_u32(a),
-            b: saturate_to_u32(b),
-            node: at.node,
-            peer,
-            what: kind,
-        });
-    }
-
-    #[inline(never)]
-    fn push(&mut self, record: Record) {
-        if let Some(outline) = &mut self.outline {
-            outline.offer(record);
-        }
-        if self.retention == TraceRetention::All {
-            self.records.push(record);
-        }
-    }
-
-    /// The records so far, oldest first.
-    pub(crate) fn records(&self) -> &[Record] {
-        &self.records
-    }
-
-    /// Returns the records of a run that has ended. A short trace is copied, so that the next run can reuse
-    /// the allocation. A long one is moved, because a copy would double the run's memory.
-    pub(crate) fn finish(&mut self) -> Vec<Record> {
-        const MAX_COPIED_RECORDS: usize = 1 << 16;
-        if self.records.len() <= MAX_COPIED_RECORDS {
-            return self.records.clone();
-        }
-        self.records.shrink_to_fit();
-        std::mem::take(&mut self.records)
-    }
-}
-
 /// The kind-specific fields of a trace record. Most kinds leave some of the fields at 0.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RecordDetail {
@@ -324,23 +233,8 @@ pub(super) fn saturate_to_u32(value: u64) -> u32 {
 mod tests {
     use super::*;
 
-    fn add_record(trace: &mut Trace, step: u32) {
-        trace.record(At { time: 0, step, node: NodeId(0) }, RecordKind::Applied, RecordDetail::default());
-    }
-
     #[test]
     fn trace_record_occupies_32_bytes() {
         assert_eq!(size_of::<Record>(), 32);
-    }
-
-    #[test]
-    fn trace_keeps_records_only_when_enabled() {
-        let mut trace = Trace::default();
-        for (retention, expected) in [(TraceRetention::All, vec![1, 2, 3]), (TraceRetention::Nothing, vec![])]
-        {
-            trace.reset(retention);
-            (1..=3).for_each(|step| add_record(&mut trace, step));
-            assert_eq!(trace.records().iter().map(|record| record.step).collect::<Vec<_>>(), expected);
-        }
     }
 }
