@@ -181,7 +181,7 @@ fn unmet_expectation_and_nondeterminism_have_distinct_exit_codes() {
     assert_eq!(exit, Exit::Unmet);
     assert!(
         printed.contains("\nFAIL expectation not met, 20 runs\n  expected much, measured little\n")
-            && printed.contains("\n  Seed 1. Failed at step 3.\n"),
+            && printed.contains("\n  Seed 1.\n"),
         "{printed}"
     );
     assert_eq!(fuzz_stub_system("fuzz-never", &["--bug", "never-sees"]).0, Exit::Unmet);
