@@ -290,7 +290,9 @@ impl TestReport {
     fn undecided_expectations_note(&self) -> Option<String> {
         const MAX_LISTED_EXPECTATIONS: usize = 3;
         let (mut names, mut has_unfinished_runs, mut needed_seeds) = (Vec::new(), false, 2);
+        let has_one_scenario = self.record.results().len() == 1;
         for (subject, summary) in self.record.results() {
+            let place = if has_one_scenario { String::new() } else { format!(" in {}", subject.name) };
             let undecided_metric_bounds = summary.expectations.keys().filter(|(expectation_index, _)| {
                 !summary.is_complete() && summary.bounds.contains_key(expectation_index)
             });
@@ -299,7 +301,7 @@ impl TestReport {
                 .unevaluated()
                 .chain(undecided_metric_bounds.map(|(_, expectation_text)| expectation_text.as_str()))
             {
-                names.push(format!("`{expectation}` in {}", subject.name));
+                names.push(format!("`{expectation}`{place}"));
                 has_unfinished_runs |= !summary.is_complete();
                 needed_seeds = needed_seeds.max(subject.scenario.min_runs());
             }
