@@ -140,7 +140,7 @@ fn condition_that_no_run_reaches_fails_only_after_the_minimum_run_count() {
     let file = write_scenario("conditions-single", "", r#"expect: [{ sometimes: "joint" }]"#);
     let (exit_code, printed) = run_cli(&["run", path_str(&file)]);
     assert!(
-        exit_code == Some(0) && printed.contains("`sometimes joint` in a; run with --seeds 2 or more"),
+        exit_code == Some(0) && printed.contains("`sometimes joint`; run with --seeds 2 or more"),
         "{printed}"
     );
     assert_eq!(run_cli(&["run", path_str(&file), "--set", "min_runs=1"]).0, Some(3));
