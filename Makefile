@@ -113,6 +113,7 @@ else
 endif
 test-languages: ## the clients for other languages, and the Raft libraries written in them
 	$(STEP) languages $(TEST_BUILD) crates/clients/test $(abspath $(TESTED))
+	$(STEP) canonical/raft $(TEST_BUILD) crates/canonical/test
 # redb allocates megabytes for each crash state, and glibc would return them to the kernel each time.
 test-kv-store: ## the kv example's storage under crashes; STORE_PROFILE=ci tries far more
 	$(STEP) 'storage of the kv example' env MALLOC_TOP_PAD_=67108864 $(CARGO_TEST) --test command -- --ignored store::kv::

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 /// The crates from the lowest layer to the highest. A crate, including its tests, may depend only
 /// on earlier ones.
-const CRATE_LAYERS: [&str; 16] = [
+const CRATE_LAYERS: &[&str] = &[
     "built-in",
     "clients",
     "raft",
@@ -26,6 +26,7 @@ const CRATE_LAYERS: [&str; 16] = [
     "playground",
     "cli",
     "whitewater",
+    "canonical",
 ];
 
 /// Maps each module to the modules that it uses.
