@@ -1,5 +1,5 @@
 # Development tasks. `make` alone lists them.
-WHITEWATER := cargo run --release --package whitewater-cli --bin whitewater --
+WHITEWATER := cargo run --profile dist --package whitewater-cli --bin whitewater --
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 # The command that `cargo test` builds. Every step selects the same packages, so that nothing is built twice.
 TESTED := $(TARGET)/debug/whitewater
@@ -65,12 +65,12 @@ doc: ## build the API documentation
 	RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps
 fuzz: ## five minutes of the campaigns
 	$(WHITEWATER) fuzz scenarios/campaign --for 5m
-fast: ## a profile-guided build in target/fast/release, about an eighth faster
+fast: ## a profile-guided build in target/fast/dist, about an eighth faster
 	rustup component add llvm-tools
-	CARGO_ENCODED_RUSTFLAGS="-Cprofile-generate=$(FAST)" cargo build --release --package whitewater-cli --target-dir "$(FAST)"
-	LLVM_PROFILE_FILE="$(FAST)/seen.profraw" "$(FAST)/release/whitewater" fuzz scenarios/campaign --seeds 100 --report-dir "$(FAST)"
+	CARGO_ENCODED_RUSTFLAGS="-Cprofile-generate=$(FAST)" cargo build --profile dist --package whitewater-cli --target-dir "$(FAST)"
+	LLVM_PROFILE_FILE="$(FAST)/seen.profraw" "$(FAST)/dist/whitewater" fuzz scenarios/campaign --seeds 100 --report-dir "$(FAST)"
 	"$$(rustc --print target-libdir)/../bin/llvm-profdata" merge "$(FAST)/seen.profraw" -o "$(FAST)/seen.profdata"
-	CARGO_ENCODED_RUSTFLAGS="-Cprofile-use=$(FAST)/seen.profdata" cargo build --release --package whitewater-cli --target-dir "$(FAST)"
+	CARGO_ENCODED_RUSTFLAGS="-Cprofile-use=$(FAST)/seen.profdata" cargo build --profile dist --package whitewater-cli --target-dir "$(FAST)"
 wheel: ## a Python wheel with the command and the Python clients, in target/wheels
 	python3 -m pip wheel --no-deps --wheel-dir $(TARGET)/wheels .
 playground: ## the static site in target/playground; needs the Rust target wasm32-unknown-unknown
@@ -138,22 +138,22 @@ samples: ## the pages and exports that the README shows
 	$(WHITEWATER) export svg $(FIGURE_8) -o reports/samples/figure-8.svg
 	$(WHITEWATER) export mermaid $(FIGURE_8) -o reports/samples/figure-8.mermaid
 paper: ## reproduce figure 16 of the Raft paper, and write the report
-	cargo run --release --package whitewater-bench --features paper --example paper
+	cargo run --profile dist --package whitewater-bench --features paper --example paper
 bench: ## measure speed, time per bug and scaling, and write the report
-	cargo build --release --package whitewater-cli
+	cargo build --profile dist --package whitewater-cli
 	cargo bench --package whitewater-bench --features raft-rs,bench-turmoil --bench speed -- --report-dir $(CURDIR)/reports \
-		--command $(abspath $(TARGET))/release/whitewater "$$(date +%F)" "$$(rustc --version)" "$$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)"
+		--command $(abspath $(TARGET))/dist/whitewater "$$(date +%F)" "$$(rustc --version)" "$$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)"
 bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go and cc
-	cargo build --release --package whitewater-cli
-	python3 crates/bench/benches/commands.py $(TARGET)/release/whitewater --report reports/shrinking.md
+	cargo build --profile dist --package whitewater-cli
+	python3 crates/bench/benches/commands.py $(TARGET)/dist/whitewater --report reports/shrinking.md
 bench-machines: ## measure the speed of state machine tests, and write the report; needs Python and Go 1.21 or later
-	cargo build --release --package whitewater-cli
-	python3 crates/bench/benches/machines.py $(TARGET)/release/whitewater >reports/state-machines.md
+	cargo build --profile dist --package whitewater-cli
+	python3 crates/bench/benches/machines.py $(TARGET)/dist/whitewater >reports/state-machines.md
 bench-stores: ## measure log store tests on the example's log, and write the report
-	cargo build --release --package whitewater-cli --package whitewater-store --bin whitewater --example wal
-	python3 crates/bench/benches/stores.py $(TARGET)/release/whitewater $(TARGET)/release/examples/wal >reports/log-stores.md
+	cargo build --profile dist --package whitewater-cli --package whitewater-store --bin whitewater --example wal
+	python3 crates/bench/benches/stores.py $(TARGET)/dist/whitewater $(TARGET)/dist/examples/wal >reports/log-stores.md
 bench-service: ## measure the kv example with 500 MB of state, and write the report; needs Linux and 6 GB of disk
-	cargo build --release --package whitewater-raft --features serde --example kv
-	python3 crates/bench/benches/service.py $(TARGET)/release/examples/kv >reports/service.md
+	cargo build --profile dist --package whitewater-raft --features serde --example kv
+	python3 crates/bench/benches/service.py $(TARGET)/dist/examples/kv >reports/service.md
 bench-file-systems: ## see what ext4 and XFS leave after a power failure, and write the report; needs root
 	python3 crates/bench/benches/file_systems.py >reports/file-systems.md

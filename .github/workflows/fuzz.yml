@@ -10,7 +10,7 @@ permissions:
   contents: read
 env:
   RELEASE: "" # This workflow tests the commit, not a release.
-  INSTALL: cargo install --locked --path crates/cli
+  INSTALL: cargo install --locked --profile dist --path crates/cli
   COMMAND: whitewater
   PUSH_OPTIONS: --profile ci --project .ci
   NIGHTLY_OPTIONS: --profile nightly --project .ci

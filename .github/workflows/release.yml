@@ -50,7 +50,7 @@ jobs:
           export WHITEWATER_REPOSITORY="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
           rustup target add "$TARGET"
           pip install 'maturin[zig]>=1.17,<2'
-          maturin build --release --locked --target "$TARGET" --out wheel ${{ matrix.options }}
+          maturin build --profile dist --locked --target "$TARGET" --out wheel ${{ matrix.options }}
       - name: Test the wheel
         if: ${{ !endsWith(matrix.target, 'musl') }}
         run: .ci/wheel wheel/*.whl
@@ -58,7 +58,7 @@ jobs:
         run: |
           folder="whitewater-$TARGET"
           mkdir "$folder"
-          cp "target/$TARGET/release/$PROGRAM" LICENSE-* "$folder"
+          cp "target/$TARGET/dist/$PROGRAM" LICENSE-* "$folder"
           test "$("$folder/$PROGRAM" --version)" = "whitewater ${GITHUB_REF_NAME#v}"
           "$folder/$PROGRAM" run scenarios --quiet
           mkdir -p packed

@@ -21,7 +21,7 @@ fn main() {
     let report_path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("benchmark.html");
     let scenario_path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/campaign/long.json");
     let mut report_command = Command::new(env!("CARGO"));
-    report_command.args(["run", "--release", "--package", "whitewater-cli", "--bin", "whitewater", "--"]);
+    report_command.args(["run", "--profile=dist", "--package=whitewater-cli", "--bin=whitewater", "--"]);
     report_command.args(["report", scenario_path, "--set", "run_for=112s", "-o"]).arg(&report_path);
     assert!(report_command.status().unwrap().success(), "{report_command:?} failed");
     let browser = Browser::open(1400, 1000, false);

@@ -138,7 +138,7 @@ def main() -> None:
     state_bytes = 1_000_000 * int(sys.argv[2] if len(sys.argv) > 2 else 500)
     print(f"""# The service library with a large state
 
-`make bench-service` runs [the kv example](../crates/raft/examples/kv) with its default settings, in a release build, as separate processes that share
+`make bench-service` runs [the kv example](../crates/raft/examples/kv) with its default settings, in a `dist` build, as separate processes that share
 {os.cpu_count()} cores of {platform.machine()} and one disk. {WRITERS} clients fill three nodes, and keep overwriting the keys as fast as they can. After three more
 snapshots on each node, a fourth node is added, and takes a snapshot of its own. Each row is one measurement.
 

@@ -73,7 +73,7 @@ def main() -> None:
     rates = [states / run.cpu_seconds for run in runs]
     print(f"""# Log store tests
 
-`make bench-stores` runs the default profile on [a write-ahead log](../crates/store/examples/wal), in release builds on {os.cpu_count()} cores of {platform.machine()}.
+`make bench-stores` runs the default profile on [a write-ahead log](../crates/store/examples/wal), in `dist` builds on {os.cpu_count()} cores of {platform.machine()}.
 
 The correct log passes {states:,} crash states, at **{statistics.median(rates):,.0f} per CPU second** (median of {REPEATS} measurements with `-j 1`, from
 {min(rates):,.0f} to {max(rates):,.0f}). The CPU time is that of the command and the store together, and includes recording. Each state is written to tmpfs, opened,

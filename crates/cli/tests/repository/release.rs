@@ -28,9 +28,9 @@ fn succeed(folder: &Path, script: &str, variables: &[(&str, &str)]) -> String {
 
 /// Packs each platform of the release workflow into `folder/packed`. The executable starts the tested command.
 fn pack_release(folder: &Path) {
-    let build = r#"mkdir -p "target/$TARGET/release" wheel
-        printf '#!/bin/sh\nexec "%s" "$@"\n' "$COMMAND" >"target/$TARGET/release/$PROGRAM"
-        chmod +x "target/$TARGET/release/$PROGRAM"
+    let build = r#"mkdir -p "target/$TARGET/dist" wheel
+        printf '#!/bin/sh\nexec "%s" "$@"\n' "$COMMAND" >"target/$TARGET/dist/$PROGRAM"
+        chmod +x "target/$TARGET/dist/$PROGRAM"
         touch "wheel/$TARGET.whl"
         cp "$ROOT"/LICENSE-* . && ln -sfn "$ROOT/scenarios/election" scenarios"#;
     let (workflow, pack) = (load_workflow(RELEASE_WORKFLOW), script_of(RELEASE_WORKFLOW, "Try, and pack"));

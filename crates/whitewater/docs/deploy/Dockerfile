@@ -12,7 +12,7 @@ RUN archive="whitewater-$(uname -m)-unknown-linux-gnu.tar.gz" \
 
 FROM rust:1-slim-bookworm AS command
 # TO CHANGE, without a release: OWNER/whitewater is Whitewater's repository, and COMMIT is the version to pin.
-RUN cargo install --locked --git https://github.com/OWNER/whitewater --rev COMMIT --root /installed whitewater-cli
+RUN cargo install --locked --profile dist --git https://github.com/OWNER/whitewater --rev COMMIT --root /installed whitewater-cli
 # For a crate from `whitewater init --git URL`, use these two lines instead:
 #   COPY . /project
 #   RUN cargo install --locked --path /project --root /installed && mv /installed/bin/* /installed/bin/whitewater

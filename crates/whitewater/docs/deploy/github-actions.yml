@@ -24,7 +24,7 @@ env:
   # /releases/download/TAG. Pinning a release or a commit ensures that only your own changes can fail the build.
   RELEASE: ""
   # Used if RELEASE is empty. OWNER/whitewater is Whitewater's repository; `git ls-remote URL HEAD` shows its COMMIT.
-  INSTALL: cargo install --locked --git https://github.com/OWNER/whitewater --rev COMMIT whitewater-cli
+  INSTALL: cargo install --locked --profile dist --git https://github.com/OWNER/whitewater --rev COMMIT whitewater-cli
   COMMAND: whitewater
   # To test your own Raft with the crate from `whitewater init`, leave RELEASE empty and use these two:
   #   INSTALL: cargo install --locked --path path/to/its/crate
