@@ -58,10 +58,12 @@ fn current_apis(listings: &Path, documents: &Path) -> Result<BTreeMap<OsString, 
     files.into_iter().map(read).collect()
 }
 
-/// The name of the listing of each library that the workspace publishes.
+/// The name of the listing of each library that Whitewater's workspace publishes.
 fn published_listings() -> Result<BTreeSet<OsString>, Box<dyn Error>> {
-    let output =
-        Command::new(env!("CARGO")).args(["metadata", "--no-deps", "--format-version=1"]).output()?;
+    let output = Command::new(env!("CARGO"))
+        .args(["metadata", "--no-deps", "--format-version=1"])
+        .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
+        .output()?;
     if !output.status.success() {
         return Err(format!("cargo metadata: {}", String::from_utf8_lossy(&output.stderr)).into());
     }

@@ -53,11 +53,11 @@ pub struct SystemEntry {
 
 /// Defines a function that creates a system's runner, so that it is compiled once, in this crate. A
 /// closure in a constant would be recompiled, with the whole simulator, in every crate that uses it.
-/// The playground and the instruction benchmark use none of these functions, and do not compile them.
+/// The playground uses none of these functions, and does not compile them.
 macro_rules! runner {
     ($system:ty) => {{
-        #[cfg_attr(any(target_family = "wasm", feature = "_inline-runners"), inline)]
-        #[cfg_attr(not(any(target_family = "wasm", feature = "_inline-runners")), inline(never))]
+        #[cfg_attr(target_family = "wasm", inline)]
+        #[cfg_attr(not(target_family = "wasm"), inline(never))]
         fn make() -> Box<dyn Runner> {
             Box::new(Simulation::<$system>::new())
         }

@@ -11,6 +11,7 @@ fn run_explore(folder: &Path, extra_args: &[&str]) -> std::process::Output {
 }
 
 #[test]
+#[ignore = "slow"]
 fn passing_exhaustive_search_prints_its_bounds_and_coverage() {
     let output = run_explore(&temp_dir("explore-holds"), &["--crashes", "0", "--requests", "0"]);
     assert_eq!((output.status.code(), stderr(&output)), (Some(0), String::new()));
@@ -26,6 +27,7 @@ fn passing_exhaustive_search_prints_its_bounds_and_coverage() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn counterexample_is_saved_and_can_be_replayed() {
     let folder = temp_dir("explore-violated");
     let output = run_explore(&folder, &["--bug", "votes-twice", "--crashes", "0", "--format", "json"]);
@@ -52,6 +54,7 @@ fn counterexample_is_saved_and_can_be_replayed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stopped_search_resumes_from_its_checkpoint() {
     let folder = temp_dir("explore-stopped");
     let checkpoint_file = folder.join("half-way");
@@ -86,6 +89,7 @@ fn stopped_search_resumes_from_its_checkpoint() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn exhaustive_search_takes_cluster_size_and_system_from_a_scenario_file() {
     let scenario = r#"{ "version": 1, "name": "pair", "about": "Two servers.", "nodes": 2, "run_for": "1s",
         "system": { "noraft": {} } }"#;
@@ -134,6 +138,7 @@ fn explore_program(folder: &Path, timer_handler: &str, extra_args: &[&str]) -> (
 }
 
 #[test]
+#[ignore = "slow"]
 fn exhaustive_search_of_an_external_program_fails_if_no_leader_is_elected() {
     let folder = temp_dir("explore-program");
     let (result, _) = explore_program(&folder, BECOME_LEADER_SCRIPT, &[]);
@@ -145,6 +150,7 @@ fn exhaustive_search_of_an_external_program_fails_if_no_leader_is_elected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn search_stops_when_the_external_program_first_exits() {
     let folder = temp_dir("explore-dies");
     let (result, _) = explore_program(&folder, "exit 1", &[]);
@@ -153,6 +159,7 @@ fn search_stops_when_the_external_program_first_exits() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_checkpoint_that_cannot_be_verified_restarts_the_search() {
     let folder = temp_dir("explore-changed");
     let (result, _) = explore_program(&folder, BECOME_LEADER_SCRIPT, &["--save", "save", "--memory", "1MB"]);
@@ -171,6 +178,7 @@ fn a_checkpoint_that_cannot_be_verified_restarts_the_search() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn killed_search_resumes_from_its_periodic_checkpoint() {
     let folder = temp_dir("explore-killed");
     let long_search_command = |checkpoint_file| {
@@ -191,6 +199,7 @@ fn killed_search_resumes_from_its_periodic_checkpoint() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shorter_saved_counterexample_is_kept_while_it_still_reproduces() {
     let folder = temp_dir("explore-smaller");
     let saved_failure_for = |bug| {

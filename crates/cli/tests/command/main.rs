@@ -1,4 +1,6 @@
 //! End-to-end tests of the `whitewater` command: arguments, output and exit codes.
+//!
+//! `make test-slow` runs the tests that are ignored as slow.
 
 mod bad_input;
 mod basics;

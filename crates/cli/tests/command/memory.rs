@@ -28,6 +28,7 @@ fn run_with_memory_limit(
 }
 
 #[test]
+#[ignore = "slow"]
 fn out_of_memory_run_fails_and_is_not_reported_as_nondeterministic() {
     let clients_json = r#"{ "count": 50, "think": "1ms" }"#;
     for (command_line, message) in [
@@ -40,6 +41,7 @@ fn out_of_memory_run_fails_and_is_not_reported_as_nondeterministic() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn run_whose_recording_would_exceed_the_memory_limit_is_rejected() {
     for command_line in ["replay load.json --exec c", "why load.json", "report load.json -o page.html"] {
         let (exit_code, text) =
@@ -52,6 +54,7 @@ fn run_whose_recording_would_exceed_the_memory_limit_is_rejected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn clients_that_flood_the_cluster_fail_the_run() {
     let (exit_code, text) = run_with_memory_limit(
         1_400,

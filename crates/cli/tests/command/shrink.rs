@@ -20,6 +20,7 @@ fn write_failing_run(test_name: &str) -> PathBuf {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrunk_run_is_shorter_and_violates_the_same_property() {
     let capsule_file = write_failing_run("shrink-smaller");
     let read_failure = || {
@@ -53,6 +54,7 @@ fn shrunk_run_is_shorter_and_violates_the_same_property() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrink_reports_sizes_as_json() {
     let capsule_file = write_failing_run("shrink-json");
     let output = whitewater(
@@ -71,6 +73,7 @@ fn shrink_reports_sizes_as_json() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrink_exits_with_2_if_its_input_is_not_a_failing_run() {
     let folder = temp_dir_with("shrink-none", &[("calm.json", FAULT_FREE_JSON), ("broken.json", "{")]);
     let shrink_error = |name: &str| {
@@ -86,6 +89,7 @@ fn shrink_exits_with_2_if_its_input_is_not_a_failing_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn saved_failure_that_does_not_reproduce_is_not_shrunk() {
     let capsule_file = write_failing_run("shrink-fixed");
     let original_json = fs::read_to_string(&capsule_file).expect("it is there");
@@ -108,6 +112,7 @@ fn saved_failure_that_does_not_reproduce_is_not_shrunk() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn saved_failure_file_is_not_rewritten_if_it_does_not_shrink() {
     let capsule_file = write_failing_run("shrink-again");
     let shrink_with_budget = |budget: &str| {
@@ -131,6 +136,7 @@ fn saved_failure_file_is_not_rewritten_if_it_does_not_shrink() {
 /// Passes the saved failing run as `/proc/self/fd/0` (stdin). The shrunk run cannot be written
 /// back, because not even root can create files in `/proc`.
 #[test]
+#[ignore = "slow"]
 #[cfg(target_os = "linux")]
 fn shrink_exits_with_74_if_it_cannot_write_the_shrunk_run() {
     let input = fs::File::open(write_failing_run("shrink-unwritable")).expect("it is there");
@@ -141,6 +147,7 @@ fn shrink_exits_with_74_if_it_cannot_write_the_shrunk_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrunk_file_says_that_the_network_still_reorders_messages_at_random() {
     let folder = temp_dir_with("shrink-random-network", &[]);
     let command_line =
@@ -156,6 +163,7 @@ fn shrunk_file_says_that_the_network_still_reorders_messages_at_random() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrinking_a_scenario_writes_a_new_file_and_keeps_the_original() {
     let folder = temp_dir_with("shrink-scenario", &[("calm.json", FAULT_FREE_JSON)]);
     let run_cli = |command_line: &str| {
@@ -181,6 +189,7 @@ fn shrinking_a_scenario_writes_a_new_file_and_keeps_the_original() {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "slow"]
 fn shrinking_keeps_the_message_of_a_panic() {
     let folder = temp_dir_with("shrink-panics", &[("calm.json", FAULT_FREE_JSON)]);
     let program = format!("sh '{}/tests/command/program.sh' twofold", env!("CARGO_MANIFEST_DIR"));

@@ -10,6 +10,7 @@ use whitewater_sim::run::Settings;
 const BROKEN_RULE_LABEL: &str = "breaks §5.4.2";
 
 #[test]
+#[ignore = "slow"]
 fn explanation_of_a_saved_failure_ends_with_the_replay_command() {
     let capsule_file = figure_8_failure(Settings::default()).write("why", |_| ());
     let output = whitewater(&["why", path_str(&capsule_file)]);
@@ -27,6 +28,7 @@ fn explanation_of_a_saved_failure_ends_with_the_replay_command() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn explanation_starts_with_a_warning_if_the_failure_does_not_reproduce() {
     let capsule_file =
         figure_8_failure(Settings::default()).write("why-other", |failure| failure.digest ^= 1);
@@ -45,6 +47,7 @@ fn explanation_starts_with_a_warning_if_the_failure_does_not_reproduce() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn explanation_of_figure_8_identifies_the_step_that_breaks_the_commit_rule() {
     let figure_8 = format!("{SCENARIOS_DIR}/paper/figure-8.json");
     let json_output = whitewater(&["why", &figure_8, "--bug", "commits-older-term", "--format", "json"]);
@@ -78,6 +81,7 @@ fn explanation_of_figure_8_identifies_the_step_that_breaks_the_commit_rule() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn explanation_applies_scenario_overrides_given_on_the_command_line() {
     let scenario_path = format!("{SCENARIOS_DIR}/campaign/small.json");
     let args =
@@ -90,6 +94,7 @@ fn explanation_applies_scenario_overrides_given_on_the_command_line() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_subcommands_explain_a_failure_with_the_same_steps() {
     let report_dir = temp_dir("why-needs");
     let scenario_path = format!("{SCENARIOS_DIR}/campaign/small.json");
@@ -118,6 +123,7 @@ fn all_subcommands_explain_a_failure_with_the_same_steps() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn exceeded_performance_bound_also_fails_when_explained_or_debugged() {
     let scenario = r#"{ "version": 1, "name": "outage", "about": "Both followers are down for a while.", "nodes": 3,
         "run_for": "2s", "clients": [{ "count": 1, "every": "50ms" }], "measure": ["unavailability"],

@@ -1,7 +1,9 @@
 //! Tests of the scripts in `.ci`: the build fails if a CI step fails, or if a step is skipped
-//! without being on the list of allowed skips.
+//! without being on the list of allowed skips. The Makefile must not leave out a test target.
 
 use crate::REPO_ROOT;
+use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 /// Runs `script` as a CI step, and then the CI summary script. Returns whether both succeeded, and
@@ -30,16 +32,24 @@ fn strict_ci_fails_on_a_skipped_step_unless_the_skip_is_allowed() {
     }
 }
 
+/// Cargo neither builds nor runs a target with `test = false` unless it is named.
 #[test]
-fn parallel_ci_script_fails_if_either_command_fails() {
-    let both_succeed = |make_target: &str, command: &str| {
-        let mut parallel_runner = Command::new(".ci/beside");
-        parallel_runner
-            .args([make_target, command])
-            .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
-        parallel_runner.output().expect("bash and make are installed").status.success()
-    };
-    let results =
-        [both_succeed("help", "true"), both_succeed("help", "false"), both_succeed("no-such-target", "true")];
-    assert_eq!(results, [true, false, false]);
+fn makefile_names_every_test_target_that_cargo_leaves_out() {
+    let root = Path::new(REPO_ROOT);
+    let makefile = fs::read_to_string(root.join("Makefile")).unwrap();
+    let slow_targets = makefile.lines().find_map(|line| line.strip_prefix("SLOW_TARGETS := ")).unwrap();
+    let mut named: Vec<&str> = slow_targets.split(' ').chain(["browser"]).collect();
+    let mut left_out = Vec::new();
+    for entry in fs::read_dir(root.join("crates")).unwrap() {
+        let manifest = fs::read_to_string(entry.unwrap().path().join("Cargo.toml")).unwrap_or_default();
+        for table in manifest.split("\n[") {
+            if table.starts_with("[test]]") && table.contains("\ntest = false") {
+                let name = table.lines().find_map(|line| line.strip_prefix("name = ")).unwrap();
+                left_out.push(name.trim_matches('"').to_owned());
+            }
+        }
+    }
+    named.sort_unstable();
+    left_out.sort_unstable();
+    assert_eq!(left_out, named);
 }

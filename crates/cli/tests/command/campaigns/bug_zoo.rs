@@ -14,6 +14,7 @@ fn campaigns_dir() -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn zoo_report_is_identical_for_any_thread_count() {
     let run_bug_zoo = |threads: &str| {
         let folder = temp_dir(&format!("zoo-{threads}"));
@@ -53,6 +54,7 @@ fn zoo_report_is_identical_for_any_thread_count() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unwritable_report_dir_exits_with_74_before_running() {
     let folder = temp_dir_with("zoo-no-folder", &[("taken", "")]);
     let unwritable_dir = folder.join("taken").join("reports");
@@ -64,6 +66,7 @@ fn unwritable_report_dir_exits_with_74_before_running() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planted_bug_report_gives_the_size_of_the_shrunk_failing_run() {
     let folder = temp_dir("zoo-shrunk").join("not").join("yet");
     let args = ["zoo", "--bug", "half-is-a-majority-of-votes", "--campaigns", "1", "--seeds", "3"];
@@ -88,6 +91,7 @@ fn planted_bug_report_gives_the_size_of_the_shrunk_failing_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn undetected_planted_bug_exits_with_3() {
     let fault_free_files =
         ["small.json", "snapshots.json", "default.json", "liveness.json"].map(|name| (name, FAULT_FREE_JSON));
@@ -108,6 +112,7 @@ fn undetected_planted_bug_exits_with_3() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn invalid_zoo_arguments_exit_with_2() {
     let output = whitewater(&["zoo", "--bug", "forget-vote"]);
     assert_eq!(output.status.code(), Some(2));
@@ -123,6 +128,7 @@ fn invalid_zoo_arguments_exit_with_2() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stopping_at_first_detection_finds_the_same_violation_in_fewer_runs() {
     let bug_result_with = |extra_args: &str| {
         let command_line = format!(

@@ -26,6 +26,7 @@ pub(crate) fn to_legacy_report_format(text: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn time_limited_campaign_is_not_resumed_with_a_different_seed_range() {
     let project = TempProject::new("identity-seeds", &["a-pvpppp"]);
     assert_eq!(project.fuzz("reports", "--for 9m --resume --seeds 3..6").0, 0);
@@ -33,6 +34,7 @@ fn time_limited_campaign_is_not_resumed_with_a_different_seed_range() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn results_are_not_resumed_or_merged_after_the_system_under_test_changes() {
     let mut project = TempProject::new("identity-behaviour", &["a-p"]);
     assert_eq!(project.fuzz("reports", "--seeds 50 --resume").0, 0);
@@ -48,6 +50,7 @@ fn results_are_not_resumed_or_merged_after_the_system_under_test_changes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn time_limited_shards_merge_only_if_complete_and_of_one_seed_range() {
     let mut project = TempProject::new("identity-timed", &["a-ps", "refused-p"]);
     project.write_file(
@@ -67,6 +70,7 @@ fn time_limited_shards_merge_only_if_complete_and_of_one_seed_range() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn edited_checkpoint_or_shard_report_is_not_trusted() {
     let project = TempProject::new("identity-files", &["a-pv"]);
     let hide_violation = |file: &str| {
@@ -124,6 +128,7 @@ fn run_cli(folder: &Path, command_line: &str) -> (Option<i32>, String) {
 const FUZZ_COMMAND: &str = "fuzz idle.json --seeds 4 --no-shrink --program 'sh main.sh'";
 
 #[test]
+#[ignore = "slow"]
 fn resume_reruns_a_finished_campaign_of_an_external_program() {
     let folder = external_program_dir("identity-finished");
     let resume = || run_cli(&folder, &format!("{FUZZ_COMMAND} --resume"));
@@ -134,6 +139,7 @@ fn resume_reruns_a_finished_campaign_of_an_external_program() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shards_merge_only_if_the_external_program_is_unchanged() {
     let folder = external_program_dir("identity-program");
     let run_shard = |fuzz_command: &str, shard_number| {
@@ -164,6 +170,7 @@ fn shards_merge_only_if_the_external_program_is_unchanged() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn killed_campaign_invalidates_the_previous_passing_report() {
     let folder = temp_dir_with("identity-killed", &[]);
     assert_eq!(run_cli(&folder, "fuzz election/first-leader --seeds 1").0, Some(0));
@@ -176,6 +183,7 @@ fn killed_campaign_invalidates_the_previous_passing_report() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn usage_error_invalidates_the_previous_passing_report() {
     let folder = external_program_dir("identity-no-result");
     for command_line in [&FUZZ_COMMAND.replace("main", "absent"), "merge absent"] {

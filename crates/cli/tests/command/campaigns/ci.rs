@@ -27,6 +27,7 @@ fn figure_8_path() -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn junit_output_has_test_cases_for_failed_and_passed_runs() {
     let folder = temp_dir_with("junit", &[("calm.json", FAULT_FREE_JSON)]);
     let (file, figure_8) = (folder.join("calm.json"), figure_8_path());
@@ -46,6 +47,7 @@ fn junit_output_has_test_cases_for_failed_and_passed_runs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn github_format_prints_each_annotation_exactly_once() {
     let figure_8 = figure_8_path();
     let args = [&["run", &figure_8, "--format", "github"], &BUG_ARGS[..]].concat();
@@ -62,6 +64,7 @@ fn github_format_prints_each_annotation_exactly_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn github_annotations_are_appended_to_text_but_not_to_json_output() {
     let figure_8 = figure_8_path();
     let args =
@@ -95,6 +98,7 @@ fn github_annotations_are_appended_to_text_but_not_to_json_output() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn annotation_paths_are_relative_to_the_github_workspace() {
     let scenario = fs::read_to_string(figure_8_path()).unwrap();
     let folder = temp_dir_with("github-workspace", &[("models/raft/story.json", &scenario)]);
@@ -115,6 +119,7 @@ fn annotation_paths_are_relative_to_the_github_workspace() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_annotations_outside_github_actions() {
     let figure_8 = figure_8_path();
     let args = [&["run", &figure_8], &BUG_ARGS[..]].concat();
@@ -125,6 +130,7 @@ fn no_annotations_outside_github_actions() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn github_step_summary_is_appended_to_existing_content() {
     let folder = temp_dir("step-summary");
     let (file, figure_8) = (folder.join("summary.md"), figure_8_path());
@@ -146,6 +152,7 @@ fn github_step_summary_is_appended_to_existing_content() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn github_step_summary_stays_within_the_1_mib_limit() {
     // GitHub drops a step summary larger than 1 MiB, including what other commands wrote to it.
     let file = temp_dir("step-summary-long").join("summary.md");
@@ -158,6 +165,7 @@ fn github_step_summary_stays_within_the_1_mib_limit() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unwritable_github_summary_exits_with_74_after_printing_results() {
     let output =
         run_in_github_actions(&["run", &figure_8_path()], Some(Path::new("/no/such/folder/summary.md")));
@@ -169,6 +177,7 @@ fn unwritable_github_summary_exits_with_74_after_printing_results() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn github_annotation_of_a_failed_replay_contains_the_replay_command() {
     let capsule_file = figure_8_failure(Settings::default()).write("github-replay", |_| ());
     let printed = stdout(&run_in_github_actions(&["replay", path_str(&capsule_file)], None));

@@ -22,6 +22,7 @@ fn run_cli(args: &[&str]) -> (Option<i32>, String) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn client_or_admin_request_counts_as_completed_only_if_it_takes_effect() {
     let read_request = r#"request: { node: "n1", client: 1, what: { get: 0 } }"#;
     for (action, crashed_node, should_complete) in [
@@ -48,6 +49,7 @@ fn client_or_admin_request_counts_as_completed_only_if_it_takes_effect() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn refused_request_counts_as_answered_but_lost_request_does_not() {
     let timeline = r#"{ id: "refused", at: "200ms", do: { request: { node: "n2", client: 1, what: { get: 0 } } } },
         { when: "answered(refused)", do: { crash: { node: "n2" } } },
@@ -81,6 +83,7 @@ fn run_two_actions(
 }
 
 #[test]
+#[ignore = "slow"]
 fn output_explains_why_an_admin_request_did_not_complete() {
     let (crash, replace_disk) = (r#"crash: { node: "n2" }"#, r#"replace_disk: { node: "n3" }"#);
     for (first_action, second_action, reason) in [
@@ -97,6 +100,7 @@ fn output_explains_why_an_admin_request_did_not_complete() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn refused_leadership_transfer_stays_incomplete_even_if_target_is_elected() {
     let timeline = r#"{ id: "it", at: "200ms", do: { transfer: { node: "n3", to: "n2" } } },
         { when: "answered(it)", do: { crash: { node: "n1" } } },
@@ -108,6 +112,7 @@ fn refused_leadership_transfer_stays_incomplete_even_if_target_is_elected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn replacing_a_disk_clears_its_faults() {
     for fault in ["fail_disk", "fill_disk", "stall_disk", "damage"] {
         let timeline = format!(
@@ -123,6 +128,7 @@ fn replacing_a_disk_clears_its_faults() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn disk_swap_wipes_a_node_only_after_its_removal_from_the_cluster() {
     for (removed_node, should_wipe) in [("n3", true), ("n2", false)] {
         let timeline = format!(
@@ -136,6 +142,7 @@ fn disk_swap_wipes_a_node_only_after_its_removal_from_the_cluster() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn condition_that_no_run_reaches_fails_only_after_the_minimum_run_count() {
     let file = write_scenario("conditions-single", "", r#"expect: [{ sometimes: "joint" }]"#);
     let (exit_code, printed) = run_cli(&["run", path_str(&file)]);
@@ -147,6 +154,7 @@ fn condition_that_no_run_reaches_fails_only_after_the_minimum_run_count() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_misspelt_message_kind_gets_a_warning() {
     for (message_kind, should_warn) in
         [("Prevote", true), ("ApendEntries", true), ("PreVote", false), ("Gossip", false)]
@@ -164,6 +172,7 @@ fn a_misspelt_message_kind_gets_a_warning() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn disk_replacement_never_wipes_a_quorum_of_an_old_configuration() {
     let timeline = r#"{ at: "1ms", do: { crash: { node: "n2" } }, for: "500ms" },
         { at: "100ms", do: { replace: { node: "n2", with: "n4" } } },
@@ -176,6 +185,7 @@ fn disk_replacement_never_wipes_a_quorum_of_an_old_configuration() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn condition_triggered_faults_are_reproduced_from_a_saved_failure() {
     let file = write_scenario(
         "conditions-capsule",
@@ -204,6 +214,7 @@ fn condition_triggered_faults_are_reproduced_from_a_saved_failure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_is_wiped_after_its_removal_may_vote_again() {
     let removal_timeline = |removed_node: &str| {
         format!(
@@ -231,6 +242,7 @@ fn a_node_that_is_wiped_after_its_removal_may_vote_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn always_and_eventually_fail_a_single_run_and_say_why() {
     let crash = r#"{ after: "490ms", do: { crash: { node: "n2" } }, for: "1ms" }"#;
     let cut =
@@ -268,6 +280,7 @@ fn always_and_eventually_fail_a_single_run_and_say_why() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn capsule_keeps_roles_in_groups_relative_times_and_always() {
     let timeline =
         r#"{ after: "0s", do: { partition: { groups: [["leader", "n4"]] } } }, { after: "1s", do: "heal" }"#;
@@ -291,6 +304,7 @@ fn capsule_keeps_roles_in_groups_relative_times_and_always() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn partition_whose_roles_cannot_be_filled_is_refused() {
     for (groups, expected) in [
         (r#"["leader", ["leader", "n2"]]"#, "`leader` is listed twice"),
@@ -310,6 +324,7 @@ fn partition_whose_roles_cannot_be_filled_is_refused() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn natural_guesses_are_answered_with_the_right_spelling() {
     for (timeline, fields, expected) in [
         (r#"{ every: "1s", do: "ring" }"#, "", r#""chaos": ["#),

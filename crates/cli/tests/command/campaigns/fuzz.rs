@@ -79,6 +79,7 @@ fn read_saved_failures(report_dir: &Path) -> Vec<Scenario> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn passing_campaign_writes_reports_but_saves_no_failures() {
     let (exit, text, report_dir) = fuzz_stub_system("fuzz-held", &["-v"]);
     assert_eq!(exit, Exit::Held);
@@ -99,6 +100,7 @@ fn passing_campaign_writes_reports_but_saves_no_failures() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn violation_is_saved_and_rerun_by_the_next_campaign() {
     let (exit, printed, report_dir) = fuzz_stub_system("fuzz-violated", &["--bug", "violates"]);
     assert_eq!(exit, Exit::Violated);
@@ -128,6 +130,7 @@ fn violation_is_saved_and_rerun_by_the_next_campaign() {
 /// If a campaign finds an already saved failure again, but in a run with more steps, it must keep
 /// the shorter saved run.
 #[test]
+#[ignore = "slow"]
 fn saved_failure_is_not_replaced_by_a_longer_run() {
     let folder = temp_dir_with("fuzz-known", &[]);
     let report_dir = folder.join("reports");
@@ -153,6 +156,7 @@ fn saved_failure_is_not_replaced_by_a_longer_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn saved_failure_that_no_longer_reproduces_passes() {
     let folder = temp_dir_with("fuzz-fixed", &[("calm.json", FAULT_FREE_JSON)]);
     let capsule_fields = r#""seed": 8, "seeds": "fixed", "system": { "obedient": {} },
@@ -175,6 +179,7 @@ fn saved_failure_that_no_longer_reproduces_passes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unmet_expectation_and_nondeterminism_have_distinct_exit_codes() {
     let (exit, printed, report_dir) = fuzz_stub_system("fuzz-unmet", &["--bug", "disappoints"]);
     assert_eq!(read_saved_failures(&report_dir)[0].recorded_failure().map(|failure| failure.step), Some(3));
@@ -203,6 +208,7 @@ fn unmet_expectation_and_nondeterminism_have_distinct_exit_codes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn internal_and_usage_errors_have_distinct_exit_codes() {
     let folder =
         temp_dir_with("fuzz-tool", &[("calm.json", FAULT_FREE_JSON), ("a/calm.json", FAULT_FREE_JSON)]);
@@ -215,6 +221,7 @@ fn internal_and_usage_errors_have_distinct_exit_codes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hung_run_fails_the_campaign_and_is_reported_with_its_seed() {
     let (exit, printed, report_dir) = fuzz_stub_system("fuzz-hangs", &["--bug", "hangs", "-j", "2"]);
     assert_eq!(exit, Exit::Violated);
@@ -230,6 +237,7 @@ fn hung_run_fails_the_campaign_and_is_reported_with_its_seed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ndjson_reports_failed_runs_before_the_summary() {
     let (_, printed, _) = fuzz_stub_system("fuzz-lines", &["--bug", "violates", "--format", "ndjson"]);
     let lines: Vec<Value> = printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -242,6 +250,7 @@ fn ndjson_reports_failed_runs_before_the_summary() {
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "slow"]
 fn unwritable_report_dir_prints_results_and_exits_with_74() {
     let folder = temp_dir_with("fuzz-no-folder", &[("calm.json", FAULT_FREE_JSON)]);
     let file = folder.join("calm.json");
@@ -293,6 +302,7 @@ pub(crate) fn fuzz_small_scenario(folder: &Path, report_dir: &str, args: &[&str]
 /// Resumes a campaign once after an early kill and once after completion. Neither resume may count
 /// a run twice, or treat a failure saved by this campaign as one saved by an earlier campaign.
 #[test]
+#[ignore = "slow"]
 fn resumed_campaign_writes_identical_reports() {
     let folder = temp_dir("fuzz-resume");
     let (uninterrupted_dir, resumed_dir) = (folder.join("one"), folder.join("two"));
@@ -354,6 +364,7 @@ fn resumed_campaign_writes_identical_reports() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_saved_failure_reproduces_when_replayed() {
     let folder = temp_dir("fuzz-replay");
     fuzz_small_scenario(&folder, "reports", &[]);
@@ -365,6 +376,7 @@ fn every_saved_failure_reproduces_when_replayed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn time_limited_campaign_reports_the_seeds_it_ran() {
     let folder = temp_dir_with("fuzz-for", &[("calm.json", FAULT_FREE_JSON)]);
     let (file, report_dir) = (folder.join("calm.json"), folder.join("reports"));
@@ -400,6 +412,7 @@ fn time_limited_campaign_reports_the_seeds_it_ran() {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "slow"]
 fn sigint_exits_with_130_and_keeps_partial_results() {
     let folder = temp_dir_with("fuzz-interrupted", &[("calm.json", FAULT_FREE_JSON)]);
     let (file, report_dir) = (folder.join("calm.json"), folder.join("reports"));
@@ -431,6 +444,7 @@ fn sigint_exits_with_130_and_keeps_partial_results() {
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "slow"]
 fn failures_saved_by_a_killed_campaign_are_rerun_by_the_next_one() {
     let folder = temp_dir("fuzz-killed");
     let (scenario_path, report_dir) = (small_scenario_path(), folder.join("reports"));

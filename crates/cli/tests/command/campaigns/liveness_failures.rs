@@ -30,6 +30,7 @@ fn only_saved_failure(report_dir: &Path) -> PathBuf {
 }
 
 #[test]
+#[ignore = "slow"]
 fn liveness_failure_is_shrunk_and_saved_for_replay() {
     let report_dir = temp_dir("stalls-fuzz");
     let (exit_code, printed) = fuzz_small_scenario(&report_dir, &[&LIVENESS_BUG_ARGS[..], &["-v"]].concat());
@@ -88,6 +89,7 @@ fn liveness_failure_is_shrunk_and_saved_for_replay() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn end_of_run_expectation_is_not_checked_after_a_liveness_failure() {
     let report_dir = temp_dir("stalls-finally");
     let finally_args = ["--no-shrink", "--set", r#"expect=[{"finally": "logs equal"}]"#];
@@ -102,6 +104,7 @@ fn end_of_run_expectation_is_not_checked_after_a_liveness_failure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn liveness_failure_appears_in_json_and_junit_reports() {
     let report_dir = temp_dir("stalls-json");
     let (exit_code, printed) = fuzz_small_scenario(
@@ -121,6 +124,7 @@ fn liveness_failure_appears_in_json_and_junit_reports() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn fuzzing_finds_the_membership_change_deadlock_in_the_noraft_library() {
     let report_dir = temp_dir("stalls-noraft");
     let fuzz_args = ["fuzz", "campaign/membership", "--system", "noraft", "--seeds", "295..295", "-v"];
@@ -145,6 +149,7 @@ fn fuzzing_finds_the_membership_change_deadlock_in_the_noraft_library() {
 /// After a node's disk is wiped, the leader's match index for that node still covers the lost
 /// entries, so the leader never resends them.
 #[test]
+#[ignore = "slow"]
 fn wiped_node_that_never_catches_up_is_not_a_liveness_failure() {
     let scenario = r#"{ "version": 1, "name": "emptied", "about": "n3 loses its disk and comes back.",
         "beyond_raft": true, "nodes": 3, "seed": 1, "seeds": "fixed", "run_for": "2s", "network": { "latency": "1ms" },
@@ -163,6 +168,7 @@ fn wiped_node_that_never_catches_up_is_not_a_liveness_failure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn explanation_of_a_stall_names_the_links_that_still_drop_messages() {
     let scenario = r#"{
         "version": 1, "name": "mute", "about": "No message from n3 arrives.", "nodes": 3, "run_for": "1s",

@@ -9,6 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 #[test]
+#[ignore = "slow"]
 fn reports_are_identical_across_thread_counts_and_sharding() {
     let folder = temp_dir("fuzz-bytes");
     for (report_dir, threads) in [("one", "1"), ("four", "4")] {
@@ -72,6 +73,7 @@ fn reports_are_identical_across_thread_counts_and_sharding() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn incompatible_shards_are_rejected() {
     let folder = temp_dir("fuzz-strange");
     for (report_dir, shard) in [("a", "1/2"), ("b", "2/2"), ("c", "1/3")] {
@@ -114,6 +116,7 @@ fn incompatible_shards_are_rejected() {
 /// An interrupted shard has fewer runs than planned. Its runs are merged, but the merge reports the
 /// shard as incomplete.
 #[test]
+#[ignore = "slow"]
 fn interrupted_shard_is_reported_as_incomplete() {
     let folder = temp_dir("fuzz-stopped");
     for (report_dir, shard) in [("a", "1/2"), ("b", "2/2")] {
@@ -158,6 +161,7 @@ fn interrupted_shard_is_reported_as_incomplete() {
 }
 
 #[test]
+#[ignore = "slow"]
 #[cfg(unix)]
 fn merge_escapes_control_characters_in_shard_reports() {
     let folder = temp_dir("fuzz-hostile");

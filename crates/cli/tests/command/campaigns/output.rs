@@ -27,6 +27,7 @@ fn failure_headings(text: &str) -> Vec<(&str, u32)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn passing_campaign_prints_detailed_statistics_only_when_verbose() {
     let folder = temp_dir_with("output-passing", &[("calm.json", FAULT_FREE_JSON)]);
     let header = "Testing built-in Raft on calm.json, seeds 1..20\nPASS calm  seeds 1..20\n";
@@ -42,6 +43,7 @@ fn passing_campaign_prints_detailed_statistics_only_when_verbose() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failures_are_printed_in_order_of_increasing_severity() {
     let args = "campaign/small --seeds 100 --bug truncates-matching --no-shrink";
     let default_output = run_fuzz(&temp_dir("output-brief"), args, 1);
@@ -80,6 +82,7 @@ fn failures_are_printed_in_order_of_increasing_severity() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failure_output_says_whether_it_shows_the_original_shrunk_or_saved_run() {
     let folder = temp_dir("output-origin");
     for (extra_args, expected_caption, last_step) in [
@@ -96,6 +99,7 @@ fn failure_output_says_whether_it_shows_the_original_shrunk_or_saved_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn previously_saved_failure_is_printed_with_the_seed_that_found_it() {
     let folder = temp_dir("output-saved-seed");
     let fuzz_seed = |seed: u64| {

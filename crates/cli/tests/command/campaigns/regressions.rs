@@ -53,6 +53,7 @@ fn built_in_project(test_name: &str) -> TempProject {
 const FIND_BUG_COMMAND: &str = "test -k mine --budget 1000 --bug forgets-vote";
 
 #[test]
+#[ignore = "slow"]
 fn a_saved_regression_fails_exactly_while_the_bug_exists() {
     let project = built_in_project("regressions-cycle");
     let (exit_code, first_output) = run_binary(&project, FIND_BUG_COMMAND);
@@ -89,6 +90,7 @@ fn a_saved_regression_fails_exactly_while_the_bug_exists() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn merge_saves_the_same_regressions_as_an_unsharded_run() {
     let (unsharded_project, sharded_project) =
         (built_in_project("regressions-whole"), built_in_project("regressions-parts"));
@@ -107,6 +109,7 @@ fn merge_saves_the_same_regressions_as_an_unsharded_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn regression_is_detected_with_its_original_seed_or_a_similar_schedule() {
     let original_scenario = fake_scenario("removed").replace("\"1s\"", "\"1s\", \"seed\": 4");
     let files = [("a.json", &*saved_failure_json("log_matching")), ("a.original.json", &original_scenario)];
@@ -131,6 +134,7 @@ fn regression_is_detected_with_its_original_seed_or_a_similar_schedule() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn liveness_failure_with_altered_timing_is_not_a_regression() {
     let runner: fn() -> Box<dyn Runner> =
         || Box::new(FakeRunner(|plan| verdict_for_letter(plan, if plan.seed == 99 { 'p' } else { 'l' })));
@@ -148,6 +152,7 @@ fn liveness_failure_with_altered_timing_is_not_a_regression() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn regression_results_are_counted_in_every_output_format() {
     assert_eq!(
         assert_formats_agree(|format| run_regressions(
@@ -183,6 +188,7 @@ fn regression_results_are_counted_in_every_output_format() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn merging_sharded_regression_runs_requires_every_shard() {
     let project = fake_project(
         "regressions-shards",
@@ -204,6 +210,7 @@ fn merging_sharded_regression_runs_requires_every_shard() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn differently_shrunk_copies_of_a_failure_get_different_file_names() {
     let [our_project, their_project] =
         [("ours", ""), ("theirs", " --no-shrink")].map(|(branch, extra_args)| {
@@ -223,6 +230,7 @@ fn differently_shrunk_copies_of_a_failure_get_different_file_names() {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "slow"]
 fn saved_failure_is_inconclusive_if_a_known_failure_ends_the_run_first() {
     let project = fake_project("regressions-inconclusive", &[]);
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/command/program.sh");

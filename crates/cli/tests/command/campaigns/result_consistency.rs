@@ -46,6 +46,7 @@ proptest! {
     })]
 
     #[test]
+    #[ignore = "slow"]
     fn all_subcommands_and_output_formats_report_the_same_result(scenario_names in vec(scripted_scenario_name(), 1..4), seed_count in 1..=6_usize, shard_count in 2..4) {
         let scenario_names = sorted_unique(scenario_names);
         let (project, expected) = (TempProject::new("results-agree", &scenario_names), expected_result(&scenario_names, seed_count));
@@ -68,6 +69,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn adding_seeds_or_scenarios_never_hides_a_failure(failing_name in "x-[ps][vuld][pse]{4}", more_names in vec(scripted_scenario_name(), 3)) {
         let project = TempProject::new("results-monotonic", &[failing_name]);
         let mut worst_code = 3;
@@ -81,6 +83,7 @@ proptest! {
 }
 
 #[test]
+#[ignore = "slow"]
 fn skipped_seed_does_not_disable_an_expectation_over_all_seeds() {
     let project = TempProject::new("results-pooled", &["a-nns", "b-ppp"]);
     assert_eq!(
@@ -97,6 +100,7 @@ fn skipped_seed_does_not_disable_an_expectation_over_all_seeds() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn condition_that_no_run_reaches_fails_once_merged_shards_have_enough_runs() {
     let project = TempProject::new("results-min-runs", &["a-nnnn"]);
     for (seed_count, expected_code) in [(3, 0), (4, 3)] {
@@ -114,6 +118,7 @@ fn condition_that_no_run_reaches_fails_once_merged_shards_have_enough_runs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn interrupted_or_incomplete_campaign_never_reports_a_pass() {
     let mut project = TempProject::new("results-incomplete", &["a-p"]);
     project.fuzz("shards/1", "--seeds 6 --shard 1/2");
@@ -128,6 +133,7 @@ fn interrupted_or_incomplete_campaign_never_reports_a_pass() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn skipped_liveness_checks_are_counted_in_runs_and_merged_shards() {
     let scenario = r#"{ "version": 1, "name": "lost", "about": "A test.", "nodes": 3, "run_for": "2s", "timeline": [
         { "at": "0s", "do": { "drop": { "kind": "TimeoutNow" } }, "standing": true },
@@ -156,6 +162,7 @@ fn skipped_liveness_checks_are_counted_in_runs_and_merged_shards() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_closed_pipe_does_not_hide_a_later_failure() {
     let failing_json = FAULT_FREE_JSON.replace(r#""leader_within": "2s""#, r#""leader_within": "1ms""#);
     let long_running_json = FAULT_FREE_JSON.replace("\"3s\"", "\"5m\"");
@@ -169,6 +176,7 @@ fn a_closed_pipe_does_not_hide_a_later_failure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn output_names_the_default_system() {
     for subcommand in ["run", "why"] {
         assert!(stdout(&whitewater(&[subcommand, "election/first-leader", "-q"])).contains("built-in Raft"));

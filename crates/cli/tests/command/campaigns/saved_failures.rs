@@ -26,6 +26,7 @@ pub(crate) fn pass_or_fail_letter(fails: bool) -> char {
 }
 
 #[test]
+#[ignore = "slow"]
 fn saved_failure_reproduces_even_if_its_time_seed_or_property_differs() {
     let fails_later = || {
         Box::new(FakeRunner(|plan| {
@@ -65,6 +66,7 @@ fn saved_failure_reproduces_even_if_its_time_seed_or_property_differs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn resumed_campaign_reruns_a_failure_saved_after_its_checkpoint() {
     let project = TempProject::new("saved-since", &["a-pppv"]);
     assert_eq!(project.fuzz("reports", "--seeds 2 --resume").0, 0);
@@ -73,6 +75,7 @@ fn resumed_campaign_reruns_a_failure_saved_after_its_checkpoint() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrunk_saved_failure_is_never_replaced_by_an_unshrunk_run() {
     let folder = temp_dir_with("saved-small", &[]);
     let run_cli = |command_line: &str| {
@@ -104,6 +107,7 @@ fn shrunk_saved_failure_is_never_replaced_by_an_unshrunk_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn saved_run_with_unmet_expectation_fails_until_its_scenario_changes() {
     let failing_json = FAULT_FREE_JSON.replace(
         r#""leader_within": "2s""#,
@@ -138,6 +142,7 @@ fn saved_run_with_unmet_expectation_fails_until_its_scenario_changes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn corrupt_saved_failure_file_exits_with_2() {
     let merge_conflict = format!("<<<<<<< ours\n{}", saved_failure_json("log_matching"));
     for (file, text) in

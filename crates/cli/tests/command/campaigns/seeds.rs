@@ -5,6 +5,7 @@ use crate::common::{CHAOS_JSON, FAULT_FREE_JSON, path_str, stderr, stdout, temp_
 use serde_json::Value;
 
 #[test]
+#[ignore = "slow"]
 fn fixed_seed_scenario_runs_once_alongside_a_multi_seed_one() {
     let fixed_seed_json = FAULT_FREE_JSON.replace("\"nodes\"", r#""seed": 8, "seeds": "fixed", "nodes""#);
     let folder = temp_dir_with("both", &[("free.json", FAULT_FREE_JSON), ("story.json", &fixed_seed_json)]);
@@ -27,6 +28,7 @@ fn fixed_seed_scenario_runs_once_alongside_a_multi_seed_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn condition_expected_sometimes_passes_if_any_seed_satisfies_it() {
     let scenario_expecting = |condition: &str| {
         FAULT_FREE_JSON.replace("[{ \"leader", &format!("[{{ \"sometimes\": \"{condition}\" }}, {{ \"leader"))
@@ -56,6 +58,7 @@ fn condition_expected_sometimes_passes_if_any_seed_satisfies_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn performance_bounds_are_evaluated_across_all_seeds() {
     let folder = temp_dir_with("bounds", &[("a.json", CHAOS_JSON)]);
     let run_with_bound = |upper_bound: &str, extra_args: &[&str]| {
@@ -92,6 +95,7 @@ fn performance_bounds_are_evaluated_across_all_seeds() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn trace_shows_timeline_actions_with_their_scenario_comments() {
     let scenario = FAULT_FREE_JSON.replace(
         "\"expect\"",
@@ -123,6 +127,7 @@ fn trace_shows_timeline_actions_with_their_scenario_comments() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_seed_range_is_printed_and_reproduces_the_results() {
     let folder = temp_dir_with("random", &[("calm.json", FAULT_FREE_JSON)]);
     let file = folder.join("calm.json");

@@ -24,6 +24,7 @@ fn run_json(folder: &Path, command_line: &str) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn merged_shards_equal_an_unsharded_run() {
     for (bug_flag, expected_code) in [("", 0), (" --bug forgets-vote", 1)] {
         let folder = temp_dir("suite-shards");
@@ -45,6 +46,7 @@ fn merged_shards_equal_an_unsharded_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn suite_scenarios_are_adapted_to_the_features_that_a_system_supports() {
     let folder = temp_dir("suite-fitted");
     let json = run_json(&folder, "test --system noraft --budget 1 -k snapshots -k late -k mixed -k leases");
@@ -56,6 +58,7 @@ fn suite_scenarios_are_adapted_to_the_features_that_a_system_supports() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn test_profile_determines_the_seeds_and_scenarios_that_run() {
     let project_toml = "scenarios = ['own']\n[options]\nentries_per_append = [3, 5]\n\
                    [profile.default]\nbudget = 20000\n[profile.mine]\nseeds = 'new'\nskip = ['reads']";
@@ -80,6 +83,7 @@ fn test_profile_determines_the_seeds_and_scenarios_that_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn suite_fails_on_invalid_flags_or_when_no_scenario_is_selected() {
     let folder = temp_dir_with("suite-errors", &[("typo/whitewater.toml", "[profile.ci]\nskip = ['smal']")]);
     for (subfolder, command_line, expected_code, expected_error) in [
@@ -115,6 +119,7 @@ fn verdict_with(
 }
 
 #[test]
+#[ignore = "slow"]
 fn suite_passes_only_with_commits_reads_and_a_liveness_check() {
     let assert_suite_result = |runner, expected_code, expected_text: &str| {
         let project = TempProject { new_runner: runner, ..TempProject::new("suite-evidence", &["unused"]) };
@@ -151,6 +156,7 @@ fn suite_passes_only_with_commits_reads_and_a_liveness_check() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failing_suite_run_from_a_rust_test_panics_with_the_failure_report() {
     let folder = temp_dir("suite-function");
     let args = ["-q", "-k", "small", "--budget", "50000", "--no-shrink", "--report-dir", path_str(&folder)];
@@ -164,6 +170,7 @@ fn failing_suite_run_from_a_rust_test_panics_with_the_failure_report() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failure_under_command_line_overrides_is_not_saved_as_a_regression() {
     let folder = temp_dir("suite-selection");
     let command_line = "test -k small --budget 100000 --no-shrink";
@@ -179,6 +186,7 @@ fn failure_under_command_line_overrides_is_not_saved_as_a_regression() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn suite_performance_bounds_apply_only_to_the_default_configuration() {
     for (project_toml, extra_args, has_bounds) in [
         ("", "", true),

@@ -100,6 +100,7 @@ fn run_with_commit_bug(system: &str, format: &str) -> (u8, String) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn waived_property_does_not_fail_and_is_listed_as_waived() {
     let result_for = |system| {
         let (exit_code, text) = run_with_commit_bug(system, "json");
@@ -129,6 +130,7 @@ fn waived_property_does_not_fail_and_is_listed_as_waived() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn campaign_and_merged_reports_list_waived_properties() {
     let folder = temp_dir("waives-campaign");
     let (unsharded_dir, merged_dir) = (folder.join("whole"), folder.join("merged"));
@@ -152,6 +154,7 @@ fn campaign_and_merged_reports_list_waived_properties() {
 /// starts a linearizability search, and a run allows only a few. The checker must still find a read
 /// that returns a wrong value.
 #[test]
+#[ignore = "slow"]
 fn stale_read_is_still_detected_when_read_invariants_are_waived() {
     let text = r#"{ "version": 1, "name": "a", "about": "A.", "nodes": 3, "run_for": "4s",
         "system": { "whitewater": { "bug": "reads-locally" } },

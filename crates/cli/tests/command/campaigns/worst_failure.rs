@@ -19,6 +19,7 @@ fn last_capsule(text: &str) -> &str {
 }
 
 #[test]
+#[ignore = "slow"]
 fn commands_without_an_argument_take_the_failure_that_was_printed_last() {
     let project = project("default");
     // The most frequent failure of this campaign is not the worst one.
@@ -46,6 +47,7 @@ fn commands_without_an_argument_take_the_failure_that_was_printed_last() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn commands_without_an_argument_say_why_there_is_no_failure() {
     let project = project("none");
     assert_contains(&project.run(&["why"], 2), "no campaign has left its report in the folder `reports`");
@@ -63,6 +65,7 @@ fn commands_without_an_argument_say_why_there_is_no_failure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failing_test_ends_with_the_failure_and_keeps_its_notes_above_it() {
     let project = project("ending");
     let text = project.run(&[&FAILING_TEST[..], &["--waive", "terms_go_up"]].concat(), 1);
@@ -77,6 +80,7 @@ fn failing_test_ends_with_the_failure_and_keeps_its_notes_above_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failure_has_the_same_name_in_every_output() {
     let (project, name) = (project("name"), "message sent before state was persisted (persist_before_send");
     let text = project.run(&FAILING_TEST, 1);

@@ -25,6 +25,7 @@ fn assert_all_found(cases: &[(&str, &str)]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nondeterministic_apply_is_found() {
     assert_all_found(&[
         ("map-order", "something outside the log"),
@@ -37,6 +38,7 @@ fn nondeterministic_apply_is_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn snapshot_bugs_are_found() {
     assert_all_found(&[
         ("omits-field", "do not preserve the state"),
@@ -49,6 +51,7 @@ fn snapshot_bugs_are_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn durability_bugs_are_found() {
     assert_all_found(&[
         ("disk+no-index", "applied twice"),
@@ -62,6 +65,7 @@ fn durability_bugs_are_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bugs_of_a_single_replica_are_found() {
     assert_all_found(&[
         ("no-sessions", "retry takes effect again"),
@@ -72,6 +76,7 @@ fn bugs_of_a_single_replica_are_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn use_of_the_real_clock_is_found() {
     let project = Project::new("real-clock", "");
     project.write("whitewater.toml", &format!("machine = '{}'", queue::program("real-clock")));
@@ -80,6 +85,7 @@ fn use_of_the_real_clock_is_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn incompatible_upgrades_are_found() {
     for (new, cause) in [
         ("new-rule", "applies an old entry differently"),
@@ -96,6 +102,7 @@ fn incompatible_upgrades_are_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn changed_rule_is_found_without_snapshots_but_a_new_field_passes() {
     let project = Project::new("no-snapshots", "");
     project.set_upgrade("no-snapshots", "no-snapshots+new-field");
@@ -105,6 +112,7 @@ fn changed_rule_is_found_without_snapshots_but_a_new_field_passes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn generator_that_changes_the_machine_is_named() {
     let text = Project::new("generator", "generator-writes").run(&["test", "--fail-fast"], 1);
     assert_contains(&text, "Likely cause: the command generator changes the machine.");
@@ -112,6 +120,7 @@ fn generator_that_changes_the_machine_is_named() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pass_says_what_it_could_not_compare() {
     assert_contains(
         &Project::new("declines-often", "declines-often").run(&["test"], 0),
@@ -124,6 +133,7 @@ fn pass_says_what_it_could_not_compare() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn correct_machines_pass() {
     for variants in ["plain", "chatty", "runs-ahead", "disk", "disk+reports-index", "disk+runs-ahead"] {
         let text = Project::new(variants, variants).run(&["test"], 0);
@@ -134,6 +144,7 @@ fn correct_machines_pass() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn upgrade_may_add_fields_and_fix_the_old_builds_bugs() {
     let project = Project::new("compatible", "");
     project.set_upgrade("disk", "disk+new-field");
@@ -145,6 +156,7 @@ fn upgrade_may_add_fields_and_fix_the_old_builds_bugs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pass_without_evidence_is_incomplete() {
     for (variants, reason) in [
         ("idle", "no command changed the state"),
@@ -160,6 +172,7 @@ fn pass_without_evidence_is_incomplete() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hangs_fail_their_runs_and_then_stop_the_test() {
     let text =
         Project::new("hangs", "hangs").run(&["test", "--step-timeout", "2s", "--no-shrink", "-j", "3"], 1);

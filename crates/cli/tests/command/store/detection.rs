@@ -29,6 +29,7 @@ const DETECTIONS: [(&str, &str, u64, &str, &str, &str); 19] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn every_planted_bug_is_found_and_explained_on_one_screen() {
     assert_eq!(DETECTIONS.map(|(bug, ..)| bug), BUGS);
     let mut mismatches = Vec::new();
@@ -49,6 +50,7 @@ fn every_planted_bug_is_found_and_explained_on_one_screen() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn correct_log_passes_every_scenario() {
     let project = Project::new("correct", "wal", 12);
     let output = project.run(&["test"], 0);
@@ -63,12 +65,14 @@ fn correct_log_passes_every_scenario() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn store_that_is_declared_atomic_must_keep_whole_writes() {
     let project = Project::new("atomic", "atomic-wal", 6);
     assert_contains(&project.run(&["test", "--only", "store/crash"], 1), "FAIL write is not atomic");
 }
 
 #[test]
+#[ignore = "slow"]
 fn store_whose_node_retries_must_not_acknowledge_what_a_failed_fsync_has_lost() {
     let output = Project::new("retries", "retried-wal", 12).run(&["test", "--only", "failed-fsync"], 1);
     assert_contains(&output, "Likely cause: the store continues after an error");
@@ -76,6 +80,7 @@ fn store_whose_node_retries_must_not_acknowledge_what_a_failed_fsync_has_lost() 
 }
 
 #[test]
+#[ignore = "slow"]
 fn weakness_beyond_ext4_and_xfs_passes_with_a_warning() {
     let project = Project::new("warning", "wal+no-folder-fsync-after-compaction", 1);
     let output = project.run(&["test", "--only", "store/crash"], 0);
@@ -84,6 +89,7 @@ fn weakness_beyond_ext4_and_xfs_passes_with_a_warning() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lost_data_is_reported_last_although_a_refusal_is_more_frequent() {
     let project = Project::new("ranking", "wal+vote-in-place+no-fsync", 3);
     let output = project.run(&["test", "--only", "store/crash"], 1);
@@ -92,6 +98,7 @@ fn lost_data_is_reported_last_although_a_refusal_is_more_frequent() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn errors_during_recovery_failed_folder_syncs_and_large_terms_are_tried() {
     for (store, scenario, heading) in [
         (

@@ -13,6 +13,7 @@ use std::thread;
 use std::time::Duration;
 
 #[test]
+#[ignore = "slow"]
 fn every_way_of_writing_passes_with_its_sync_and_fails_without() {
     for variant in ["write", "writev", "pwrite-append", "o-dsync", "thread", "child", "copy", "hard-link"] {
         let project = Project::new(variant, &format!("vote+{variant}"), 1);
@@ -26,6 +27,7 @@ fn every_way_of_writing_passes_with_its_sync_and_fails_without() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn store_that_cannot_be_observed_is_incomplete() {
     for (variant, reason) in [
         ("in-memory", "the store wrote no data to the folder"),
@@ -41,6 +43,7 @@ fn store_that_cannot_be_observed_is_incomplete() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn write_by_an_untraced_process_is_noticed() {
     let project = Project::new("daemon", "vote+daemon", 1);
     // The path of a socket has a low limit, so it is bound through a short one.
@@ -58,16 +61,19 @@ fn write_by_an_untraced_process_is_noticed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lock_that_is_released_late_is_no_failure() {
     Project::new("lock", "vote+write+keeps-lock", 1).run(&["test", "--only", "store/crash"], 0);
 }
 
 #[test]
+#[ignore = "slow"]
 fn process_that_a_lock_file_names_is_dead_after_a_crash() {
     Project::new("pid-lock", "vote+write+pid-lock", 1).run(&["test"], 0);
 }
 
 #[test]
+#[ignore = "slow"]
 fn forbidden_tracing_exits_with_2_and_says_what_to_do() {
     let output = Project::new("traced", "vote+write+already-traced", 1).run(&["test"], 2);
     assert_contains(&output, "cannot record the log store: ptrace is not allowed");
@@ -75,6 +81,7 @@ fn forbidden_tracing_exits_with_2_and_says_what_to_do() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn exit_hang_and_error_in_open_are_failures() {
     let project = Project::new("dies", "vote+write+exits", 1);
     let output = project.run(&["test", "--only", "store/crash"], 1);
@@ -94,6 +101,7 @@ fn exit_hang_and_error_in_open_are_failures() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn temporary_folder_is_removed_after_any_signal() {
     for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGKILL] {
         let project = Project::new(signal.as_str(), "wal", 1_000_000);

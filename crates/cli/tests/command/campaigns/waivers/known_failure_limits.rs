@@ -13,6 +13,7 @@ fn read_project_file(folder: &Path) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recorded_known_failures_pass_until_one_becomes_more_frequent() {
     let folder = temp_dir_with("known-recorded", &[("whitewater.toml", "# Ours.\nsystem = 'whitewater'\n")]);
     let test_command = format!("{TEST_COMMAND} --bug never-stores-vote");
@@ -47,6 +48,7 @@ fn recorded_known_failures_pass_until_one_becomes_more_frequent() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn known_failure_limit_applies_to_the_total_across_merged_shards() {
     let known_failure_toml = "system = 'whitewater'\n[[known_failure]]\nproperty = 'persist_before_send'\n\
                  cause = 'DiskHolds + Voted on RequestVote'\nreason = 'r'\nruns = 1\nbudget = 12000000\n";
@@ -63,6 +65,7 @@ fn known_failure_limit_applies_to_the_total_across_merged_shards() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rerecording_a_known_failure_keeps_its_user_written_reason() {
     let known_failure_toml = "system = 'whitewater'\n[[known_failure]]\nproperty = 'progress'\n\
                  cause = 'no leader in suite-small'\nreason = 'votes only once'\n";
@@ -86,6 +89,7 @@ fn rerecording_a_known_failure_keeps_its_user_written_reason() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn invalid_known_failure_entries_and_flags_are_rejected() {
     let known_failure_toml =
         "[[known_failure]]\nproperty = 'progress'\ncause = 'a'\nreason = 'b'\nruns = 3\n";
@@ -99,6 +103,7 @@ fn invalid_known_failure_entries_and_flags_are_rejected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn run_ended_by_a_known_violation_is_not_counted_as_checking_liveness() {
     let folder = temp_dir_with("known-no-recovery", &[("whitewater.toml", "system = 'whitewater'\n")]);
     let scenario_json = |name: &str, fields: &str| {

@@ -24,6 +24,7 @@ fn add_suggested_known_failures(folder: &Path, report: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn known_failures_are_counted_but_do_not_fail_the_campaign() {
     let folder = create_project("known-pasted");
     let fuzz_command = format!("fuzz {FORGETS_VOTE_ARGS} --seeds 149..152 --no-shrink");
@@ -58,6 +59,7 @@ fn known_failures_are_counted_but_do_not_fail_the_campaign() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_known_failure_hides_no_other_failure_of_the_same_run() {
     let folder = create_project("known-others");
     add_suggested_known_failures(&folder, &assert_exit(1, &folder, "run calm.json --bug forgets-vote"));
@@ -86,6 +88,7 @@ fn a_known_failure_hides_no_other_failure_of_the_same_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn known_violation_does_not_mask_the_same_violation_by_another_bug() {
     let folder = create_project("known-safety");
     add_suggested_known_failures(
@@ -98,6 +101,7 @@ fn known_violation_does_not_mask_the_same_violation_by_another_bug() {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "slow"]
 fn panic_listed_as_a_known_failure_is_matched_by_its_message() {
     // A fake node program. Node 1 panics when its timer fires. Any other node declares itself leader
     // of term 1 when its timer fires.

@@ -13,6 +13,7 @@ use whitewater_systems::SYSTEMS;
 const FORGETS_VOTE_ARGS: &str = "campaign/small --bug forgets-vote";
 
 #[test]
+#[ignore = "slow"]
 fn suggested_waiver_flag_applies_only_to_its_own_invocation() {
     let folder = temp_dir("waiver-suggested");
     let command_line = format!("run {FORGETS_VOTE_ARGS} --seeds 3 -q");
@@ -36,6 +37,7 @@ fn suggested_waiver_flag_applies_only_to_its_own_invocation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_report_format_shows_the_source_and_reason_of_a_waiver() {
     let project_toml =
         "system = 'whitewater'\n[[waiver]]\nproperty = 'persist_before_send'\nreason = 'battery backed'";
@@ -69,6 +71,7 @@ fn every_report_format_shows_the_source_and_reason_of_a_waiver() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn run_continues_after_violating_a_waived_safety_property() {
     let folder = temp_dir("waiver-harm");
     let run_args = "campaign/small --bug skips-previous-check --seed 18";
@@ -92,6 +95,7 @@ fn run_continues_after_violating_a_waived_safety_property() {
 /// Reruns a seed repeatedly, each time disabling the check that just failed. The remaining checks
 /// must then cope with logs that diverged long before.
 #[test]
+#[ignore = "slow"]
 fn waiving_earlier_violations_exposes_client_visible_violations() {
     let text = fs::read_to_string(super::small_scenario_path()).unwrap();
     let scenario = Scenario::parse("small.json", &text).unwrap();
@@ -123,6 +127,7 @@ fn waiving_earlier_violations_exposes_client_visible_violations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn state_space_exploration_skips_waived_properties() {
     let folder = temp_dir("waiver-explore");
     let command_line = "explore --bug votes-twice --requests 0 --crashes 0 --steps 6";
@@ -135,6 +140,7 @@ fn state_space_exploration_skips_waived_properties() {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "slow"]
 fn external_program_can_waive_invariants_but_not_safety_properties() {
     let node_script = r#"while read -r line; do case "$line" in
         '{"hello"'*) echo '{"name":"a","waives":{"'$1'":"by design"}}' ;;

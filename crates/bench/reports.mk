@@ -1,0 +1,36 @@
+# The targets that write the files in reports/. The Makefile includes this file, so paths start at the repository's root.
+FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
+
+.PHONY: zoo samples paper bench bench-commands bench-machines bench-stores bench-service bench-file-systems
+
+##@ Reports
+zoo: ## detect and shrink every planted bug, and write the report
+	$(WHITEWATER) zoo --report-dir reports
+samples: ## the pages and exports that the README shows
+	-$(WHITEWATER) fuzz scenarios/campaign/default.json --seeds 30 --bug commits-older-term -q
+	$(WHITEWATER) report reports -o reports/samples/campaign.html
+	$(WHITEWATER) report $(FIGURE_8) -o reports/samples/figure-8.html
+	$(WHITEWATER) export chrome-trace $(FIGURE_8) -o reports/samples/figure-8.trace.json
+	$(WHITEWATER) export ndjson $(FIGURE_8) -o reports/samples/figure-8.ndjson
+	$(WHITEWATER) export svg $(FIGURE_8) -o reports/samples/figure-8.svg
+	$(WHITEWATER) export mermaid $(FIGURE_8) -o reports/samples/figure-8.mermaid
+paper: ## reproduce figure 16 of the Raft paper, and write the report
+	cargo run --profile dist --package whitewater-bench --features paper --example paper
+bench: ## measure speed, time per bug and scaling, and write the report
+	cargo build --profile dist --package whitewater-cli
+	cargo bench --package whitewater-bench --features raft-rs,bench-turmoil --bench speed -- --report-dir $(CURDIR)/reports \
+		--command $(abspath $(TARGET))/dist/whitewater "$$(date +%F)" "$$(rustc --version)" "$$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)"
+bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go and cc
+	cargo build --profile dist --package whitewater-cli
+	python3 crates/bench/benches/commands.py $(TARGET)/dist/whitewater --report reports/shrinking.md
+bench-machines: ## measure the speed of state machine tests, and write the report; needs Python and Go 1.21 or later
+	cargo build --profile dist --package whitewater-cli
+	python3 crates/bench/benches/machines.py $(TARGET)/dist/whitewater >reports/state-machines.md
+bench-stores: ## measure log store tests on the example's log, and write the report
+	cargo build --profile dist --package whitewater-cli --package whitewater-store --bin whitewater --example wal
+	python3 crates/bench/benches/stores.py $(TARGET)/dist/whitewater $(TARGET)/dist/examples/wal >reports/log-stores.md
+bench-service: ## measure the kv example with 500 MB of state, and write the report; needs Linux and 6 GB of disk
+	cargo build --profile dist --package whitewater-raft --features serde --example kv
+	python3 crates/bench/benches/service.py $(TARGET)/dist/examples/kv >reports/service.md
+bench-file-systems: ## see what ext4 and XFS leave after a power failure, and write the report; needs root
+	python3 crates/bench/benches/file_systems.py >reports/file-systems.md
