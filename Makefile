@@ -71,7 +71,8 @@ test-all: $(CI_TARGETS) ## everything that CI runs
 build-tests:
 	$(CARGO_TEST) --tests --no-run --quiet
 lint-javascript: ## ESLint and TypeScript on the scripts of the web pages
-	$(STEP) JavaScript $(call with,npm,javascript) sh -c 'cd .ci/javascript && npm ci --silent && npm run --silent lint'
+	$(STEP) JavaScript $(call with,npm,javascript) env NODE_DISABLE_COMPILE_CACHE=1 \
+		sh -c 'cd .ci/javascript && npm ci --silent && npm run --silent lint'
 # Naming an example turns on the features of the tests, so that it reuses the dependencies that `lint` checked.
 api: ## documentation warnings, and the public API against each released one; API='--write COMMIT' records a release
 	$(STEP) documentation env RUSTDOC='$(CURDIR)/.ci/api/rustdoc-json' RUSTDOCFLAGS='-D warnings' \

@@ -28,21 +28,27 @@ pub(crate) struct Browser {
     _stdout: BufReader<ChildStdout>,
     port: u16,
     session_id: String,
+    /// Holds the profile and the sockets, which Chromium and a killed chromedriver leave behind.
+    _temp_dir: tempfile::TempDir,
 }
 
 impl Browser {
     /// Starts a browser with the given window size, in light or dark mode.
     pub(crate) fn open(width: u32, height: u32, dark_mode: bool) -> Self {
         let driver_program = std::env::var("CHROMEDRIVER").unwrap_or_else(|_| "chromedriver".to_owned());
+        // Not in the target folder, because the path of a socket is limited to about 100 bytes.
+        let temp_dir = tempfile::tempdir().expect("the temporary folder is writable");
         let driver = Command::new(&driver_program)
             .arg("--port=0")
+            .env("TMPDIR", temp_dir.path())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn();
         let mut driver = driver.unwrap_or_else(|error| panic!("{driver_program} does not start: {error}"));
         let mut output = BufReader::new(driver.stdout.take().expect("its output is piped"));
         let port = read_port(&mut output);
-        let mut browser = Self { driver, _stdout: output, port, session_id: String::new() };
+        let mut browser =
+            Self { driver, _stdout: output, port, session_id: String::new(), _temp_dir: temp_dir };
         let color_scheme_arg = format!("--blink-settings=preferredColorScheme={}", u8::from(!dark_mode));
         let window_size_arg = format!("--window-size={width},{height}");
         let args = [
@@ -197,9 +203,10 @@ impl Browser {
 
 impl Drop for Browser {
     fn drop(&mut self) {
-        if !std::thread::panicking() {
-            self.send_request("DELETE", &format!("/session/{}", self.session_id), &Value::Null);
-        }
+        // Chromium must exit before its folder is removed, even after a failed test. The request has its own
+        // thread, because a second panic on this one would abort the process.
+        let close = || self.send_request("DELETE", &format!("/session/{}", self.session_id), &Value::Null);
+        let _ = std::thread::scope(|scope| scope.spawn(close).join());
         let _ = self.driver.kill();
         let _ = self.driver.wait();
     }
