@@ -11,7 +11,7 @@
 //! The simulated disk is a single list of records, so persisting any of them also makes earlier
 //! entries durable. A crash therefore loses less data here than it could in production.
 
-use crate::message::Message;
+use crate::message::{Message, to_sim_index, to_sim_term};
 use crate::server::{self, EventTiming, Header, Request, Server, StartConfig};
 use whitewater::prelude::*;
 use whitewater::sim::draws;
@@ -32,7 +32,6 @@ const STATE_LEADER: u64 = 3;
 // Entry types, as defined in the library's C header.
 const COMMAND_ENTRY: u64 = 1;
 const BARRIER_ENTRY: u64 = 2;
-pub(crate) const CONFIGURATION_ENTRY: u64 = 3;
 
 /// The canonical/raft library as a system under test, with the options that a scenario sets for it.
 #[derive(Debug)]
@@ -301,17 +300,6 @@ fn to_server_id(node: NodeId) -> u64 {
 
 fn to_node_id(id: u64) -> NodeId {
     NodeId(u8::try_from(id - 1).expect("a server of this cluster"))
-}
-
-/// Converts a library term to a simulator term. A reply may carry 0, meaning no term.
-pub(crate) fn to_sim_term(term: u64) -> Term {
-    term.saturating_sub(1)
-}
-
-/// Converts a library index to a simulator index. Library indexes 0 (no entry) and 1 (the
-/// configuration entry) both become 0.
-pub(crate) fn to_sim_index(index: u64) -> Index {
-    index.saturating_sub(1)
 }
 
 fn to_sim_entry(entry: &server::Entry) -> Entry {

@@ -1,6 +1,5 @@
 //! The messages of canonical/raft, and their summaries for the property checkers.
 
-use crate::adapter::{CONFIGURATION_ENTRY, to_sim_index, to_sim_term};
 use crate::server::{Entry, Header};
 use whitewater::prelude::*;
 
@@ -10,6 +9,9 @@ const APPEND_ENTRIES_REPLY: u64 = 2;
 const REQUEST_VOTE: u64 = 3;
 const REQUEST_VOTE_REPLY: u64 = 4;
 const INSTALL_SNAPSHOT: u64 = 5;
+
+/// The type of a configuration entry, as defined in the library's C header.
+const CONFIGURATION_ENTRY: u64 = 3;
 
 /// A message between two nodes.
 #[derive(Clone, Debug, Default)]
@@ -66,4 +68,15 @@ impl Message {
             _ => info,
         }
     }
+}
+
+/// Converts a library term to a simulator term. A reply may carry 0, meaning no term.
+pub(crate) fn to_sim_term(term: u64) -> Term {
+    term.saturating_sub(1)
+}
+
+/// Converts a library index to a simulator index. Library indexes 0 (no entry) and 1 (the
+/// configuration entry) both become 0.
+pub(crate) fn to_sim_index(index: u64) -> Index {
+    index.saturating_sub(1)
 }
