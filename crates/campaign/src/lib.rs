@@ -10,10 +10,9 @@
 //! | [`mod@why`], `causes` | explaining a violation |
 //! | [`recording`], [`debug`] | recording every step of a run, and the debugger |
 //! | [`mod@explore`] | searching every schedule of a small cluster |
-//! | `component` | the results and the capsules of a state machine or a log store |
-//! | `machine` | shrinking, explaining and saving the failures of a state machine |
 //! | `planted_bugs` | how well the deliberately injected bugs of the [`zoo`] are found, shrunk and explained |
 //! | [`atomic_file`] | writing files atomically |
+//! | `text` | numbers and untrusted text in messages |
 //!
 //! A campaign's summary does not depend on the number of threads or on the order in which runs end.
 //! Each of its values is a sum, a minimum or a maximum, or comes from one specific seed.
@@ -24,18 +23,17 @@
 pub mod atomic_file;
 mod causes;
 mod compat;
-mod component;
 pub mod debug;
 pub mod explore;
 mod failures;
 #[doc(hidden)]
 pub mod internal;
 mod jobs;
-mod machine;
 mod planted_bugs;
 pub mod recording;
 mod runner;
 pub mod shrink;
+mod text;
 pub mod why;
 
 pub use crate::causes::trail;

@@ -15,13 +15,13 @@
 //! |---|---|
 //! | `args`, `help` | the command line and its help |
 //! | `commands` | one module for each subcommand |
-//! | `campaign` | the engine of `fuzz` and `test`, with retries and shrinking |
+//! | `campaign` | the driver of `fuzz` and `test`, with retries and shrinking |
 //! | `replay` | repeating a single run to check, explain or draw it |
 //! | `files`, `input` | finding and loading scenarios, and choosing their seeds and systems |
 //! | `project`, `startup` | the project file, and applying it before a command runs |
 //! | `suite`, `test_api` | the scenarios of `test`, and its entry points for `cargo test` |
 //! | `program`, `timeouts` | an external Raft, and time limits |
-//! | `component` | the user's state machine and log store: their processes, seeds and failures |
+//! | `component` | starting the user's state machine and log store |
 //! | `output` | the terminal, progress, GitHub Actions and the report folder |
 //! | `error`, [`exit`], `interrupt`, `panics` | errors, exit codes, signals and panics |
 //!

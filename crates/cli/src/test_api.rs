@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::{env, thread};
-use whitewater_campaign::internal::ComponentKind;
+use whitewater_components::internal::{ComponentKind, MACHINE, STORE};
 use whitewater_host::internal::command_line;
 use whitewater_machine::Machine;
 use whitewater_store::Store;
@@ -47,7 +47,7 @@ pub fn assert_suite(system: SystemEntry, args: &[&str]) {
 pub fn assert_machine<M: Machine>(args: &[&str]) {
     match env::var_os(whitewater_machine::internal::PROGRAM_ENV_VAR) {
         Some(_) => whitewater_machine::serve::<M>(),
-        None => assert_component(ComponentKind::Machine, args),
+        None => assert_component(&MACHINE, args),
     }
 }
 
@@ -60,7 +60,7 @@ pub fn assert_machine<M: Machine>(args: &[&str]) {
 pub fn assert_store<S: Store>(args: &[&str]) {
     match env::var_os(whitewater_store::internal::PROGRAM_ENV_VAR) {
         Some(_) => whitewater_store::serve::<S>(),
-        None => assert_component(ComponentKind::Store, args),
+        None => assert_component(&STORE, args),
     }
 }
 
@@ -73,7 +73,7 @@ fn assert_component(kind: ComponentKind, args: &[&str]) {
     let executable = env::current_exe().expect("cannot find the test's executable");
     let child_args =
         [&executable.to_string_lossy(), test_name, "--exact", "--include-ignored", "--nocapture"];
-    let (flag, program) = (format!("--{}", kind.key()), child_args.map(command_line::quote).join(" "));
+    let (flag, program) = (format!("--{}", kind.key), child_args.map(command_line::quote).join(" "));
     // The test harness takes these words as further name filters, and leaves them in the arguments.
     let is_subcommand = |arg: &String| ["replay", "why", "shrink"].contains(&arg.as_str());
     let single_run = Vec::from_iter(env::args().skip_while(|arg| !is_subcommand(arg)).take(2));

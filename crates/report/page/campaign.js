@@ -52,19 +52,20 @@ function explained({ shrunk, why }) {
 const counted = (number, noun) => `${grouped(number)} ${noun}${number === 1 ? "" : "s"}`;
 
 // The result in a line.
-function showWhole({ asked = {}, scenarios, kinds, total, earlier = [], hung = [], exit, result, machine, store }) {
+function showWhole({ asked = {}, scenarios, kinds, total, earlier = [], hung = [], exit, result }, components) {
+  const componentScenarios = components.flatMap((component) => component.scenarios);
+  const componentSum = (name) => componentScenarios.reduce((all, scenario) => all + scenario[name], 0);
+  const kindCount = kinds.length + components.flatMap(({ failures }) => failures).length;
   const sum = (name) => scenarios.reduce((all, { runs }) => all + runs[name], 0);
-  const bad = [["failed", sum("violated") + sum("unmet")], ["nondeterministic", sum("nondeterministic")]].filter(([, count]) => count);
+  const bad = [["failed", sum("violated") + sum("unmet") + componentSum("failed")], ["nondeterministic", sum("nondeterministic")]].filter(([, count]) => count);
   const still = earlier.filter(({ fate }) => fate === "fails").length;
   if (still) bad.push(["saved failures reproduced", still]);
   if (result?.regressions?.failed) bad.push(["regressions failed", result.regressions.failed]);
-  if (machine?.failures.length) bad.push(["state machine runs failed", machine.failures.reduce((all, { runs }) => all + runs, 0)]);
-  if (store?.failures.length) bad.push(["log store runs failed", store.failures.reduce((all, { runs }) => all + runs, 0)]);
   if (hung.length) bad.push(["hung", hung.length]);
   const words = bad.map(([name, count]) => `${grouped(count)} ${name}`).join(", ");
   const whom = asked.bug ? ` (bug: ${asked.bug})` : "";
   const line = element("p", [element("strong", bad.length ? `✗ ${words}` : exit ? `✗ did not pass (exit ${exit})` : "✓ no failures"),
-    (machine || store) && !scenarios.length ? "" : ` in ${counted(total.runs, "run")} of ${counted(scenarios.length, "scenario")}${whom}; ${counted(kinds.length, "kind")} of failure`]);
+    ` in ${counted(total.runs + componentSum("runs"), "run")} of ${counted(scenarios.length + componentScenarios.length, "scenario")}${whom}; ${counted(kindCount, "kind")} of failure`]);
   const conclusion = result ? [result.text, ...result.notes].map((text) => element("p", text)) : [];
   $("campaign").append(element("div", [line, ...conclusion], { id: "whole", class: bad.length || exit ? "finding" : "finding held" }));
 }
@@ -77,11 +78,14 @@ function bar(part, whole) {
 
 const RESULTS = { held: "passed", violated: "failed", unmet: "failed" };
 
-function showScenarios({ scenarios }) {
+function showScenarios({ scenarios }, components) {
   const rows = scenarios.map(({ shown, standing, seeds, total, runs }) => [shown, RESULTS[standing] || standing, seeds.list ?? `${seeds.first} to ${seeds.last}`,
     total.runs, runs.violated + runs.unmet, Math.round(total.steps / Math.max(total.runs, 1)), Math.round(total.commits / Math.max(total.runs, 1)),
     Math.round(total.faults / Math.max(total.runs, 1))]);
-  section("scenarios", "scenarios", table(["scenario", "result", "seeds", "runs", "failed", "mean steps", "mean commits", "mean faults"], rows));
+  const means = scenarios.length ? ["mean steps", "mean commits", "mean faults"] : [];
+  rows.unshift(...components.flatMap((component) => component.scenarios.map(({ shown, standing, runs, failed }) =>
+    [shown, RESULTS[standing] || standing, `from ${component.firstSeed}`, runs, failed, ...means.map(() => "")])));
+  if (rows.length) section("scenarios", "scenarios", table(["scenario", "result", "seeds", "runs", "failed", ...means], rows));
 }
 
 // The run of a capsule opens as a page of its own. One that this page does not contain gets the command that draws it.
@@ -92,13 +96,13 @@ function runLink(capsule, { runs, viewer, replay }) {
   return element("div", element("a", "open the run", { href, target: "_blank", class: "run" }));
 }
 
-function showKinds({ kinds, scenarios, machine, store, regressions, exit }, head) {
+function showKinds({ kinds, scenarios, regressions, exit }, head) {
   const { replay: commands, about, labels } = head;
   // An expectation over all seeds fails without any failing run.
   const pooled = scenarios.filter(({ standing }) => standing === "unmet").flatMap(({ shown, expectations = [] }) => expectations
     .filter(({ over_seeds, held }) => over_seeds && !held)
     .map(({ what, measured }) => element("p", `✗ ${shown}, over all seeds: expected ${what}, measured ${measured}`, { class: "pooled" })));
-  for (const [noun, component] of [["state machine", machine], ["log store", store]]) pooled.push(...(component?.failures ?? []).flatMap(({ heading, property, runs, cause, why, facts, capsule }) => [
+  for (const { noun, failures } of head.components) pooled.push(...failures.flatMap(({ heading, property, runs, cause, why, facts, capsule }) => [
     element("p", `✗ ${noun}: ${heading} (${property}), ${counted(runs, "run")}${cause ? `. Likely cause: ${cause}.` : ""}`),
     element("pre", [...why, ...facts].join("\n")), element("p", capsule ? copied(commands + capsule) : [])]));
   pooled.push(...(regressions?.results ?? []).filter(({ status }) => status === "failed" || status === "nondeterministic")
@@ -246,12 +250,12 @@ async function open() {
   try {
     const { head } = await unpack($("data").textContent);
     if (head.summary) {
-      showWhole(head.summary);
+      showWhole(head.summary, head.components);
       showKinds(head.summary, head);
-      showScenarios(head.summary);
+      showScenarios(head.summary, head.components);
       showMatrix(head.summary, head.capsules);
       showDistributions(head.summary, head.about);
-      showMarkers(head.summary, head.about);
+      if (head.summary.scenarios.length) showMarkers(head.summary, head.about);
     }
     if (head.zoo) showZoo(head.zoo);
     document.documentElement.dataset.ready = "yes";

@@ -9,7 +9,7 @@ pub use crate::sections::checks::{check_not_run_message, unexercised_core_check_
 pub use crate::sections::component::{ComponentRunReport, component_failure_name};
 pub use crate::sections::headline::{FailureSection, failure_name};
 
-use whitewater_campaign::internal::ComponentResults;
+use whitewater_components::internal::ComponentResults;
 
 /// Formats the JSON line with the results of a state machine or a log store.
 #[must_use]

@@ -6,6 +6,7 @@ use std::fmt;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::exemptions::ExemptionSource;
+use whitewater_components::internal::kinds;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, TimelineEntry};
 use whitewater_scenario::scenario::{Scenario, is_terminal_control};
 
@@ -68,16 +69,10 @@ fn split_project_flags(command_prefix: &str) -> (&str, &str) {
     let before_program_flag = command_prefix
         .split_once(PROGRAM_FLAG)
         .map_or(command_prefix, |(before_program_flag, _)| before_program_flag);
-    let flag_names = [
-        " --project ",
-        " --no-project",
-        " --machine ",
-        " --old-machine ",
-        " --store ",
-        " --start-timeout ",
-        " --step-timeout ",
-    ];
-    let first_flag_offset = flag_names.iter().filter_map(|flag| before_program_flag.find(flag)).min();
+    let flag_names = [" --project ", " --no-project", " --start-timeout ", " --step-timeout "];
+    let component_flags = kinds().flat_map(|kind| kind.flags()).map(|flag| format!(" {flag} "));
+    let flags = flag_names.map(str::to_owned).into_iter().chain(component_flags);
+    let first_flag_offset = flags.filter_map(|flag| before_program_flag.find(&flag)).min();
     before_program_flag.split_at(first_flag_offset.unwrap_or(before_program_flag.len()))
 }
 

@@ -9,7 +9,7 @@ pub use crate::engine::capsule::{CrashedFolder, Origin, StoreCapsule};
 pub use crate::engine::evidence::{Evidence, Warning};
 pub use crate::engine::explain::{Explanation, explain};
 pub use crate::engine::explore::{Outcome, run_script, run_seed, run_without_faults};
-pub use crate::engine::failure::{CAUSE_PREFIX, Failure};
+pub use crate::engine::failure::Failure;
 pub use crate::engine::host::{
     Aborted, ErrorKind, Event, Fault, Host, Operation, Recording, SYNCHRONOUS_WRITE_CALL, StoreError,
     WRITEBACK_CALL,

@@ -13,7 +13,7 @@ pub(crate) type FindRemovableRange<'a> = &'a mut dyn FnMut(&[usize], &[Range<usi
 
 /// Removes as many of `element_count` elements as possible, in chunks of at least `min_chunk_size` elements.
 /// Calls `find_removable` until nothing more can be removed. Returns the remaining positions.
-pub(crate) fn ddmin(
+pub fn ddmin(
     element_count: usize,
     min_chunk_size: usize,
     find_removable: FindRemovableRange<'_>,

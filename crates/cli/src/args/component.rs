@@ -2,12 +2,8 @@
 
 use crate::args::GlobalArgs;
 use clap::{Args, ValueHint};
-use std::path::Path;
-use whitewater_campaign::internal::ComponentKind;
+use whitewater_components::internal::{ComponentCommand, ComponentKind, kinds};
 use whitewater_report::subject::shell_quote;
-
-/// The project keys of the commands, in the order of [`GlobalArgs::component_commands`].
-const KEYS: [&str; 3] = ["machine", "old_machine", "store"];
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct ComponentFlags {
@@ -23,21 +19,17 @@ pub(crate) struct ComponentFlags {
 }
 
 impl ComponentFlags {
-    fn lines(&self) -> [&Option<String>; KEYS.len()] {
-        [&self.machine, &self.old_machine, &self.store]
+    fn line(&self, flag: &str) -> Option<&str> {
+        let lines =
+            [("--machine", &self.machine), ("--old-machine", &self.old_machine), ("--store", &self.store)];
+        lines.into_iter().find(|(name, _)| *name == flag)?.1.as_deref()
     }
 
     /// Formats the options that are set, each with a leading space.
     pub(crate) fn to_cli_flags(&self) -> String {
-        let flag = |(key, line): (&str, &Option<String>)| {
-            Some(format!(" {} {}", flag_name(key), shell_quote(line.as_ref()?)))
-        };
-        KEYS.into_iter().zip(self.lines()).filter_map(flag).collect()
+        let format_flag = |flag: String| Some(format!(" {flag} {}", shell_quote(self.line(&flag)?)));
+        kinds().flat_map(|kind| kind.flags()).filter_map(format_flag).collect()
     }
-}
-
-fn flag_name(key: &str) -> String {
-    format!("--{}", key.replace('_', "-"))
 }
 
 /// The part of a project that one `cargo test` function tests. The other parts have functions of their own.
@@ -47,46 +39,28 @@ pub(crate) enum TestedPart {
     Component(ComponentKind),
 }
 
-/// The command that starts one build of a component.
-pub(crate) struct ComponentCommand<'a> {
-    pub(crate) line: &'a str,
-    /// `None` means the working directory of this process.
-    pub(crate) working_dir: Option<&'a Path>,
-    /// Where the user gave the command, for error messages.
-    pub(crate) source: String,
-}
-
 impl GlobalArgs {
-    /// The commands of the state machine, of its old build and of the log store. An option overrides the project
-    /// file.
-    pub(crate) fn component_commands(&self) -> [Option<ComponentCommand<'_>>; KEYS.len()] {
-        std::array::from_fn(|position| {
-            let key = KEYS[position];
-            if let Some(line) = self.component_flags.lines()[position] {
-                return Some(ComponentCommand { line, working_dir: None, source: flag_name(key) });
+    /// The command for each of a kind's project keys. An option overrides the project file.
+    pub(crate) fn component_commands(&self, kind: ComponentKind) -> Vec<Option<ComponentCommand<'_>>> {
+        let command = |(key, flag): (&&str, String)| {
+            if let Some(line) = self.component_flags.line(&flag) {
+                return Some(ComponentCommand { line, working_dir: None, source: flag });
             }
             let project = self.project.as_ref()?;
             Some(ComponentCommand {
-                line: [&project.machine, &project.old_machine, &project.store][position].as_ref()?,
+                line: project.component_commands.get(*key)?,
                 working_dir: Some(&project.folder),
                 source: format!("`{key}` in {}, which runs in that folder", project.file.display()),
             })
-        })
+        };
+        kind.commands.iter().zip(kind.flags()).map(command).collect()
     }
 
-    /// The components that the options or the project file name.
+    /// The components that the options or the project file name. A `cargo test` function sees only its own.
     pub(crate) fn named_components(&self) -> Vec<ComponentKind> {
-        let [machine, _, store] = self.component_commands();
-        ComponentKind::ALL
-            .into_iter()
-            .zip([machine, store])
-            .filter_map(|(kind, command)| command.map(|_| kind))
-            .collect()
-    }
-
-    /// Returns false under a `cargo test` function for another part of the project.
-    pub(crate) fn covers(&self, kind: ComponentKind) -> bool {
-        self.only_part.is_none_or(|part| part == TestedPart::Component(kind))
+        let covered_kinds =
+            kinds().filter(|kind| self.only_part.is_none_or(|part| part == TestedPart::Component(kind)));
+        covered_kinds.filter(|kind| self.component_commands(kind).iter().any(Option::is_some)).collect()
     }
 
     /// Returns false under a `cargo test` function for a component.

@@ -76,7 +76,7 @@ impl ThreadArgs {
 }
 
 /// Which scenarios run, and how: for `run` and `fuzz`.
-#[derive(Debug, ClapArgs)]
+#[derive(Clone, Debug, ClapArgs)]
 pub(crate) struct SharedRunArgs {
     /// Scenario files, folders, or built-in names such as campaign/small or teaching
     #[arg(required = true, value_name = "SCENARIO|DIR")]
@@ -106,7 +106,7 @@ impl SharedRunArgs {
 }
 
 /// Where the results of runs go, and in which form.
-#[derive(Debug, ClapArgs)]
+#[derive(Clone, Debug, ClapArgs)]
 pub(crate) struct RunOutputArgs {
     /// Output format; on GitHub Actions, annotations are added automatically
     #[arg(long, value_enum, default_value_t = RunFormat::Human)]

@@ -16,7 +16,7 @@ mod test;
 mod tools;
 mod values;
 
-pub(crate) use component::{ComponentCommand, TestedPart};
+pub(crate) use component::TestedPart;
 pub(crate) use explore::ExploreArgs;
 pub(crate) use github::GithubEnv;
 pub(crate) use groups::{OverrideArgs, RunSelector, SharedRunArgs, SingleRunArgs};

@@ -4,9 +4,10 @@ use crate::args::choices::{JournalMode, StopCondition};
 use crate::args::groups::{OverrideArgs, RunOutputArgs, SharedRunArgs, ThreadArgs};
 use crate::args::runs::{FuzzArgs, ReportDirArgs};
 use crate::args::shard::parse_shard;
-use crate::args::values::parse_seeds;
+use crate::args::values::{parse_seeds, parse_wall_time};
 use clap::{Args as ClapArgs, ValueHint};
 use std::path::PathBuf;
+use std::time::Duration;
 use whitewater_campaign::seeds::parse_seed;
 use whitewater_campaign::shard::Shard;
 
@@ -21,6 +22,10 @@ pub(crate) struct TestArgs {
     /// Number of simulated steps to divide among the scenarios [default: the profile's]
     #[arg(long, value_parser = parse_step_budget, value_name = "STEPS", value_hint = ValueHint::Other)]
     pub(crate) budget: Option<u64>,
+    /// Run seeds for this long in place of a budget, such as 90s or 8h; everything under test shares the time
+    #[arg(long = "for", value_parser = parse_wall_time, value_name = "TIME", value_hint = ValueHint::Other)]
+    #[arg(conflicts_with_all = ["budget", "regressions", "record_known_failures"])]
+    pub(crate) limit: Option<Duration>,
     /// First seed of every scenario, or `new` for a random one [default: 1; new for nightly]
     #[arg(long, value_parser = parse_first_seed, value_name = "N", value_hint = ValueHint::Other)]
     first_seed: Option<FirstSeed>,
@@ -80,11 +85,11 @@ impl TestArgs {
                 changes: self.changes.clone(),
                 stop: StopCondition::Outcome,
                 threads: self.threads,
-                results: RunOutputArgs { format: self.results.format, output: self.results.output.clone() },
+                results: self.results.clone(),
             },
             seed: None,
             seeds: None,
-            limit: None,
+            limit: self.limit,
             shard: self.shard,
             resume: self.resume,
             fail_fast: self.fail_fast,

@@ -5,11 +5,11 @@ use crate::atomic_file::write;
 use crate::campaign::retry::saved_failures::RetriedCapsule;
 use crate::files::read_generated_file;
 use crate::output::capsule_store::file_name;
-use crate::output::eprint;
 use crate::output::report_folder::ReportFolder;
 use std::io::{self, ErrorKind};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_report::failure_groups::RetryResult;
+use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::merge::{conflict, unverified_reason};
 use whitewater_report::restore::restore_report;
 use whitewater_report::test_report::{Status, TestReport};
@@ -21,13 +21,13 @@ pub(crate) fn save(folder: &ReportFolder, partial_report: &TestReport) -> io::Re
 }
 
 /// Loads the checkpoint if it belongs to the same campaign as `current_report`, a report without results.
-/// Otherwise prints why the campaign cannot be resumed, and returns `None`.
+/// Otherwise returns why the campaign cannot be resumed.
 pub(crate) fn load(
     folder: &ReportFolder,
     current_report: &TestReport,
     retried_capsules: &[RetriedCapsule],
     program: &str,
-) -> Option<TestReport> {
+) -> Result<TestReport, String> {
     let file = folder.checkpoint_file();
     let capsule_path = |capsule: &str| folder.failures_dir().join(capsule).display().to_string();
     let checkpoint = match read_generated_file(&file) {
@@ -38,13 +38,7 @@ pub(crate) fn load(
         }
         Ok(text) => restore_report(&text, program, capsule_path),
     };
-    let print_cannot_resume = |reason| {
-        eprint(format_args!("note: starting from the first seed, not from {}: {reason}", file.display()))
-    };
-    checkpoint
-        .and_then(|checkpoint| verify_checkpoint(checkpoint, current_report, retried_capsules))
-        .map_err(print_cannot_resume)
-        .ok()
+    verify_checkpoint(checkpoint?, current_report, retried_capsules)
 }
 
 /// Returns true if the checkpoint is in the old format, whose first line is a hash of the
@@ -69,11 +63,12 @@ fn verify_checkpoint(
     // The checks above show that this executable is unchanged, which covers any system compiled into
     // it. An external program can change without its checksums changing, so it needs the checks
     // below.
-    if current_report
-        .record
-        .subjects
-        .iter()
-        .all(|subject| subject.asked.overrides.system.as_deref() != Some(EXTERNAL_SYSTEM))
+    if current_report.components().is_empty()
+        && current_report
+            .record
+            .subjects
+            .iter()
+            .all(|subject| subject.asked.overrides.system.as_deref() != Some(EXTERNAL_SYSTEM))
     {
         return Ok(checkpoint);
     }

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::fuzz::{FuzzOptions, Job};
 use whitewater_campaign::shard::Shard;
+use whitewater_components::internal::kinds;
 use whitewater_host::internal::command_line;
 use whitewater_report::identity::Identity;
 use whitewater_report::subject::Subject;
@@ -44,7 +45,7 @@ const MAX_SIBLING_FILES: usize = 256;
 pub(crate) fn from_files(scenarios: &[Subject], global_args: &GlobalArgs) -> Identity {
     let cluster_command =
         global_args.program.as_deref().map(|line| (line, global_args.program_folder.as_deref()));
-    let component_commands = global_args.component_commands().into_iter().flatten();
+    let component_commands = kinds().flat_map(|kind| global_args.component_commands(kind)).flatten();
     let commands = cluster_command
         .into_iter()
         .chain(component_commands.map(|command| (command.line, command.working_dir)));
@@ -66,19 +67,22 @@ fn command_checksums(line: &str, folder: &Path) -> BTreeMap<String, u32> {
     let relative_name = |file: &Path| file.strip_prefix(folder).unwrap_or(file).display().to_string();
     let files = paths
         .filter(|file| file.is_file())
-        .flat_map(|file| sibling_source_files(&file).into_iter().chain([file]));
+        .flat_map(|file| sibling_source_files(&file, folder).into_iter().chain([file]));
     files.filter_map(|file| Some((relative_name(&file), file_checksum(&file)?))).collect()
 }
 
-/// The files in the same language in and below the folder of a script, nearest first.
-fn sibling_source_files(script: &Path) -> Vec<PathBuf> {
+/// The files in the same language in and below the folder of a script, and in and below `src` of the working directory.
+fn sibling_source_files(script: &Path, working_dir: &Path) -> Vec<PathBuf> {
     if !SCRIPT_EXTENSIONS
         .iter()
         .any(|candidate| script.extension().is_some_and(|extension| extension == *candidate))
     {
         return Vec::new();
     }
-    files_below(&script.with_file_name(""), script.extension())
+    [script.with_file_name(""), working_dir.join("src")]
+        .iter()
+        .flat_map(|root| files_below(root, script.extension()))
+        .collect()
 }
 
 /// The files with this extension in and below a folder, nearest first.

@@ -2,7 +2,9 @@
 //!
 //! | job | module |
 //! |---|---|
-//! | run a campaign and print its report | `engine` |
+//! | run the parts of a campaign in turn, and print its report | `engine`, `part` |
+//! | the parts that have seeds | `cluster`, `component` |
+//! | list what a campaign leaves out | `scope` |
 //! | enforce the time limit and detect hung runs | `watchdog` |
 //! | build partial and final reports | `state` |
 //! | write capsules (saved failing runs), and record the running seeds | `files`, `journal` |
@@ -11,11 +13,15 @@
 //! | shrink a capsule | `shrink` |
 
 mod checkpoint;
+pub(crate) mod cluster;
+pub(crate) mod component;
 pub(crate) mod engine;
 mod files;
 pub(crate) mod identity;
 mod journal;
+pub(crate) mod part;
 pub(crate) mod retry;
+pub(crate) mod scope;
 pub(crate) mod shrink;
 mod state;
 mod watchdog;

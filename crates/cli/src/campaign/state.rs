@@ -1,9 +1,10 @@
-//! Builds a campaign's reports, and tracks what they need besides the run results: the fingerprint
+//! Collects the results of a campaign's parts, and builds its reports. It also tracks the fingerprint
 //! of the system under test, the retried saved failures and the checkpoint.
 
-use crate::args::GlobalArgs;
+use crate::args::{FuzzArgs, GlobalArgs};
 use crate::campaign::checkpoint;
 use crate::campaign::identity;
+use crate::campaign::retry::regressions::RegressionResults;
 use crate::campaign::retry::saved_failures::{RetriedCapsule, retry_saved_failures};
 use crate::error::CliError;
 use crate::input::batches::PreparedScenario;
@@ -11,21 +12,38 @@ use crate::output::capsule_store::{CapsuleStore, ProtectedCapsule, file_name};
 use crate::output::eprint;
 use crate::output::report_folder::ReportFolder;
 use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use whitewater_campaign::fuzz::{CauseCounts, CauseLog, FuzzOptions, Job, Results, ResumeState};
+use whitewater_campaign::fuzz::{CauseCounts, FuzzOptions, Job, ResumeState};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::internal::Resumption;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
+use whitewater_check::exemptions::Exemptions;
+use whitewater_components::internal::{ComponentKind, ComponentResults};
+use whitewater_report::failure_groups::HungRun;
 use whitewater_report::format::pluralize;
 use whitewater_report::identity::Identity;
-use whitewater_report::internal::TestReportExt;
+use whitewater_report::internal::{ComponentReportExt, TestReportExt};
 use whitewater_report::record::{Record, Shards};
 use whitewater_report::test_report::{Suite, TestReport};
 use whitewater_report::totals::sum_totals;
 
-/// The state of a campaign, apart from the results of its runs.
+/// The final results of the cluster.
+#[derive(Default)]
+pub(super) struct ClusterEnd {
+    pub(super) summaries: Vec<Summary>,
+    pub(super) groups: Vec<FailureGroup>,
+    /// The seeds that each job has started.
+    pub(super) started_seeds: Vec<Option<SeedRange>>,
+    pub(super) causes: CauseCounts,
+    pub(super) hung: Vec<HungRun>,
+    pub(super) capsule_seeds: BTreeMap<String, u64>,
+}
+
+/// The state of a campaign.
 pub(crate) struct CampaignState<'a> {
     /// One job for each scenario that the system can run.
     jobs: &'a [Job],
@@ -44,9 +62,17 @@ pub(crate) struct CampaignState<'a> {
     /// The folder for checkpoints. Reset to `None` after a write error.
     checkpoint_folder: Option<ReportFolder>,
     has_checkpoint: bool,
-    pub(crate) suite: Option<Suite>,
-    /// The causes of the failures found by this process, including accepted known failures.
-    pub(crate) causes: CauseLog,
+    program: &'a str,
+    pub(super) suite: Option<Suite>,
+    pub(super) untested_parts: Vec<(String, String)>,
+    /// The known failures of the components.
+    pub(super) exemptions: Exemptions,
+    pub(super) regressions: Option<RegressionResults>,
+    /// The results of each component, with the causes of the failures that this process found.
+    pub(super) components: Vec<(ComponentResults, CauseCounts)>,
+    /// The same for the cluster, as of the last time that none of its threads was running.
+    pub(super) cluster: (Resumption, CauseCounts),
+    pub(super) cluster_end: Option<ClusterEnd>,
     /// The failure causes loaded from the checkpoint.
     resumed_causes: CauseCounts,
 }
@@ -57,8 +83,9 @@ impl<'a> CampaignState<'a> {
         scenario_rows: &[PreparedScenario<'_>],
         jobs: &'a [Job],
         options: FuzzOptions,
-        has_time_limit: bool,
+        args: &FuzzArgs,
         global_args: &GlobalArgs,
+        program: &'a str,
         stop_flag: &'a AtomicBool,
     ) -> Self {
         let initial_summary = |row: &PreparedScenario<'_>| {
@@ -72,7 +99,7 @@ impl<'a> CampaignState<'a> {
             hung: Vec::new(),
             shards: Shards::from_shard(options.shard),
             named: options.named,
-            timed: has_time_limit,
+            timed: args.limit.is_some(),
         };
         let file_checksums = identity::from_files(&record_template.subjects, global_args);
         let (reference_runs_digest, retried_capsules, capsules_saved_since_start) = Default::default();
@@ -88,30 +115,46 @@ impl<'a> CampaignState<'a> {
             checkpoint_folder: None,
             has_checkpoint: false,
             suite: None,
-            causes: CauseLog::default(),
+            program,
+            untested_parts: Vec::new(),
+            exemptions: args.runs.changes.exemptions.effective_exemptions(),
+            regressions: None,
+            components: Vec::new(),
+            cluster: Default::default(),
+            cluster_end: None,
             resumed_causes: CauseCounts::default(),
         }
     }
 
-    /// Retries the saved failures and protects their files from being overwritten. If `resume` is set,
-    /// returns the results of the runs that the checkpoint records as completed.
-    pub(crate) fn prepare_to_run(
-        &mut self,
-        store: &mut CapsuleStore,
-        resume: bool,
-        program: &str,
-    ) -> Result<Option<Resumption>, CliError> {
-        self.checkpoint_folder = Some(store.folder.clone());
+    pub(super) fn component(&mut self, kind: ComponentKind) -> &mut (ComponentResults, CauseCounts) {
+        self.components
+            .iter_mut()
+            .find(|(results, _)| results.kind() == kind)
+            .expect("every part is registered")
+    }
+
+    /// The number of runs that a checkpoint would contain.
+    pub(super) fn finished_runs(&self) -> u64 {
+        let component_runs = self.components.iter().map(|(results, _)| results.total_runs().finished());
+        component_runs.fold(sum_totals(&self.cluster.0.finished.summaries).runs, u64::saturating_add)
+    }
+
+    /// Turns on checkpoints, and retries the cluster's saved failures.
+    pub(super) fn prepare_to_run(&mut self, folder: &ReportFolder, resume: bool) -> Result<(), CliError> {
+        self.checkpoint_folder = Some(folder.clone());
         if self.options.shard != Shard::WHOLE {
             self.compute_reference_digest();
         }
         // `whitewater test` runs regression tests instead, so it retries saved failures only to verify a
         // checkpoint.
-        if self.suite.is_none() || resume {
-            self.retried_capsules =
-                retry_saved_failures(&store.folder, self.jobs, self.options, self.stop_flag)?;
+        if (self.suite.is_none() || resume) && !self.record_template.subjects.is_empty() {
+            self.retried_capsules = retry_saved_failures(folder, self.jobs, self.options, self.stop_flag)?;
         }
-        let resume_state = if resume { self.resume(&store.folder, program) } else { None };
+        Ok(())
+    }
+
+    /// Protects the files of the retried failures from being overwritten.
+    pub(super) fn protect_capsules(&self, store: &mut CapsuleStore) {
         for (capsules, compare_after_shrinking) in
             [(&self.retried_capsules, false), (&self.capsules_saved_since_start, true)]
         {
@@ -123,25 +166,41 @@ impl<'a> CampaignState<'a> {
             };
             store.protected_capsules.extend(capsules.iter().filter_map(overwrite_protection));
         }
-        Ok(resume_state)
     }
 
-    fn resume(&mut self, folder: &ReportFolder, program: &str) -> Option<Resumption> {
+    /// Reads the checkpoint. An error says why it does not belong to this campaign.
+    pub(super) fn load_checkpoint(&self, folder: &ReportFolder) -> Result<TestReport, String> {
         self.compute_reference_digest();
+        checkpoint::load(folder, &self.build_report(&[], &[]), &self.retried_capsules, self.program)
+    }
+
+    /// Takes the results of a verified checkpoint. Otherwise says why there are none, and returns false.
+    pub(super) fn resume(&mut self, folder: &ReportFolder, checkpoint: Result<TestReport, String>) -> bool {
         // If the user interrupted the retries that verify the checkpoint, keep the checkpoint.
         if self.stop_flag.load(Ordering::Relaxed) {
             eprint(
                 "note: interrupted before the checkpoint was read; it is unchanged, and its runs are not counted below",
             );
             self.checkpoint_folder = None;
-            return None;
+            return false;
         }
-        let Some(mut checkpoint_report) =
-            checkpoint::load(folder, &self.build_report(&[], &[]), &self.retried_capsules, program)
-        else {
-            self.write_checkpoint(&Resumption::default(), false);
-            return None;
+        let mut checkpoint_report = match checkpoint {
+            Ok(report) => report,
+            Err(reason) => {
+                let file = folder.checkpoint_file();
+                eprint(format_args!(
+                    "note: starting from the first seed, not from {}: {reason}",
+                    file.display()
+                ));
+                self.write_checkpoint(false);
+                return false;
+            }
         };
+        // Shrinking may have replaced a capsule after the checkpoint was written.
+        checkpoint_report.map_component_capsules(|path| Path::new(path).exists().then(|| path.to_owned()));
+        for results in checkpoint_report.components() {
+            self.component(results.kind()).0.clone_from(results);
+        }
         self.has_checkpoint = true;
         let mut unfinished_runs = std::mem::take(checkpoint_report.cancelled_runs());
         unfinished_runs.retain(|(job_index, _)| *job_index < self.jobs.len());
@@ -161,17 +220,18 @@ impl<'a> CampaignState<'a> {
             .zip(self.runnable_flags())
             .filter_map(|(summary, is_runnable)| is_runnable.then_some(summary));
         let finished = ResumeState { summaries: summaries.collect(), groups: checkpoint_record.groups };
-        Some(Resumption { finished, unfinished_runs })
+        self.cluster.0 = Resumption { finished, unfinished_runs };
+        true
     }
 
     /// Writes the checkpoint of an interrupted campaign, and says how to resume it.
-    pub(crate) fn write_last_checkpoint(&mut self, progress: &Resumption) {
-        let runs = sum_totals(&progress.finished.summaries).runs;
+    pub(crate) fn write_last_checkpoint(&mut self) {
+        let runs = self.finished_runs();
         // A campaign that achieved nothing must not replace an earlier checkpoint.
         if runs == 0 {
             return;
         }
-        self.write_checkpoint(progress, false);
+        self.write_checkpoint(false);
         if self.checkpoint_folder.is_some() {
             eprint(format_args!(
                 "note: saved a checkpoint after {}; to continue, repeat the command with --resume",
@@ -181,7 +241,7 @@ impl<'a> CampaignState<'a> {
     }
 
     /// Writes a checkpoint. If the campaign has finished and has no checkpoint yet, writes nothing.
-    pub(crate) fn write_checkpoint(&mut self, progress: &Resumption, is_finished: bool) {
+    pub(crate) fn write_checkpoint(&mut self, is_finished: bool) {
         let Some(folder) = self.checkpoint_folder.as_ref().filter(|_| self.has_checkpoint || !is_finished)
         else {
             return;
@@ -190,6 +250,7 @@ impl<'a> CampaignState<'a> {
         self.reference_runs_digest.get_or_init(|| {
             identity::reference_runs_digest(self.jobs, self.options, &AtomicBool::new(false))
         });
+        let (progress, _) = &self.cluster;
         let mut report = self.build_report(&progress.finished.summaries, &progress.finished.groups);
         report.cancelled_runs().clone_from(&progress.unfinished_runs);
         report.interrupted = !is_finished;
@@ -206,8 +267,11 @@ impl<'a> CampaignState<'a> {
         self.finalize_report(self.build_report(&[], &[]), &[], true)
     }
 
-    /// Builds the final report from these results.
-    pub(crate) fn finish(mut self, results: &Results) -> TestReport {
+    /// Builds the final report.
+    pub(crate) fn finish(mut self) -> TestReport {
+        // With `--fail-fast`, the cluster may not have started.
+        let results = self.cluster_end.take().unwrap_or_default();
+        self.cluster.1 = results.causes;
         if self.jobs.is_empty() {
             self.compute_reference_digest();
         }
@@ -218,8 +282,10 @@ impl<'a> CampaignState<'a> {
                 .drain(..)
                 .filter(|capsule| !new_capsule_names.contains(&capsule.result.capsule)),
         );
-        let report = self.build_report(&results.summaries, &results.groups);
-        self.finalize_report(report, &results.taken, self.stop_flag.load(Ordering::Relaxed))
+        let mut report = self.build_report(&results.summaries, &results.groups);
+        (report.record.hung, report.capsule_seeds) = (results.hung, results.capsule_seeds);
+        self.regressions.take().into_iter().for_each(|regressions| regressions.add_to_report(&mut report));
+        self.finalize_report(report, &results.started_seeds, self.stop_flag.load(Ordering::Relaxed))
     }
 
     /// Prepares a report for output. `started_seeds` has the seeds that each job has started.
@@ -253,7 +319,13 @@ impl<'a> CampaignState<'a> {
         let mut report = TestReport::new(record);
         self.suite.iter().for_each(|suite| report.set_suite(suite.clone()));
         report.causes = self.resumed_causes.clone();
-        report.causes.merge(&self.causes.counts());
+        report.causes.merge(&self.cluster.1);
+        for (results, causes) in &self.components {
+            report.add_component(results.clone(), self.program);
+            report.causes.merge(causes);
+            report.exemptions = self.exemptions.clone();
+        }
+        self.untested_parts.iter().for_each(|(what, remedy)| report.add_untested_part(what, remedy));
         self.retried_capsules
             .iter()
             .flat_map(|capsule| &capsule.causes)

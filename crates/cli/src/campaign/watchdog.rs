@@ -12,7 +12,7 @@ use whitewater_systems::program;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How often a running campaign saves its partial results for `--resume`.
-const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(20);
+pub(super) const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Callbacks that the watchdog invokes while a campaign runs.
 pub(crate) trait WatchdogHooks {

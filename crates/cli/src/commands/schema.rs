@@ -9,6 +9,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Arg, Command, CommandFactory, ValueHint};
 use clap_complete::{Shell, generate};
 use std::path::Path;
+use whitewater_components::internal::{MACHINE, STORE};
 use whitewater_report::schema::reference;
 use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::planted_in;
@@ -24,8 +25,8 @@ pub(crate) fn schema(args: &SchemaArgs, global_args: &GlobalArgs) -> Result<Exit
         }
         (SchemaKind::Program, SchemaFormat::Json) => program::schema(),
         (SchemaKind::Program, SchemaFormat::Markdown) => program::PROTOCOL_DOCS.to_owned(),
-        (SchemaKind::Store, _) => whitewater_clients::internal::STORE_PROTOCOL.to_owned(),
-        (SchemaKind::Machine, _) => whitewater_clients::internal::MACHINE_PROTOCOL.to_owned(),
+        (SchemaKind::Store, _) => STORE.protocol.to_owned(),
+        (SchemaKind::Machine, _) => MACHINE.protocol.to_owned(),
     };
     write_output(args.output.as_deref(), global_args, &text)
 }

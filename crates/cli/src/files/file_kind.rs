@@ -1,6 +1,7 @@
 //! Recognises JSON files that are not scenarios. Scenario folders often contain such files, and
 //! users sometimes pass one by mistake.
 
+use whitewater_components::internal::kinds;
 use whitewater_scenario::predicate::closest_match;
 use whitewater_scenario::scenario::top_level_fields;
 
@@ -9,11 +10,9 @@ const SCENARIO_FIELDS: [&str; 4] = ["nodes", "run_for", "timeline", "chaos"];
 
 /// The JSON documents that Whitewater writes: the value of each one's `format` field, and a
 /// description for error messages.
-const KNOWN_DOCUMENT_FORMATS: [(&str, &str); 6] = [
+const KNOWN_DOCUMENT_FORMATS: [(&str, &str); 4] = [
     ("whitewater/campaign", "a campaign summary; pass its folder to `whitewater report`"),
     ("whitewater/zoo", "a zoo report; pass its folder to `whitewater report`"),
-    ("whitewater/machine", "a run of a state machine; pass it to `whitewater why` or `replay`"),
-    ("whitewater/store", "a run of a log store; pass it to `whitewater why` or `replay`"),
     ("whitewater/events", "the trace of a run"),
     ("whitewater/history", "a client history; check it with `whitewater judge`"),
 ];
@@ -41,6 +40,12 @@ pub(crate) fn describe_non_scenario(text: &str) -> Option<String> {
         );
     }
     let format = string_field("format").filter(|format| format.starts_with("whitewater/"))?;
+    if let Some(kind) = kinds().find(|kind| kind.capsule_format == format) {
+        return Some(format!(
+            "expected a scenario, found a run of a {}; pass it to `whitewater why` or `replay`",
+            kind.noun
+        ));
+    }
     let description = KNOWN_DOCUMENT_FORMATS.iter().find(|(name, _)| *name == format);
     let description =
         description.map_or("a JSON result written by `whitewater`", |(_, description)| description);

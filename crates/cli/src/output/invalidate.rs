@@ -6,33 +6,36 @@ use crate::output::campaign::report_environment;
 use crate::output::eprint;
 use crate::output::report_folder::{RESULT_FILES, ReportFolder};
 use std::fs::{self, File};
+use std::io;
 use std::path::Path;
 use std::time::Instant;
 use whitewater_report::restore::restore_report;
+use whitewater_report::test_report::{Status, TestReport};
 
 /// Marks the previous results as interrupted: the report in the folder `report_dir`, and the JSON report
 /// in the file `output`. A result that cannot be rewritten, for example on a full disk, is deleted
-/// instead.
+/// instead. A failure stays as it is, because nobody can mistake it for a pass.
 pub(crate) fn invalidate_previous_results(report_dir: &Path, output: Option<&Path>, program: &str) {
-    let load_as_interrupted = |file: &Path| {
+    let mark = |file: &Path, rewrite: &dyn Fn(&TestReport) -> io::Result<()>| {
         let capsule_path = |name: &str| report_dir.join("latest/failures").join(name).display().to_string();
         let mut report = restore_report(&read_generated_file(file).ok()?, program, capsule_path).ok()?;
+        if matches!(report.status(), Status::Unmet | Status::Violated | Status::Nondeterministic) {
+            return Some(Ok(()));
+        }
         report.interrupted = true;
-        Some(report)
+        Some(rewrite(&report))
     };
     // A write error is ignored here. The command reports it later, when it writes its own result to
     // this folder.
-    let is_marked_interrupted =
-        load_as_interrupted(&report_dir.join("latest/summary.json")).is_some_and(|report| {
-            ReportFolder::open(report_dir)
-                .and_then(|folder| folder.write_report(&report, &report_environment(0, Instant::now())))
-                .is_ok()
-        });
-    if !is_marked_interrupted {
+    let rewrite_folder = |report: &TestReport| {
+        ReportFolder::open(report_dir)?.write_report(report, &report_environment(0, Instant::now()))
+    };
+    if !matches!(mark(&report_dir.join("latest/summary.json"), &rewrite_folder), Some(Ok(()))) {
         RESULT_FILES.iter().for_each(|name| remove_stale_result(&report_dir.join("latest").join(name)));
     }
-    if let Some((file, report)) = output.and_then(|file| Some((file, load_as_interrupted(file)?)))
-        && write(file, report.document(report.status().exit_code(), None)).is_err()
+    if let Some(file) = output
+        && let Some(Err(_)) =
+            mark(file, &|report| write(file, report.document(report.status().exit_code(), None)))
     {
         remove_stale_result(file);
     }

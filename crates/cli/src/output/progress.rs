@@ -48,7 +48,7 @@ impl ProgressKind {
     }
 
     /// Returns the progress style for `total_runs` runs. No progress is shown for a single run.
-    fn for_runs(total_runs: u128, global_args: &GlobalArgs) -> Self {
+    pub(crate) fn for_runs(total_runs: u128, global_args: &GlobalArgs) -> Self {
         if total_runs < 2 { Self::Silent } else { Self::from_args(global_args) }
     }
 }

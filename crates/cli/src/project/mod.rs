@@ -33,11 +33,8 @@ pub(crate) struct Project {
     pub(crate) folder: PathBuf,
     pub(crate) program: Option<String>,
     pub(crate) system: Option<String>,
-    /// The commands that start the state machine and its old build.
-    pub(crate) machine: Option<String>,
-    pub(crate) old_machine: Option<String>,
-    /// The command that starts the log store.
-    pub(crate) store: Option<String>,
+    /// The commands that start the components, by project key.
+    pub(crate) component_commands: BTreeMap<&'static str, String>,
     pub(crate) build_command: Option<String>,
     pub(crate) timeouts: Timeouts,
     /// How long the cluster may take for each stage of recovery once faults end, before the liveness
@@ -63,8 +60,8 @@ pub(crate) struct Project {
 pub(crate) struct TestProfile {
     /// The total number of simulated steps to divide among the scenarios.
     pub(crate) step_budget: Option<u64>,
-    /// The number of runs of the state machine and of the log store, in place of their shares of the budget.
-    pub(crate) component_runs: [Option<u64>; 2],
+    /// The number of runs of a component in place of its share of the budget, by the key of its kind.
+    pub(crate) component_runs: BTreeMap<&'static str, u64>,
     /// Whether each invocation starts from a random seed.
     pub(crate) uses_random_seeds: Option<bool>,
     /// Scenarios of the suite to leave out.

@@ -12,18 +12,15 @@ use whitewater_check::exemptions::{
     ExemptionSource, Exemptions, FailureFrequency, InvalidExemption, KnownFailure, Waiver,
 };
 use whitewater_check::property::Property;
+use whitewater_components::internal::kinds;
 use whitewater_host::internal::command_line;
 use whitewater_scenario::scenario::Diagnostic;
 
 /// The keys of the `[assume]` table.
 const ASSUME_KEYS: [&str; 3] = ["ordered_links", "ordered_writes", "atomic_writes"];
 
-const TOP_LEVEL_KEYS: [&str; 16] = [
-    "program",
-    "system",
-    "machine",
-    "old_machine",
-    "store",
+/// The top-level keys, apart from those that say what to test.
+const SETTING_KEYS: [&str; 11] = [
     "build",
     "scenarios",
     "regressions",
@@ -46,16 +43,21 @@ const DEFAULT_REGRESSIONS_DIR: &str = "whitewater-regressions";
 /// Parses `text`, the content of `file`.
 pub(super) fn parse_project(file: &Path, text: &str) -> Result<Project, Vec<Diagnostic>> {
     let name = file.display().to_string();
-    let mut reader = TomlReader { file: &name, text, top_level_keys: &TOP_LEVEL_KEYS, errors: Vec::new() };
+    let keys = Vec::from_iter(["program", "system"].into_iter().chain(component_keys()).chain(SETTING_KEYS));
+    let mut reader = TomlReader { file: &name, text, top_level_keys: &keys, errors: Vec::new() };
     let project = reader.read_project(file).filter(|_| reader.errors.is_empty());
     reader.errors.sort_by_key(|error| (error.line, error.column));
     project.ok_or(reader.errors)
 }
 
+fn component_keys() -> impl Iterator<Item = &'static str> {
+    kinds().flat_map(|kind| kind.commands).copied()
+}
+
 impl<'a> TomlReader<'a> {
     fn read_project(&mut self, file: &Path) -> Option<Project> {
         let document = self.parse_document()?;
-        let table = self.read_table(&document, &TOP_LEVEL_KEYS)?;
+        let table = self.read_table(&document, self.top_level_keys)?;
         if let (Some(_), Some(system)) = (table.get("program"), table.get("system")) {
             let help = "keep `program` for an external program, or `system` for a Rust adapter";
             self.record_error(
@@ -67,8 +69,9 @@ impl<'a> TomlReader<'a> {
         let folder = file.with_file_name("");
         let [system, build, regressions] =
             ["system", "build", "regressions"].map(|key| self.read_string(table.get(key)?));
-        let [program, machine, old_machine, store] =
-            ["program", "machine", "old_machine", "store"].map(|key| self.read_command(key, table.get(key)?));
+        let mut read_command = |key: &str| self.read_command(key, table.get(key)?);
+        let program = read_command("program");
+        let component_commands = component_keys().filter_map(|key| Some((key, read_command(key)?))).collect();
         let [start_timeout, step_timeout, recovery_deadline] =
             ["start_timeout", "step_timeout", "settle_within"].map(|key| self.read_timeout(table.get(key)?));
         let waivers =
@@ -83,9 +86,7 @@ impl<'a> TomlReader<'a> {
         Some(Project {
             file: file.to_owned(),
             program,
-            machine,
-            old_machine,
-            store,
+            component_commands,
             system,
             build_command: build,
             timeouts: Timeouts { start_timeout, step_timeout },
@@ -259,10 +260,16 @@ impl<'a> TomlReader<'a> {
         if !item.get_ref().is_table() {
             return self.record_type_error(item, "a named profile, such as `[profile.default]`");
         }
-        let table = self.read_table(item, &["budget", "machine_runs", "store_runs", "seeds", "skip"])?;
+        let runs_keys = Vec::from_iter(kinds().map(|kind| (kind.key, format!("{}_runs", kind.key))));
+        let keys =
+            ["budget"].into_iter().chain(runs_keys.iter().map(|(_, key)| &key[..])).chain(["seeds", "skip"]);
+        let table = self.read_table(item, &Vec::from_iter(keys))?;
         Some(TestProfile {
             step_budget: table.get("budget").and_then(|budget| self.read_number(budget, 1)),
-            component_runs: ["machine_runs", "store_runs"].map(|key| self.read_number(table.get(key)?, 1)),
+            component_runs: runs_keys
+                .iter()
+                .filter_map(|(kind, key)| Some((*kind, self.read_number(table.get(&key[..])?, 1)?)))
+                .collect(),
             uses_random_seeds: table.get("seeds").map(|seeds| self.read_random_seeds_flag(seeds)),
             skipped_scenarios: self.read_list(
                 table.get("skip"),

@@ -8,6 +8,7 @@ use crate::output::eprint;
 use crate::output::report_folder::find_report;
 use std::fs;
 use std::path::{Path, PathBuf};
+use whitewater_components::internal::kinds;
 use whitewater_report::format::printable;
 use whitewater_report::internal::{FailureSection, TestReportExt};
 use whitewater_report::restore::restore_report;
@@ -74,8 +75,11 @@ fn require_same_programs(failure: &FailureSection, global_args: &GlobalArgs) -> 
     let command = text.lines().last().unwrap_or_default().trim();
     let given_flags = global_args.component_flags.to_cli_flags()
         + global_args.program.as_ref().map_or("", |_| " --program ");
-    let flags = [" --program ", " --machine ", " --old-machine ", " --store "];
-    match flags.iter().find(|flag| command.contains(**flag) && !given_flags.contains(**flag)) {
+    let flags = ["--program".to_owned()].into_iter().chain(kinds().flat_map(|kind| kind.flags()));
+    match flags
+        .map(|flag| format!(" {flag} "))
+        .find(|flag| command.contains(flag) && !given_flags.contains(flag))
+    {
         Some(flag) => {
             Err(CliError::usage(format!("the latest campaign ran with {}; pass it again", flag.trim()))
                 .with_help(command))

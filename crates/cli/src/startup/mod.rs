@@ -196,13 +196,12 @@ pub(crate) fn warn_of_unused_project(global_args: &GlobalArgs) {
 
 /// Warns if the user has named only components, but the command tests a Raft.
 pub(crate) fn warn_of_untested_components(CliArgs { command, common: global_args }: &mut CliArgs) {
-    let tests_only_a_raft =
-        matches!(command, CliCommand::Fuzz(_) | CliCommand::Run(_) | CliCommand::Explore(_));
+    let tests_only_a_raft = matches!(command, CliCommand::Run(_) | CliCommand::Explore(_));
     let has_raft = global_args.program.is_some()
         || global_args.project.as_ref().is_some_and(|project| project.system_name().is_some())
         || command.override_args().is_some_and(|overrides| overrides.system.is_some());
     for kind in global_args.named_components().into_iter().filter(|_| tests_only_a_raft && !has_raft) {
-        eprint(format_args!("warning: this command does not test your {}; only `test` does", kind.noun()));
+        eprint(format_args!("warning: this command does not test your {}; `test` does", kind.noun));
     }
 }
 
@@ -273,11 +272,6 @@ fn apply_project(CliArgs { command, common: global_args }: &mut CliArgs, mut pro
     if let Some(overrides) = command.override_args() {
         overrides.exemptions.project = Some(project.exemptions.clone());
         overrides.project = Some(Box::new(project.clone()));
-    }
-    if let CliCommand::List(list_args) = command
-        && list_args.paths.is_empty()
-    {
-        list_args.paths.clone_from(&project.scenario_paths);
     }
     global_args.timeouts = global_args.timeouts.fill_unset_from(project.timeouts);
     global_args.project = Some(project);

@@ -21,6 +21,7 @@ const CRATE_LAYERS: &[&str] = &[
     "sim",
     "systems",
     "campaign",
+    "components",
     "report",
     "bench",
     "playground",

@@ -1,15 +1,17 @@
 //! Writes results as JUnit XML, which most CI services can show.
 //!
-//! Each scenario is a test suite. Each failure group is a test case, and one more case represents
+//! Each scenario or component is a test suite. Each failure group is a test case, and one more case represents
 //! the passing runs. Case names do not depend on the seeds or on other failures, so a CI service
 //! can track a case across builds.
 
 use crate::outcome::failure_items::{FailureItem, failure_items};
+use crate::outcome::test_report::component::component_failure_item;
 use crate::outcome::test_report::{Conclusion, Regression, RegressionStatus, TestReport};
 use crate::subject::{Subject, SystemUnderTest};
 use crate::text::format::{escape_xml, format_number, pluralize};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
+use whitewater_components::internal::{ComponentFailure, ComponentResults, ScenarioResults};
 
 /// The JUnit `time` attribute, in seconds. The value is always 0: reports must not depend on real
 /// time, and virtual time would mislead CI services that look for slow tests. The attribute cannot
@@ -33,7 +35,10 @@ pub fn report(test_report: &TestReport) -> String {
         suite.properties.push(("system", system));
         suite.properties.extend(bug.map(|bug| ("bug", bug)));
     }
-    let mut cases: Vec<TestCase> = test_report.problems().into_iter().map(TestCase::from_failure).collect();
+    let components = test_report.components.iter().filter(|results| !results.scenarios.is_empty());
+    suites.extend(components.map(TestSuite::from_component));
+    let other_problems = test_report.problems().into_iter().filter(|item| item.component_scenario.is_none());
+    let mut cases: Vec<TestCase> = other_problems.map(TestCase::from_failure).collect();
     cases.extend(
         test_report
             .regressions
@@ -41,18 +46,6 @@ pub fn report(test_report: &TestReport) -> String {
             .flat_map(|regressions| &regressions.results)
             .filter_map(TestCase::from_regression),
     );
-    let component_scenarios = test_report.components.iter().flat_map(|results| &results.scenarios);
-    cases.extend(component_scenarios.filter(|results| results.runs.passed > 0).map(|results| {
-        let runs = format!(
-            "{} of {} passed",
-            format_number(results.runs.passed),
-            pluralize(results.runs.wanted, "run")
-        );
-        TestCase {
-            name: format!("{}: passing runs", results.scenario.name()),
-            result: TestCaseResult::Passed(runs),
-        }
-    }));
     if !cases.is_empty() || suites.is_empty() {
         suites.push(TestSuite {
             name: "whitewater".to_owned(),
@@ -134,6 +127,29 @@ impl TestSuite {
             );
         }
         Self { name: subject.name.clone(), file: subject.file.clone(), properties: Vec::new(), cases }
+    }
+
+    fn from_component(results: &ComponentResults) -> Self {
+        // The heading and the likely cause depend on shrinking, but the symptom does not.
+        let failed_case = |failure: &ComponentFailure| TestCase {
+            name: failure.symptom.clone(),
+            result: TestCaseResult::Failed(component_failure_item(results, failure)),
+        };
+        let mut cases = Vec::from_iter(results.failures.iter().map(failed_case));
+        for ScenarioResults { scenario, runs } in &results.scenarios {
+            let case = |name, result| TestCase { name: format!("{}: {name}", scenario.name()), result };
+            let share = |count: u64, verb| {
+                format!("{} of {} {verb}", format_number(count), pluralize(runs.wanted, "run"))
+            };
+            if runs.unfinished() > 0 {
+                cases.push(case("all runs", TestCaseResult::Skipped(share(runs.finished(), "finished"))));
+            }
+            if runs.passed > 0 {
+                cases.push(case("passing runs", TestCaseResult::Passed(share(runs.passed, "passed"))));
+            }
+        }
+        let properties = vec![("system", results.details.label())];
+        Self { name: results.kind().key.to_owned(), file: String::new(), properties, cases }
     }
 
     fn failure_count(&self) -> usize {

@@ -6,6 +6,7 @@
 
 use crate::outcome::failure_items::{FailureItem, failure_items};
 use crate::outcome::test_report::{Conclusion, TestReport};
+use crate::sections::component::scenario_status;
 use crate::sections::scenario_line::{has_failed, status_label};
 use crate::sections::totals::Tally;
 use crate::subject::Subject;
@@ -13,6 +14,7 @@ use crate::text::format::{format_number, pluralize, printable};
 use crate::text::markdown_table::{self, Align};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::{PerRunHistograms, Summary};
+use whitewater_components::internal::{ComponentResults, ScenarioResults};
 use whitewater_scenario::measure::Histogram;
 use whitewater_sim::expectations::format_measure;
 
@@ -41,7 +43,7 @@ pub fn campaign_within(
     max_bytes: usize,
 ) -> String {
     let scenario_counts = Tally::from_scenario_results(scenarios);
-    format_summary(scenario_counts.line().to_string().trim(), Vec::new(), scenarios, groups, max_bytes)
+    format_summary(scenario_counts.line().to_string().trim(), Vec::new(), scenarios, &[], groups, max_bytes)
 }
 
 /// Formats a test report as a Markdown summary of at most `max_bytes` bytes. Returns an empty string
@@ -53,13 +55,21 @@ pub fn report_within(report: &TestReport, max_bytes: usize) -> String {
         join_lines_within(notes.iter().map(|note| format!("\n- {}", escape_markdown(note))), max_bytes / 10);
     let headline =
         format!("{}{notes}{}", escape_markdown(&text), format_omitted_count(omitted_note_count, "note"));
-    format_summary(&headline, report.problems(), &report.record.results(), &report.record.groups, max_bytes)
+    format_summary(
+        &headline,
+        report.problems(),
+        &report.record.results(),
+        &report.components,
+        &report.record.groups,
+        max_bytes,
+    )
 }
 
 fn format_summary(
     headline: &str,
     problems: Vec<FailureItem>,
     scenarios: &[(&Subject, &Summary)],
+    components: &[ComponentResults],
     groups: &[FailureGroup],
     max_bytes: usize,
 ) -> String {
@@ -70,14 +80,18 @@ fn format_summary(
     let bytes_per_list = max_bytes / 5;
     let mut text = format!("## whitewater: {headline}\n");
     text += &failures_section(problems, &scenarios, groups, bytes_per_list);
-    if !scenarios.is_empty() {
-        text += &scenario_table(&scenarios, bytes_per_list);
+    if !scenarios.is_empty() || components.iter().any(|results| !results.scenarios.is_empty()) {
+        text += &scenario_table(&scenarios, components, bytes_per_list);
     }
     text += &measurements_section(&scenarios, bytes_per_list);
     if text.len() <= max_bytes { text } else { String::new() }
 }
 
-fn scenario_table(scenarios: &[(&Subject, &Summary)], max_bytes: usize) -> String {
+fn scenario_table(
+    scenarios: &[(&Subject, &Summary)],
+    components: &[ComponentResults],
+    max_bytes: usize,
+) -> String {
     let headings =
         ["", "scenario", "seeds", "runs", "passed", "failed", "steps", "faults", "client commands"];
     let scenario_row = |(subject, summary): &(&Subject, &Summary)| {
@@ -100,8 +114,22 @@ fn scenario_table(scenarios: &[(&Subject, &Summary)], max_bytes: usize) -> Strin
         cells.extend(counts.map(format_number));
         cells
     };
+    // The last three columns apply only to clusters.
+    let headings = &headings[..headings.len() - if scenarios.is_empty() { 3 } else { 0 }];
+    let component_rows = components.iter().flat_map(|results| {
+        results.scenarios.iter().map(|ScenarioResults { scenario, runs }| {
+            let mut cells = vec![
+                status_label(scenario_status(*runs)).1.to_owned(),
+                scenario.name().to_owned(),
+                format!("from seed {}", results.first_seed),
+            ];
+            cells.extend([runs.finished(), runs.passed, runs.failed].map(format_number));
+            cells.resize(headings.len(), String::new());
+            cells
+        })
+    });
     let (table, omitted_row_count) =
-        table_within_limit(&headings, scenarios.iter().map(scenario_row), max_bytes);
+        table_within_limit(headings, component_rows.chain(scenarios.iter().map(scenario_row)), max_bytes);
     format!("\n### Scenarios\n\n{table}{}", format_omitted_count(omitted_row_count, "scenario"))
 }
 
@@ -126,14 +154,11 @@ fn failures_section(
     let failure_row = |(scenario, failure): &(String, FailureItem)| {
         let capsule_path = failure.capsule_path.clone().unwrap_or_default();
         let (failure_rate, example_run) = (failure.failure_rate.clone(), failure.example_run.clone());
-        vec![
-            failure.name(),
-            scenario.clone(),
-            failure_rate,
-            example_run,
-            failure.details.join("; "),
-            capsule_path,
-        ]
+        let (scenario, details) = match failure.component_scenario {
+            Some(scenario) => (scenario.name().to_owned(), "see below".to_owned()),
+            None => (scenario.clone(), failure.details.join("; ")),
+        };
+        vec![failure.name(), scenario, failure_rate, example_run, details, capsule_path]
     };
     let (table, omitted_row_count) =
         table_within_limit(&headings, listed_failures.iter().map(failure_row), max_bytes);
@@ -148,7 +173,23 @@ fn failures_section(
         format!("\nTo reproduce:\n\n```sh\n{replay_block}```\n")
     };
     let omitted_commands = format_omitted_count(omitted_commands, "command");
-    format!("\n### Failures\n\n{table}{omitted_failures}{replay_block}{omitted_commands}")
+    let blocks = listed_failures.iter().filter_map(|(_, failure)| details_block(failure));
+    let (blocks, omitted_blocks) = join_lines_within(blocks, max_bytes.saturating_sub(table.len()));
+    let omitted_blocks = format_omitted_count(omitted_blocks, "explanation");
+    format!(
+        "\n### Failures\n\n{table}{omitted_failures}{blocks}{omitted_blocks}{replay_block}{omitted_commands}"
+    )
+}
+
+/// The steps of a component's failure, as a code block.
+fn details_block(failure: &FailureItem) -> Option<String> {
+    failure.component_scenario?;
+    let lines: String = failure.details.iter().map(|line| printable(line) + "\n").collect();
+    // The steps contain the user's data, which must not end the block.
+    let longest_run = lines.split(|c| c != '`').map(str::len).max().unwrap_or(0);
+    let fence = "`".repeat(longest_run.max(2) + 1);
+    let caption = escape_markdown(&format!("{}, {}", failure.title, failure.example_run));
+    Some(format!("\n{caption}:\n\n{fence}text\n{lines}{fence}\n"))
 }
 
 fn measurements_section(scenarios: &[(&Subject, &Summary)], max_bytes: usize) -> String {

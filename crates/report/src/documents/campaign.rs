@@ -13,6 +13,7 @@ use crate::encoding::exemptions::{CauseCountsJson, ExemptionsJson, SkippedLivene
 use crate::encoding::tagged::json_document;
 use crate::outcome::identity::Identity;
 use crate::outcome::record::{Record, Shards};
+use crate::outcome::test_report::suite::CoverageGap;
 use crate::outcome::test_report::{Regressions, Status, Suite, TestReport};
 use crate::sections::failure::TraceMode;
 use crate::sections::failure_groups::{HungRun, RetriedFailure, RetryResult};
@@ -20,8 +21,8 @@ use crate::subject::Subject;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::internal::{ComponentKind, ComponentResults};
 use whitewater_campaign::summary::{QuantileBound, Summary};
+use whitewater_components::internal::ComponentResults;
 use whitewater_scenario::plan::Bound;
 
 /// The JSON document with the results of a campaign. When the document is read, `format` and
@@ -49,10 +50,10 @@ pub(crate) struct CampaignDocumentJson {
     pub(crate) earlier: Vec<RetriedFailureJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) regressions: Option<Regressions>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) machine: Option<ComponentResults>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) store: Option<ComponentResults>,
+    #[serde(flatten, skip_deserializing, serialize_with = "crate::documents::components::serialize")]
+    components: Vec<ComponentResults>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) not_tested: Vec<CoverageGap>,
     pub(crate) hung: Vec<HungRunJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) causes: Option<CauseCountsJson>,
@@ -174,9 +175,9 @@ impl TestReport {
     #[must_use]
     pub fn document(&self, exit_code: u8, env: Option<Env>) -> String {
         let record = &self.record;
-        let [machine, store] = ComponentKind::ALL.map(|kind| {
-            Some(self.component(kind)?.clone().map_capsules(|path| Some(file_name(path).to_owned())))
-        });
+        let with_file_names = |results: &ComponentResults| {
+            results.clone().map_capsules(|path| Some(file_name(path).to_owned()))
+        };
         let hung_run_json = |hung_run: &HungRun| HungRunJson {
             scenario: hung_run.scenario.clone(),
             seed: DecimalString(hung_run.seed),
@@ -197,8 +198,8 @@ impl TestReport {
                 .iter()
                 .map(|failure| retried_failure_json(failure, self.evidence.get(&failure.capsule)))
                 .collect(),
-            machine,
-            store,
+            components: self.components.iter().map(with_file_names).collect(),
+            not_tested: self.not_tested.clone(),
             hung: record.hung.iter().map(hung_run_json).collect(),
             causes: CauseCountsJson::from_counts(&self.causes),
             checks_run: self

@@ -15,9 +15,9 @@ use crate::sections::shrunk::ShrinkSummaryJson;
 use crate::subject::Subject;
 use serde::{Deserialize, Serialize};
 use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::internal::ComponentResults;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
+use whitewater_components::internal::ComponentResults;
 
 #[doc(hidden)]
 pub use crate::compat::campaign_lines::*;
@@ -160,7 +160,7 @@ pub(crate) fn group_json(group: &FailureGroup, capsule_path: Option<&str>) -> Fa
 
 /// Formats the JSON line with the results of the state machine or the log store.
 pub(crate) fn component_line(results: &ComponentResults) -> String {
-    line_with_format_header(results.kind().key(), results)
+    line_with_format_header(results.kind().key, results)
 }
 
 /// Formats the last line of the JSON Lines output, which holds the totals of the campaign.

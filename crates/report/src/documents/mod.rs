@@ -2,6 +2,7 @@
 
 pub(crate) mod campaign;
 pub mod campaign_lines;
+pub(crate) mod components;
 pub(crate) mod histograms;
 pub mod restore;
 pub mod run_json;

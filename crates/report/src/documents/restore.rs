@@ -8,6 +8,7 @@ use crate::documents::campaign::{
     UnmetExpectationJson,
 };
 use crate::documents::campaign_lines::{FORMAT_NAME, FORMAT_VERSION, FailureGroupJson};
+use crate::documents::components::read_components;
 use crate::documents::histograms::HistogramJson;
 use crate::documents::run_json::{
     ExpectationJson, ExpectationResultJson, FailureJson, NondeterminismJson, ViolationCountJson,
@@ -29,7 +30,6 @@ use std::collections::BTreeMap;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::determinism::Difference;
 use whitewater_campaign::group::{FailureGroup, ShrinkSummary};
-use whitewater_campaign::internal::ComponentResults;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ExpectationCounts, QuantileBound, RunCount, Summary, Totals};
@@ -38,6 +38,7 @@ use whitewater_campaign::why::Explanation;
 use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::Property;
+use whitewater_components::internal::ComponentResults;
 use whitewater_scenario::family::Family;
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::{Bound, EXTERNAL_SYSTEM};
@@ -97,6 +98,7 @@ pub fn restore_report(
     sanitize_strings(&mut value);
     let interrupted = value["exit"] == Status::Interrupted.exit_code()
         || value["result"]["status"] == Status::Interrupted.name();
+    let components = read_components(&value)?;
     let document = serde_path_to_error::deserialize(value);
     let mut document: CampaignDocumentJson = document.map_err(|error| format!("invalid report: {error}"))?;
     let (identity, cancelled_runs) = (document.identity.take(), std::mem::take(&mut document.cancelled_runs));
@@ -104,13 +106,12 @@ pub fn restore_report(
         .regressions
         .take()
         .map(|stored_regressions| stored_regressions.restore(command_prefix, &capsule_path_of));
-    let suite = document.suite.take();
+    let (suite, not_tested) = (document.suite.take(), std::mem::take(&mut document.not_tested));
     let restore_component = |results: ComponentResults| {
         let results = results.map_capsules(|name| validate_file_name(name).ok().map(&capsule_path_of));
         ComponentResults { command: with_project_flags(command_prefix, &results.flags), ..results }
     };
-    let components =
-        document.machine.take().into_iter().chain(document.store.take()).map(restore_component).collect();
+    let components = components.into_iter().map(restore_component).collect();
     let mut cause_counts =
         document.causes.take().map(CauseCountsJson::restore).transpose()?.unwrap_or_default();
     cause_counts.exercised = document.checks_run.as_deref().map(ExercisedChecks::from_names);
@@ -135,6 +136,7 @@ pub fn restore_report(
         cancelled_runs,
         suite,
         components,
+        not_tested,
         regressions,
         evidence: retry_details,
         causes: cause_counts,

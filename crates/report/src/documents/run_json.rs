@@ -492,7 +492,7 @@ fn expectation_result_json(result: &ExpectationResult) -> ExpectationResultJson 
     ExpectationResultJson { what: description, measured, held: is_met, over_seeds }
 }
 
-fn status_name(status: ScenarioStatus) -> &'static str {
+pub(crate) fn status_name(status: ScenarioStatus) -> &'static str {
     match status {
         ScenarioStatus::Held => "held",
         ScenarioStatus::Unmet => "unmet",

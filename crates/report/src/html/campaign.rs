@@ -4,14 +4,18 @@
 //! The page is built from the campaign's output files: `summary.json`, the capsules (saved failing
 //! runs) and `zoo.json` (the planted-bug results).
 
+use crate::documents::components::read_components;
+use crate::documents::run_json::status_name;
 use crate::html::template::{fill_template, gzip_base64};
 use crate::html::{RunView, page_parts, render_page};
+use crate::sections::component::{distinct_failures, scenario_status};
 use crate::sections::headline::{failure_name, property_heading, short_property_heading};
 use crate::text::format::{escape_xml, pluralize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::markers::Marker;
 use whitewater_check::property::Property;
+use whitewater_components::internal::{ComponentResults, ScenarioResults};
 use whitewater_scenario::measure::Measure;
 
 #[doc(hidden)]
@@ -84,6 +88,7 @@ pub fn campaign_page_with_runs(files: &CampaignFiles, runs: &EmbeddedRuns) -> St
     );
     let page_json = json!({
         "summary": summary,
+        "components": Vec::from_iter(components_of(files).iter().map(component_json)),
         "capsules": fault_kinds_by_capsule,
         "zoo": files.zoo,
         "replay": files.replay,
@@ -107,20 +112,39 @@ pub fn campaign_page_with_runs(files: &CampaignFiles, runs: &EmbeddedRuns) -> St
     fill_template(include_str!("../../page/campaign.html"), &replacements)
 }
 
+/// A damaged component is left out, like any other field that the page cannot show. The result line still has it.
+fn components_of(files: &CampaignFiles) -> Vec<ComponentResults> {
+    files.summary.iter().filter_map(|summary| read_components(summary).ok()).flatten().collect()
+}
+
+fn component_json(results: &ComponentResults) -> Value {
+    let scenario_json = |ScenarioResults { scenario, runs }: &ScenarioResults| {
+        let standing = status_name(scenario_status(*runs));
+        json!({ "shown": scenario.name(), "standing": standing, "runs": runs.finished(), "failed": runs.failed })
+    };
+    json!({
+        "noun": results.kind().noun,
+        "firstSeed": results.first_seed.to_string(),
+        "scenarios": Vec::from_iter(results.scenarios.iter().map(scenario_json)),
+        "failures": distinct_failures(results, false),
+    })
+}
+
 /// Returns the page title: the scenarios, the number of runs and, if known, the system and the
 /// planted bug. A directory without `summary.json` gets the title "planted bugs in NAME".
 fn page_title(files: &CampaignFiles) -> String {
     let Some(summary) = &files.summary else { return format!("planted bugs in {}", files.name) };
     let scenarios = summary["scenarios"].as_array().map_or(&[][..], Vec::as_slice);
-    let mut title = scenarios
-        .first()
-        .and_then(|first_scenario| first_scenario["shown"].as_str())
-        .unwrap_or(&files.name)
-        .to_owned();
+    let components = components_of(files);
+    let mut names = Vec::from_iter(components.iter().map(|results| results.details.label()));
+    names.extend(scenarios.first().and_then(|scenario| Some(scenario["shown"].as_str()?.to_owned())));
+    let mut title = if names.is_empty() { files.name.clone() } else { names.join(", ") };
     if scenarios.len() > 1 {
         title += &format!(" and {}", pluralize(scenarios.len() as u64 - 1, "other scenario"));
     }
-    title += &format!(": {}", pluralize(summary["total"]["runs"].as_u64().unwrap_or(0), "run"));
+    let component_runs = components.iter().map(|results| results.total_runs().finished());
+    let runs = component_runs.fold(summary["total"]["runs"].as_u64().unwrap_or(0), u64::saturating_add);
+    title += &format!(": {}", pluralize(runs, "run"));
     for (option_name, preposition) in [("system", "of"), ("bug", "with bug")] {
         if let Some(value) = summary["asked"][option_name].as_str() {
             title += &format!(" {preposition} {value}");

@@ -15,6 +15,7 @@ use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::{RunCount, Summary};
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
+use whitewater_components::internal::ComponentScenario;
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
 /// A distinct failure of one scenario, or a problem with the whole CLI invocation, such as a missing
@@ -34,6 +35,8 @@ pub(crate) struct FailureItem {
     pub(crate) example_run: String,
     /// The details of the failure, one sentence each.
     pub(crate) details: Vec<String>,
+    /// The scenario of a component's failure. Its details are then aligned lines, not sentences.
+    pub(crate) component_scenario: Option<ComponentScenario>,
     /// The path of the capsule (saved failing run), if one was written.
     pub(crate) capsule_path: Option<String>,
     /// The command that reproduces the failure.
@@ -51,6 +54,7 @@ impl FailureItem {
             failure_rate,
             example_run,
             details: vec![detail],
+            component_scenario: None,
             capsule_path: None,
             replay_command: None,
         }
@@ -164,6 +168,7 @@ impl FailureItemBuilder<'_> {
                 .into_iter()
                 .chain(failure_group_hint(group, self.summary.found.keys().copied()))
                 .collect(),
+            component_scenario: None,
             capsule_path: group.capsule.clone(),
             replay_command: Some(group.capsule.as_ref().map_or_else(rerun_command, replay_command_for)),
         }
@@ -253,6 +258,7 @@ impl FailureItemBuilder<'_> {
             failure_rate: self.format_failure_rate(runs),
             example_run: format!("seed {seed}"),
             details: Vec::new(),
+            component_scenario: None,
             capsule_path: None,
             replay_command: Some(replay_command),
         }

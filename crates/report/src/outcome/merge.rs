@@ -7,9 +7,9 @@ use crate::outcome::test_report::{Regressions, TestReport};
 use crate::sections::failure_groups::{RetriedFailure, RetryResult};
 use crate::subject::{CommandOptions, Subject};
 use whitewater_campaign::group::{FailureGroup, FailureGroups};
-use whitewater_campaign::internal::ComponentKind;
 use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::Exemptions;
+use whitewater_components::internal::{ComponentKind, kinds};
 
 #[doc(hidden)]
 pub use crate::compat::merge::*;
@@ -120,10 +120,8 @@ pub fn conflict(base: &TestReport, other: &TestReport) -> Option<String> {
     if base.suite != other.suite {
         return Some("the profiles, budgets, first seeds or tested features differ".to_owned());
     }
-    if let Some(kind) =
-        ComponentKind::ALL.into_iter().find(|kind| has_different_component(base, other, *kind))
-    {
-        return Some(format!("the {}s, or their budgets or seeds, differ", kind.noun()));
+    if let Some(kind) = kinds().find(|kind| has_different_component(base, other, kind)) {
+        return Some(format!("the {}s, or their budgets or seeds, differ", kind.noun));
     }
     campaign_mismatch(&base.record, &other.record)
         .or_else(|| exemptions_mismatch(&base.exemptions, &other.exemptions))
@@ -135,7 +133,7 @@ pub fn conflict(base: &TestReport, other: &TestReport) -> Option<String> {
 }
 
 fn has_different_component(base: &TestReport, other: &TestReport, kind: ComponentKind) -> bool {
-    // A shard that was killed has no results for its components. It is reported as missing.
+    // Earlier releases left no results for the components of a killed shard. It is reported as missing.
     let has_finished = |report: &TestReport| !report.interrupted && !report.record.shards.done.is_empty();
     match (base.component(kind), other.component(kind)) {
         (Some(lhs), Some(rhs)) => !lhs.is_same_campaign(rhs),

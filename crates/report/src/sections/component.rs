@@ -7,8 +7,10 @@ use crate::text::format::{pluralize, printable};
 use crate::text::styled::{Style, StyledText};
 use serde::Serialize;
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use unicode_width::UnicodeWidthChar;
-use whitewater_campaign::internal::{ComponentFailure, ComponentKind, ComponentResults};
+use whitewater_campaign::summary::ScenarioStatus;
+use whitewater_components::internal::{ComponentFailure, ComponentKind, ComponentResults, RunCounts};
 
 /// The columns of a small terminal, less the indentation of a failure's details.
 const TEXT_COLUMNS: usize = 78;
@@ -27,14 +29,13 @@ const MAX_ROWS_PER_FACT: usize = 4;
 /// can also cover several bugs of a store, so `is_complete` keeps its symptoms apart.
 pub(crate) fn distinct_failures(results: &ComponentResults, is_complete: bool) -> Vec<ComponentFailure> {
     let mut failures = results.failures.clone();
-    // One run of a store can show a bug in several ways, even with different properties.
-    let is_store = results.kind() == ComponentKind::Store;
+    let overlaps = results.kind().has_overlapping_failures;
     let identity = |failure: &ComponentFailure| {
         // Shrinking may have given several groups of a store the same heading.
-        let symptom = if is_store { &failure.explanation.heading } else { &failure.symptom };
+        let symptom = if overlaps { &failure.explanation.heading } else { &failure.symptom };
         let cause =
-            failure.explanation.cause.as_ref().filter(|_| !(is_store && is_complete)).unwrap_or(symptom);
-        ((!is_store).then(|| failure.property.clone()), cause.clone())
+            failure.explanation.cause.as_ref().filter(|_| !(overlaps && is_complete)).unwrap_or(symptom);
+        ((!overlaps).then(|| failure.property.clone()), cause.clone())
     };
     failures.sort_by_key(|failure| {
         (identity(failure), Reverse(severity(failure)), failure.rank, failure.steps, Reverse(failure.runs))
@@ -43,13 +44,26 @@ pub(crate) fn distinct_failures(results: &ComponentResults, is_complete: bool) -
         let is_same = identity(later) == identity(first);
         if is_same {
             first.runs =
-                if is_store { first.runs.max(later.runs) } else { first.runs.saturating_add(later.runs) };
+                if overlaps { first.runs.max(later.runs) } else { first.runs.saturating_add(later.runs) };
         }
         is_same
     });
     // A store's failure without any fault must be fixed first, and may explain the others.
     failures.sort_by_key(|failure| (failure.reproduces, failure.rank == 0, severity(failure), failure.runs));
     failures
+}
+
+/// The status of one of a component's scenarios, in the terms of a cluster's.
+pub(crate) fn scenario_status(runs: RunCounts) -> ScenarioStatus {
+    if runs.failed > 0 {
+        ScenarioStatus::Violated
+    } else if runs.unfinished() > 0 {
+        ScenarioStatus::Unfinished
+    } else if runs.skipped == runs.wanted {
+        ScenarioStatus::Refused
+    } else {
+        ScenarioStatus::Held
+    }
 }
 
 fn severity(failure: &ComponentFailure) -> Severity {
@@ -103,9 +117,7 @@ fn cause_line(failure: &ComponentFailure) -> Option<String> {
 fn summary_lines(failure: &ComponentFailure) -> Vec<String> {
     let first_fact =
         failure.explanation.facts.iter().skip(1).take(1).flat_map(|fact| wrap(&printable(fact), 1));
-    // One line of a store's comparison means nothing without the others.
-    let is_comparison =
-        failure.scenario.kind() == ComponentKind::Store && severity(failure) > Severity::Panic;
+    let is_comparison = !failure.scenario.kind.has_standalone_facts && severity(failure) > Severity::Panic;
     cause_line(failure).into_iter().chain(first_fact.filter(|_| !is_comparison)).collect()
 }
 
@@ -206,7 +218,7 @@ impl ComponentRunReport {
             let runs = pluralize(self.attempts, "run");
             text.plain(format!(
                 "{} {}: no failure in {runs} of these steps",
-                self.kind.noun(),
+                self.kind.noun,
                 printable(&self.name)
             ))
             .end_line();
@@ -240,20 +252,15 @@ impl ComponentRunReport {
 
     /// The value of `format`, and the other fields.
     fn json_parts(&self) -> (&'static str, RunJson<'_>) {
-        let (format, machine, store) = match self.kind {
-            ComponentKind::Machine => ("whitewater/machine-run", Some(&self.name[..]), None),
-            ComponentKind::Store => ("whitewater/store-run", None, Some(&self.name[..])),
-        };
-        (format, RunJson { machine, store, report: self })
+        (self.kind.run_format, RunJson { name: [(self.kind.key, &self.name[..])].into(), report: self })
     }
 }
 
 #[derive(Serialize)]
 struct RunJson<'a> {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    machine: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    store: Option<&'a str>,
+    /// The declared name, under the key of the kind.
+    #[serde(flatten)]
+    name: BTreeMap<&'a str, &'a str>,
     #[serde(flatten)]
     report: &'a ComponentRunReport,
 }

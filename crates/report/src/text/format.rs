@@ -1,6 +1,7 @@
 //! Formats numbers, and sanitizes or escapes untrusted text for display.
 
 use unicode_width::UnicodeWidthStr;
+use whitewater_campaign::internal as shared;
 use whitewater_scenario::scenario::is_terminal_control;
 
 #[doc(hidden)]
@@ -9,29 +10,20 @@ pub use crate::compat::format::*;
 /// A number with commas between thousands, such as `18,904`.
 #[must_use]
 pub fn format_number(number: impl Into<u128>) -> String {
-    let digits = number.into().to_string();
-    let mut text = String::new();
-    for (i, digit) in digits.chars().enumerate() {
-        if i > 0 && (digits.len() - i).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
+    shared::format_number(number)
 }
 
 /// A number with its noun, such as `1 leader` or `3 leaders`.
 #[must_use]
 pub fn pluralize(number: impl Into<u128>, noun: &str) -> String {
-    let number = number.into();
-    format!("{} {noun}{}", format_number(number), if number == 1 { "" } else { "s" })
+    shared::pluralize(number, noun)
 }
 
 /// Replaces control characters, including line breaks, with spaces, so that untrusted text prints
 /// safely on one line.
 #[must_use]
 pub fn printable(text: &str) -> String {
-    text.chars().map(|c| if is_terminal_control(c) { ' ' } else { c }).collect()
+    shared::printable(text)
 }
 
 /// Replaces control characters in a text, but keeps its line breaks. A tab becomes four spaces.

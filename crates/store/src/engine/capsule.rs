@@ -12,9 +12,6 @@ use crate::engine::script::{Scenario, Script, Step};
 use serde::{Deserialize, Serialize};
 use whitewater_machine::internal::decimal;
 
-const CAPSULE_FORMAT: &str = "whitewater/store";
-const FORMAT_VERSION: u32 = 1;
-
 /// A saved failing run of a store.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct StoreCapsule {
@@ -104,55 +101,34 @@ impl CrashedFolder {
     }
 }
 
-#[derive(Deserialize)]
-struct Header {
-    version: u32,
-}
-
 impl StoreCapsule {
-    /// Parses a file whose `format` is that of a store.
+    /// Checks a capsule that was read from a file.
     ///
     /// # Errors
     ///
-    /// Gives the position and the cause if the text is not a valid capsule of this version.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        let text = text.trim_start_matches('\u{feff}');
-        let Header { version } = serde_json::from_str(text).map_err(|error| error.to_string())?;
-        if version != FORMAT_VERSION {
-            return Err(format!(
-                "it has version {version}, but this release reads {FORMAT_VERSION}; update Whitewater"
-            ));
-        }
-        let capsule: Self = serde_json::from_str(text).map_err(|error| error.to_string())?;
-        capsule.script.validate()?;
-        capsule.crashed.iter().try_for_each(CrashedFolder::validate)?;
-        Ok(capsule)
+    /// Gives the cause if the capsule cannot be run.
+    pub fn validate(&self) -> Result<(), String> {
+        self.script.validate()?;
+        self.crashed.iter().try_for_each(CrashedFolder::validate)
     }
+}
 
-    /// Formats the capsule with one step on each line.
+impl Script {
+    /// Formats the field `script` of a capsule, with one step on each line.
     #[must_use]
-    pub fn to_text(&self) -> String {
-        let Script { scenario, seed, steps, restarts, model, later_steps } = &self.script;
+    pub fn to_json(&self) -> String {
+        let Self { scenario, seed, steps, restarts, model, later_steps } = self;
         let step_lines = |steps: &[Step]| {
             Vec::from_iter(steps.iter().map(|step| format!("\n    {}", to_json(step)))).join(",")
         };
-        let crashed = self.crashed.as_ref().map(|crashed| format!(",\n  \"crashed\": {}", to_json(crashed)));
         format!(
-            "{{\n  \"format\": \"{CAPSULE_FORMAT}\",\n  \"version\": {FORMAT_VERSION},\n  \"found\": {},\n  \
-             \"script\": {{ \"scenario\": {}, \"model\": {}, \"seed\": \"{seed}\", \"steps\": [{}\n  ], \"restarts\": {restarts}, \"later_steps\": [{}\n  ] }}{}\n}}\n",
-            to_json(&self.found),
+            "{{ \"scenario\": {}, \"model\": {}, \"seed\": \"{seed}\", \"steps\": [{}\n  ], \
+             \"restarts\": {restarts}, \"later_steps\": [{}\n  ] }}",
             to_json(scenario),
             to_json(model),
             step_lines(steps),
             step_lines(later_steps),
-            crashed.unwrap_or_default(),
         )
-    }
-
-    /// The capsule as a regression test.
-    #[must_use]
-    pub fn without_folder(&self) -> Self {
-        Self { found: self.found.clone(), script: self.script.clone(), crashed: None }
     }
 }
 

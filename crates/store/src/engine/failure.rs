@@ -13,7 +13,7 @@ use crate::engine::violation::{Symptom, Violation};
 use std::sync::Arc;
 
 /// The start of every cause of a store.
-pub const CAUSE_PREFIX: &str = "store: ";
+const CAUSE_PREFIX: &str = "store: ";
 
 /// A bit that was flipped in a file.
 #[derive(Clone, Debug)]

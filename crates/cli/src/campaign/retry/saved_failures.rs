@@ -55,7 +55,7 @@ pub(crate) fn retry_saved_failures(
 ) -> Result<Vec<RetriedCapsule>, CliError> {
     let mut to_retry: (Vec<StoredCapsule>, Vec<SavedFailure>) = Default::default();
     for file in find_scenarios(&[folder.failures_dir()]).sources {
-        // Only `test` runs a state machine or a log store.
+        // A component's saved failures are retried as the regression tests of `test`.
         if read_if_capsule(&file.path).is_some() {
             continue;
         }

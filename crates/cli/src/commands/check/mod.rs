@@ -2,16 +2,12 @@
 
 mod features;
 mod interleaving;
-mod machine;
 mod protocol;
-mod store;
 
 use crate::args::choices::OutputFormat;
 use crate::args::{CheckArgs, GlobalArgs};
-use crate::commands::check::machine::check_machine;
 use crate::commands::check::protocol::ProgramCheck;
-use crate::commands::check::store::check_store;
-use crate::component::Components;
+use crate::component::start_components;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::error::FileError;
@@ -37,7 +33,10 @@ pub(crate) fn check(
     let project = global_args.project.as_ref().filter(|_| args.scenarios.is_empty());
     let external_system =
         systems.iter().find(|system| system.name == program::NAME && args.scenarios.is_empty());
-    let components = args.scenarios.is_empty().then(|| Components::start(global_args, stop_flag));
+    let components = args
+        .scenarios
+        .is_empty()
+        .then(|| start_components(&global_args.named_components(), false, global_args, stop_flag));
     let components = components.transpose()?.unwrap_or_default();
     if args.scenarios.is_empty() && project.is_none() && external_system.is_none() && components.is_empty() {
         return Err(missing_scenario_error(&getting_started_help(program_name, systems)));
@@ -63,8 +62,7 @@ pub(crate) fn check(
             stop_flag,
         })
     });
-    let component_results =
-        components.machine.iter().map(check_machine).chain(components.store.iter().map(check_store));
+    let component_results = components.iter().map(|component| Ok(component.check()?));
     match cluster_result.into_iter().chain(component_results).collect::<Result<String, _>>() {
         Ok(lines) if args.results.format == OutputFormat::Human => {
             output.write_text(&escape_ci_commands(&lines))

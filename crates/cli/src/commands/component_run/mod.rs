@@ -1,32 +1,33 @@
 //! `why`, `replay` and `shrink` for one run of a state machine or a log store: a capsule, or a seed of a scenario
 //! such as `machine/replicas`.
 
-mod machine;
 mod request;
-mod store;
 
 use crate::args::choices::OutputFormat;
 use crate::args::{CliCommand, GlobalArgs};
 use crate::commands::component_run::request::RunRequest;
-use crate::component::read_if_capsule;
+use crate::component::{
+    missing_component_error, read_if_capsule, scenario_named, start_components, unpack_or_warn,
+};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Output, refuse_to_overwrite_input};
 use std::path::Path;
 use std::slice;
 use std::sync::atomic::AtomicBool;
-use whitewater_campaign::internal::{ComponentCapsule, ComponentKind, ComponentScenario, capsule_kind};
+use whitewater_components::internal::{
+    ComponentCapsule, ComponentFailure, ComponentKind, Replay, ReplayOptions, RunInput, capsule_kind,
+};
+use whitewater_report::internal::ComponentRunReport;
 
 /// Returns the component if the command's input is its capsule or scenario.
 pub(crate) fn component_of_input(command: &CliCommand) -> Option<ComponentKind> {
     let kind_of = |path: &Path| {
-        scenario_named(path).map(ComponentScenario::kind).or_else(|| capsule_kind(&read_if_capsule(path)?))
+        // `fuzz` runs a component's scenarios itself.
+        let scenario = scenario_named(path).filter(|_| !matches!(command, CliCommand::Fuzz(_)));
+        scenario.map(|scenario| scenario.kind).or_else(|| capsule_kind(&read_if_capsule(path)?))
     };
     command.input_paths().iter().find_map(|path| kind_of(path))
-}
-
-fn scenario_named(path: &Path) -> Option<ComponentScenario> {
-    ComponentScenario::all().find(|scenario| path == Path::new(scenario.name()) && !path.exists())
 }
 
 /// Runs a command whose input belongs to the component `kind`.
@@ -41,34 +42,42 @@ pub(crate) fn component_run(
     refuse_to_overwrite_input(request.output, slice::from_ref(file))?;
     let capsule = read_if_capsule(file).map(|text| ComponentCapsule::parse(&text)).transpose();
     let capsule = capsule.map_err(|reason| CliError::usage(format!("{}: {reason}", file.display())))?;
-    let report = match (&capsule, scenario_named(file)) {
+    let is_capsule = capsule.is_some();
+    let input = match (capsule, scenario_named(file)) {
         (Some(_), _) if request.selector.seed.is_some() => {
             return Err(CliError::usage(format!(
                 "a {}'s capsule has its own steps; remove --seed",
-                kind.noun()
+                kind.noun
             )));
         }
-        (Some(ComponentCapsule::Machine(capsule)), _) => {
-            machine::run(&request, (Some(capsule), capsule.found.scenario), global_args, stop_flag)?
-        }
-        (Some(ComponentCapsule::Store(capsule)), _) => {
-            store::run(&request, (Some(capsule), capsule.found.scenario), global_args, stop_flag)?
-        }
-        (None, Some(ComponentScenario::Machine(scenario))) => {
-            machine::run(&request, (None, scenario), global_args, stop_flag)?
-        }
-        (None, Some(ComponentScenario::Store(scenario))) => {
-            store::run(&request, (None, scenario), global_args, stop_flag)?
-        }
+        (Some(capsule), _) => RunInput::Capsule(capsule),
+        (None, Some(scenario)) => RunInput::Seed(scenario, request.selector.seed.unwrap_or(1)),
         (None, None) => return Err(CliError::usage(format!("{} changed while it was read", file.display()))),
     };
-    // A store has no separate trace: its failure lists every file operation instead.
-    let is_complete = global_args.verbose || (request.is_traced && kind == ComponentKind::Store);
+    let target = start_components(&[kind], false, global_args, stop_flag)?.pop();
+    let target = target.ok_or_else(|| missing_component_error(file, kind))?;
+    let options =
+        ReplayOptions { is_traced: request.is_traced, shrinks: request.shrink_to.is_some(), stop_flag };
+    let Replay { failure, is_warning, attempts, trace } = target.replay(&input, options)?;
+    let with_files = |(failure, capsule): (ComponentFailure, ComponentCapsule)| {
+        let path = match options.shrinks && !is_warning {
+            true => Some(request.save_shrunk(&capsule, is_capsule, global_args)?),
+            false => is_capsule.then(|| file.display().to_string()),
+        };
+        let crashed_folder = unpack_or_warn(&*target, &capsule, &RunRequest::default_report_dir(global_args));
+        Ok::<_, CliError>(ComponentFailure { crashed_folder, ..failure.with_capsule(path) })
+    };
+    let failure = failure.map(with_files).transpose()?;
+    let exit = request.exit(failure.is_some() && !is_warning, is_capsule);
+    // Without a separate trace, the failure lists every step instead.
+    let is_complete = global_args.verbose || (request.is_traced && trace.is_empty());
+    let name = target.details().name().to_owned();
+    let report = ComponentRunReport { kind, name, failure, is_warning, attempts, trace, exit: exit.code() };
     let mut output = Output::open(request.output, global_args.color)?;
     match request.format {
         OutputFormat::Human => output.write_styled(&report.render(program, is_complete)),
         OutputFormat::Json => output.write_text(&report.document()),
         OutputFormat::Ndjson => output.write_text(&report.line()),
     }
-    output.finish_with_exit(request.exit(report.failure.is_some() && !report.is_warning, capsule.is_some()))
+    output.finish_with_exit(exit)
 }

@@ -7,7 +7,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{eprint, write_error};
 use std::path::{Path, PathBuf};
-use whitewater_campaign::internal::{ComponentCapsule, ComponentKind};
+use whitewater_components::internal::{ComponentCapsule, ComponentKind};
 
 /// What the command line asks for.
 pub(super) struct RunRequest<'a> {
@@ -48,26 +48,20 @@ impl<'a> RunRequest<'a> {
         } else {
             return Err(CliError::usage(format!(
                 "this command takes a cluster's scenarios and capsules, not a {}'s",
-                kind.noun()
+                kind.noun
             ))
             .with_help(format!(
-                "use `{program} test` for many seeds, and `why`, `replay` or `shrink` for one run"
+                "use `{program} test` or `fuzz` for many seeds, and `why`, `replay` or `shrink` for one run"
             )));
         };
         let changes = &request.selector.changes;
         if changes.system.is_some() || !changes.bugs.is_empty() || !changes.settings.is_empty() {
             return Err(CliError::usage(format!(
                 "--set, --system and --bug apply to clusters, not to a {}",
-                kind.noun()
+                kind.noun
             )));
         }
         Ok(request)
-    }
-
-    pub(super) fn missing_component_error(&self, kind: ComponentKind) -> CliError {
-        let (file, key) = (self.selector.file.display(), kind.key());
-        CliError::usage(format!("{file} is a run of a {}, but none is given", kind.noun()))
-            .with_help(format!("set `{key}` in whitewater.toml, or pass --{key}"))
     }
 
     pub(super) fn exit(&self, has_failed: bool, is_capsule: bool) -> Exit {
@@ -98,7 +92,7 @@ impl<'a> RunRequest<'a> {
         let path = path.unwrap_or_else(|| default_folder.join(capsule.file_name()));
         let folder_result = if is_default { prepare_folder(&default_folder) } else { Ok(()) };
         folder_result
-            .and_then(|()| write(&path, capsule.to_text()))
+            .and_then(|()| write(&path, &capsule.text))
             .map_err(|error| write_error(&path.display().to_string(), &error))?;
         eprint(format_args!("wrote {}", path.display()));
         Ok(path.display().to_string())

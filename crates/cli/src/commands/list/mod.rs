@@ -30,7 +30,7 @@ pub(crate) fn list(
     }
     let (topic, items) = match args.topic {
         None => ("topics", ListTopic::value_variants().iter().filter_map(topic_item).collect()),
-        Some(ListTopic::Scenarios) => ("scenarios", scenario_items(args, global_args.quiet)?),
+        Some(ListTopic::Scenarios) => ("scenarios", scenario_items(args, global_args)?),
         Some(ListTopic::Systems) => {
             ("systems", systems.iter().map(|system| system_item(system, args.results.format)).collect())
         }
@@ -60,10 +60,12 @@ fn topic_item(topic: &ListTopic) -> Option<Item> {
     Some(Item { shown: format!("list {name}"), name, about: description, ..Item::default() })
 }
 
-fn scenario_items(args: &ListArgs, quiet: bool) -> Result<Vec<Item>, CliError> {
+fn scenario_items(args: &ListArgs, global_args: &GlobalArgs) -> Result<Vec<Item>, CliError> {
     let default_paths =
         [PathBuf::from(if Path::new(SCENARIO_DIR).is_dir() { SCENARIO_DIR } else { BUILT_IN_DIR })];
-    let paths = if args.paths.is_empty() { &default_paths[..] } else { &args.paths };
+    let project_paths = global_args.project.as_ref().map_or(&[][..], |project| &project.scenario_paths);
+    let paths =
+        [&args.paths, project_paths].into_iter().find(|paths| !paths.is_empty()).unwrap_or(&default_paths);
     refuse_to_overwrite_input(args.results.output.as_deref(), paths)?;
     let to_item = |loaded_scenario: LoadedScenario| {
         let [name, description] =
@@ -76,7 +78,15 @@ fn scenario_items(args: &ListArgs, quiet: bool) -> Result<Vec<Item>, CliError> {
             ..Item::default()
         }
     };
-    Ok(load(LoadRequest { paths, ..LoadRequest::default() }, quiet)?.into_iter().map(to_item).collect())
+    let scenarios = load(LoadRequest { paths, ..LoadRequest::default() }, global_args.quiet)?;
+    // The components come last, so that they stay on the screen.
+    let components = global_args.named_components().into_iter().filter(|_| args.paths.is_empty());
+    let component_items = components.flat_map(|kind| kind.scenarios).map(|scenario| Item {
+        name: scenario.name.to_owned(),
+        about: scenario.about.to_owned(),
+        ..Item::default()
+    });
+    Ok(scenarios.into_iter().map(to_item).chain(component_items).collect())
 }
 
 fn fault_item(FaultDoc { name, description, example }: FaultDoc) -> Item {

@@ -2,11 +2,12 @@
 //! depends only on the profile and the scenarios, never on wall-clock time.
 
 use crate::args::TestArgs;
+use crate::campaign::component::{ComponentPart, first_seeds};
 use crate::error::CliError;
 use crate::project::{Project, TestProfile};
-use std::collections::BTreeSet;
-use whitewater_campaign::internal::ComponentKind;
+use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::seeds::SeedRange;
+use whitewater_components::internal::{ComponentKind, Target, kinds};
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Expect};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::program;
@@ -20,17 +21,9 @@ const DEFAULT_EXTERNAL_STEP_BUDGET: u64 = 900_000;
 /// The default budget for a compiled program that interleaves its runs.
 const DEFAULT_COMPILED_STEP_BUDGET: u64 = 4_000_000;
 
-/// The number of runs of a component under the default budget. Other budgets scale it.
-fn default_runs(kind: ComponentKind) -> u64 {
-    match kind {
-        ComponentKind::Machine => 2_000,
-        ComponentKind::Store => 48,
-    }
-}
-
 /// What one run of a component counts as in a budget.
-pub(super) fn steps_per_run(kind: ComponentKind) -> u64 {
-    DEFAULT_EXTERNAL_STEP_BUDGET / default_runs(kind)
+fn steps_per_run(kind: ComponentKind) -> u64 {
+    DEFAULT_EXTERNAL_STEP_BUDGET / kind.default_runs
 }
 
 /// The built-in profiles, with their budgets as multiples of the default.
@@ -53,8 +46,10 @@ const MIN_SEEDS_FOR_QUANTILE_BOUNDS: u64 = 60;
 pub(super) struct TestBudget {
     pub(super) system: &'static str,
     pub(super) steps: u64,
-    /// By [`ComponentKind`].
-    pub(super) component_runs: [u64; ComponentKind::ALL.len()],
+    /// By the key of the kind.
+    component_runs: BTreeMap<&'static str, u64>,
+    /// With `--for`: the seeds of every scenario, in place of its share of the steps.
+    pub(super) timed_seeds: Option<SeedRange>,
     pub(super) first_seed: u64,
     pub(super) has_random_seeds: bool,
     /// The names of the scenarios to leave out.
@@ -88,14 +83,14 @@ impl TestBudget {
         let steps =
             args.budget.or(budget).unwrap_or(default_steps.saturating_mul(budget_factor.unwrap_or(1)));
         // A component's runs grow with the budget, from the default profile's count or else the built-in one.
-        let component_runs = ComponentKind::ALL.map(|kind| {
+        let component_runs = kinds().map(|kind| {
             let default_profile_runs =
-                find_profile("default").and_then(|profile| profile.component_runs[kind as usize]);
+                find_profile("default").and_then(|profile| profile.component_runs.get(kind.key).copied());
             let (base_runs, base_steps) = default_profile_runs
-                .map_or((default_runs(kind), built_in_steps), |runs| (runs, default_steps));
+                .map_or((kind.default_runs, built_in_steps), |runs| (runs, default_steps));
             let scaled_runs = (u128::from(base_runs) * u128::from(steps)).div_ceil(base_steps.into());
-            let own_runs = component_runs[kind as usize].filter(|_| args.budget.is_none());
-            own_runs.unwrap_or(scaled_runs.try_into().unwrap_or(u64::MAX))
+            let own_runs = component_runs.get(kind.key).copied().filter(|_| args.budget.is_none());
+            (kind.key, own_runs.unwrap_or(scaled_runs.try_into().unwrap_or(u64::MAX)))
         });
         let random_by_default = uses_random_seeds.unwrap_or(name == "nightly") && !args.regressions;
         let (first_seed, has_random_seeds) = args.first_seed(random_by_default);
@@ -104,7 +99,36 @@ impl TestBudget {
             let help = "pass the same --first-seed to each, such as the build number times 1000000";
             return Err(CliError::usage(message).with_help(help));
         }
-        Ok(Self { system, steps, component_runs, first_seed, has_random_seeds, skipped_scenarios })
+        let (component_runs, timed_seeds) =
+            (component_runs.collect(), args.limit.and(SeedRange::new(first_seed, u64::MAX)));
+        Ok(Self {
+            system,
+            steps,
+            component_runs,
+            timed_seeds,
+            first_seed,
+            has_random_seeds,
+            skipped_scenarios,
+        })
+    }
+
+    /// Chooses the scenarios of a component, and their seeds.
+    pub(super) fn component_part<'a>(&self, target: &'a dyn Target, args: &TestArgs) -> ComponentPart<'a> {
+        let runs = self.timed_seeds.is_none().then(|| self.component_runs[target.kind().key]);
+        let mut part = ComponentPart::new(
+            target,
+            (self.first_seed, runs.unwrap_or(u64::MAX)),
+            args.shard,
+            |scenario, runs| {
+                let is_skipped = self.skipped_scenarios.iter().any(|name| name == scenario.name());
+                let seeds =
+                    self.timed_seeds.map_or_else(|| self.seeds_for(runs), |seeds| first_seeds(seeds, runs));
+                (!args.regressions && !is_skipped && args.selects(scenario.name())).then_some(seeds)
+            },
+        );
+        part.empty_results.profile = Some(args.profile.clone());
+        part.empty_results.budget = runs.map(|runs| runs.saturating_mul(steps_per_run(target.kind())));
+        part
     }
 
     /// Returns how many runs of `steps_per_run` steps each fit into `share / total_shares` of the step budget.
@@ -114,13 +138,16 @@ impl TestBudget {
 
     /// Returns a range of `runs` seeds, extended if necessary to the minimum that the scenario needs.
     pub(super) fn seed_range(&self, scenario: &Scenario, runs: u64) -> SeedRange {
+        if let Some(seeds) = self.timed_seeds {
+            return seeds;
+        }
         let has_metric_bounds =
             scenario.plan(1).expect.iter().any(|expectation| matches!(expectation, Expect::Measured { .. }));
         self.seeds_for(runs.max(if has_metric_bounds { MIN_SEEDS_FOR_QUANTILE_BOUNDS } else { 1 }))
     }
 
     /// Returns the first `runs` seeds, of which there must be at least one.
-    pub(super) fn seeds_for(&self, runs: u64) -> SeedRange {
+    fn seeds_for(&self, runs: u64) -> SeedRange {
         let first_seed = self.first_seed.min(u64::MAX - (runs - 1));
         SeedRange::new(first_seed, first_seed + (runs - 1)).expect("there is at least one run")
     }

@@ -2,31 +2,31 @@
 //! built-in scenario suite as one campaign.
 
 mod budget;
-mod component;
 mod gaps;
-mod hooks;
 mod known_failures;
 
 use crate::args::{GlobalArgs, TestArgs};
-use crate::campaign::engine::{Campaign, build_jobs};
-use crate::campaign::retry::regressions::RegressionTarget;
+use crate::campaign::cluster::build_jobs;
+use crate::campaign::component::ComponentPart;
+use crate::campaign::engine::Campaign;
+use crate::campaign::part::Part;
+use crate::campaign::retry::regressions::{RegressionTarget, save_regressions};
+use crate::campaign::scope::{Scope, names_raft, reject_cluster_options};
 use crate::commands::test::budget::TestBudget;
-use crate::commands::test::component::{ComponentPlan, PlanSettings, plan_components};
-use crate::commands::test::hooks::TestHooks;
-use crate::component::Components;
-use crate::component::store::CRASHED_FOLDERS;
+use crate::commands::test::known_failures::record_known_failures;
+use crate::component::start_components;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::batches::{PreparedScenario, load_scenarios, prepare_scenarios, require_unique_names};
 use crate::input::load::LoadedScenario;
-use crate::input::overrides::{custom_default_system, uses_default_config};
+use crate::input::overrides::uses_default_config;
 use crate::input::systems::select_system;
 use crate::output::eprint;
 use crate::project::Project;
 use crate::suite::{self, FeatureProbe, SUITE_SCENARIOS, SuiteScenario};
 use std::sync::atomic::AtomicBool;
-use whitewater_campaign::internal::{ClusterDisk, ComponentScenario};
 use whitewater_campaign::shard::Shard;
+use whitewater_components::internal::ComponentScenario;
 use whitewater_report::format::pluralize;
 use whitewater_report::internal::SuiteExt;
 use whitewater_report::subject::{shell_quote, start_message};
@@ -49,15 +49,16 @@ pub(crate) fn test(
         return Err(CliError::usage("--record-known-failures needs a project file")
             .with_help("create whitewater.toml, or pass --project"));
     }
-    let mut components = Components::start(global_args, stop_flag)?;
-    let system = system_under_test(test_args, global_args, systems, !components.is_empty())?;
+    let names_raft = names_raft(&test_args.changes, global_args, systems);
+    let system = system_under_test(test_args, global_args, systems, names_raft)?;
+    let components =
+        start_components(&global_args.named_components(), system.is_some(), global_args, stop_flag)?;
     let budget = TestBudget::new(test_args, project, system.map_or(EXTERNAL_SYSTEM, |system| system.name))?;
-    if let Some(store) = &mut components.store {
-        store.crashed_folders = Some(test_args.folder.report_dir.join(CRASHED_FOLDERS));
-        store.cluster_disk = system.map(|_| cluster_disk(project));
-    }
-    let mut plans =
-        plan_components(&components, PlanSettings { test_args, global_args, budget: &budget, stop_flag });
+    let mut parts =
+        Vec::from_iter(components.iter().map(|target| budget.component_part(&**target, test_args)));
+    // A component that `--only` leaves out is not named in the result.
+    parts.retain(|part| part.has_seeds() || test_args.regressions);
+    let tested_components = &Vec::from_iter(parts.iter().map(ComponentPart::kind));
     let mut probe = system.map(FeatureProbe::new);
     let (scenarios, suite_size) = match &mut probe {
         Some(probe) => load_cluster_scenarios(test_args, global_args, program, systems, probe)?,
@@ -68,19 +69,70 @@ pub(crate) fn test(
     let command_options = fuzz_args.runs.command_options(program);
     let mut rows = prepare_scenarios(&scenarios, None, &command_options, systems)?;
     let all_jobs = build_jobs(&rows, &test_args.folder.report_dir);
-    let mut suite = Suite::new(&test_args.profile, budget.steps, budget.first_seed);
-    if let Some((system, probe)) = system.zip(probe.as_mut()) {
-        gaps::record_untested_features(&mut suite, &rows, system, probe);
+    let suite =
+        plan_suite(&mut rows, &suite_size, system.zip(probe.as_mut()), &budget, test_args, global_args);
+    if rows.is_empty() && parts.is_empty() && !test_args.regressions {
+        let message = "nothing ran: no scenario is selected; `test -v` lists them";
+        return Err(CliError::unprefixed(Exit::NothingRan, [message]));
     }
-    project.into_iter().for_each(|project| record_excluded_faults(&mut suite, project));
-    assign_seeds(&mut rows, &budget, suite_size.total_budget_shares, test_args.only.is_empty(), &mut suite);
-    if test_args.regressions {
-        rows.clear();
-    } else {
-        filter_scenarios(&mut rows, suite_size.unloaded_count, test_args, &budget, &mut suite);
-        check_selection(&rows, &mut plans, system.is_some(), &mut suite)?;
-        check_name_filters(test_args, &scenarios)?;
-        print_test_plan(&rows, test_args, &budget, global_args);
+    check_name_filters(test_args, &scenarios)?;
+    if budget.has_random_seeds {
+        eprint(format_args!("random seeds; to reproduce: --first-seed {}", budget.first_seed));
+    }
+    let scope =
+        Scope { names_raft, tests_cluster: !rows.is_empty() || test_args.regressions, tested_components };
+    let mut regressions = RegressionTarget {
+        command_options: &command_options,
+        system,
+        components: &components,
+        reported_components: tested_components,
+        regressions_only: test_args.regressions,
+        global_args,
+        overrides: &test_args.changes,
+        jobs: &all_jobs,
+        report_dir: &test_args.folder.report_dir,
+    };
+    let untested_parts = scope.untested_parts(global_args, "run without --only and `skip`");
+    let (suite, cluster_plan) = (!rows.is_empty()).then(|| (suite, cluster_plan(&rows, test_args))).unzip();
+    let campaign = Campaign {
+        args: &fuzz_args,
+        scenario_rows: &rows,
+        suite,
+        untested_parts,
+        cluster_plan,
+        global_args,
+        program,
+        systems,
+        stop_flag,
+    };
+    let first_parts =
+        [&mut regressions as &mut dyn Part].into_iter().chain(parts.iter_mut().map(|part| part as _));
+    campaign.run(first_parts.collect(), |report| {
+        if let Some(project) = project.filter(|_| test_args.record_known_failures) {
+            record_known_failures(report, project)?;
+        }
+        save_regressions(report, global_args)
+    })
+}
+
+/// Selects the cluster's scenarios and gives them their seeds. The result lists what they leave untested.
+fn plan_suite(
+    rows: &mut Vec<PreparedScenario<'_>>,
+    size: &SuiteSize,
+    system: Option<(&SystemEntry, &mut FeatureProbe)>,
+    budget: &TestBudget,
+    test_args: &TestArgs,
+    global_args: &GlobalArgs,
+) -> Suite {
+    let mut suite = Suite::new(&test_args.profile, budget.steps, budget.first_seed);
+    if let Some((system, probe)) = system {
+        gaps::record_untested_features(&mut suite, rows, system, probe);
+    }
+    global_args.project.iter().for_each(|project| record_excluded_faults(&mut suite, project));
+    assign_seeds(rows, budget, size.total_budget_shares, test_args.only.is_empty(), &mut suite);
+    match test_args.regressions {
+        true => rows.clear(),
+        false => filter_scenarios(rows, size.unloaded_count, test_args, budget, &mut suite),
     }
     let has_performance_bounds = |row: &PreparedScenario<'_>| {
         suite::find_scenario(&row.scenario_info.file)
@@ -91,18 +143,7 @@ pub(crate) fn test(
     }
     // Add this warning last, so that it is printed directly above the final result.
     record_unused_project(&mut suite, global_args);
-    let target = RegressionTarget {
-        command_options: &command_options,
-        system,
-        components: &components,
-        global_args,
-        overrides: &test_args.changes,
-        jobs: &all_jobs,
-        report_dir: &test_args.folder.report_dir,
-    };
-    let suite = (!rows.is_empty()).then_some(suite);
-    Campaign { args: &fuzz_args, scenario_rows: &rows, suite, global_args, program, systems, stop_flag }
-        .run(&mut TestHooks::new(test_args, target, &plans, stop_flag))
+    suite
 }
 
 /// The built-in scenarios that the system supports, including those that were not loaded.
@@ -147,39 +188,6 @@ fn load_cluster_scenarios(
     ))
 }
 
-/// Checks that something will run, and records it if the filters left out the cluster or a whole component.
-fn check_selection(
-    rows: &[PreparedScenario<'_>],
-    plans: &mut [ComponentPlan<'_>],
-    has_system: bool,
-    suite: &mut Suite,
-) -> Result<(), CliError> {
-    if rows.is_empty() && !plans.iter().any(ComponentPlan::has_runs) {
-        let message = "nothing ran: no scenario is selected; `test -v` lists them";
-        return Err(CliError::unprefixed(Exit::NothingRan, [message]));
-    }
-    // Without a cluster's scenario there is no suite to list the gap, so the other component does.
-    let has_unlisted_gap = rows.is_empty() && (has_system || !plans.iter().all(ComponentPlan::has_runs));
-    for plan in plans {
-        plan.empty_results.filtered |= has_unlisted_gap;
-        if !plan.has_runs() {
-            suite.add_coverage_gap(
-                format!("the {}", plan.empty_results.kind().noun()),
-                "run without --only and `skip`",
-            );
-        }
-    }
-    Ok(())
-}
-
-/// The disk that the project's `[assume]` table gives its cluster.
-fn cluster_disk(project: Option<&Project>) -> ClusterDisk {
-    ClusterDisk {
-        partial_writes: project.is_some_and(|project| !project.assumes_atomic_writes),
-        reordered_writes: project.is_none_or(|project| !project.assumes_ordered_writes),
-    }
-}
-
 /// Notes in the suite's report which faults were not tested because the project file's `[assume]`
 /// table rules them out.
 fn record_excluded_faults(suite: &mut Suite, project: &Project) {
@@ -209,23 +217,12 @@ fn system_under_test<'a>(
     test_args: &TestArgs,
     global_args: &GlobalArgs,
     systems: &'a [SystemEntry],
-    has_components: bool,
+    names_raft: bool,
 ) -> Result<Option<&'a SystemEntry>, CliError> {
-    let chosen_system =
-        test_args.changes.system.as_deref().or_else(|| global_args.project.as_ref()?.system_name());
-    let chosen_system = chosen_system.or(custom_default_system(systems));
-    let names_no_system = chosen_system.is_none() && test_args.changes.bugs.is_empty();
-    if has_components && (names_no_system || !global_args.covers_cluster()) {
-        let has_waivers = !test_args.changes.exemptions.effective_exemptions().waivers().is_empty();
-        if !test_args.changes.settings.is_empty() || (has_waivers && names_no_system) {
-            return Err(CliError::usage("--set and waivers apply to clusters, but no Raft is tested")
-                .with_help(
-                    "to accept a failure of a state machine or a log store, list it as a known failure",
-                ));
-        }
-        return Ok(None);
+    if !global_args.named_components().is_empty() && (!names_raft || !global_args.covers_cluster()) {
+        return reject_cluster_options(&test_args.changes, names_raft).map(|()| None);
     }
-    if names_no_system {
+    if !names_raft {
         let reason =
             if global_args.project.is_some() { "the project names no system" } else { "no whitewater.toml" };
         let severity = if global_args.project.is_some() || global_args.project_flags.no_project {
@@ -277,7 +274,14 @@ fn assign_seeds(
     });
     if rows.len() < total_count {
         let untested_description = pluralize((total_count - rows.len()) as u64, "longer scenario");
-        suite.add_coverage_gap(untested_description, "use a larger --profile or --budget");
+        suite.add_coverage_gap(
+            untested_description,
+            if budget.timed_seeds.is_some() {
+                "use a larger --profile"
+            } else {
+                "use a larger --profile or --budget"
+            },
+        );
     }
 }
 
@@ -375,24 +379,9 @@ fn filter_scenarios(
     }
 }
 
-fn print_test_plan(
-    rows: &[PreparedScenario<'_>],
-    test_args: &TestArgs,
-    budget: &TestBudget,
-    global_args: &GlobalArgs,
-) {
-    if budget.has_random_seeds {
-        eprint(format_args!("random seeds; to reproduce: --first-seed {}", budget.first_seed));
-    }
-    if !global_args.quiet && !rows.is_empty() {
-        let scenarios: Vec<_> = rows.iter().map(|row| &row.scenario_info).collect();
-        let shard =
-            test_args.shard.filter(|shard| *shard != Shard::WHOLE).map(|shard| format!(", shard {shard}"));
-        eprint(format_args!(
-            "{}, profile {}{}",
-            start_message(&scenarios),
-            test_args.profile,
-            shard.unwrap_or_default()
-        ));
-    }
+fn cluster_plan(rows: &[PreparedScenario<'_>], test_args: &TestArgs) -> String {
+    let scenarios: Vec<_> = rows.iter().map(|row| &row.scenario_info).collect();
+    let shard =
+        test_args.shard.filter(|shard| *shard != Shard::WHOLE).map(|shard| format!(", shard {shard}"));
+    format!("{}, profile {}{}", start_message(&scenarios), test_args.profile, shard.unwrap_or_default())
 }

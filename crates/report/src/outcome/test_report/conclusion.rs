@@ -2,19 +2,19 @@
 //! counts, and notes on what was not checked.
 
 use crate::encoding::exemptions::WaiverJson;
-use crate::outcome::test_report::component::component_label;
 use crate::outcome::test_report::exemptions::KnownFailureResult;
+use crate::outcome::test_report::parts::{PartRuns, saturating_sum};
 use crate::outcome::test_report::regressions::RegressionCounts;
+use crate::outcome::test_report::suite::CoverageGap;
 use crate::outcome::test_report::{Regressions, Status, TestReport};
 use crate::sections::failure_groups::RetryResult;
 use crate::sections::headline::FailureSection;
 use crate::sections::scenario_line::expected_violation_note;
-use crate::subject::{Subject, SystemUnderTest};
+use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText};
 use serde::Serialize;
 use std::collections::BTreeSet;
-use whitewater_campaign::internal::undecided_runs;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_scenario::internal::has_partial_writes;
@@ -59,11 +59,6 @@ struct RunCounts {
     unprobed: Option<u64>,
 }
 
-/// Sums the counts, saturating at `u64::MAX`, the largest number that JSON readers accept.
-fn saturating_sum(counts: impl Iterator<Item = u128>) -> u64 {
-    u64::try_from(counts.fold(0, u128::saturating_add)).unwrap_or(u64::MAX)
-}
-
 /// Formats `count` with `describe`, or returns `None` if the count is 0.
 fn describe_if_nonzero(count: u64, describe: impl FnOnce(u64) -> String) -> Option<String> {
     (count > 0).then(|| describe(count))
@@ -76,6 +71,13 @@ impl TestReport {
         let mut output = self.coverage_lines();
         output.append(self.note_lines()).append(self.result_line());
         output
+    }
+
+    fn coverage_summary_lines(&self) -> Vec<(&'static str, String)> {
+        let mut lines = Vec::from_iter(self.parts().into_iter().flat_map(|part| part.coverage_lines(self)));
+        lines.extend(self.filtered_components_line());
+        lines.extend(self.not_tested.iter().map(CoverageGap::line));
+        lines
     }
 
     pub(super) fn coverage_lines(&self) -> StyledText {
@@ -102,9 +104,13 @@ impl TestReport {
     }
 
     pub(crate) fn conclusion(&self) -> Conclusion {
-        let (status, run_counts, tested_systems) = (self.status(), self.run_counts(), self.tested_systems());
-        let mut system_labels: Vec<String> = tested_systems.iter().map(SystemUnderTest::to_string).collect();
-        system_labels.extend(self.components.iter().map(component_label));
+        let (status, run_counts, mut labels) = (self.status(), self.run_counts(), Vec::new());
+        for label in self.parts().into_iter().flat_map(|part| part.labels(self)) {
+            if !labels.contains(&label) {
+                labels.push(label);
+            }
+        }
+        let mut system_labels = Vec::from_iter(labels.iter().map(|label| label.text.clone()));
         system_labels
             .extend((self.assigned_shard != Shard::WHOLE).then(|| format!("shard {}", self.assigned_shard)));
         let regressions = self
@@ -116,8 +122,7 @@ impl TestReport {
         count_texts.extend(regressions.as_ref().map(RegressionCounts::render));
         let mut text = format!("{} {}: {}", status.label(), system_labels.join(", "), count_texts.join("; "));
         self.result_line_details(&run_counts).for_each(|detail| text += &format!("; {detail}"));
-        let systems = tested_systems.into_iter().map(|tested_system| tested_system.system);
-        let systems = systems.chain(self.components.iter().map(component_label)).collect();
+        let systems = labels.into_iter().map(|label| label.name).collect();
         Conclusion {
             status: status.name(),
             systems,
@@ -130,44 +135,17 @@ impl TestReport {
         }
     }
 
-    /// Returns the systems under test that had at least one run or, if nothing ran, all requested systems.
-    fn tested_systems(&self) -> Vec<SystemUnderTest> {
-        if self.has_only_regressions() {
-            // A project that has only a state machine or a log store names no system.
-            let systems = self.regressions.iter().map(Regressions::tested_system);
-            return systems.filter(|tested_system| !tested_system.system.is_empty()).collect();
-        }
-        let nothing_ran = self.sum_over_scenarios(|summary| summary.totals.runs) == 0;
-        let executed_scenarios =
-            self.record.results().into_iter().filter(|(_, summary)| nothing_ran || summary.totals.runs > 0);
-        SystemUnderTest::distinct_systems(executed_scenarios.map(|(subject, _)| subject))
-    }
-
-    fn sum_over_scenarios(&self, count_of: impl Fn(&Summary) -> u64) -> u64 {
-        saturating_sum(self.record.summaries.iter().map(|summary| count_of(summary).into()))
-    }
-
     fn run_counts(&self) -> RunCounts {
-        let undecided_count = self.sum_over_scenarios(undecided_runs);
-        let hung_count = self.record.hung.len() as u64;
-        let failed_or_undecided =
-            self.sum_over_scenarios(|summary| summary.violated.saturating_add(summary.unmet));
-        let components = self.component_runs();
+        let counts = Vec::from_iter(self.parts().into_iter().filter_map(|part| part.run_counts(self)));
+        let sum =
+            |count_of: fn(&PartRuns) -> u64| saturating_sum(counts.iter().map(|runs| count_of(runs).into()));
         RunCounts {
-            passed: self
-                .sum_over_scenarios(|summary| summary.held)
-                .saturating_sub(self.causes.known_runs)
-                .saturating_add(components.passed),
-            known: Some(self.causes.known_runs.saturating_add(components.known)).filter(|runs| *runs > 0),
-            failed: failed_or_undecided
-                .saturating_add(hung_count)
-                .saturating_sub(undecided_count)
-                .saturating_add(components.failed),
-            undecided: undecided_count,
-            skipped: saturating_sum(self.skipped_runs.iter().copied()).saturating_add(components.skipped),
-            interrupted: saturating_sum(self.unfinished_runs())
-                .saturating_sub(hung_count)
-                .saturating_add(components.unfinished()),
+            passed: sum(|runs| runs.passed),
+            known: Some(sum(|runs| runs.known)).filter(|runs| *runs > 0),
+            failed: sum(|runs| runs.failed),
+            undecided: sum(|runs| runs.undecided),
+            skipped: sum(|runs| runs.skipped),
+            interrupted: sum(|runs| runs.unfinished),
             excused: self.sum_over_scenarios(|summary| summary.totals.impossible),
             unprobed: Some(self.sum_over_scenarios(Summary::omitted_probes)).filter(|runs| *runs > 0),
         }
@@ -221,7 +199,7 @@ impl TestReport {
             self.coverage_summary_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
         notes.extend(self.skipped_liveness_check_note(SILENT_LEADER_REASON));
         notes.extend(self.write_order_note());
-        notes.extend(self.component_notes());
+        notes.extend(self.components.iter().flat_map(|results| results.details.notes(results)));
         notes.extend(self.exemption_notes());
         for ((subject, summary), &skipped_runs) in self.record.results().into_iter().zip(&self.skipped_runs) {
             let skip_reasons = summary.refused.iter().filter(|_| summary.status() != ScenarioStatus::Refused);
@@ -240,7 +218,7 @@ impl TestReport {
         );
         if self.record.subjects.iter().all(|subject| self.assigned_shard.count(subject.seeds) == 0)
             && self.regressions.iter().all(|regressions| regressions.results.is_empty())
-            && self.component_runs().wanted == 0
+            && self.components.iter().all(|results| results.total_runs().wanted == 0)
             && self.assigned_shard != Shard::WHOLE
         {
             notes.push("nothing was tested: this shard has no seeds".to_owned());
@@ -309,6 +287,7 @@ impl TestReport {
         let remedy = match (self.assigned_shard == Shard::WHOLE, has_unfinished_runs) {
             (false, _) => "`merge` the shards".to_owned(),
             (true, true) => "let every run finish".to_owned(),
+            (true, false) if self.record.timed && self.suite.is_some() => "raise --for".to_owned(),
             (true, false) if self.suite.is_some() => "raise --budget".to_owned(),
             (true, false) => format!("run with --seeds {needed_seeds} or more"),
         };
@@ -350,9 +329,19 @@ pub trait TestReportExt {
 
     /// In a checkpoint: the job index and seed of each run that was in progress.
     fn cancelled_runs(&mut self) -> &mut Vec<(usize, u64)>;
+
+    /// Records that the campaign left out a part of the project.
+    fn add_untested_part(&mut self, what: &str, remedy: &str);
 }
 
 impl TestReportExt for TestReport {
+    fn add_untested_part(&mut self, what: &str, remedy: &str) {
+        match &mut self.suite {
+            Some(suite) => suite.add_coverage_gap(what, remedy),
+            None => self.not_tested.push(CoverageGap { what: what.to_owned(), remedy: remedy.to_owned() }),
+        }
+    }
+
     fn cancelled_runs(&mut self) -> &mut Vec<(usize, u64)> {
         &mut self.cancelled_runs
     }

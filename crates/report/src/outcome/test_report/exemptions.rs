@@ -52,7 +52,7 @@ impl TestReport {
         // One bug in a component has a cause for each field or message that it affects, so its list is always long.
         let has_component_causes = causes.iter().any(|(cause, _)| self.component_of(cause).is_some());
         let has_too_many = (causes.len() > MAX_SUGGESTED_KNOWN_FAILURES || has_component_causes) && !verbose;
-        output.end_line().plain(match (has_too_many, self.suite.is_some() || !self.components.is_empty()) {
+        output.end_line().plain(match (has_too_many, self.suite.is_some() || has_component_causes) {
             (true, true) => format!("To accept these failures until they are fixed, run `{RECORD_KNOWN_FAILURES_COMMAND}`."),
             (true, false) => {
                 format!(
@@ -176,6 +176,7 @@ impl TestReport {
             notes.push("every failure that can be listed was accepted (--record-known-failures)".to_owned());
             return notes;
         }
+        let mut uncounted = Vec::new();
         for known in self.known_failures() {
             let status = match self
                 .known_failure_occurrences(known)
@@ -195,10 +196,25 @@ impl TestReport {
                     "was not counted, because only regressions ran".to_owned()
                 }
                 None if self.assigned_shard != Shard::WHOLE => "did not occur in this shard".to_owned(),
+                // A few runs, or those of another part, say nothing about whether the bug is fixed.
+                None if self.frequency_of(&known.cause, 0).is_none()
+                    || !self.has_counted_all_runs(&known.cause) =>
+                {
+                    uncounted.push(known);
+                    continue;
+                }
                 None => "did not occur in these runs; remove it if fixed".to_owned(),
             };
             notes.push(known_failure_note(known, &status));
         }
+        notes.extend(match uncounted[..] {
+            [] => None,
+            [known] => Some(known_failure_note(known, "did not occur in these runs")),
+            _ => Some(format!(
+                "{} did not occur in these runs",
+                pluralize(uncounted.len() as u64, "known failure")
+            )),
+        });
         notes.extend(self.missing_run_limit_note());
         notes.extend(self.outdated_frequency_note());
         notes
@@ -217,10 +233,12 @@ impl TestReport {
             .known_failures()
             .into_iter()
             .filter(|known| self.known_failure_run_limit(known).is_none())
+            // An entry that has a recorded frequency and did not occur has hidden nothing, and needs no change.
+            .filter(|known| known.recorded.is_none() || self.known_failure_occurrences(known).is_some())
             .collect();
         let remedy = match unbounded_known_failures.iter().any(|known| known.recorded.is_none()) {
             true => format!("`{RECORD_KNOWN_FAILURES_COMMAND}` sets limits in whitewater.toml"),
-            false => "limits apply only to `whitewater test`".to_owned(),
+            false => "limits apply only to `whitewater test` without --for".to_owned(),
         };
         let count_text = pluralize(unbounded_known_failures.len() as u64, "unbounded known failure");
         (!unbounded_known_failures.is_empty() && !self.has_only_regressions())

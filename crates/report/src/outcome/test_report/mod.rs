@@ -7,6 +7,7 @@ pub(crate) mod conclusion;
 mod exemptions;
 mod frequency;
 mod observed;
+mod parts;
 mod problems;
 mod regressions;
 pub(crate) mod suite;
@@ -19,15 +20,14 @@ pub use suite::Suite;
 
 use crate::outcome::identity::Identity;
 use crate::outcome::record::{Record, Shards};
-use crate::sections::totals::Tally;
 use crate::subject::Subject;
 use std::collections::BTreeMap;
 use whitewater_campaign::fuzz::CauseCounts;
-use whitewater_campaign::internal::ComponentResults;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::exemptions::Exemptions;
+use whitewater_components::internal::ComponentResults;
 
 /// The results of a CLI command, with everything that decides whether the command passed.
 #[derive(Clone, Debug)]
@@ -51,8 +51,10 @@ pub struct TestReport {
     pub capsule_seeds: BTreeMap<String, u64>,
     /// The profile, step budget and first seed of `whitewater test`. `None` for other commands.
     pub(crate) suite: Option<Suite>,
-    /// The results of the user's state machine and log store, as far as `whitewater test` ran them.
+    /// The results of the user's state machine and log store, as far as the campaign ran them.
     pub(crate) components: Vec<ComponentResults>,
+    /// The parts of the project that the campaign left out. A suite lists them among its own gaps instead.
+    pub(crate) not_tested: Vec<suite::CoverageGap>,
     /// The results of the regression tests. Only `whitewater test` has them.
     pub regressions: Option<Regressions>,
     /// The number of failing runs per failure cause, with known and new failures counted separately.
@@ -123,6 +125,7 @@ impl TestReport {
             regressions: None,
             suite: None,
             components: Vec::new(),
+            not_tested: Vec::new(),
             cancelled_runs: Vec::new(),
             evidence,
             skipped_runs,
@@ -133,6 +136,7 @@ impl TestReport {
     /// Narrows each scenario's seed range to the seeds that a time-limited (`--for`) campaign started.
     /// Every scenario that the system supports is still required to run at least once.
     pub fn limit_to_started_seeds(&mut self, started_ranges: impl IntoIterator<Item = Option<SeedRange>>) {
+        self.components.iter_mut().for_each(ComponentResults::limit_to_started_runs);
         let Record { subjects, summaries, .. } = &mut self.record;
         let scenarios = subjects.iter_mut().zip(summaries).zip(&mut self.skipped_runs);
         for (((subject, summary), skipped_runs), started_seed_range) in scenarios.zip(started_ranges) {
@@ -150,15 +154,12 @@ impl TestReport {
     /// Returns the command's overall status: the worst status of any scenario or other problem.
     #[must_use]
     pub fn status(&self) -> Status {
-        self.problems().iter().map(|problem| problem.status).fold(self.status_of_scenarios(), Status::max)
-    }
-
-    fn status_of_scenarios(&self) -> Status {
-        if self.has_only_regressions() || self.has_only_components() {
-            Status::Passed
-        } else {
-            Status::of_scenarios(&Tally::from_scenario_results(&self.record.results()))
-        }
+        let of_scenarios = self.parts().into_iter().map(|part| part.scenario_status(self));
+        self.problems()
+            .iter()
+            .map(|problem| problem.status)
+            .chain(of_scenarios)
+            .fold(Status::Passed, Status::max)
     }
 
     fn has_only_regressions(&self) -> bool {

@@ -2,8 +2,7 @@
 //! reproduce, the components' failures, hung runs and missing runs.
 
 use crate::outcome::failure_items::FailureItem;
-use crate::outcome::test_report::component::component_failure_items;
-use crate::outcome::test_report::{Regressions, Status, TestReport};
+use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::failure_groups::{HungRun, RetriedFailure, RetryResult};
 use crate::sections::headline::property_heading;
 use crate::subject::shell_quote;
@@ -13,18 +12,18 @@ use whitewater_campaign::shard::Shard;
 impl TestReport {
     /// Returns all problems that are not part of a scenario's summary.
     pub(crate) fn problems(&self) -> Vec<FailureItem> {
-        let reproduced_failures =
-            self.record.earlier.iter().filter(|failure| failure.fate == RetryResult::Fails);
-        let hung_run_items = self.record.hung.iter().map(|hung_run| self.hung_run_item(hung_run));
-        let regression_items = self.regressions.iter().flat_map(Regressions::failure_items);
-        reproduced_failures
-            .map(|failure| self.saved_failure_item(failure))
-            .chain(regression_items)
-            .chain(self.components.iter().flat_map(component_failure_items))
-            .chain(hung_run_items)
+        let failures = self.parts().into_iter().flat_map(|part| part.failures(self));
+        failures
             .chain(self.too_frequent_known_failures().map(|(_, item)| item))
             .chain(self.incomplete_testing_failure())
             .collect()
+    }
+
+    pub(super) fn saved_and_hung_failures(&self) -> Vec<FailureItem> {
+        let reproduced_failures =
+            self.record.earlier.iter().filter(|failure| failure.fate == RetryResult::Fails);
+        let hung_run_items = self.record.hung.iter().map(|hung_run| self.hung_run_item(hung_run));
+        reproduced_failures.map(|failure| self.saved_failure_item(failure)).chain(hung_run_items).collect()
     }
 
     fn saved_failure_item(&self, failure: &RetriedFailure) -> FailureItem {
@@ -64,7 +63,9 @@ impl TestReport {
         } else {
             0
         };
-        let unfinished_scenarios = self.unfinished_runs().filter(|runs| *runs > 0).count() as u64;
+        let parts = self.parts();
+        let has_unfinished_runs =
+            parts.iter().filter_map(|part| part.run_counts(self)).any(|runs| runs.unfinished > 0);
         let (status, message) = if self.interrupted {
             (Status::Interrupted, "the command did not finish".to_owned())
         } else if missing_shards > 0 {
@@ -76,28 +77,15 @@ impl TestReport {
                     pluralize(shards.of, "shard")
                 ),
             )
-        } else if (unfinished_scenarios > 0 || self.component_runs().unfinished() > 0) && self.failed_fast {
+        } else if has_unfinished_runs && self.failed_fast {
             (Status::Incomplete, "stopped at the first failure (--fail-fast)".to_owned())
-        } else if unfinished_scenarios > 0 && self.record.timed && self.record.hung.is_empty() {
-            (
-                Status::Incomplete,
-                format!(
-                    "{} did not run within the time limit (--for)",
-                    pluralize(unfinished_scenarios, "scenario")
-                ),
-            )
-        } else if unfinished_scenarios > 0 {
-            (Status::Incomplete, format!("{} did not finish", pluralize(unfinished_scenarios, "scenario")))
-        } else if let Some(status_and_message) = self
-            .regressions
-            .as_ref()
-            .and_then(|regressions| regressions.too_few_tests_status(self.assigned_shard == Shard::WHOLE))
-        {
-            status_and_message
-        } else if self.status_of_scenarios() == Status::NothingRan {
-            (Status::NothingRan, "every scenario was skipped".to_owned())
         } else {
-            (Status::Incomplete, self.insufficient_coverage_reason().or_else(|| self.component_shortfall())?)
+            // Of several reasons, the first of the worst kind is shown.
+            parts
+                .iter()
+                .rev()
+                .filter_map(|part| part.missing_evidence(self))
+                .max_by_key(|(status, _)| *status)?
         };
         Some(FailureItem::new(status, "not everything was tested".to_owned(), message))
     }

@@ -54,6 +54,10 @@ pub struct Regression {
     /// The name of the failure of a state machine or a log store. A cluster's follows from `property` and `facts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heading: Option<String>,
+    /// The state machine or log store that failed, if the command ran none of its scenarios.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub component: Option<String>,
     /// The details of the violation of `property`, one line of text each.
     pub facts: Vec<String>,
     /// The file that reproduces the current failure: a capsule (saved failing run) if `property` is
@@ -74,6 +78,7 @@ impl Regression {
             recorded: recorded_property,
             property,
             heading: None,
+            component: None,
             facts,
             file,
         }

@@ -36,9 +36,15 @@ pub struct Suite {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct CoverageGap {
-    what: String,
-    remedy: String,
+pub(crate) struct CoverageGap {
+    pub(super) what: String,
+    pub(super) remedy: String,
+}
+
+impl CoverageGap {
+    pub(super) fn line(&self) -> (&'static str, String) {
+        ("not tested", format!("{}; {}", self.what, self.remedy))
+    }
 }
 
 impl Suite {
@@ -175,8 +181,8 @@ impl TestReport {
 
     /// Returns the coverage summary at the end of a suite's output, as pairs of label (`tested`,
     /// `not reached` or `not tested`) and text.
-    pub(super) fn coverage_summary_lines(&self) -> Vec<(&'static str, String)> {
-        let Some(suite) = &self.suite else { return self.component_coverage_lines() };
+    pub(super) fn suite_coverage_lines(&self) -> Vec<(&'static str, String)> {
+        let Some(suite) = &self.suite else { return Vec::new() };
         let mut lines = vec![("tested", self.describe_totals(suite))];
         let mut add_line = |label, prefix: &str, items: Vec<String>, suffix: &str| {
             lines.extend(
@@ -197,10 +203,7 @@ impl TestReport {
             add_line("not reached", "", self.unreached_coverage_targets(), "");
             lines.extend(self.unexercised_check_notes().into_iter().map(|line| ("not tested", line)));
         }
-        lines.extend(
-            suite.not_tested.iter().map(|gap| ("not tested", format!("{}; {}", gap.what, gap.remedy))),
-        );
-        lines.extend(self.component_coverage_lines());
+        lines.extend(suite.not_tested.iter().map(CoverageGap::line));
         lines
     }
 

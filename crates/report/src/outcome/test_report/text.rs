@@ -44,7 +44,7 @@ impl TestReport {
                 output.append(failing_seeds(summary));
             }
         }
-        if verbose && !self.has_only_regressions() && !self.has_only_components() {
+        if verbose && !subjects.is_empty() {
             output
                 .append(totals_text(&sum_totals(summaries)))
                 .append(admin_request_totals(summaries))

@@ -9,7 +9,7 @@ use crate::files::{find_scenarios, read};
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use whitewater_campaign::internal::ComponentCapsule;
+use whitewater_components::internal::ComponentCapsule;
 use whitewater_scenario::scenario::Scenario;
 
 /// The folder for regression tests when there is no project file.

@@ -9,9 +9,6 @@ use crate::campaign::retry::regressions::folder::{
     DEFAULT_REGRESSIONS_DIR, RegressionContent, StoredRegression, load_regressions, regressions_dir,
 };
 use crate::campaign::retry::rerun::RerunResult;
-use crate::component::runs::Component;
-use crate::component::store::host::StoreHost;
-use crate::component::{Components, machine, store};
 use crate::output::eprint;
 use crate::output::report_folder::ReportFolder;
 use std::path::Path;
@@ -19,9 +16,12 @@ use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::capsule::resolved_scenario;
 use whitewater_campaign::fuzz::{FuzzOptions, Job};
-use whitewater_campaign::internal::ComponentCapsule;
 use whitewater_check::exemptions::{Cause, Exemptions};
+use whitewater_components::internal::{
+    ComponentCapsule, ComponentKind, FailedRegression, RegressionRunner, RetestVerdict, Target,
+};
 use whitewater_report::format::pluralize;
+use whitewater_report::internal::component_failure_name;
 use whitewater_report::subject::CommandOptions;
 use whitewater_report::test_report::{Regression, RegressionStatus, Regressions, TestReport};
 use whitewater_scenario::plan::{Expect, FEATURE_OPTIONS, Plan};
@@ -41,7 +41,11 @@ pub(crate) struct RegressionTarget<'a> {
     pub(crate) command_options: &'a CommandOptions,
     /// `None` if only components are tested.
     pub(crate) system: Option<&'a SystemEntry>,
-    pub(crate) components: &'a Components<'a>,
+    pub(crate) components: &'a [Box<dyn Target + 'a>],
+    /// The components that the report names, whatever their regression tests find.
+    pub(crate) reported_components: &'a [ComponentKind],
+    /// Whether the command runs no seeds.
+    pub(crate) regressions_only: bool,
     pub(crate) global_args: &'a GlobalArgs,
     pub(crate) overrides: &'a OverrideArgs,
     /// The jobs of the current scenarios. A regression test that has no saved unshrunk run is rebuilt
@@ -70,20 +74,18 @@ impl RegressionResults {
     }
 }
 
-/// Runs the regression tests, or only this job's part of them under `--shard`. `regressions_only`
-/// is true if the command runs no campaign.
+/// Runs the regression tests, or only this job's part of them under `--shard`.
 pub(crate) fn run_regressions(
     target: &RegressionTarget<'_>,
-    regressions_only: bool,
     options: FuzzOptions,
     stop_flag: &AtomicBool,
 ) -> RegressionResults {
-    let folder = regressions_dir(target.global_args);
+    let (folder, regressions_only) = (regressions_dir(target.global_args), target.regressions_only);
     let mut tests = load_regressions(folder);
     tests.retain(|test| match (&test.content, target.global_args.only_part) {
         (Ok(RegressionContent::Cluster(_)), Some(part)) => part == TestedPart::Cluster,
         (Ok(RegressionContent::Component(capsule)), Some(part)) => {
-            part == TestedPart::Component(capsule.kind())
+            part == TestedPart::Component(capsule.kind)
         }
         (Ok(_) | Err(_), _) => true,
     });
@@ -103,8 +105,7 @@ pub(crate) fn run_regressions(
         Regressions::new(system_name, target.global_args.program.as_deref(), target.command_options);
     (regressions.only, regressions.total) = (regressions_only, tests.len());
     let (mut causes, mut checksum) = (Vec::new(), crc32fast::Hasher::new());
-    let Components { machine, store } = target.components;
-    let mut workers = (machine.as_ref().map(Component::worker), store.as_ref().map(|store| store.worker()));
+    let mut runners = Vec::from_iter(target.components.iter().map(|component| component.regression_runner()));
     for (index, StoredRegression { name, content }) in (0..).zip(tests) {
         checksum.update(name.as_bytes());
         let is_due =
@@ -121,9 +122,9 @@ pub(crate) fn run_regressions(
                     .flatten()
             }
             (Ok(RegressionContent::Component(capsule)), _) => {
-                checksum.update(capsule.to_text().as_bytes());
+                checksum.update(capsule.text.as_bytes());
                 is_due
-                    .then(|| target.run_component_regression(&name, &capsule, &mut workers, &mut causes))
+                    .then(|| target.run_component_regression(&name, &capsule, &mut runners, &mut causes))
                     // An interrupted test has no result.
                     .filter(|_| !stop_flag.load(Ordering::Relaxed))
             }
@@ -155,34 +156,48 @@ impl RegressionTarget<'_> {
         &self,
         name: &str,
         capsule: &ComponentCapsule,
-        (machine_worker, store_host): &mut (Option<machine::Worker<'_>>, Option<StoreHost<'_>>),
+        runners: &mut [RegressionRunner<'_>],
         causes: &mut Vec<Cause>,
     ) -> Regression {
-        let (kind, Components { machine, store }) = (capsule.kind(), self.components);
-        let details = machine.iter().map(Component::details).chain(store.iter().map(Component::details));
-        let is_other = details
-            .into_iter()
-            .any(|details| details.kind() == kind && details.name() != capsule.component_name());
-        // The test functions of one crate share the folder, and each may have another machine or store.
-        if self.global_args.only_part.is_some() && is_other {
-            let reason = format!("it belongs to the {} {}", kind.noun(), capsule.component_name());
-            return Regression::new(name, RegressionStatus::Skipped, reason);
-        }
-        let run = match capsule {
-            ComponentCapsule::Machine(capsule) => (machine.as_ref().zip(machine_worker.as_mut()))
-                .map(|runner| machine::regression::run_regression(name, capsule, runner, &self.exemptions())),
-            ComponentCapsule::Store(capsule) => (store.as_ref().zip(store_host.as_mut()))
-                .map(|runner| store::regression::run_regression(name, capsule, runner, &self.exemptions())),
-        };
-        let Some(mut run) = run else {
+        let kind = capsule.kind;
+        let Some(position) = self.components.iter().position(|component| component.kind() == kind) else {
             return unrunnable_regression(
                 name,
-                &format!("it tests a {}, but no `{}` is set", kind.noun(), kind.key()),
+                &format!("it tests a {}, but no `{}` is set", kind.noun, kind.key),
             );
         };
-        causes.append(&mut run.causes);
-        run.result.file = run.capsule_text.and_then(|text| self.save_current_run(name, &text));
-        run.result
+        let details = self.components[position].details();
+        // The test functions of one crate share the folder, and each may have another machine or store.
+        if self.global_args.only_part.is_some() && details.name() != capsule.component_name {
+            let reason = format!("it belongs to the {} {}", kind.noun, capsule.component_name);
+            return Regression::new(name, RegressionStatus::Skipped, reason);
+        }
+        let retest = runners[position](capsule, &self.exemptions());
+        let with_status = |status, evidence| Regression::new(name, status, evidence);
+        let mut result = match retest.verdict {
+            RetestVerdict::Passed(evidence) => with_status(RegressionStatus::Passed, evidence),
+            RetestVerdict::Known => {
+                with_status(RegressionStatus::Skipped, "its failure is a known failure".to_owned())
+            }
+            RetestVerdict::Skipped(reason) => with_status(RegressionStatus::Skipped, reason),
+            RetestVerdict::Inconclusive(reason) => with_status(RegressionStatus::Inconclusive, reason),
+            RetestVerdict::Aborted(reason) => {
+                with_status(RegressionStatus::CannotRun, format!("cannot run: {reason}"))
+            }
+            RetestVerdict::Failed(failed) => {
+                let FailedRegression { evidence, failure, capsule } = *failed;
+                let mut result = with_status(RegressionStatus::Failed, evidence);
+                result.heading = Some(component_failure_name(&failure));
+                result.component = (!self.reported_components.contains(&kind)).then(|| details.label());
+                result.property = Some(failure.property);
+                result.facts.extend(failure.explanation.cause.map(|cause| format!("Likely cause: {cause}.")));
+                result.file = self.save_current_run(name, &capsule.text);
+                result
+            }
+        };
+        (result.runs, result.recorded) = (retest.runs.into(), Some(capsule.property.clone()));
+        causes.extend(retest.causes);
+        result
     }
 
     /// Stores the file that reproduces a test's failure on the current system, and returns its path.

@@ -17,8 +17,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::internal::{ComponentCapsule, ComponentKind, ComponentResults};
 use whitewater_check::property::Property;
+use whitewater_components::internal::{ComponentCapsule, ComponentResults, kinds};
 use whitewater_report::format::pluralize;
 use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::record::Record;
@@ -84,7 +84,7 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
 }
 
 fn is_component_test(regression: &Regression) -> bool {
-    ComponentKind::ALL.iter().any(|kind| file_name(&regression.name).starts_with(&format!("{}-", kind.key())))
+    kinds().any(|kind| file_name(&regression.name).starts_with(&format!("{}-", kind.key)))
 }
 
 /// Selects one failure of a component for each likely cause that no failing test covers yet.
@@ -104,16 +104,16 @@ fn new_component_tests(results: &ComponentResults, regressions: &[Regression]) -
     };
     let uncovered_causes =
         capsules_by_cause.into_values().filter(|capsules| !capsules.iter().any(is_covered));
-    let smallest_capsules = uncovered_causes
-        .filter_map(|capsules| capsules.into_iter().min_by_key(|capsule| capsule.step_count()));
+    let smallest_capsules =
+        uncovered_causes.filter_map(|capsules| capsules.into_iter().min_by_key(|capsule| capsule.step_count));
     let to_test = |capsule: ComponentCapsule| NewRegression {
         file_name_prefix: format!("{}-", capsule.file_name_prefix()),
         has_unique_prefix: false,
-        text: capsule.to_text(),
+        text: capsule.stable_text,
         original_text: None,
     };
     smallest_capsules
-        .filter_map(|capsule| capsule.to_regression())
+        .filter(|capsule| !capsule.is_setup_error)
         .take(MAX_SAVED_REGRESSIONS)
         .map(to_test)
         .collect()

@@ -1,0 +1,31 @@
+//! Formats numbers and untrusted text for messages.
+
+use whitewater_scenario::scenario::is_terminal_control;
+
+/// A number with commas between thousands, such as `18,904`.
+#[must_use]
+pub fn format_number(number: impl Into<u128>) -> String {
+    let digits = number.into().to_string();
+    let mut text = String::new();
+    for (i, digit) in digits.chars().enumerate() {
+        if i > 0 && (digits.len() - i).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
+/// A number with its noun, such as `1 leader` or `3 leaders`.
+#[must_use]
+pub fn pluralize(number: impl Into<u128>, noun: &str) -> String {
+    let number = number.into();
+    format!("{} {noun}{}", format_number(number), if number == 1 { "" } else { "s" })
+}
+
+/// Replaces control characters, including line breaks, with spaces, so that untrusted text prints
+/// safely on one line.
+#[must_use]
+pub fn printable(text: &str) -> String {
+    text.chars().map(|c| if is_terminal_control(c) { ' ' } else { c }).collect()
+}

@@ -1,0 +1,204 @@
+//! The cluster as a part of a campaign. It has its own threads and watchdog, and shrinks and explains its failures.
+
+use crate::campaign::files::CampaignFiles;
+use crate::campaign::part::{Part, PartContext};
+use crate::campaign::retry::attempts::default_plan;
+use crate::campaign::shrink::shrink_failure_group;
+use crate::campaign::state::{CampaignState, ClusterEnd};
+use crate::campaign::watchdog::{WatchdogHooks, supervise};
+use crate::files::read_generated_file;
+use crate::input::batches::PreparedScenario;
+use crate::output::campaign::NdjsonStream;
+use crate::output::eprint;
+use crate::output::progress::CampaignProgress;
+use crate::output::report_folder::relative_schema_path;
+use crate::replay::capsule::explain_capsule;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::Receiver;
+use std::time::{Duration, Instant};
+use whitewater_campaign::capsule::violation_messages;
+use whitewater_campaign::fuzz::{Fuzz as Fuzzer, Job, Results, WorkerStatus};
+use whitewater_campaign::group::FailureGroup;
+use whitewater_campaign::internal::Resumption;
+use whitewater_campaign::shard::Shard;
+use whitewater_report::test_report::Suite;
+use whitewater_scenario::scenario::Scenario;
+use whitewater_systems::SystemEntry;
+
+pub(super) struct ClusterPart<'a> {
+    pub(super) scenario_rows: &'a [PreparedScenario<'a>],
+    pub(super) jobs: &'a [Job],
+    /// The line that is printed when the runs start.
+    pub(super) plan: Option<String>,
+    pub(super) is_suite: bool,
+    pub(super) program: &'a str,
+    pub(super) systems: &'a [SystemEntry],
+    pub(super) stop_flag: &'a AtomicBool,
+}
+
+impl Part for ClusterPart<'_> {
+    fn has_seeds(&self) -> bool {
+        !self.scenario_rows.is_empty()
+    }
+
+    fn run(
+        &mut self,
+        time_limit: Option<Duration>,
+        context: &mut PartContext<'_>,
+        stream: &mut NdjsonStream<'_>,
+    ) -> bool {
+        let PartContext { args, global_args, options, stop_flag, ref mut state, ref mut files } = *context;
+        self.plan.iter().filter(|_| !global_args.quiet).for_each(eprint);
+        let (listener, failure_receiver) = files.create_listener(self.scenario_rows);
+        let campaign = state.cluster.0.clone().start(self.jobs.to_vec(), options, listener, args.fail_fast);
+        let (causes, deadline) = (campaign.causes(), time_limit.map(|limit| Instant::now() + limit));
+        let mut progress = CampaignProgress::new(campaign.progress(), time_limit, global_args);
+        progress.names_capsules = !self.is_suite;
+        let mut observer = ClusterObserver { failure_receiver, stream, state };
+        let (mut results, mut hung_workers) =
+            supervise(campaign, stop_flag, deadline, progress, &mut observer);
+        // The cluster is the last part, and a kill during shrinking must not cost the runs.
+        if hung_workers.is_empty() && !stop_flag.load(Ordering::Relaxed) {
+            state.write_checkpoint(true);
+        }
+        if args.fail_fast {
+            hung_workers =
+                first_hung_worker(hung_workers, &results, self.jobs, options.shard).into_iter().collect();
+        }
+        self.shrink_and_explain(&mut results, files, options.threads, !args.no_shrink);
+        let has_failed = results.has_failed_run();
+        state.cluster_end = Some(ClusterEnd {
+            capsule_seeds: results.groups.iter().filter_map(capsule_path_and_seed).collect(),
+            hung: hung_workers
+                .iter()
+                .map(|worker| files.save_hung_run(&self.jobs[worker.job], worker))
+                .collect(),
+            causes: causes.counts(),
+            summaries: results.summaries,
+            groups: results.groups,
+            started_seeds: results.taken,
+        });
+        has_failed
+    }
+}
+
+impl ClusterPart<'_> {
+    /// Shrinks and explains the failures. In the scenario suite of `whitewater test`, one bug can fail
+    /// dozens of scenarios, so only the most severe failure is shrunk, and one failure per property is
+    /// explained.
+    fn shrink_and_explain(
+        &self,
+        results: &mut Results,
+        files: &mut CampaignFiles,
+        threads: usize,
+        shrinks: bool,
+    ) {
+        let Self { program, systems, stop_flag, .. } = *self;
+        let groups = &mut results.groups;
+        let representative_group_indexes = Suite::example_indexes(groups);
+        let most_severe_index = representative_group_indexes.first().copied();
+        let (groups_to_shrink, groups_to_explain) = match self.is_suite {
+            true => (Vec::from_iter(most_severe_index), representative_group_indexes),
+            false => ((0..groups.len()).collect(), (0..groups.len()).collect()),
+        };
+        let mut error = results.trouble.take();
+        // Shrink the most severe failure first, in case the user interrupts the shrinking.
+        let shrink_order = most_severe_index
+            .into_iter()
+            .chain(groups_to_shrink.into_iter().filter(|index| Some(*index) != most_severe_index));
+        for (position, index) in shrink_order.enumerate().filter(|_| shrinks) {
+            let shrink_error =
+                shrink_failure_group(&mut groups[index], position == 0, program, systems, threads, stop_flag)
+                    .err();
+            error = error.or(shrink_error.map(|shrink_error| shrink_error.to_string()));
+        }
+        files.ok_or_record_error(error.map_or(Ok(()), |error| Err(std::io::Error::other(error))));
+        files.write(|store| groups.iter_mut().try_for_each(|group| store.keep_smaller_capsule(group)));
+        groups_to_explain.into_iter().for_each(|index| self.explain_failure_group(&mut groups[index]));
+    }
+
+    fn explain_failure_group(&self, group: &mut FailureGroup) {
+        let should_explain = !group.is_unmet_expectation() && !self.stop_flag.load(Ordering::Relaxed);
+        let capsule = group.capsule.as_ref().filter(|_| should_explain);
+        let explained_run =
+            capsule.and_then(|capsule| explain_capsule(capsule.as_ref(), self.program, self.systems));
+        let Some((verdict, explanation)) = explained_run else { return };
+        // The violation details in the report must come from the run that was explained.
+        group.facts = verdict.failure_of(group.property).map_or_else(Vec::new, violation_messages);
+        group.story = explanation;
+    }
+}
+
+/// Returns the path of the group's capsule (saved failing run) and the seed that first hit the
+/// failure. Returns `None` if the group has no explanation.
+fn capsule_path_and_seed(group: &FailureGroup) -> Option<(String, u64)> {
+    let path = group.capsule.clone().filter(|_| !group.story.lines.is_empty())?;
+    let capsule = Scenario::parse(&path, &read_generated_file(path.as_ref()).ok()?).ok()?;
+    let seed = capsule
+        .recorded_failure()?
+        .shrunk_from
+        .as_ref()
+        .map_or_else(|| default_plan(&capsule).seed, |original_run| original_run.seed);
+    Some((path, seed))
+}
+
+/// Returns the hung worker whose run comes first in schedule order, where a single-threaded
+/// `--fail-fast` campaign would have stopped. Returns `None` if a failure was recorded, because
+/// all runs scheduled before that failure have then finished.
+fn first_hung_worker(
+    hung_workers: Vec<WorkerStatus>,
+    results: &Results,
+    jobs: &[Job],
+    shard: Shard,
+) -> Option<WorkerStatus> {
+    let schedule_order = |worker: &WorkerStatus| {
+        (jobs[worker.job].seeds.up_to(worker.seed).map(|seeds| shard.count(seeds)), worker.job)
+    };
+    hung_workers.into_iter().min_by_key(schedule_order).filter(|_| !results.has_failed_run())
+}
+
+/// Builds a fuzzing job for each scenario that the system under test supports.
+pub(crate) fn build_jobs(scenario_rows: &[PreparedScenario<'_>], report_dir: &Path) -> Vec<Job> {
+    let failures_dir = report_dir.join("failures");
+    let build_job = |row: &PreparedScenario<'_>| {
+        let batch = row.batch.as_ref().ok()?;
+        let subject = &row.scenario_info;
+        let schema = subject.scenario.schema();
+        Some(Job {
+            scenario: subject.scenario.clone(),
+            file: subject.file.clone(),
+            seeds: batch.seeds,
+            overrides: batch.overrides.clone(),
+            runner: batch.runner,
+            schema: schema
+                .and_then(|schema| relative_schema_path(&failures_dir, subject.file.as_ref(), schema)),
+        })
+    };
+    scenario_rows.iter().filter_map(build_job).collect()
+}
+
+/// Streams failures and writes checkpoints while the campaign runs.
+struct ClusterObserver<'a, 's, 'c> {
+    failure_receiver: Receiver<FailureGroup>,
+    stream: &'a mut NdjsonStream<'s>,
+    state: &'a mut CampaignState<'c>,
+}
+
+impl WatchdogHooks for ClusterObserver<'_, '_, '_> {
+    fn on_tick(&mut self, progress: &mut CampaignProgress) {
+        for failure in self.failure_receiver.try_iter() {
+            self.stream.report_failure(&failure);
+            progress.record_failure(&failure);
+        }
+    }
+
+    fn on_end(&mut self, campaign: &Fuzzer) {
+        self.state.cluster = (Resumption::of(campaign), campaign.causes().counts());
+    }
+
+    fn on_checkpoint(&mut self, campaign: &Fuzzer) {
+        self.on_end(campaign);
+        self.state.write_checkpoint(false);
+    }
+}

@@ -1,0 +1,56 @@
+//! Tests the user's state machine. `whitewater_machine` runs the scripts.
+//!
+//! | module | job |
+//! |---|---|
+//! | `target` | the running machine |
+//! | `details` | what its runs have shown |
+//! | `cause` | the signature of a failure, for grouping and for known failures |
+//! | `shrink` | reproducing a failure, and shrinking its script |
+//! | `diagnose`, `explain` | the likely cause, and the text of the steps and of the difference |
+//! | `capsule` | the file of a failing script |
+
+mod capsule;
+mod cause;
+mod details;
+mod diagnose;
+mod explain;
+mod shrink;
+#[cfg(not(target_family = "wasm"))]
+mod target;
+
+use crate::kind::results::parse_details;
+use crate::kind::{Descriptor, ScenarioInfo};
+
+/// The replicated state machine.
+pub static MACHINE: Descriptor = Descriptor {
+    key: "machine",
+    noun: "state machine",
+    commands: &["machine", "old_machine"],
+    scenarios: &[
+        ScenarioInfo {
+            name: "machine/replicas",
+            about: "Replicas apply one log, with different snapshots and restarts.",
+            waits: false,
+        },
+        ScenarioInfo {
+            name: "machine/upgrade",
+            about: "Replicas are upgraded from an old build. Needs `old_machine`.",
+            waits: false,
+        },
+        ScenarioInfo {
+            name: "machine/clock",
+            about: "A replica applies the log one real second later. Needs a machine without a simulated clock.",
+            waits: true,
+        },
+    ],
+    default_runs: 2_000,
+    protocol: whitewater_clients::internal::MACHINE_PROTOCOL,
+    capsule_format: "whitewater/machine",
+    run_format: "whitewater/machine-run",
+    has_overlapping_failures: false,
+    has_standalone_facts: true,
+    parse_capsule: capsule::parse,
+    parse_details: parse_details::<details::MachineDetails>,
+    #[cfg(not(target_family = "wasm"))]
+    start: target::start,
+};

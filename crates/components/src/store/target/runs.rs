@@ -1,0 +1,133 @@
+//! Runs the seeds of a log store for a campaign.
+
+use crate::kind::ComponentScenario;
+use crate::kind::capsule::ComponentCapsule;
+use crate::kind::component::{
+    Component, ComponentError, Replay, ReplayOptions, Retest, RunFailure, RunInput, RunOutcome,
+};
+use crate::kind::results::{ComponentFailure, Details};
+use crate::store::STORE;
+use crate::store::capsule::to_capsule;
+use crate::store::details::StoreDetails;
+use crate::store::target::example::{Example, cause_of, unpack};
+use crate::store::target::host::StoreHost;
+use crate::store::target::{StoreTarget, check, regression, replay};
+use std::path::Path;
+use std::sync::atomic::AtomicBool;
+use whitewater_check::exemptions::Exemptions;
+use whitewater_store::internal::{ErrorKind, Evidence, Failure, Scenario, StoreCapsule, run_seed};
+
+/// The share of each scenario in a profile's runs, in sixths. Flipped bits are optional, and come on top.
+const SHARES: [(Scenario, u64); 5] = [
+    (Scenario::Crash, 2),
+    (Scenario::SecondCrash, 2),
+    (Scenario::FailedFsync, 1),
+    (Scenario::FullDisk, 1),
+    (Scenario::FlippedBit, 1),
+];
+const TOTAL_SHARES: u64 = 6;
+
+impl StoreTarget<'_> {
+    fn details_with(&self, evidence: Evidence) -> Box<dyn Details> {
+        let declared = self.declarations().clone();
+        Box::new(StoreDetails { declared, evidence, cluster_disk: self.cluster_disk })
+    }
+}
+
+impl Component for StoreTarget<'_> {
+    type Worker<'a>
+        = StoreHost<'a>
+    where
+        Self: 'a;
+    type Example = Example;
+    type Capsule = StoreCapsule;
+
+    fn details(&self) -> Box<dyn Details> {
+        self.details_with(Evidence::default())
+    }
+
+    fn scenarios(&self, runs: u64) -> Vec<(ComponentScenario, u64)> {
+        let applies = |scenario| scenario != Scenario::FlippedBit || self.declarations().detects_corruption;
+        let shares = SHARES.into_iter().filter(|(scenario, _)| applies(*scenario));
+        shares
+            .map(|(scenario, share)| {
+                (STORE.scenario(scenario as usize), runs.saturating_mul(share).div_ceil(TOTAL_SHARES))
+            })
+            .collect()
+    }
+
+    fn worker(&self) -> StoreHost<'_> {
+        StoreHost::new(&self.program, self.stop_flag)
+    }
+
+    fn run_seed(
+        &self,
+        host: &mut StoreHost<'_>,
+        (scenario, seed): (ComponentScenario, u64),
+        _: &Exemptions,
+    ) -> RunOutcome<Example> {
+        let scenario = Scenario::ALL[scenario.position];
+        let outcome = run_seed(host, scenario, seed);
+        let has_error = |kind| outcome.failures.iter().any(|failure| failure.error_kind() == Some(kind));
+        let to_run_failure = |failure: Failure| RunFailure {
+            causes: vec![cause_of(&failure)],
+            // One bug can have many error messages, so they are not part of the group's name.
+            group: failure.heading(),
+            rank: failure.rank(),
+            example: Example::new(failure, scenario, seed, None),
+        };
+        RunOutcome {
+            is_skipped: false,
+            has_hung: has_error(ErrorKind::Hang),
+            // Exiting is a common way to refuse a folder, and each run limits its own restarts.
+            has_lost_process: has_error(ErrorKind::Protocol),
+            fails_for_any_seed: outcome.failures.iter().any(Failure::is_at_first_open),
+            details: self.details_with(outcome.evidence),
+            aborted: outcome.aborted,
+            failures: outcome.failures.into_iter().map(to_run_failure).collect(),
+        }
+    }
+
+    fn shrink(
+        &self,
+        host: &mut StoreHost<'_>,
+        example: &mut Example,
+        exemptions: &Exemptions,
+        _: &AtomicBool,
+    ) {
+        example.shrink(host, &|failure| !exemptions.is_known(&cause_of(failure)));
+    }
+
+    fn capsule(&self, example: &Example) -> ComponentCapsule {
+        to_capsule(&example.capsule(&self.declarations().name))
+    }
+
+    fn explain(&self, _: &mut StoreHost<'_>, example: &Example) -> ComponentFailure {
+        example.explain(&self.declarations().name)
+    }
+
+    fn unpack(&self, capsule: &ComponentCapsule, report_dir: &Path) -> Result<Option<String>, String> {
+        unpack(capsule, report_dir)
+    }
+
+    fn check(&self) -> Result<String, ComponentError> {
+        check::check_store(self)
+    }
+
+    fn replay(
+        &self,
+        input: &RunInput<StoreCapsule>,
+        options: ReplayOptions<'_>,
+    ) -> Result<Replay, ComponentError> {
+        replay::replay(self, input, options)
+    }
+
+    fn retest(
+        &self,
+        host: &mut StoreHost<'_>,
+        capsule: &StoreCapsule,
+        exemptions: &Exemptions,
+    ) -> Retest<Example> {
+        regression::retest(host, capsule, exemptions)
+    }
+}
