@@ -176,8 +176,8 @@ mod tests {
             files,
             [
                 "campaign/src/atomic_file.rs",
-                "cli/src/component/machine/sandbox.rs",
-                "cli/src/output/report_folder.rs"
+                "cli/src/output/report_folder.rs",
+                "components/src/machine/target/sandbox.rs"
             ]
             .map(|file| crates_dir.join(file))
         );

@@ -39,7 +39,6 @@ Examples:
 pub(super) const FUZZ_HELP: &str = "\
 Examples:
   whitewater fuzz campaign --for 8h --resume
-  whitewater fuzz machine/replicas --seeds 100
   whitewater fuzz campaign/small --bug forgets-vote --fail-fast";
 
 pub(super) const EXPLORE_HELP: &str = "\

@@ -71,7 +71,11 @@ fn replay_lists_every_operation_and_restores_the_crashed_folder() {
         &project.run(&["shrink", "store/crash", "--seed", "1"], 0),
         "wrote reports/shrunk/store-",
     );
-    assert_contains(&project.run(&["fuzz", "store/crash"], 2), "not a log store's");
+    assert_contains(&project.run(&["run", "store/crash"], 2), "not a log store's");
+    assert_contains(
+        &project.run(&["fuzz", "store/crash", "--seeds", "1", "--no-shrink"], 1),
+        "FAILED log store",
+    );
 }
 
 #[test]
