@@ -241,7 +241,14 @@ impl<'a> Reader<'a> {
             |c: char| c.is_whitespace() || matches!(c, ',' | ';' | '"' | '(' | ')' | '[' | ']' | '{' | '}');
         // In an EDN character literal such as `\(`, the character after the backslash is not a delimiter.
         let escaped_char = self.remaining_input.strip_prefix('\\').and_then(|rest| rest.chars().next());
-        let search_start = escaped_char.map_or(0, |c| 1 + c.len_utf8());
+        // Most of a token is letters, which can be passed without decoding them.
+        let plain_length = || {
+            self.remaining_input
+                .bytes()
+                .take_while(|byte| byte.is_ascii_alphanumeric() || *byte == b':')
+                .count()
+        };
+        let search_start = escaped_char.map_or_else(plain_length, |c| 1 + c.len_utf8());
         self.skip(
             self.remaining_input[search_start..]
                 .find(is_delimiter)
@@ -303,10 +310,11 @@ impl<'a> Reader<'a> {
     fn skip(&mut self, byte_count: usize) -> &'a str {
         let (skipped, rest) = self.remaining_input.split_at(byte_count);
         self.remaining_input = rest;
-        for c in skipped.chars() {
-            if c == '\n' {
+        // Every byte of the file passes here, so characters are counted without decoding them.
+        for (offset, byte) in skipped.bytes().enumerate() {
+            if byte == b'\n' {
                 self.position = Position::line_start(self.position.line + 1)
-            } else {
+            } else if byte.is_ascii() || skipped.is_char_boundary(offset) {
                 self.position.column += 1
             }
         }
