@@ -55,6 +55,7 @@ impl<'a> ComponentPart<'a> {
             scenarios,
             failures: Vec::new(),
             stop_reason: None,
+            resumed_runs: None,
             command: String::new(),
         };
         Self { target, empty_results, seeds, examples: Examples::default() }

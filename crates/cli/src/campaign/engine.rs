@@ -117,11 +117,6 @@ fn prepare(parts: &mut [&mut dyn Part], context: &mut PartContext<'_>) -> Result
         if context.state.resume(&folder, checkpoint) && !context.global_args.quiet {
             eprint(format_args!("resuming after {}", pluralize(context.state.finished_runs(), "run")));
         }
-        if context.state.components.iter().any(|(results, _)| results.total_runs().finished() > 0) {
-            eprint(
-                "note: --resume can miss a change in a library that a program loads; after one, run without it",
-            );
-        }
     }
     context.files.store.iter_mut().for_each(|store| context.state.protect_capsules(store));
     Ok(())

@@ -199,7 +199,8 @@ impl<'a> CampaignState<'a> {
         // Shrinking may have replaced a capsule after the checkpoint was written.
         checkpoint_report.map_component_capsules(|path| Path::new(path).exists().then(|| path.to_owned()));
         for results in checkpoint_report.components() {
-            self.component(results.kind()).0.clone_from(results);
+            let resumed_runs = Some(results.total_runs().finished()).filter(|runs| *runs > 0);
+            self.component(results.kind()).0 = ComponentResults { resumed_runs, ..results.clone() };
         }
         self.has_checkpoint = true;
         let mut unfinished_runs = std::mem::take(checkpoint_report.cancelled_runs());

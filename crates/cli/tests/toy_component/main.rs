@@ -109,6 +109,12 @@ fn only_a_whole_test_suggests_removing_a_known_failure() {
     project.expect("test --record-known-failures", 0, "10 with known failures");
     project.expect("test", 0, "(limit ");
     project.expect("fuzz suite --seeds 20", 0, "limits apply only to");
+    project.expect("fuzz suite --seeds 2,12", 0, "every run of toy/sums had a known failure");
+    assert!(
+        project
+            .read("reports/latest/junit.xml")
+            .contains("<skipped message=\"2 of 2 runs had known failures")
+    );
     project.write("build.txt", "correct");
     project.expect("test", 0, "remove it if fixed");
     let entry = "[[known_failure]]\nproperty = 'progress'\ncause = 'a'\nreason = 'b'\nruns = 1\nbudget = 9\n";
@@ -167,15 +173,19 @@ fn resumed_campaign_repeats_only_the_reference_runs() {
     for (build, exit, repeated_seeds) in [("correct", 0, &[1, 2, 3][..]), ("broken", 1, &[2, 1, 2, 3])] {
         let project = Project::new(build);
         project.expect("test", exit, "");
-        let uninterrupted = project.read(SUMMARY);
+        let summary = || serde_json::from_str::<serde_json::Value>(&project.read(SUMMARY)).unwrap();
+        let mut expected = summary();
+        expected["toy"]["resumed_runs"] = 24.into();
         project.forget_regressions();
         project.write("stop-25", "");
         project.expect("test -j 1", 130, "76 unfinished");
         project.write("seeds", "");
-        project.expect("test -j 1 --resume", exit, "");
+        project.expect("test -j 1 --resume", exit, "24 runs of the toy adder came from a checkpoint");
         let seeds = Vec::from_iter(project.read("seeds").lines().map(|line| line.parse::<u64>().unwrap()));
         assert_eq!(seeds, [repeated_seeds, &Vec::from_iter(25..=100)].concat());
-        assert_eq!(project.read(SUMMARY), uninterrupted);
+        for field in ["toy", "causes", "regressions"] {
+            assert_eq!(summary()[field], expected[field]);
+        }
     }
 }
 

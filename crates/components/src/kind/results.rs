@@ -94,6 +94,9 @@ pub struct ComponentResults {
     pub failures: Vec<ComponentFailure>,
     /// Why the remaining runs were not started.
     pub stop_reason: Option<String>,
+    /// The number of runs that `--resume` took from a checkpoint.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resumed_runs: Option<u64>,
     /// The start of each command that reproduces a failure.
     #[serde(skip)]
     pub command: String,
@@ -253,6 +256,8 @@ impl ComponentResults {
         }
         self.details.merge(other.details);
         self.stop_reason = self.stop_reason.take().into_iter().chain(other.stop_reason).min();
+        self.resumed_runs =
+            self.resumed_runs.into_iter().chain(other.resumed_runs).reduce(u64::saturating_add);
         self.failures.extend(other.failures);
         self.failures.sort_by_key(|failure| {
             (failure.symptom.clone(), failure.rank, failure.scenario.position, failure.seed)

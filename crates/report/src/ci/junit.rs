@@ -146,6 +146,11 @@ impl TestSuite {
             }
             if runs.passed > 0 {
                 cases.push(case("passing runs", TestCaseResult::Passed(share(runs.passed, "passed"))));
+            } else if runs.known > 0 {
+                cases.push(case(
+                    "passing runs",
+                    TestCaseResult::Skipped(share(runs.known, "had known failures")),
+                ));
             }
         }
         let properties = vec![("system", results.details.label())];

@@ -59,7 +59,7 @@ pub(crate) fn scenario_status(runs: RunCounts) -> ScenarioStatus {
         ScenarioStatus::Violated
     } else if runs.unfinished() > 0 {
         ScenarioStatus::Unfinished
-    } else if runs.skipped == runs.wanted {
+    } else if runs.passed == 0 {
         ScenarioStatus::Refused
     } else {
         ScenarioStatus::Held

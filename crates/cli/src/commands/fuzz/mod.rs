@@ -68,7 +68,7 @@ pub(crate) fn fuzz(
             kind.noun
         ));
     }
-    let untested_parts = scope.untested_parts(global_args, "run `fuzz suite` without --only, or `test`");
+    let untested_parts = scope.untested_parts(global_args, "`test` and `fuzz suite` cover everything");
     let cluster_plan = cluster_plan(&rows, fuzz_args, !parts.is_empty());
     Campaign {
         args: fuzz_args,

@@ -67,7 +67,7 @@ pub(crate) fn component_failure_item(results: &ComponentResults, failure: &Compo
         failure_rate: format!(
             "{} of {}",
             format_number(failure.runs),
-            pluralize(results.total_runs().wanted, "run")
+            pluralize(results.total_runs().finished(), "run")
         ),
         example_run: format!("seed {} of {}", failure.seed, failure.scenario.name()),
         // These files must not depend on where the campaign ran.
@@ -75,6 +75,23 @@ pub(crate) fn component_failure_item(results: &ComponentResults, failure: &Compo
         replay_command: Some(rerun_command(&results.command, "replay", failure)),
         capsule_path: failure.capsule.clone(),
     }
+}
+
+/// The notes on what the runs of a component do not show.
+pub(super) fn component_notes(results: &ComponentResults) -> Vec<String> {
+    let mut notes = results.details.notes(results);
+    let rows =
+        results.scenarios.iter().filter(|row| row.runs.known > 0 && row.runs.known == row.runs.finished());
+    let names = Vec::from_iter(rows.map(|row| row.scenario.name())).join(", ");
+    notes.extend(
+        (!names.is_empty())
+            .then(|| format!("every run of {names} had a known failure, which may hide others")),
+    );
+    notes.extend(results.resumed_runs.map(|runs| {
+let (runs, noun) = (pluralize(runs, "run"), results.kind().noun);
+format!("{runs} of the {noun} came from a checkpoint; if its libraries or environment have changed since, run without --resume")
+}));
+    notes
 }
 
 /// The profile and the seeds, for the end of the line `tested`.

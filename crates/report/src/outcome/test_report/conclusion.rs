@@ -2,6 +2,7 @@
 //! counts, and notes on what was not checked.
 
 use crate::encoding::exemptions::WaiverJson;
+use crate::outcome::test_report::component::component_notes;
 use crate::outcome::test_report::exemptions::KnownFailureResult;
 use crate::outcome::test_report::parts::{PartRuns, saturating_sum};
 use crate::outcome::test_report::regressions::RegressionCounts;
@@ -199,7 +200,7 @@ impl TestReport {
             self.coverage_summary_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
         notes.extend(self.skipped_liveness_check_note(SILENT_LEADER_REASON));
         notes.extend(self.write_order_note());
-        notes.extend(self.components.iter().flat_map(|results| results.details.notes(results)));
+        notes.extend(self.components.iter().flat_map(component_notes));
         notes.extend(self.exemption_notes());
         for ((subject, summary), &skipped_runs) in self.record.results().into_iter().zip(&self.skipped_runs) {
             let skip_reasons = summary.refused.iter().filter(|_| summary.status() != ScenarioStatus::Refused);
