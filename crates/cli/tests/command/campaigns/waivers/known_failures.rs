@@ -55,7 +55,10 @@ fn known_failures_are_counted_but_do_not_fail_the_campaign() {
     let strict_output =
         assert_exit(1, &folder, &format!("run {FORGETS_VOTE_ARGS} --seed 152 --no-known-failures"));
     assert_exit(1, &folder, text_after_prefix(&strict_output, "  whitewater "));
-    assert_contains(&assert_exit(0, &folder, "run campaign/small --seed 152"), "known failure did not occur");
+    assert_contains(
+        &assert_exit(0, &folder, "run campaign/small --seed 152"),
+        "note: 5 known failures did not occur",
+    );
 }
 
 #[test]
