@@ -205,17 +205,7 @@ impl Shrinker<'_> {
         let mut timeline_index = 0;
         while timeline_index < self.current.plan.timeline.len() && !self.is_out_of_work() {
             let plan = self.current.plan.clone();
-            let previous_time = timeline_index
-                .checked_sub(1)
-                .map_or(0, |timeline_index| scheduled_time(&plan.timeline[timeline_index]));
-            let time = scheduled_time(&plan.timeline[timeline_index]);
-            let gap = time.saturating_sub(previous_time);
-            let shorter_gaps = [0, MS / 10, MS, 2 * MS, 3 * MS, 5 * MS, gap / 4, gap / 2, gap * 3 / 4];
-            let is_shorter_gap = |new_gap: &Nanos| *new_gap < gap;
-            let mut candidates = shorter_gaps
-                .into_iter()
-                .filter(is_shorter_gap)
-                .map(|new_gap| move_actions_earlier(&plan, timeline_index, gap - new_gap));
+            let mut candidates = with_shorter_gap(&plan, timeline_index);
             // Actions that are closer in time are easier to read, so accept the plan even if its cost
             // (its size) stays the same.
             self.accept_first_cheaper(&mut candidates, self.current.cost.saturating_add(1));
@@ -227,20 +217,11 @@ impl Shrinker<'_> {
     fn round_times(&mut self) {
         for timeline_index in 0..self.current.plan.timeline.len() {
             // Accepting a candidate drops the actions after the failure, so this index may be out of range.
-            let Some(timeline_entry) = self.current.plan.timeline.get(timeline_index).cloned() else {
+            if timeline_index >= self.current.plan.timeline.len() {
                 return;
-            };
+            }
             let plan = self.current.plan.clone();
-            let time = scheduled_time(&timeline_entry);
-            let granularities = [10 * MS, MS, MS / 10].into_iter();
-            let rounded_times = granularities.flat_map(|granularity| {
-                [time / granularity * granularity, time.div_ceil(granularity) * granularity]
-            });
-            let mut candidates = rounded_times
-                // Stop at the first granularity of which the time is already a multiple, because a finer
-                // granularity cannot give a rounder time.
-                .take_while(|rounded_time| *rounded_time != time)
-                .map(|rounded_time| with_entry_moved_to(&plan, timeline_index, rounded_time));
+            let mut candidates = with_rounder_time(&plan, timeline_index);
             self.accept_first_cheaper(&mut candidates, self.current.cost.saturating_add(1));
         }
     }
@@ -275,6 +256,36 @@ fn with_timeline_entry(plan: &Plan, timeline_index: usize, timeline_entry: Timel
     plan.timeline[timeline_index] = timeline_entry;
     plan.timeline.sort_by_key(scheduled_time);
     plan
+}
+
+/// `None` if the entry waits for a condition, and so has no time that could be changed.
+fn fixed_time(timeline_entry: &TimelineEntry) -> Option<Nanos> {
+    if let Trigger::At(time) = timeline_entry.due { Some(time) } else { None }
+}
+
+/// The plans in which the timeline entry at this index follows its predecessor sooner.
+fn with_shorter_gap(plan: &Plan, timeline_index: usize) -> impl Iterator<Item = Plan> {
+    let previous_time = plan.timeline[..timeline_index].last().map_or(0, scheduled_time);
+    let gap = fixed_time(&plan.timeline[timeline_index]).map_or(0, |time| time.saturating_sub(previous_time));
+    let shorter_gaps = [0, MS / 10, MS, 2 * MS, 3 * MS, 5 * MS, gap / 4, gap / 2, gap - gap.div_ceil(4)];
+    shorter_gaps
+        .into_iter()
+        .filter(move |new_gap| *new_gap < gap)
+        .map(move |new_gap| move_actions_earlier(plan, timeline_index, gap - new_gap))
+}
+
+/// The plans in which the timeline entry at this index has a rounder time, the roundest first.
+fn with_rounder_time(plan: &Plan, timeline_index: usize) -> impl Iterator<Item = Plan> {
+    let rounded_times = fixed_time(&plan.timeline[timeline_index]).into_iter().flat_map(|time| {
+        [10 * MS, MS, MS / 10]
+            .into_iter()
+            // A finer granularity than one that already divides the time cannot give a rounder time.
+            .take_while(move |granularity| !time.is_multiple_of(*granularity))
+            .flat_map(move |granularity| {
+                [Some(time - time % granularity), time.checked_next_multiple_of(granularity)]
+            })
+    });
+    rounded_times.flatten().map(move |time| with_entry_moved_to(plan, timeline_index, time))
 }
 
 /// The plan with the timeline entry at this index moved to another time.
@@ -526,6 +537,19 @@ mod tests {
         );
         let crash_duration = |plan: &Plan| plan.timeline[3].lasts;
         assert_eq!((crash_duration(&plan), crash_duration(&scaled_plan)), (Some(8 * MS), Some(2 * MS)));
+    }
+
+    #[test]
+    fn only_fixed_times_are_moved_and_rounded() {
+        let text = r#"{ "version": 1, "name": "a", "nodes": 3, "run_for": "1s", "timeline": [
+            { "at": "24ms", "do": "heal" }, { "when": "leader elected", "do": "heal" }] }"#;
+        let plan = Scenario::parse("a", text).unwrap().plan(1);
+        let first_time = |plan: Plan| scheduled_time(&plan.timeline[0]);
+        assert_eq!(with_shorter_gap(&plan, 0).map(first_time).last(), Some(18 * MS));
+        assert_eq!(Vec::from_iter(with_rounder_time(&plan, 0).map(first_time)), [20 * MS, 30 * MS]);
+        assert_eq!(with_shorter_gap(&plan, 1).chain(with_rounder_time(&plan, 1)).count(), 0);
+        let latest = with_entry_moved_to(&plan, 0, Nanos::MAX);
+        assert_eq!((with_shorter_gap(&latest, 0).count(), with_rounder_time(&latest, 0).count()), (9, 3));
     }
 
     #[test]
