@@ -58,7 +58,7 @@ impl ActionLog {
         command: Command,
         operation: Operation,
     ) {
-        let previous_serial = self.last_serials.insert(command.client(), command.serial());
+        let previous_serial = self.last_serials.get(&command.client()).copied();
         let request = match previous_serial {
             Some(serial) if serial == command.serial() => ScriptedRequest::Again,
             // Skip a delayed copy of an older request, because a scenario can retry only a client's latest
@@ -66,6 +66,7 @@ impl ActionLog {
             Some(serial) if serial > command.serial() => return,
             Some(_) | None => ScriptedRequest::from_operation(operation),
         };
+        self.last_serials.insert(command.client(), command.serial());
         // Sessions are numbered from 0, scripted clients from 1.
         self.requests
             .push(timeline_entry_at(now, Action::Ask(Target::node(node), command.client() + 1, request)));
@@ -132,4 +133,19 @@ impl ActionLog {
 
 fn timeline_entry_at(time: Nanos, action: Action) -> TimelineEntry {
     TimelineEntry { due: Trigger::At(time), act: action, lasts: None, standing: false, note: None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn delayed_older_request_does_not_turn_a_retry_into_a_new_request() {
+        let mut log = ActionLog::default();
+        for serial in [1, 2, 1, 1, 2, 3] {
+            log.record_request(0, NodeId(1), Command::new(0, serial), Operation::Get { key: 0 });
+        }
+        let is_retry = |entry: &TimelineEntry| matches!(entry.act, Action::Ask(_, _, ScriptedRequest::Again));
+        assert_eq!(Vec::from_iter(log.requests.iter().map(is_retry)), [false, false, true, false]);
+    }
 }
