@@ -43,14 +43,16 @@ fn comment_length(text: &str) -> usize {
 /// Returns a string literal's length and its JSON form. An unterminated string is left unchanged.
 fn scan_string(text: &str, quote: char) -> (usize, Option<String>) {
     let mut json = "\"".to_owned();
-    let mut remaining_chars = text.char_indices().skip(1);
+    let mut remaining_chars = text.char_indices().skip(1).peekable();
     while let Some((offset, ch)) = remaining_chars.next() {
         match ch {
             _ if ch == quote => return (offset + 1, Some(json + "\"")),
             '\n' => return (offset, None),
             '"' => json.push_str("\\\""),
             '\\' => match remaining_chars.next() {
-                Some((_, '\n')) | None => {}
+                // A backslash before any line terminator continues the string on the next line.
+                Some((_, '\n' | '\u{2028}' | '\u{2029}')) | None => {}
+                Some((_, '\r')) => _ = remaining_chars.next_if(|(_, next)| *next == '\n'),
                 Some((_, '\'')) => json.push('\''),
                 Some((_, escaped_char)) => json.extend(['\\', escaped_char]),
             },
@@ -111,6 +113,7 @@ mod tests {
             (r#"['it\'s "so"', 'https://x.org', "it's"]"#, r#"["it's \"so\"", "https://x.org", "it's"]"#),
             ("[+1, .5, -.5, 5., 0xFF, -1.5e+3]", "[1, 0.5, -0.5, 5.0, 255, -1.5e+3]"),
             ("'one \\\n line'", "\"one  line\""),
+            ("'a\\\r\nb\\\rc\\\u{2028}d\\\u{2029}e'", "\"abcde\""),
             ("{ a: true } // b: 'c'\n/* d: .5 */", "{ \"a\": true } // b: 'c'\n/* d: .5 */"),
         ];
         cases.iter().for_each(|(text, expected)| assert_eq!(to_json(text), *expected));
