@@ -91,7 +91,7 @@ pub enum Property {
     OneChangeAtATime,
     /// A leader commits an entry from its own term before it adds or removes a single voter.
     ChangeAfterOwnCommit,
-    /// A node that knows it is a learner or was removed starts no election and steps down.
+    /// A node that knows it is a learner or was removed starts no election, and a removed leader steps down.
     OnlyVotersLead,
     /// A node's configuration comes from its log, its snapshot or the initial configuration.
     MembersFromLog,
@@ -342,7 +342,7 @@ impl Property {
                 "A leader commits an entry from its own term before it adds or removes a single voter."
             }
             Self::OnlyVotersLead => {
-                "A node that knows it is a learner or was removed starts no election and steps down."
+                "A node that knows it is a learner or was removed starts no election, and a removed leader steps down."
             }
             Self::MembersFromLog => {
                 "A node's configuration comes from its log, its snapshot or the initial configuration."

@@ -4,6 +4,7 @@
 //! checker does not read another checker's state; shared state is passed in as arguments.
 
 pub(crate) mod acknowledged;
+pub(crate) mod acknowledged_matches;
 pub(crate) mod commit_durability;
 pub(crate) mod committed_by_the_rule;
 pub(crate) mod elected_by_a_quorum;

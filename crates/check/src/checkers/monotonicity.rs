@@ -7,12 +7,14 @@
 //! exchanged messages with in that step. The audit (the full comparison of all logs) checks every
 //! peer.
 
+use crate::checkers::acknowledged_matches::PeerAcknowledgement;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::internal::exercised::OptionalCheck;
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use crate::property::Property;
-use crate::state::observations::ObservedStep;
+use crate::state::logs::TrackedLog;
+use crate::state::observations::{ObservedNodes, ObservedStep};
 use crate::types::{At, Index, NodeId, Term};
 
 /// Checks that commitIndex, lastApplied and matchIndex never decrease and stay within their bounds.
@@ -21,6 +23,8 @@ pub(crate) struct MonotonicityChecker {
     node_count: usize,
     /// The highest observed matchIndex, as a matrix with one row per leader and one column per peer.
     match_indexes: Vec<ObservedMatchIndex>,
+    /// What each node has heard from each peer, in the same layout.
+    acknowledgements: Vec<PeerAcknowledgement>,
     /// For each node, a bitmask of the peers that it exchanged messages with in its current step.
     contacted_peers: Vec<u64>,
     /// The nodes whose disks were wiped, and their terms at the time.
@@ -48,6 +52,8 @@ impl MonotonicityChecker {
         self.node_count = node_count;
         self.match_indexes.clear();
         self.match_indexes.resize(node_count * node_count, ObservedMatchIndex::default());
+        self.acknowledgements.clear();
+        self.acknowledgements.resize(node_count * node_count, PeerAcknowledgement::default());
         self.wiped_nodes.clear();
         self.stale_reply = None;
         self.contacted_peers.clear();
@@ -60,6 +66,15 @@ impl MonotonicityChecker {
         // The system under test supplies the peer's id, so the id may be outside the cluster.
         if peer.slot() < self.node_count {
             self.contacted_peers[node.slot()] |= peer.bit();
+        }
+    }
+
+    /// Records a message from `peer` that `node` is about to handle in `term`.
+    #[inline]
+    pub(crate) fn on_receive(&mut self, node: NodeId, peer: NodeId, info: &MessageInfo, term: Term) {
+        self.record_peer_contact(node, peer);
+        if info.kind != Kind::AppendEntries && peer.slot() < self.node_count {
+            self.acknowledgements[node.slot() * self.node_count + peer.slot()].record(info, term);
         }
     }
 
@@ -131,13 +146,14 @@ impl MonotonicityChecker {
         at: At,
         state: &Observation,
         replica: &(impl Observe + ?Sized),
+        cluster: (&ObservedNodes, &[TrackedLog]),
         violations: &mut Findings,
     ) {
         let peer_mask = std::mem::take(&mut self.contacted_peers[at.node.slot()]);
         // Check only the peers that the leader exchanged messages with in this step. `Checks::audit`, the
         // slow check of the whole cluster, covers the other peers.
         if peer_mask != 0 && state.role == Role::Leader {
-            self.check_peers(at, state.term, peer_mask, replica, violations);
+            self.check_peers(at, state.term, peer_mask, replica, cluster, violations);
         }
     }
 
@@ -149,12 +165,13 @@ impl MonotonicityChecker {
         term: Term,
         mut peer_mask: u64,
         replica: &(impl Observe + ?Sized),
+        cluster: (&ObservedNodes, &[TrackedLog]),
         violations: &mut Findings,
     ) {
         while peer_mask != 0 {
             let peer = NodeId(peer_mask.trailing_zeros() as u8);
             peer_mask &= peer_mask - 1;
-            self.check_peer(at, term, peer, replica, violations);
+            self.check_peer(at, term, peer, replica, cluster, violations);
         }
     }
 
@@ -165,6 +182,7 @@ impl MonotonicityChecker {
         term: Term,
         peer: NodeId,
         replica: &(impl Observe + ?Sized),
+        cluster: (&ObservedNodes, &[TrackedLog]),
         violations: &mut Findings,
     ) {
         let Some(progress) = replica.progress(peer) else { return };
@@ -195,6 +213,15 @@ impl MonotonicityChecker {
                 |reply: &StaleReply| (reply.at.step, reply.peer, reply.index) == (at.step, peer, match_index);
             if let Some(reply) = self.stale_reply.filter(is_cause) {
                 check_stale_reply(reply, replica, violations);
+            } else if !self.acknowledgements[at.node.slot() * self.node_count + peer.slot()].supports(
+                term,
+                match_index,
+                (at.node, peer), cluster)
+// A caller of the checks that reports no received messages cannot be checked.
+&& self.acknowledgements.iter().any(|heard| *heard != PeerAcknowledgement::default())
+            {
+                let statement = Statement::UnacknowledgedMatch { peer, term, index: match_index };
+                violations.report(Property::Monotonicity, at, || vec![Evidence::new(at, statement)]);
             }
         }
     }

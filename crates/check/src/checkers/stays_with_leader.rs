@@ -7,12 +7,14 @@
 //!
 //! A leader counts as active for the min election timeout after each of its messages, measured by
 //! the receiver's clock. The simulator supplies that duration. A node that has since entered a
-//! newer term is not checked.
+//! newer term is not checked. A leader is its own active leader while a quorum has replied to it within that
+//! duration, unless it has begun a transfer.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::{Kind, MessageInfo, Role};
 use crate::property::Property;
+use crate::state::quorums::QuorumTracker;
 use crate::types::{At, Nanos, NodeId, Term};
 
 /// Checks that a node does not vote for a candidate shortly after hearing from its leader.
@@ -24,6 +26,8 @@ pub(crate) struct LeaderStickinessChecker {
     /// The target and the leader's term of each TimeoutNow message so far.
     transfer_targets: Vec<(NodeId, Term)>,
     voters: Vec<VoterState>,
+    /// When each leader last handled a reply from each peer, and its term then. There is one row per leader.
+    last_replies: Vec<(At, Term)>,
 }
 
 /// A message from a leader that a node has handled: the time, the sender and the term.
@@ -45,15 +49,20 @@ struct VoterState {
     /// Whether the node's leases follow thesis §6.4.1 exactly. A `Heartbeat` message then also counts
     /// as leader contact.
     has_strict_lease: bool,
-    /// The last candidate that requested a vote while the node had an active leader, and the node's
-    /// leader contact at that time.
-    last_vote_request: Option<(NodeId, LeaderContact)>,
+    /// The last candidate that requested a vote while the node had an active leader, and the evidence for that leader.
+    last_vote_request: Option<(NodeId, Evidence)>,
+    /// The last step in which the node got a pre-vote request while it was an active leader, and the evidence for that.
+    last_pre_vote_as_leader: Option<(u32, Evidence)>,
+    /// The last term in which the node was asked to transfer its leadership.
+    transfer_term: Term,
 }
 
 impl LeaderStickinessChecker {
     pub(crate) fn reset(&mut self, node_count: usize) {
         self.is_enabled = false;
         self.transfer_targets.clear();
+        self.last_replies.clear();
+        self.last_replies.resize(node_count * node_count, Default::default());
         self.voters.clear();
         self.voters.resize(node_count, VoterState::default());
     }
@@ -70,6 +79,8 @@ impl LeaderStickinessChecker {
         // unknown, so forget the contact.
         voter.leader_contact = voter.leader_contact.filter(|_| election_timeout == voter.election_timeout);
         voter.election_timeout = election_timeout;
+        let node_count = self.voters.len();
+        self.last_replies[node.slot() * node_count..][..node_count].fill(Default::default());
     }
 
     /// How long a leader counts as active after a message; 0 if not set.
@@ -116,10 +127,75 @@ impl LeaderStickinessChecker {
 
     /// Records a message that a node in `term` is about to handle.
     #[inline]
-    pub(crate) fn on_receive(&mut self, at: At, from: NodeId, info: &MessageInfo, term: Term) {
+    pub(crate) fn on_receive(
+        &mut self,
+        at: At,
+        from: NodeId,
+        info: &MessageInfo,
+        (term, role): (Term, Role),
+        quorums: &QuorumTracker,
+    ) {
         if self.is_enabled {
             self.record_message(at, from, info, term);
+            if role == Role::Leader && from.slot() < self.voters.len() {
+                self.record_message_to_leader(at, from, info, term, quorums);
+            }
         }
+    }
+
+    #[inline(never)]
+    fn record_message_to_leader(
+        &mut self,
+        at: At,
+        from: NodeId,
+        info: &MessageInfo,
+        term: Term,
+        quorums: &QuorumTracker,
+    ) {
+        if info.term == term
+            && (info.kind == Kind::AppendEntriesReply || info.kind.standard_name() == "HeartbeatReply")
+        {
+            self.last_replies[at.node.slot() * self.voters.len() + from.slot()] = (at, term);
+        } else if info.kind == Kind::RequestVote {
+            // The target of any earlier transfer may still force an election with a late TimeoutNow.
+            let may_be_transfer = self.transfer_targets.contains(&(from, info.term.saturating_sub(1)));
+            self.voters[at.node.slot()].last_vote_request = self
+                .quorum_contact(at, term, quorums)
+                .filter(|_| !may_be_transfer)
+                .map(|evidence| (from, evidence));
+        } else if info.kind.standard_name() == "PreVote" {
+            self.voters[at.node.slot()].last_pre_vote_as_leader =
+                self.quorum_contact(at, term, quorums).map(|evidence| (at.step, evidence));
+        }
+    }
+
+    /// Returns the evidence that the leader of `term` still has its quorum, and is not handing over.
+    #[cold]
+    fn quorum_contact(&self, at: At, term: Term, quorums: &QuorumTracker) -> Option<Evidence> {
+        let (leader, node_count) = (&self.voters[at.node.slot()], self.voters.len());
+        let is_transferring =
+            leader.transfer_term == term || self.transfer_targets.iter().any(|target| target.1 == term);
+        let replies = (0..).map(NodeId).zip(&self.last_replies[at.node.slot() * node_count..][..node_count]);
+        let recent_replies = replies.filter(|(_, (reply_at, reply_term))| {
+            *reply_term == term && at.time - reply_at.time < leader.election_timeout
+        });
+        let heard_nodes = recent_replies.clone().fold(at.node.bit(), |mask, (peer, _)| mask | peer.bit());
+        let evidence = match recent_replies.max_by_key(|(_, (reply_at, _))| reply_at.step) {
+            Some((peer, (reply_at, _))) => Evidence::new(*reply_at, Statement::LastHeard { term, peer }),
+            None => Evidence::new(at, Statement::Leads { term }),
+        };
+        (!is_transferring && quorums.sizes.is_election_quorum(quorums.active_config(at.node), heard_nodes))
+            .then_some(evidence)
+    }
+
+    /// If the step `at` handles a pre-vote request on an active leader, returns the evidence that it is one.
+    pub(crate) fn own_leadership(&self, at: At) -> Option<Evidence> {
+        let (step, evidence) = self.voters[at.node.slot()].last_pre_vote_as_leader?;
+        (step == at.step).then_some(evidence)
+    }
+
+    pub(crate) fn on_transfer_request(&mut self, node: NodeId, term: Term) {
+        self.voters[node.slot()].transfer_term = term;
     }
 
     #[inline(never)]
@@ -145,7 +221,9 @@ impl LeaderStickinessChecker {
                 *leader != from && !is_transfer && info.term > *leader_term
             });
             self.voters[at.node.slot()].last_vote_request =
-                recent_leader_contact.map(|leader_contact| (from, leader_contact));
+                recent_leader_contact.map(|(contact_at, leader, term)| {
+                    (from, Evidence::new(contact_at, Statement::Heard { leader, term }))
+                });
         } else if info.term == 0 && info.kind.standard_name() == "TimeoutNow" {
             // In hashicorp/raft, TimeoutNow carries no term, so use the receiver's term.
             self.record_timeout_now(at.node, term);
@@ -178,15 +256,13 @@ impl LeaderStickinessChecker {
             return;
         }
         violations.mark_checked(Property::StaysWithLeader);
-        if let Some((_, (contact_at, leader, term))) =
-            last_vote_request.filter(|(from, _)| *from == candidate)
-        {
+        if let Some((_, contact)) = last_vote_request.filter(|(from, _)| *from == candidate) {
             violations.report(Property::StaysWithLeader, at, || {
-                let vote_statement = Statement::VotedSoon { candidate, after: at.time - contact_at.time };
-                vec![
-                    Evidence::new(contact_at, Statement::Heard { leader, term }),
-                    Evidence::new(at, vote_statement),
-                ]
+                let vote_statement = match matches!(contact.says, Statement::Heard { .. }) {
+                    true => Statement::VotedSoon { candidate, after: at.time - contact.at.time },
+                    false => Statement::VotedAsLeader { candidate, is_pre_vote: false },
+                };
+                vec![contact, Evidence::new(at, vote_statement)]
             });
         }
     }

@@ -24,6 +24,8 @@ pub(super) struct DeferredCheckers {
     pub(super) read_quorum: ReadQuorumChecker,
     pub(super) snapshot_assemblies: Vec<SnapshotAssembly>,
     pub(super) config_entries: ConfigEntries,
+    /// For each node, the last configuration that it adopted before it knew of the commit. Kept across restarts.
+    pub(super) early_configs: Vec<Option<IndexedConfig>>,
     pub(super) transfers: TransferOutcomeChecker,
     pub(super) pre_vote_quorum: PreVoteQuorumChecker,
     pending_checks: Vec<(At, DeferredCheck)>,
@@ -52,6 +54,8 @@ impl DeferredCheckers {
         self.snapshot_assemblies.resize_with(node_count, SnapshotAssembly::default);
         self.snapshot_assemblies.iter_mut().for_each(SnapshotAssembly::clear);
         self.config_entries.reset();
+        self.early_configs.clear();
+        self.early_configs.resize(node_count, None);
         self.transfers.reset(node_count);
         self.pre_vote_quorum.reset(node_count);
         self.pending_checks.clear();

@@ -133,7 +133,7 @@ impl Checks {
             violations,
         );
         // With a fixed membership, every node is a voter and may be a candidate.
-        if quorums.has_dynamic_membership && step.after.role == Role::Candidate {
+        if quorums.has_dynamic_membership && step.after.role != Role::Follower {
             let log = &self.logs[at.node.slot()].in_memory;
             let config_history = ConfigHistory {
                 configurations: &deferred.config_entries,
@@ -141,7 +141,14 @@ impl Checks {
                 initial_config: quorums.initial_config,
                 wiped_nodes: quorums.wiped_nodes,
             };
-            config_history.check_candidate(step, quorums.active_config(at.node), violations);
+            let members = quorums.active_config(at.node);
+            if let Some(early_config) = deferred.early_configs[at.node.slot()] {
+                config_history.check_config_kept(at, early_config, members, violations);
+            }
+            // A sole voter may win and change its configuration in one step.
+            if step.after.role == Role::Candidate {
+                config_history.check_candidate(step, members, violations);
+            }
         }
     }
 

@@ -150,6 +150,12 @@ impl Checks {
             initial_config,
             wiped_nodes: quorums.wiped_nodes,
         };
+        if members != old_config
+            && is_running
+            && let Some(config) = history.uncommitted_entry_of(members, step)
+        {
+            deferred.early_configs[at.node.slot()] = Some(config);
+        }
         // `member_changes.rs` checks for a reverted configuration if the log has no snapshot.
         let has_truncated = step.log_change.is_some_and(LogChange::removes_entries)
             || self.membership_changes.is_truncating(at.node);

@@ -236,11 +236,11 @@ impl Checks {
     /// Records a message that a node is about to handle. Call this at the start of the step.
     #[inline]
     pub fn on_receive(&mut self, at: At, from: NodeId, info: &MessageInfo) {
-        let term = self.nodes.last_observed[at.node.slot()].state.term;
+        let Observation { term, role, .. } = self.nodes.last_observed[at.node.slot()].state;
         self.coverage.on_receive(info, term);
         self.violations.cause_tracker.on_receive(at, info.kind);
-        self.election_features.stickiness.on_receive(at, from, info, term);
-        self.monotonicity.record_peer_contact(at.node, from);
+        self.election_features.stickiness.on_receive(at, from, info, (term, role), &self.quorums);
+        self.monotonicity.on_receive(at.node, from, info, term);
         // Adopting a received term must not be mistaken for an election without a pre-vote.
         if info.term > term {
             self.deferred.pre_vote_quorum.on_higher_term(at.node, info);
@@ -420,7 +420,14 @@ impl Checks {
                 && (last_observed.role, last_observed.term) == (state.role, state.term)
             {
                 let all_nodes = u64::MAX >> (u64::BITS as usize - self.logs.len());
-                self.monotonicity.check_peers(at, state.term, all_nodes, replica, violations);
+                self.monotonicity.check_peers(
+                    at,
+                    state.term,
+                    all_nodes,
+                    replica,
+                    (&self.nodes, &self.logs),
+                    violations,
+                );
             }
             for &(other_node, other_replica) in &live_replicas[..i] {
                 let last_index =
@@ -602,7 +609,7 @@ impl Checks {
         if self.persist_before_send.has_unchecked_acks(at.node) {
             self.persist_before_send.on_step(at, &self.logs[at.node.slot()], replica, violations);
         }
-        self.monotonicity.check_contacted_peers(at, state, replica, violations);
+        self.monotonicity.check_contacted_peers(at, state, replica, (&self.nodes, &self.logs), violations);
         if self.election_features.has_deferred_checks(at.node) {
             self.election_features.on_step(at, state, replica, &self.logs[at.node.slot()], violations);
             self.run_deferred_checks(at.node, state, replica);

@@ -13,6 +13,9 @@ impl Checks {
             target,
             self.nodes.last_observed[at.node.slot()].state.term,
         );
+        self.election_features
+            .stickiness
+            .on_transfer_request(at.node, self.nodes.last_observed[at.node.slot()].state.term);
         // The target starts its election without a pre-vote.
         self.deferred.pre_vote_quorum.mark_transfer_target(target);
         // Watch incoming messages from now on, because the target's messages as leader may be the only sign

@@ -111,6 +111,8 @@ pub(super) fn statement_name(statement: &Statement) -> &'static str {
         IgnoredWitness { .. } => "IgnoredWitness",
         HaltedWithIntactDisk => "HaltedWithIntactDisk",
         CountedStaleReply { .. } => "CountedStaleReply",
+        UnacknowledgedMatch { .. } => "UnacknowledgedMatch",
+        VotedAsLeader { .. } => "VotedAsLeader",
     }
 }
 
@@ -233,6 +235,8 @@ mod tests {
             (IgnoredWitness { witness: NODE }, "IgnoredWitness"),
             (HaltedWithIntactDisk, "HaltedWithIntactDisk"),
             (CountedStaleReply { peer: NODE, reply_term: 0, index: 0, entry_term: 0 }, "CountedStaleReply"),
+            (UnacknowledgedMatch { peer: NODE, term: 0, index: 0 }, "UnacknowledgedMatch"),
+            (VotedAsLeader { candidate: NODE, is_pre_vote: false }, "VotedAsLeader"),
         ];
         for (statement, name) in released_names {
             assert_eq!(statement_name(&statement), name, "{statement:?}");

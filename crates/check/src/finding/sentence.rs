@@ -15,6 +15,7 @@ const AFTER_RESTORE: &str = ", which saw state that its restored disk lacks";
 const WITHOUT_LOSS: &str = ", although its disk is intact and has reported no error";
 
 const STALE_REPLY: &str = ", before that entry existed";
+const UNACKNOWLEDGED: &str = " has not acknowledged in this term";
 
 /// Returns a heading for a violation with this sentence, if its property's heading would mislead. Saved
 /// failures and failure groups keep only sentences, so the heading cannot be derived from a [`Statement`].
@@ -25,6 +26,7 @@ pub fn specific_heading(sentence: &str) -> Option<&'static str> {
         (AFTER_RESTORE, "node kept running with an outdated disk"),
         (WITHOUT_LOSS, "node halted although its disk is intact"),
         (STALE_REPLY, "reply from an earlier term counted"),
+        (UNACKNOWLEDGED, "matchIndex without an acknowledgement"),
     ];
     headings.into_iter().find(|(ending, _)| sentence.ends_with(ending)).map(|(_, heading)| heading)
 }
@@ -105,6 +107,17 @@ impl fmt::Display for Evidence {
                 f,
                 "{node} advanced matchIndex for {peer} to entry {index} (term {entry_term}) on a reply from term {reply_term}{STALE_REPLY}"
             ),
+            UnacknowledgedMatch { peer, term, index } => write!(
+                f,
+                "{node}, leader of term {term}, has matchIndex {index} for {peer}, which {peer}{UNACKNOWLEDGED}"
+            ),
+            VotedAsLeader { candidate, is_pre_vote } => {
+                let vote = if is_pre_vote { "pre-vote" } else { "vote" };
+                write!(
+                    f,
+                    "{node} granted {candidate} a {vote}, although it was leader and still had its quorum"
+                )
+            }
             NextIndex { term, index, peer } => {
                 write!(
                     f,

@@ -260,6 +260,10 @@ pub enum Statement {
     HaltedWithIntactDisk,
     /// The leader advanced its matchIndex for `peer` to an entry from `entry_term`, on a reply from an earlier term.
     CountedStaleReply { peer: NodeId, reply_term: Term, index: Index, entry_term: Term },
+    /// The leader of `term` has a matchIndex for `peer` that the peer has not acknowledged in that term.
+    UnacknowledgedMatch { peer: NodeId, term: Term, index: Index },
+    /// A leader that still had its quorum granted `candidate` its vote or, if `is_pre_vote` is true, its pre-vote.
+    VotedAsLeader { candidate: NodeId, is_pre_vote: bool },
 }
 
 /// The part of its state that a node wrongly changed while handling a pre-vote request.

@@ -8,6 +8,7 @@ mod extensions;
 mod harness;
 mod invalid_input;
 mod invariants;
+mod leaders;
 mod manual;
 mod markers;
 mod members;

@@ -6,6 +6,7 @@
 //!   log (§6). This holds whether configurations take effect when they are appended or when they
 //!   are applied.
 //! - A node that is a voter in none of those configurations starts no election (thesis §4.2.2).
+//! - A node that adopts configurations before they are committed keeps them across a restart (thesis §4.1).
 //! - A snapshot stores the configuration as of its last index (§7).
 
 use crate::checkers::membership::configurations::{ConfigEntries, IndexedConfig};
@@ -105,6 +106,35 @@ impl ConfigHistory<'_> {
         if !is_later_config && self.configs_since(last_applied).any(|config| config.1 == members) {
             violations.report(Property::MembersFromLog, at, || {
                 vec![Evidence::new(at, Statement::ReturnsToMembers { members, from: previous_config, index })]
+            });
+        }
+    }
+
+    /// Returns the entry from which the step has adopted `members`, if the node cannot know that it is committed.
+    pub(crate) fn uncommitted_entry_of(
+        &self,
+        members: Membership,
+        step: &ObservedStep,
+    ) -> Option<IndexedConfig> {
+        let earliest_entry =
+            self.configs_since(step.before.last_applied).filter(|config| config.1 == members).last();
+        earliest_entry.filter(|config| config.0 > step.after.commit_index.max(step.after.last_applied))
+    }
+
+    /// Checks that a node which starts an election with `members` has not fallen behind a configuration that it
+    /// once adopted uncommitted. A node may load its configuration some steps after a restart, but must have by now.
+    pub(crate) fn check_config_kept(
+        &self,
+        at: At,
+        (index, from): IndexedConfig,
+        members: Membership,
+        violations: &mut Findings,
+    ) {
+        if self.config_at(index) == (index, from)
+            && self.configs_since(index).all(|config| config.1 != members)
+        {
+            violations.report(Property::MembersFromLog, at, || {
+                vec![Evidence::new(at, Statement::ReturnsToMembers { members, from, index })]
             });
         }
     }

@@ -121,6 +121,12 @@ impl PreVoteGrantChecker {
                 Evidence::new(at, grant_statement),
             ]);
         }
+        if let Some(leadership) = leader_contacts.own_leadership(at) {
+            return Some([
+                leadership,
+                Evidence::new(at, Statement::VotedAsLeader { candidate, is_pre_vote: true }),
+            ]);
+        }
         // If the requester is the leader itself, it has stepped down, and no leader can be disrupted.
         let (contact_at, leader, term) = leader_contacts
             .acknowledged_leader(at, state.term, state.role)
