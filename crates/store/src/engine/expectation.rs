@@ -89,6 +89,11 @@ impl Expectation<'_> {
         &self.states[self.states.len() - 1]
     }
 
+    /// Returns true if the last term that was synced came with a vote.
+    pub(crate) fn has_synced_vote(&self) -> bool {
+        self.allowed(Part::Vote)[0].vote.1 != 0
+    }
+
     fn allowed(&self, part: Part) -> &[State] {
         &self.states[self.oldest[part as usize]..]
     }

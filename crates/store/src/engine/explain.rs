@@ -74,7 +74,7 @@ pub fn explain(failure: &Failure, is_shrunk: bool) -> Explanation {
     let diagnosis =
         diagnose(failure).filter(|_| is_shrunk || (lost_events.len() <= 1 && session.restart.is_none()));
     Explanation {
-        heading: failure.heading(),
+        heading: failure.title(),
         cause: diagnosis.map(|(cause, _)| cause.to_owned()),
         remedy: diagnosis.map(|(_, remedy)| remedy.to_owned()),
         trace: blocks.iter().flat_map(Block::full_lines).collect(),

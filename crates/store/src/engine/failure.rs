@@ -112,6 +112,15 @@ impl Failure {
         format!("{} {}", self.symptom_text(), self.trigger())
     }
 
+    /// The heading of an explanation. Known failures and capsules match by [`Failure::heading`], so that one says
+    /// "vote" even if the store had only a term to keep.
+    pub(crate) fn title(&self) -> String {
+        match self.violation.symptom == Symptom::VoteLost && !self.expectation.has_synced_vote() {
+            true => format!("term is lost {}", self.trigger()),
+            false => self.heading(),
+        }
+    }
+
     /// Orders failures by how little they need: no fault at all, and then each model.
     #[must_use]
     pub fn rank(&self) -> u8 {
