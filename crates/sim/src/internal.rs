@@ -2,7 +2,7 @@
 
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
 pub use crate::world::liveness::message_storm::MESSAGE_STORM;
-pub use crate::world::liveness::passive_stages::SILENT_LEADER_REASON;
+pub use crate::world::liveness::passive_stages::HIBERNATION_REASONS;
 
 /// Functions that report whether a run ran out of memory, and whether there is enough memory to
 /// render a trace as text.

@@ -7,12 +7,13 @@
 //! request is abandoned after ten client timeouts. The outcome of an abandoned request is unknown,
 //! so its session is never reused.
 
-mod reads;
+mod request_tracker;
 mod scripted;
 mod session;
 mod workload;
 
-use reads::ReadTracker;
+pub(crate) use request_tracker::BurstRequest;
+use request_tracker::RequestTracker;
 use session::Session;
 use std::ops::Range;
 use whitewater_check::operation::{Operation, Value};
@@ -99,9 +100,9 @@ enum ClientKind {
     /// A client of the liveness check, whose single write must succeed once the cluster has recovered.
     /// Holds the client's response timeout.
     LivenessWriter(Nanos),
-    /// A client of the liveness check that sends a single read. It ignores leader hints and never
+    /// A client of the liveness check that sends a single request. It ignores leader hints and never
     /// retries.
-    LivenessReader,
+    Probe,
     /// The client that sends the writes scripted by `Action::Request` in a scenario.
     ScriptedWriter,
     /// The client that `Action::Ask` addresses by the given ID. It sends only scripted requests and
@@ -133,7 +134,7 @@ pub(crate) struct Clients {
     retries_round_robin: bool,
     /// Clients with an ID below this one have been stopped: they neither start nor retry requests.
     first_active_client: u32,
-    pub read_tracker: ReadTracker,
+    pub request_tracker: RequestTracker,
     scripted_writer: Option<u32>,
     completed_operation_count: u64,
     pending_operation_count: u32,
@@ -146,7 +147,7 @@ impl Clients {
         self.plans.extend_from_slice(plans);
         self.clients.clear();
         self.sessions.clear();
-        self.read_tracker.reset(node_count);
+        self.request_tracker.reset(node_count);
         (self.node_count, self.scripted_writer) = (node_count, None);
         (self.completed_operation_count, self.pending_operation_count, self.retries_round_robin) =
             (0, 0, false);
@@ -244,15 +245,19 @@ impl Clients {
         self.start_write(client, now)
     }
 
-    /// Adds a client for the liveness check, which sends one read to `node`.
-    pub(crate) fn start_liveness_read(
+    /// Adds a client for the liveness check, which sends one request to `node`.
+    pub(crate) fn start_probe_request(
         &mut self,
         node: NodeId,
+        is_read: bool,
         now: Nanos,
         keys: &KeyGenerator,
     ) -> NewOperation {
-        let client = self.add_client(ClientKind::LivenessReader, keys);
+        let client = self.add_client(ClientKind::Probe, keys);
         self.clients[client as usize].presumed_leader = node;
+        if !is_read {
+            return self.start_write(client, now);
+        }
         let (session_id, operation) = (self.acquire_idle_session(client), Operation::Get { key: 0 });
         NewOperation {
             request: self.begin_operation(session_id, operation, 1, now),
@@ -263,12 +268,12 @@ impl Clients {
 
     /// Records that a node has sent a response. The network may still lose the response.
     pub(crate) fn record_response(&mut self, from: NodeId, command: Command, response: Response) {
-        self.read_tracker.record_response(from, command, response);
+        self.request_tracker.record_response(from, command, response);
         // A leader may respond directly to a request that another node has forwarded.
         if let Some(session) = self.sessions.get(command.client() as usize)
             && session.target != from
         {
-            self.read_tracker.record_response(session.target, command, response);
+            self.request_tracker.record_response(session.target, command, response);
         }
     }
 
@@ -391,10 +396,8 @@ impl Clients {
         let to = leader_hint.filter(|leader_hint| leader_hint.0 < self.node_count)?;
         let session = self.sessions.get_mut(command.client() as usize)?;
         let may_follow_redirect = session.is_waiting_for(command) && session.redirect_count < MAX_REDIRECTS;
-        let ignores_hints = matches!(
-            self.clients[session.client as usize].kind,
-            ClientKind::Scripted(_) | ClientKind::LivenessReader
-        );
+        let ignores_hints =
+            matches!(self.clients[session.client as usize].kind, ClientKind::Scripted(_) | ClientKind::Probe);
         let is_stopped = session.client < self.first_active_client;
         // Without the redirect limit, nodes with stale hints could bounce a request between them.
         if !may_follow_redirect
@@ -503,7 +506,7 @@ impl Clients {
         match self.session_owner(session_id).kind {
             ClientKind::Workload(plan_index) => Some(self.plans[plan_index as usize].timeout),
             ClientKind::LivenessWriter(timeout) => Some(timeout),
-            ClientKind::ScriptedWriter | ClientKind::Scripted(_) | ClientKind::LivenessReader => None,
+            ClientKind::ScriptedWriter | ClientKind::Scripted(_) | ClientKind::Probe => None,
         }
     }
 

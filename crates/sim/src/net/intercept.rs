@@ -304,6 +304,17 @@ impl Interceptor {
         })
     }
 
+    /// Returns true if a fault may affect any message from `from` to `to`.
+    pub(crate) fn may_affect_link(&self, from: NodeId, to: NodeId) -> bool {
+        // A late message may isolate either of its endpoints, so such a fault can affect any link.
+        !self.late_message_faults.active_faults.is_empty()
+            || self.link_stalls.iter().any(|stall| stall.covers_link(from, to))
+            || self
+                .active_interceptions
+                .iter()
+                .any(|Interception { filter, .. }| filter.from & from.bit() != 0 && filter.to & to.bit() != 0)
+    }
+
     /// Returns true if every message from `from` to `to` is dropped or held.
     pub(crate) fn blocks_all_messages(&self, from: NodeId, to: NodeId) -> bool {
         self.link_stalls.iter().any(|stall| stall.covers_link(from, to))

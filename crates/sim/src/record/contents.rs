@@ -4,7 +4,7 @@
 //! a run keeps the full data only if the run's observer requests it.
 
 use crate::contract_types::HardState;
-use whitewater_check::types::{Entry, Index};
+use whitewater_check::types::{Entry, Index, Term};
 
 #[doc(hidden)]
 pub use crate::compat::contents::*;
@@ -25,25 +25,34 @@ pub struct RecordContent {
     pub carries: Option<Vec<Entry>>,
 }
 
-/// The written entries, votes and message contents attached to trace records. `None` unless a run
+/// The written entries, votes and message contents attached to trace records. Empty unless a run
 /// observer requested them.
 #[derive(Debug, Default)]
-pub(crate) struct TraceAttachments(Option<Vec<RecordContent>>);
+pub(crate) struct TraceAttachments {
+    contents: Option<Vec<RecordContent>>,
+    /// The log position in each message that an observed run has handled, with the step that handled it.
+    pub(crate) log_positions: Vec<(u32, Index, Term)>,
+}
 
 impl TraceAttachments {
     /// Removes all attachments, and sets whether the next run keeps any.
     pub(crate) fn reset(&mut self, enabled: bool) {
-        self.0 = enabled.then(Vec::new);
+        *self = Self { contents: enabled.then(Vec::new), log_positions: Vec::new() };
+    }
+
+    #[cold]
+    pub(crate) fn attach_log_position(&mut self, step: u32, position: Option<(Index, Term)>) {
+        self.log_positions.extend(position.map(|(index, term)| (step, index, term)));
     }
 
     #[inline(always)]
     pub(crate) fn is_enabled(&self) -> bool {
-        self.0.is_some()
+        self.contents.is_some()
     }
 
     #[cold]
     pub(crate) fn add(&mut self, content: RecordContent) {
-        if let Some(contents) = &mut self.0 {
+        if let Some(contents) = &mut self.contents {
             contents.push(content);
         }
     }
@@ -51,12 +60,12 @@ impl TraceAttachments {
     /// Stores a message's log entries in the most recently added `RecordContent`.
     #[cold]
     pub(crate) fn attach_entries(&mut self, entries: Option<Vec<Entry>>) {
-        if let Some(last_attachment) = self.0.as_mut().and_then(|contents| contents.last_mut()) {
+        if let Some(last_attachment) = self.contents.as_mut().and_then(|contents| contents.last_mut()) {
             last_attachment.carries = entries;
         }
     }
 
     pub(crate) fn as_slice(&self) -> &[RecordContent] {
-        self.0.as_deref().unwrap_or_default()
+        self.contents.as_deref().unwrap_or_default()
     }
 }

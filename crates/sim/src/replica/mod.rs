@@ -39,7 +39,7 @@ use crate::replica::effects::Effects;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::{MessageInfo, Observe};
 use whitewater_check::property::Property;
-use whitewater_check::types::{Command, Entry, Nanos, NodeId};
+use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::SystemConfig;
 
 /// A configured Raft implementation: the factory for its nodes.
@@ -183,6 +183,9 @@ pub enum Ability {
     /// A node that restarts from an outdated copy of its disk calls [`Effects::halt`] on the first message
     /// from a peer that saw its later state. This puts `restore` inside the fault model.
     DetectsOutdatedDisk,
+    /// An idle leader may stop sending while a follower is behind, until the next write. A leader that sleeps only once
+    /// every follower has caught up needs no declaration.
+    Hibernates,
 }
 
 /// The messages that the replicas of a system send to each other.
@@ -218,6 +221,14 @@ pub trait Replica: Observe + Sized {
     /// The log entries in a message, or `None` if the system does not expose them. Called only when a run is
     /// recorded with message contents, for external checkers.
     fn entries(message: &Self::Message) -> Option<Vec<Entry>> {
+        let _ = message;
+        None
+    }
+
+    /// The index and term that a request states about its sender's log: lastLogIndex and lastLogTerm in a vote or
+    /// pre-vote request, or prevLogIndex and prevLogTerm in AppendEntries. Without them, an explanation cannot tell a
+    /// wrong request from a wrong response, and blames neither node.
+    fn log_position(message: &Self::Message) -> Option<(Index, Term)> {
         let _ = message;
         None
     }

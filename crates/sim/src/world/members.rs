@@ -49,13 +49,13 @@ impl MembershipTracker {
         self.reported_configs.iter().any(|members| (members.voters | members.outgoing) & node.bit() != 0)
     }
 
-    /// Records the configuration that a node reports.
+    /// Records the configuration that a node reports. Returns true if it replaces a different one.
     #[inline]
-    pub(crate) fn record_reported_config(&mut self, node: NodeId, members: Option<Membership>) {
+    pub(crate) fn record_reported_config(&mut self, node: NodeId, members: Option<Membership>) -> bool {
         // A node reports an empty configuration until it learns one. Ignore such reports.
-        if let Some(members) = members.filter(|members| members.voters != 0) {
-            self.reported_configs[node.slot()] = members;
-        }
+        let Some(members) = members.filter(|members| members.voters != 0) else { return false };
+        let previous = std::mem::replace(&mut self.reported_configs[node.slot()], members);
+        previous != members && previous.voters != 0
     }
 }
 

@@ -36,6 +36,7 @@ use crate::replica::{Event, Message, Replica, System};
 use crate::verdict::StepDigest;
 use crate::world::faults::nemesis::Nemesis;
 use crate::world::faults::timeline::Timeline;
+use crate::world::liveness::allowances::ObservedDesign;
 use crate::world::liveness::delivery_times::DeliveryTimes;
 use crate::world::liveness::livelock::LivelockDetector;
 use crate::world::liveness::message_storm::StormDetector;
@@ -72,6 +73,7 @@ pub(crate) struct World<S: System> {
     /// The state of the first two recovery stages, in which the simulator only watches the cluster recover.
     pub passive_stages: PassiveStageState,
     pub delivery_times: DeliveryTimes,
+    pub observed_design: ObservedDesign,
     /// The state of the liveness probes, which retry unfinished requests on the recovered cluster.
     pub probes: LivenessProbeState,
     pub admin_requests: AdminRequestLog,
@@ -124,6 +126,7 @@ impl<S: System> World<S> {
             recovery: None,
             passive_stages: PassiveStageState::default(),
             delivery_times: DeliveryTimes::default(),
+            observed_design: ObservedDesign::default(),
             probes: LivenessProbeState::default(),
             admin_requests: AdminRequestLog::default(),
             membership: MembershipTracker::new(&plan, quorum_sizes),
@@ -288,11 +291,10 @@ impl<S: System> World<S> {
         let request = self.environment.requests[request_slot].take();
         self.environment.requests.release(request_slot);
         // A request to a crashed node is silently lost. The client retries after its timeout.
-        if let Some(request) = request.filter(|request| self.environment.processes[request.to.slot()].is_up) {
+        if let Some(request) = request.filter(|request| self.environment.processes[request.to.slot()].is_up)
+            && (self.recovery.is_none() || self.admit_recovery_request(request))
+        {
             self.log_client_request(request.to, request.command);
-            if self.recovery.is_some() {
-                self.record_recovery_request(request);
-            }
             self.receive(request.to, InboxEvent::Request(request));
         }
     }
@@ -403,6 +405,11 @@ impl<S: System> World<S> {
                 if environment.trace_contents.is_enabled() {
                     environment.trace_contents.attach_entries(S::Replica::entries(message));
                 }
+                if self.observer.is_some() {
+                    environment
+                        .trace_contents
+                        .attach_log_position(at.step, S::Replica::log_position(message));
+                }
                 Event::Message { from, message: &**message }
             }
             InboxEvent::Timer(timer, _) => {
@@ -429,10 +436,8 @@ impl<S: System> World<S> {
             InboxEvent::Request(Request { command, read_only, .. }) => {
                 environment.record_client_request(at, command);
                 let observation = &environment.observations[at.node.slot()];
-                // Track the read, so that the recovery phase can retry at a node that never responds.
-                if read_only {
-                    environment.clients.read_tracker.record_read_received(at.node, command, observation);
-                }
+                // Track the request, so that the recovery phase can probe a node that never responds.
+                environment.clients.request_tracker.record_request(at.node, command, read_only, observation);
                 if observation.role != Role::Leader {
                     return self.handle_request_at_non_leader(at.node, Event::Request { command, read_only });
                 }
@@ -469,7 +474,7 @@ impl<S: System> World<S> {
         self.call_replica(node, |replica, effects| replica.handle(request, effects));
         // If the node forwards or rejects any request, the liveness check expects it to handle reads too.
         if count_in_flight(&self.environment) > in_flight_before {
-            self.environment.clients.read_tracker.expect_read_responses(node);
+            self.environment.clients.request_tracker.expect_read_responses(node);
         }
     }
 
@@ -543,7 +548,7 @@ impl<S: System> World<S> {
         replica.seen();
         // Without membership changes, there is no need to scan committed entries for configurations.
         if self.membership.initial_members.is_some() {
-            self.membership.record_reported_config(node, replica.membership());
+            let has_new_config = self.membership.record_reported_config(node, replica.membership());
             if self.membership.committed_configs.scan_committed_entries(
                 replica,
                 &observation,
@@ -552,12 +557,18 @@ impl<S: System> World<S> {
                 self.admin_requests.on_config_committed(self.membership.committed_configs.members());
                 environment.lost_state.on_config_committed(self.membership.committed_configs.members());
             }
+            if has_new_config {
+                self.on_config_adopted(node, &observation);
+            }
         }
-        let role_or_term_changed = environment.record_node_state(node, &observation);
+        let role_or_term_changed = self.environment.record_node_state(node, &observation);
         // Most steps skip this block. The non-short-circuiting `|` makes that a single branch.
         if role_or_term_changed | self.step_down_monitor.is_tracking(node) {
             if role_or_term_changed && observation.role == Role::Leader {
                 self.admin_requests.on_leader_elected(node);
+                if let Some(replica) = &self.replicas[node.slot()] {
+                    self.observed_design.on_election(node, replica, &observation);
+                }
             }
             self.check_step_down(at, &observation);
         }

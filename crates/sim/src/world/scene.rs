@@ -22,7 +22,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use whitewater_check::finding::Findings;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress};
-use whitewater_check::types::{At, Entry, Index, Nanos, NodeId};
+use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::predicate::{self, Predicate};
 
 #[doc(hidden)]
@@ -164,6 +164,18 @@ pub trait ClusterState {
     /// the observer requests them and the run keeps a trace.
     fn contents(&self) -> &[RecordContent] {
         &[]
+    }
+
+    /// The step, index and term of each [`Replica::log_position`] that a node has received. Not part of the stable API.
+    #[doc(hidden)]
+    fn log_positions(&self) -> &[(u32, Index, Term)] {
+        &[]
+    }
+
+    /// The node's CheckQuorum limit. Not part of the stable API.
+    #[doc(hidden)]
+    fn step_down_limit(&self, _node: NodeId) -> Option<Nanos> {
+        None
     }
 
     /// The lines that nodes have logged so far. `None` unless the observer requests them.
@@ -371,6 +383,14 @@ impl<R: Replica> ClusterState for LiveClusterView<'_, R> {
 
     fn contents(&self) -> &[RecordContent] {
         self.environment.trace_contents.as_slice()
+    }
+
+    fn log_positions(&self) -> &[(u32, Index, Term)] {
+        &self.environment.trace_contents.log_positions
+    }
+
+    fn step_down_limit(&self, node: NodeId) -> Option<Nanos> {
+        self.replicas[node.slot()].as_ref()?.leads_unheard()
     }
 
     fn log(&self) -> Option<&NodeLog> {

@@ -244,8 +244,8 @@ fn unanswered_read_forwarded_by_a_follower_is_a_liveness_failure() {
     let write_to_n2 = r#"{ "at": "100ms", "do": { "request": { "node": "n2" } } }"#;
     assert_eq!(
         assert_recovers("", &[write_to_n2, ISOLATE_N2, READ_FROM_N2]).commits,
-        3,
-        "a third write follows the probe"
+        7,
+        "a third write follows the read probe, and a burst adds three writes and one more"
     );
     for bug_name in ["", "rejects-reads", "silent-followers"] {
         assert_eq!(assert_recovers(bug_name, &[READ_FROM_N2]).commits, 1, "{bug_name} needs no probe");

@@ -9,6 +9,7 @@ use crate::node::disk::Disk;
 use crate::node::process::Process;
 use crate::replica::System;
 use crate::world::World;
+use crate::world::liveness::allowances::Allowance;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observation, Observe};
 use whitewater_check::types::{Entry, Index, NodeId, Term};
@@ -176,11 +177,43 @@ impl<S: System> World<S> {
         // A system may adopt a configuration as late as when it applies the entry, as etcd does.
         if self.environment.observations[node.slot()].last_applied < config_index
             && self.membership_of_node(node) != latest_config
+            && self.allows(Allowance::LateConfiguration(node))
         {
             return is_voter(previous_config).then_some([previous_config, latest_config]);
         }
         // Thesis §4.2.2: a node may be needed as leader until its removal is committed.
         (is_voter(latest_config) || is_voter(committed_configs.members())).then_some([latest_config; 2])
+    }
+
+    /// The healthy nodes whose logs could win them an election among the healthy nodes.
+    pub(super) fn electable_nodes(&self) -> u64 {
+        let healthy_nodes = self.healthy_nodes();
+        healthy_nodes
+            & self.nodes_where(|node| {
+                let voters = healthy_nodes & self.eligible_voters_for(node);
+                self.quorum_configs_for(node).is_some_and(|configs| {
+                    configs
+                        .iter()
+                        .all(|config| self.membership.quorum_sizes.is_election_quorum(*config, voters))
+                })
+            })
+    }
+
+    /// Notes whether the configuration that `node` has just adopted is from an uncommitted entry on its disk.
+    #[cold]
+    pub(crate) fn on_config_adopted(&mut self, node: NodeId, observation: &Observation) {
+        let (committed, members) = (&self.membership.committed_configs, self.membership_of_node(node));
+        let disk = &self.environment.processes[node.slot()].disk;
+        // A node that applies an old entry may adopt a configuration that a pending entry happens to repeat.
+        let was_committed = committed.members() == members
+            || committed.superseded_configs.iter().any(|config| config.0 == members);
+        if !was_committed
+            && term_at(disk, committed.commit_index).is_some()
+            && entries_after(disk, committed.commit_index)
+                .any(|(_, entry)| entry.command.and_then(Membership::from_command) == Some(members))
+        {
+            self.observed_design.on_uncommitted_config(node, observation.role);
+        }
     }
 
     /// The nodes whose durable logs allow them to vote for `candidate` (§5.4.1).

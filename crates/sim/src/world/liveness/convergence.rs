@@ -3,6 +3,7 @@
 
 use crate::replica::System;
 use crate::world::World;
+use crate::world::liveness::allowances::Allowance;
 use crate::world::liveness::stage::RecoveryStage;
 use whitewater_check::observe::Observe;
 use whitewater_check::types::{Index, NodeId, Term};
@@ -38,10 +39,19 @@ impl<S: System> World<S> {
     /// caught up.
     pub(super) fn has_converged(&self) -> bool {
         let Some(leader) = self.leader() else { return false };
+        // While a backlog drains, the leader itself is behind. Finding its followers would cost far more than this.
+        let is_required = || {
+            self.membership.committed_configs.members().all_nodes() & leader.bit() != 0
+                && self.describe_node_fault(leader).is_none()
+        };
+        if !self.has_caught_up(leader, leader) && is_required() {
+            return false;
+        }
         let followers = self.required_followers(leader);
         // A node that is blocked on a sync has an unfinished step, so its observation is out of date.
         let is_observation_current = |node: NodeId| {
-            !self.environment.processes[node.slot()].is_blocked_on_sync || self.is_applying_no_op_streak(node)
+            !self.environment.processes[node.slot()].is_blocked_on_sync
+                || self.allows(Allowance::EndlessNoOps(node))
         };
         let is_converged = |node: NodeId| {
             followers & node.bit() == 0 || is_observation_current(node) && self.has_caught_up(node, leader)
@@ -88,19 +98,19 @@ impl<S: System> World<S> {
         // A leader that appends no no-op cannot commit entries from earlier terms until a client writes
         // (§5.4.2). The follower then needs only the entries that are already committed.
         if self.recovery_stage() == Some(RecoveryStage::Idle)
-            && self.lacks_entry_from_own_term(leader, leader_observation.term)
+            && self.allows(Allowance::NoInitialEntry(leader))
         {
-            return observation.last_index >= leader_observation.commit_index;
+            return observation.last_applied >= leader_observation.commit_index;
         }
         observation.last_index == observation.last_applied
             && self.environment.state_machines.have_same_state(node, leader)
-            || self.is_applying_no_op_streak(node)
+            || self.allows(Allowance::EndlessNoOps(node))
     }
 
     /// Returns true if the leader keeps appending no-ops, and `node` has applied every client command
     /// and at least one of the no-ops. Under such a leader, a follower learns of each commit only with
     /// the next entry, so the follower never applies its whole log.
-    fn is_applying_no_op_streak(&self, node: NodeId) -> bool {
+    pub(super) fn is_applying_no_op_streak(&self, node: NodeId) -> bool {
         let Some(NoOpStreakStart { applied_index: streak_start_index, .. }) =
             self.recovery.as_ref().map(|recovery| recovery.no_op_streak_start)
         else {

@@ -93,6 +93,12 @@ impl<S: System> World<S> {
             (Some(RecoveryStage::Idle), false) => {
                 format!("idle leader {leader} does not commit its last entries")
             }
+            (Some(RecoveryStage::Idle), true) if self.lagging_nodes(leader) == leader.bit() => {
+                format!("idle leader {leader} does not apply its last entries")
+            }
+            (Some(RecoveryStage::Idle), true) if self.is_silent(leader) => format!(
+                "leader {leader} is idle and silent (if by design, declare `hibernates`) but {lag_text}"
+            ),
             (Some(RecoveryStage::Idle), true) => format!("leader {leader} is idle but {lag_text}"),
             (_, false) => format!("leader {leader} does not complete new requests"),
             (_, true) => format!("leader {leader} completes new requests but {lag_text}"),
@@ -264,14 +270,8 @@ impl<S: System> World<S> {
     /// that could win an election.
     fn election_stall_cause(&self, window_start: Nanos) -> String {
         let healthy_nodes = self.healthy_nodes();
-        let can_win = |node| {
-            let voters = healthy_nodes & self.eligible_voters_for(node);
-            self.quorum_configs_for(node).is_some_and(|configs| {
-                configs.iter().all(|config| self.membership.quorum_sizes.is_election_quorum(*config, voters))
-            })
-        };
         // Refusing a candidate with an outdated log is correct (§5.4.1), so ignore such candidates.
-        let candidates = healthy_nodes & self.nodes_where(can_win);
+        let candidates = self.electable_nodes();
         let candidates_have_sent = |class| {
             self.delivery_times.any_delivered_after(window_start, candidates, healthy_nodes, &[class])
         };

@@ -109,7 +109,7 @@ impl<S: System> World<S> {
         is_waiting
     }
 
-    fn is_working_leader(&self, leader: NodeId) -> bool {
+    pub(super) fn is_working_leader(&self, leader: NodeId) -> bool {
         // Until it commits an entry of its own term, a leader cannot know which configuration is committed
         // (§8), and so cannot tell a wiped node whether it is a voter.
         let has_committed_in_term = self.replicas[leader.slot()].as_ref().is_some_and(|replica| {

@@ -35,6 +35,7 @@ use crate::verdict::RecoveryOutcome;
 use crate::world::World;
 use crate::world::faults::PermanentFaults;
 use crate::world::faults::targets::pick_random_nodes;
+use crate::world::liveness::allowances::Allowance;
 use crate::world::liveness::convergence::NoOpStreakStart;
 use crate::world::liveness::delivery_times::DeliveryTimes;
 use crate::world::liveness::stage::RecoveryStage;
@@ -140,13 +141,13 @@ impl<S: System> World<S> {
         let new_leader =
             self.leader_and_term().filter(|leader| Some(*leader) != recovery.leader_at_stage_start);
         self.has_met_commit_requirement()
-            && new_leader.is_some_and(|(leader, term)| self.lacks_entry_from_own_term(leader, term))
+            && new_leader.is_some_and(|(leader, _)| self.allows(Allowance::NoInitialEntry(leader)))
     }
 
     /// Ends the recovery phase, because the cluster did not recover or serve a retried request in time.
     pub(super) fn fail_stage(&mut self) {
         // A timeout is a liveness violation only if no injected fault explains it.
-        let outcome = if self.find_liveness_skip_reason().is_some() {
+        let outcome = if self.allows(Allowance::InjectedFault) {
             RecoveryResult::Skipped
         } else {
             RecoveryResult::Stalled

@@ -21,6 +21,10 @@ pub enum Stall {
     Read,
     /// A lagging follower did not catch up while clients kept writing.
     CatchUp,
+    /// A healthy cluster did not respond to some of several concurrent requests.
+    LostRequest,
+    /// The leaders of a healthy cluster kept stepping down.
+    UnstableLeader,
 }
 
 impl Stall {
@@ -28,8 +32,16 @@ impl Stall {
     #[must_use]
     pub fn from_finding(finding: &Finding) -> Self {
         let text = finding.facts.first().map_or("", |detail| &detail.text);
-        let mut stall_kinds =
-            [Self::Joint, Self::Change, Self::Transfer, Self::Read, Self::CatchUp].into_iter();
+        let mut stall_kinds = [
+            Self::Joint,
+            Self::Change,
+            Self::Transfer,
+            Self::Read,
+            Self::CatchUp,
+            Self::LostRequest,
+            Self::UnstableLeader,
+        ]
+        .into_iter();
         stall_kinds.find(|kind| text.starts_with(kind.title())).unwrap_or(Self::Recovery)
     }
 
@@ -42,6 +54,8 @@ impl Stall {
             Self::Change => "membership change did not complete",
             Self::Transfer => "leadership transfer did not complete",
             Self::Read => "read did not complete",
+            Self::LostRequest => "request got no response",
+            Self::UnstableLeader => "leaders kept stepping down",
             Self::CatchUp => "follower did not catch up under load",
         }
     }

@@ -209,6 +209,12 @@ impl<S: System> World<S> {
     pub(crate) fn check_step_down(&mut self, at: At, observation: &Observation) {
         let is_leader = observation.role == Role::Leader;
         let members = self.membership_of_node(at.node);
+        let has_resigned = |leader: &mut TrackedLeader| {
+            leader.last_timer_step == at.step && !(is_leader && leader.term == observation.term)
+        };
+        if self.step_down_monitor.leader_mut(at.node).is_some_and(has_resigned) {
+            self.on_resignation(at.node);
+        }
         let leader = self
             .step_down_monitor
             .leader_mut(at.node)
@@ -217,8 +223,7 @@ impl<S: System> World<S> {
         let Some(leader) = leader else {
             // The node is untracked, deposed or in a new term. If the node is a leader, track it afresh.
             self.step_down_monitor.stop_tracking(at.node);
-            let replica =
-                self.replicas[at.node.slot()].as_ref().filter(|_| is_leader && environment.checks_enabled);
+            let replica = self.replicas[at.node.slot()].as_ref().filter(|_| is_leader);
             if let Some(step_down_timeout) = replica.and_then(Observe::leads_unheard) {
                 self.step_down_monitor.start_tracking(
                     at,
@@ -243,13 +248,18 @@ impl<S: System> World<S> {
         if leader.last_timer_step != at.step {
             return;
         }
-        environment.checks.mark_checked(Property::StepsDownInTime);
+        // Leaders are tracked without checks too, because their resignations decide whether a probe runs.
+        if environment.checks_enabled {
+            environment.checks.mark_checked(Property::StepsDownInTime);
+        }
         if let Some(violation_details) = leader.missed_step_down_violation(
             at,
             &environment.processes[at.node.slot()].clock,
             &self.membership.quorum_sizes,
         ) {
-            environment.checks.report_evidence(Property::StepsDownInTime, at, violation_details);
+            if environment.checks_enabled {
+                environment.checks.report_evidence(Property::StepsDownInTime, at, violation_details);
+            }
             // Stop tracking the leader, so that the violation is reported only once per term.
             self.step_down_monitor.stop_tracking(at.node);
         }

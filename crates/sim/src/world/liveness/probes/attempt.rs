@@ -3,8 +3,9 @@
 
 use crate::replica::{Ability, System};
 use crate::world::World;
+use crate::world::faults::PermanentFaults;
 use crate::world::liveness::stall::Stall;
-use whitewater_check::types::{At, Nanos, NodeId};
+use whitewater_check::types::{At, Nanos, NodeId, Term};
 use whitewater_scenario::text::format_duration;
 
 /// The interval between a probe's attempts, in maximum election timeouts. A leader aborts a
@@ -35,6 +36,8 @@ pub(super) fn describe_responses(refusal_count: u64, request_count: u64) -> &'st
 pub(super) struct ProbeRetryState {
     /// The time and step at which the probe started, and the node that was leader then.
     pub start: At,
+    /// That leader's term.
+    pub term: Term,
     timeout: Nanos,
     next_attempt_at: Nanos,
     pub attempt_count: u64,
@@ -66,7 +69,8 @@ impl<S: System> World<S> {
         // a probe needs time for several attempts.
         let timeout =
             self.default_stage_timeout(self.backlog_size()).max(self.plan.settle_within.unwrap_or(0));
-        ProbeRetryState { start, timeout, next_attempt_at: start.time, attempt_count: 0 }
+        let term = self.environment.observations[leader.slot()].term;
+        ProbeRetryState { start, term, timeout, next_attempt_at: start.time, attempt_count: 0 }
     }
 
     /// If an attempt is due and there is a leader, counts the attempt and returns the leader.
@@ -91,9 +95,28 @@ impl<S: System> World<S> {
         self.live_nodes() & self.healthy_nodes() & !self.nodes_wiped_since_term(0)
     }
 
-    /// The available nodes that support `ability`.
-    pub(super) fn available_nodes_with(&self, ability: Ability) -> u64 {
+    /// The available nodes whose links to and from `node` no lasting fault touches. The simulator cannot tell which
+    /// messages a system needs to serve a request, so any such fault might block it.
+    pub(in crate::world::liveness) fn nodes_available_to(&self, node: NodeId) -> u64 {
+        let (network, interceptor) = (&self.environment.network, &self.environment.interceptor);
         self.available_nodes()
+            & self.nodes_where(|peer| {
+                peer == node
+                    || network.are_connected(node, peer)
+                        && !interceptor.may_affect_link(node, peer)
+                        && !interceptor.may_affect_link(peer, node)
+            })
+    }
+
+    /// Returns true if `node` as leader would have a quorum of available nodes, and no clock drifts permanently.
+    pub(in crate::world::liveness) fn can_serve_requests(&self, node: NodeId) -> bool {
+        PermanentFaults::from_follow_ups(&self.timeline.permanent_faults).drifting_clocks == 0
+            && self.can_commit_with(node, self.nodes_available_to(node))
+    }
+
+    /// The nodes that are available to `leader` and support `ability`.
+    pub(super) fn available_nodes_with(&self, leader: NodeId, ability: Ability) -> u64 {
+        self.nodes_available_to(leader)
             & self.nodes_where(|node| self.systems.for_node(node).abilities().contains(&ability))
     }
 }

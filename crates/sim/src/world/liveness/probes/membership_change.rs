@@ -7,6 +7,7 @@
 use super::attempt::{ProbeRetryState, ProbeStatus, describe_responses};
 use crate::replica::{Ability, System};
 use crate::world::World;
+use crate::world::liveness::allowances::Allowance;
 use crate::world::liveness::stall::Stall;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{NodeId, Term};
@@ -23,6 +24,8 @@ enum ChangeProbeKind {
     ScenarioChange,
     /// The probe adds or removes any single voter, because the system refuses the scenario's change.
     FallbackChange,
+    /// The probe adds or removes a single node, because the scenario's change involves one that is unavailable.
+    DegradedChange,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -57,20 +60,66 @@ impl<S: System> World<S> {
     }
 
     /// Returns a probe for the latest unfinished membership change requested in term `min_term` or later.
-    pub(super) fn membership_change_probe(&mut self, min_term: Term) -> Option<MembershipChangeProbe> {
-        let (committed_config, capable_nodes) =
-            (self.membership.committed_configs.members(), self.available_nodes_with(Ability::Members));
-        let target_config = self.admin_requests.unfinished_changes(min_term).find_map(|request| {
-            let target_config = request.change.apply_to(committed_config);
-            // Require every node involved to be available, so that a probe failure must be a system bug.
-            let is_feasible = target_config.voters != 0
-                && self.is_supported_change(target_config)
-                && (target_config.all_nodes() | committed_config.all_nodes()) & !capable_nodes == 0;
-            (is_feasible && target_config != committed_config).then_some(target_config)
-        })?;
+    pub(super) fn membership_change_probe(
+        &mut self,
+        min_term: Term,
+        leader: NodeId,
+        is_last_stage: bool,
+    ) -> Option<MembershipChangeProbe> {
+        let (committed_config, capable_nodes) = (
+            self.membership.committed_configs.members(),
+            self.available_nodes_with(leader, Ability::Members),
+        );
+        let target_configs = || {
+            let configs = self
+                .admin_requests
+                .unfinished_changes(min_term)
+                .map(|request| request.change.apply_to(committed_config));
+            configs.filter(|config| {
+                config.voters != 0 && self.is_supported_change(*config) && *config != committed_config
+            })
+        };
+        // Require every node involved to be available, so that a probe failure must be a system bug.
+        let is_feasible =
+            |config: &Membership| (config.all_nodes() | committed_config.all_nodes()) & !capable_nodes == 0;
+        let (probe_kind, target_config) = match target_configs().find(is_feasible) {
+            Some(config) => (ChangeProbeKind::ScenarioChange, config),
+            // Until the last stage, the missing node may still return.
+            None if is_last_stage
+                && target_configs().next().is_some()
+                && self.allows(Allowance::DegradedCluster(leader)) =>
+            {
+                (
+                    ChangeProbeKind::DegradedChange,
+                    self.config_without_lost_member(leader).or_else(|| self.fallback_config(leader, 0))?,
+                )
+            }
+            None => return None,
+        };
         // Probe at most one membership change per run.
         self.admin_requests.has_probed_membership_change = true;
-        Some(self.new_change_probe(ChangeProbeKind::ScenarioChange, target_config))
+        Some(self.new_change_probe(probe_kind, target_config))
+    }
+
+    /// Returns the committed configuration without one of the members that are unavailable to `leader`.
+    fn config_without_lost_member(&self, leader: NodeId) -> Option<Membership> {
+        let members = self.membership.committed_configs.members();
+        let kept_nodes = !nodes_in_mask(members.all_nodes() & !self.nodes_available_to(leader)).next()?.bit();
+        let config = Membership {
+            voters: members.voters & kept_nodes,
+            outgoing: 0,
+            learners: members.learners & kept_nodes,
+        };
+        self.is_feasible_config(leader, config).then_some(config)
+    }
+
+    fn is_feasible_config(&self, leader: NodeId, config: Membership) -> bool {
+        let (sizes, nodes) =
+            (&self.membership.quorum_sizes, self.available_nodes_with(leader, Ability::Members));
+        config.voters != 0
+            && self.is_supported_change(config)
+            && sizes.is_commit_quorum(config, nodes)
+            && sizes.is_election_quorum(config, nodes)
     }
 
     fn new_change_probe(
@@ -143,8 +192,10 @@ impl<S: System> World<S> {
             && refusal_count - refusals_at_start >= request_count
             && !committed_config.is_joint()
         {
-            let Some(target_config) =
-                self.fallback_config(leader, attempts.attempt_count / MAX_REFUSALS_PER_CHANGE)
+            // A system may refuse every change while it waits for a node that is unavailable.
+            let Some(target_config) = self
+                .fallback_config(leader, attempts.attempt_count / MAX_REFUSALS_PER_CHANGE)
+                .filter(|_| probe.probe_kind != ChangeProbeKind::DegradedChange)
             else {
                 self.probes.record_skipped_probe(Stall::Change);
                 return ProbeStatus::Finished;
@@ -170,10 +221,8 @@ impl<S: System> World<S> {
             outgoing: 0,
             learners: learners & !node.bit(),
         };
-        let nodes = self.available_nodes_with(Ability::Members)
-            & self.nodes_where(|node| {
-                node != leader && node.bit() != voters && self.is_supported_change(toggle(node))
-            });
+        let nodes = self.available_nodes_with(leader, Ability::Members)
+            & self.nodes_where(|node| node != leader && self.is_feasible_config(leader, toggle(node)));
         let node = nodes_in_mask(nodes).nth(round.checked_rem(u64::from(nodes.count_ones()))? as usize)?;
         Some(toggle(node))
     }

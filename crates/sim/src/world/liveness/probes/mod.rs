@@ -6,9 +6,11 @@
 //! requests needs no probes.
 
 mod attempt;
+mod burst;
 mod catch_up;
 mod membership_change;
 mod read;
+mod stability;
 mod transfer;
 
 use crate::queue::event::ScheduledEvent;
@@ -16,12 +18,14 @@ use crate::record::admin_requests::AdminCounts;
 use crate::replica::System;
 use crate::verdict::ExpectationResult;
 use crate::world::World;
-use crate::world::faults::PermanentFaults;
+use crate::world::liveness::allowances::Allowance;
 use crate::world::liveness::stall::Stall;
 use attempt::{ProbeRetryState, ProbeStatus};
+use burst::BurstProbe;
 use catch_up::{CatchUpProbe, LagMonitor};
 use membership_change::MembershipChangeProbe;
 use read::ReadProbe;
+use stability::StabilityProbe;
 use transfer::TransferProbe;
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
@@ -35,6 +39,8 @@ const POLLS_PER_ELECTION_TIMEOUT: Nanos = 8;
 enum LivenessProbe {
     MembershipChange(MembershipChangeProbe),
     Read(ReadProbe),
+    Burst(BurstProbe),
+    Stability(StabilityProbe),
     Transfer(TransferProbe),
     CatchUp(CatchUpProbe),
 }
@@ -45,6 +51,12 @@ pub(crate) struct LivenessProbeState {
     active_probe: Option<(LivenessProbe, ProbeRetryState)>,
     next_poll_at: Nanos,
     lag_monitor: LagMonitor,
+    has_sent_burst: bool,
+    /// How often a leader has stepped down on a timer while it could reach a quorum.
+    resignation_count: u32,
+    has_probed_stability: bool,
+    /// Whether a lasting fault has defeated a probe. Its request is then not probed again.
+    is_defeated: bool,
     /// The admin request counters, saved before the first probe sent any request.
     saved_admin_counts: Option<AdminCounts>,
     /// The results of the end-of-run (`finally`) expectations, by expectation index. They are saved
@@ -105,12 +117,20 @@ impl<S: System> World<S> {
         }
         let min_term = if is_last_stage { 0 } else { term };
         let mut probe = None;
-        if self.can_retry_requests() {
+        if !self.probes.is_defeated && !self.allows(Allowance::BlockedRequests(leader)) {
             probe = self
                 .joint_config_probe()
                 .map(LivenessProbe::MembershipChange)
-                .or_else(|| self.read_probe_if_needed(min_term, term).map(LivenessProbe::Read))
-                .or_else(|| self.membership_change_probe(min_term).map(LivenessProbe::MembershipChange))
+                .or_else(|| {
+                    self.read_probe_if_needed(self.nodes_available_to(leader), min_term, term)
+                        .map(LivenessProbe::Read)
+                })
+                .or_else(|| self.burst_probe_if_needed(leader).map(LivenessProbe::Burst))
+                .or_else(|| self.stability_probe_if_needed().map(LivenessProbe::Stability))
+                .or_else(|| {
+                    self.membership_change_probe(min_term, leader, is_last_stage)
+                        .map(LivenessProbe::MembershipChange)
+                })
                 .or_else(|| self.transfer_probe_if_needed(min_term, leader).map(LivenessProbe::Transfer));
         }
         // The catch-up probe crashes a node, which could hide a stall from a later stage, so it runs last.
@@ -140,7 +160,7 @@ impl<S: System> World<S> {
             .map(|request| request.change.apply_to(committed_config));
         [
             (Stall::Joint, committed_config.is_joint()),
-            (Stall::Read, self.read_probe_if_needed(0, term).is_some()),
+            (Stall::Read, self.read_probe_if_needed(self.available_nodes(), 0, term).is_some()),
             (Stall::Change, target_configs.any(|config| config.voters != 0 && config != committed_config)),
             (
                 Stall::Transfer,
@@ -151,12 +171,12 @@ impl<S: System> World<S> {
         .find_map(|(stall_kind, is_unfinished)| is_unfinished.then_some(stall_kind))
     }
 
-    /// Returns false if any link or clock has a permanent fault. The simulator cannot tell which
-    /// messages a system needs to serve a request, so any such fault might block the request.
-    fn can_retry_requests(&self) -> bool {
-        let PermanentFaults { partition_ids: cut_ids, interception_ids, drifting_clocks, .. } =
-            PermanentFaults::from_follow_ups(&self.timeline.permanent_faults);
-        cut_ids.is_empty() && interception_ids.is_empty() && drifting_clocks == 0
+    /// Returns true if the leader has changed since the probe began, in a cluster with a lasting link fault. The
+    /// nodes that the probe chose may be out of the new leader's reach.
+    fn has_lost_probed_leader(&self, attempts: &ProbeRetryState) -> bool {
+        self.leader_and_term() != Some((attempts.start.node, attempts.term))
+            && self.leader().is_none_or(|leader| self.allows(Allowance::DegradedCluster(leader)))
+            && self.nodes().any(|node| self.nodes_available_to(node) != self.available_nodes())
     }
 
     fn poll_probe_after(&mut self, delay: Nanos) {
@@ -173,6 +193,8 @@ impl<S: System> World<S> {
         let status = match &mut probe {
             LivenessProbe::MembershipChange(probe) => self.poll_membership_change_probe(probe, &mut attempts),
             LivenessProbe::Read(probe) => self.poll_read_probe(probe, &mut attempts),
+            LivenessProbe::Burst(probe) => self.poll_burst_probe(probe, &mut attempts),
+            LivenessProbe::Stability(probe) => self.poll_stability_probe(*probe, &attempts),
             LivenessProbe::Transfer(probe) => self.poll_transfer_probe(probe, &mut attempts),
             LivenessProbe::CatchUp(probe) => self.poll_catch_up(probe, &attempts),
         };
@@ -188,6 +210,13 @@ impl<S: System> World<S> {
                 let at = At { node, ..attempts.start };
                 let finding =
                     Finding { property: Property::Progress, at, facts: vec![Fact::new(at, message)] };
+                if !matches!(probe, LivenessProbe::Burst(_) | LivenessProbe::CatchUp(_))
+                    && self.has_lost_probed_leader(&attempts)
+                {
+                    self.probes.is_defeated = true;
+                    self.probes.record_skipped_probe(Stall::from_finding(&finding));
+                    return self.repeat_stage();
+                }
                 self.probes.failure = Some(ProbeFailure { finding, cause });
                 self.fail_stage();
             }

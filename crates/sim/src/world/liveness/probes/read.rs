@@ -6,6 +6,7 @@ use crate::clients::Request;
 use crate::record::trace::RecordKind;
 use crate::replica::System;
 use crate::world::World;
+use crate::world::liveness::allowances::Allowance;
 use crate::world::liveness::stall::Stall;
 use whitewater_check::types::{NodeId, Term};
 use whitewater_scenario::text::nodes_in_mask;
@@ -17,16 +18,21 @@ pub(super) struct ReadProbe {
 }
 
 impl<S: System> World<S> {
-    /// Returns a probe that retries a read, if a member left its last read unanswered in term `min_term`
-    /// or later.
-    pub(super) fn read_probe_if_needed(&self, min_term: Term, current_term: Term) -> Option<ReadProbe> {
-        let available_members =
-            self.membership.committed_configs.members().all_nodes() & self.available_nodes();
-        let read_tracker = &self.environment.clients.read_tracker;
+    /// Returns a probe that retries a read, if a member among `nodes` left its last read unanswered in term
+    /// `min_term` or later.
+    pub(super) fn read_probe_if_needed(
+        &self,
+        nodes: u64,
+        min_term: Term,
+        current_term: Term,
+    ) -> Option<ReadProbe> {
+        let available_members = self.membership.committed_configs.members().all_nodes() & nodes;
+        let request_tracker = &self.environment.clients.request_tracker;
         // Deposed leaders routinely drop pending reads, so a leader's read counts only in the current term.
         let has_unanswered_read = |node: &NodeId| {
-            read_tracker.unanswered_read(*node).is_some_and(|read| {
-                read.term >= if read.received_as_leader { current_term } else { min_term }
+            request_tracker.unanswered_read(*node).is_some_and(|read| match read.received_as_leader {
+                true => read.term >= current_term,
+                false => read.term >= min_term && !self.allows(Allowance::SilentFollower(*node)),
             })
         };
         Some(ReadProbe { node: nodes_in_mask(available_members).find(has_unanswered_read)?, request: None })
@@ -41,7 +47,11 @@ impl<S: System> World<S> {
         let members = self.membership.committed_configs.members();
         let is_member = members.all_nodes() & node.bit() != 0;
         // The probe passes if the node has responded, or was removed from the cluster and need not respond.
-        if !is_member || self.environment.clients.read_tracker.unanswered_read(node).is_none() {
+        let may_be_silent = self.leader() != Some(node) && self.allows(Allowance::SilentFollower(node));
+        if !is_member
+            || may_be_silent
+            || self.environment.clients.request_tracker.unanswered_read(node).is_none()
+        {
             return ProbeStatus::Finished;
         }
         if attempts.has_expired(self.environment.now) {
@@ -67,7 +77,7 @@ impl<S: System> World<S> {
             // Every attempt resends the same read, so a late response to an earlier attempt also counts.
             let request = *probe.request.get_or_insert_with(|| {
                 let operation =
-                    environment.clients.start_liveness_read(node, environment.now, &environment.keys);
+                    environment.clients.start_probe_request(node, true, environment.now, &environment.keys);
                 environment.record_invocation(&operation);
                 operation.request
             });

@@ -4,14 +4,21 @@
 use super::attempt::{ProbeRetryState, ProbeStatus, describe_responses};
 use crate::replica::{Ability, System};
 use crate::world::World;
+use crate::world::liveness::allowances::Allowance;
 use crate::world::liveness::stall::Stall;
 use whitewater_check::types::{Nanos, NodeId, Term};
 use whitewater_scenario::text::nodes_in_mask;
 
 /// The number of round trips allowed for a leadership transfer. A leader may abort a transfer after
-/// an election timeout, so the probe runs only if this many round trips fit into an election
+/// an election timeout, so the probe can fail only if this many round trips fit into an election
 /// timeout.
 const ROUND_TRIPS_PER_TRANSFER: Nanos = 3;
+
+/// How often the probe tries a transfer that may be too slow to succeed.
+const MAX_SLOW_ATTEMPTS: u64 = 4;
+
+/// A healthy leader may abort a transfer that was pending before the probe, or one with a slow message, but not this many.
+const ABORTS_TO_FAIL: u64 = 4;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TransferProbe {
@@ -19,6 +26,7 @@ pub(super) struct TransferProbe {
     /// The number of leadership transfers that were refused in the run before the probe started.
     refusals_at_start: u64,
     refusals_at_last_attempt: u64,
+    aborts_at_start: u64,
 }
 
 impl<S: System> World<S> {
@@ -30,10 +38,7 @@ impl<S: System> World<S> {
         leader: NodeId,
     ) -> Option<TransferProbe> {
         let (target, _) = self.admin_requests.unfinished_transfer.filter(|(_, term)| *term >= min_term)?;
-        let transfer_duration = self.environment.mean_round_trip().saturating_mul(ROUND_TRIPS_PER_TRANSFER);
-        // If a transfer takes longer than an election timeout, even a correct leader may always abort it.
-        let fits_in_election_timeout = transfer_duration <= self.plan.timing.election_timeout_min;
-        let target = self.pick_transfer_target(leader, target.0).filter(|_| fits_in_election_timeout)?;
+        let target = self.pick_transfer_target(leader, target.0)?;
         // Forget the unfinished transfer, so that the simulator does not start a second probe to retry it.
         self.admin_requests.unfinished_transfer = None;
         let refusal_count = self.environment.counters.admin_request_counts.transfers.refused;
@@ -41,16 +46,26 @@ impl<S: System> World<S> {
             target,
             refusals_at_start: refusal_count,
             refusals_at_last_attempt: refusal_count,
+            aborts_at_start: self.environment.counters.admin_request_counts.transfers.gave_up,
         })
+    }
+
+    pub(in crate::world::liveness) fn is_transfer_slow(&self) -> bool {
+        self.environment.mean_round_trip().saturating_mul(ROUND_TRIPS_PER_TRANSFER)
+            > self.plan.timing.election_timeout_min
     }
 
     /// Returns the first voter to which `leader` can transfer leadership, searching from node ID
     /// `first_node_id` and wrapping around.
     fn pick_transfer_target(&self, leader: NodeId, first_node_id: u8) -> Option<NodeId> {
-        let transfer_capable_nodes = self.available_nodes_with(Ability::Transfer);
+        let transfer_capable_nodes = self.available_nodes_with(leader, Ability::Transfer);
         let targets =
             transfer_capable_nodes & self.membership.committed_configs.members().voters & !leader.bit();
+        let members = self.membership.committed_configs.members();
         nodes_in_mask(targets)
+            .filter(|target| {
+                self.membership.quorum_sizes.is_election_quorum(members, self.nodes_available_to(*target))
+            })
             // The wrapping subtraction sorts nodes below `first_node_id` last.
             .min_by_key(|node| node.0.wrapping_sub(first_node_id))
             .filter(|_| transfer_capable_nodes & leader.bit() != 0)
@@ -61,11 +76,31 @@ impl<S: System> World<S> {
         probe: &mut TransferProbe,
         attempts: &mut ProbeRetryState,
     ) -> ProbeStatus {
-        if self.leader() == Some(probe.target) {
-            return ProbeStatus::Finished;
+        if let Some((node, term)) = self.leader_and_term().filter(|(leader, _)| *leader == probe.target) {
+            let abort_count =
+                self.environment.counters.admin_request_counts.transfers.gave_up - probe.aborts_at_start;
+            // Other elections in between would explain the aborts.
+            if abort_count < ABORTS_TO_FAIL
+                || term > attempts.term + 1
+                || self.allows(Allowance::SlowRoundTrips)
+            {
+                return ProbeStatus::Finished;
+            }
+            let title = Stall::Transfer.title();
+            let message = format!(
+                "{title} without retries: the leader aborted {abort_count} transfers to {node}, which was up to date and connected"
+            );
+            return ProbeStatus::Failed { node, message, cause: format!("{title}; requests are aborted") };
         }
         let refusal_count = self.environment.counters.admin_request_counts.transfers.refused;
-        if attempts.has_expired(self.environment.now) {
+        let has_expired = attempts.has_expired(self.environment.now);
+        if (has_expired || attempts.attempt_count > MAX_SLOW_ATTEMPTS)
+            && self.allows(Allowance::SlowRoundTrips)
+        {
+            self.probes.record_skipped_probe(Stall::Transfer);
+            return ProbeStatus::Finished;
+        }
+        if has_expired {
             let detail = format!(
                 "voter {} is up and connected, but did not become leader ({} requests, {} refused)",
                 probe.target,

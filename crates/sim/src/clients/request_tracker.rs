@@ -1,0 +1,109 @@
+//! Tracks which requests the nodes have not responded to, so that the recovery phase knows what to probe.
+
+use crate::clients::{Request, Response};
+use whitewater_check::observe::{Observation, Role};
+use whitewater_check::types::{Command, NodeId, Term};
+
+/// A read request that a node has not answered yet, with the node's term and role at the time the
+/// request arrived.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PendingRead {
+    command: Command,
+    pub term: Term,
+    pub received_as_leader: bool,
+}
+
+/// A request of the probe that sends concurrent requests.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BurstRequest {
+    pub request: Request,
+    pub has_response: bool,
+}
+
+/// How many more requests than responses a node has had since it last became leader or stopped being leader.
+#[derive(Clone, Copy, Debug, Default)]
+struct OpenRequests {
+    count: u32,
+    leader_term: Option<Term>,
+}
+
+fn leader_term(observation: &Observation) -> Option<Term> {
+    (observation.role == Role::Leader).then_some(observation.term)
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct RequestTracker {
+    pub burst: Vec<BurstRequest>,
+    open_requests: Vec<OpenRequests>,
+    pending_reads: Vec<Option<PendingRead>>,
+    /// Bitmask of the nodes that have rejected or forwarded a request while not being leader. Other
+    /// followers are not expected to respond, because an implementation may ignore requests on
+    /// followers and rely on client timeouts.
+    responding_followers_mask: u64,
+}
+
+impl RequestTracker {
+    pub(super) fn reset(&mut self, node_count: u8) {
+        self.burst.clear();
+        self.open_requests.clear();
+        self.open_requests.resize(usize::from(node_count), OpenRequests::default());
+        self.pending_reads.clear();
+        self.pending_reads.resize(usize::from(node_count), None);
+        self.responding_followers_mask = 0;
+    }
+
+    pub(crate) fn record_request(
+        &mut self,
+        node: NodeId,
+        command: Command,
+        is_read: bool,
+        observation: &Observation,
+    ) {
+        let (open, leader_term) = (&mut self.open_requests[node.slot()], leader_term(observation));
+        // A deposed leader routinely drops its pending requests.
+        *open = OpenRequests {
+            count: if open.leader_term == leader_term { open.count + 1 } else { 1 },
+            leader_term,
+        };
+        if is_read {
+            self.pending_reads[node.slot()] = Some(PendingRead {
+                command,
+                term: observation.term,
+                received_as_leader: leader_term.is_some(),
+            });
+        }
+    }
+
+    /// Returns true if the node has left a request without a response in its current role.
+    pub(crate) fn has_open_request(&self, node: NodeId, observation: &Observation) -> bool {
+        let open = self.open_requests[node.slot()];
+        open.count > 0 && open.leader_term == leader_term(observation)
+    }
+
+    pub(crate) fn responds_as_follower(&self, node: NodeId) -> bool {
+        self.responding_followers_mask & node.bit() != 0
+    }
+
+    /// Records that `node` rejected or forwarded a request while it was not leader. From now on, the
+    /// node is expected to respond to every read.
+    pub(crate) fn expect_read_responses(&mut self, node: NodeId) {
+        self.responding_followers_mask |= node.bit();
+    }
+
+    /// Clears the node's pending read if `response` answers it. A rejection counts as an answer, unless
+    /// the node received the read as leader.
+    pub(super) fn record_response(&mut self, node: NodeId, command: Command, response: Response) {
+        let open = &mut self.open_requests[node.slot()];
+        open.count = open.count.saturating_sub(1);
+        self.burst.iter_mut().for_each(|sent| sent.has_response |= sent.request.command == command);
+        self.pending_reads[node.slot()].take_if(|read| {
+            read.command == command
+                && (!read.received_as_leader || matches!(response, Response::Succeeded { .. }))
+        });
+    }
+
+    /// Returns the last read that `node` received, if it has not responded.
+    pub(crate) fn unanswered_read(&self, node: NodeId) -> Option<PendingRead> {
+        self.pending_reads[node.slot()]
+    }
+}

@@ -1,0 +1,100 @@
+//! The table of allowances: every case in which the liveness check is excused, omitted or cut short.
+//!
+//! Each allowance is a place where a bug could hide. So it needs evidence: an injected fault, a declaration of
+//! the system, or behaviour that the simulator has seen. The manual has the same table.
+
+use crate::replica::{Ability, System};
+use crate::world::World;
+use whitewater_check::observe::{Observation, Observe, Role};
+use whitewater_check::types::NodeId;
+
+/// A case in which a correct cluster may do less than the liveness check otherwise requires.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Allowance {
+    /// A lasting fault or a wipe explains the stall, which is excused. `skip_reasons` names the fault.
+    InjectedFault,
+    /// No write reaches the leader, so the loaded stage ends.
+    NoLoad,
+    /// The cluster cannot keep up, so the simulator throttles the clients until the backlog has drained.
+    Overload,
+    /// The idle cluster has no leader and seeks none, so the idle stage ends with a note.
+    ElectsOnDemand,
+    /// The idle leader sleeps while a follower is behind, so the idle stage ends with a note.
+    Hibernation(NodeId),
+    /// The leader appends no no-op, so it needs a write to commit the entries that it has inherited (§5.4.2).
+    NoInitialEntry(NodeId),
+    /// The leader keeps appending no-ops, so the node need not apply its whole log.
+    EndlessNoOps(NodeId),
+    /// The node may use its previous configuration until it applies the next one.
+    LateConfiguration(NodeId),
+    /// The node need not respond to clients unless it is the leader.
+    SilentFollower(NodeId),
+    /// A lasting fault may block what this leader needs for any request, so no probe sends one.
+    BlockedRequests(NodeId),
+    /// A lasting fault may make this leader refuse a probe, or lose its leadership during one.
+    DegradedCluster(NodeId),
+    /// Replies may take so long that a leader aborts a transfer, or steps down.
+    SlowRoundTrips,
+}
+
+impl<S: System> World<S> {
+    /// Returns true if there is evidence for the allowance now.
+    pub(super) fn allows(&self, allowance: Allowance) -> bool {
+        let state_of = |node: NodeId| &self.environment.observations[node.slot()];
+        match allowance {
+            Allowance::InjectedFault => self.find_liveness_skip_reason().is_some(),
+            Allowance::NoLoad => self.has_no_load(),
+            Allowance::Overload => self.passive_stages.load.overload_reason.is_some(),
+            Allowance::ElectsOnDemand => self.leader().is_none() && !self.has_active_candidate(),
+            // Sleep explains a follower that is behind, but not a leader that has work of its own left.
+            Allowance::Hibernation(leader) => {
+                self.systems.for_node(leader).abilities().contains(&Ability::Hibernates)
+                    && self.is_silent(leader)
+                    && self.lagging_nodes(leader) & leader.bit() == 0
+            }
+            // A leader may also append a no-op only if it has inherited uncommitted entries.
+            Allowance::NoInitialEntry(leader) => {
+                let state = state_of(leader);
+                self.lacks_entry_from_own_term(leader, state.term)
+                    && (self.observed_design.appends_no_op & leader.bit() == 0
+                        || state.commit_index == state.last_index)
+            }
+            Allowance::EndlessNoOps(node) => self.is_applying_no_op_streak(node),
+            Allowance::LateConfiguration(node) => self.observed_design.adopts_on_append & node.bit() == 0,
+            Allowance::SilentFollower(node) => {
+                !self.environment.clients.request_tracker.responds_as_follower(node)
+            }
+            Allowance::BlockedRequests(leader) => !self.can_serve_requests(leader),
+            Allowance::DegradedCluster(leader) => {
+                self.nodes_available_to(leader) != self.nodes_where(|_| true)
+            }
+            Allowance::SlowRoundTrips => self.is_transfer_slow(),
+        }
+    }
+}
+
+/// What the nodes have shown about their design in this run, as bitmasks of nodes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ObservedDesign {
+    appends_no_op: u64,
+    adopts_on_append: u64,
+}
+
+impl ObservedDesign {
+    /// Records whether a new leader has begun its term with a no-op.
+    #[cold]
+    pub(crate) fn on_election(&mut self, node: NodeId, replica: &impl Observe, state: &Observation) {
+        // A faulty node may report an index beyond its log, so read only an entry that this step has appended.
+        let has_appended_one =
+            state.changed_from == Some(state.last_index) && state.last_index > replica.snapshot().0;
+        if has_appended_one && replica.entry(state.last_index).command.is_none() {
+            self.appends_no_op |= node.bit();
+        }
+    }
+
+    /// Records that a node uses a configuration that no node has committed.
+    pub(crate) fn on_uncommitted_config(&mut self, node: NodeId, role: Role) {
+        // What a leader does with its own entry does not show what followers do.
+        self.adopts_on_append |= if role == Role::Follower { u64::MAX } else { node.bit() };
+    }
+}
