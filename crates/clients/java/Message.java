@@ -14,7 +14,7 @@ interface Message {
     record RequestVote(long term, long lastLogIndex, long lastLogTerm) implements Message {
         @Override
         public Metadata metadata() {
-            return Metadata.requestVote(term);
+            return Metadata.requestVote(term).logPosition(lastLogIndex, lastLogTerm);
         }
     }
 
@@ -29,7 +29,8 @@ interface Message {
             implements Message {
         @Override
         public Metadata metadata() {
-            return Metadata.appendEntries(term, prevLogIndex, entries.size(), leaderCommit);
+            return Metadata.appendEntries(term, prevLogIndex, entries.size(), leaderCommit)
+                    .logPosition(prevLogIndex, prevLogTerm);
         }
     }
 

@@ -233,7 +233,7 @@ def check(variant: str, line: str, code: int, *expected: str, hello: Any = None,
         for name, fields in SCENARIOS.items():
             scenario = {"version": 1, "name": name, "about": "A test.", "nodes": 3, "run_for": "1s", **fields}
             Path(folder, f"{name}.json").write_text(json.dumps(scenario), encoding="utf-8")
-        program = [sys.executable, str(Path(__file__).resolve()), "--play", variant, json.dumps(hello or {})]
+        program = [sys.executable, str(Path(sys.argv[0]).resolve()), "--play", variant, json.dumps(hello or {})]
         text = f"program = {json.dumps(shlex.join(program))}\n{project}"
         Path(folder, "whitewater.toml").write_text(text, encoding="utf-8")
         command = [str(Path(sys.argv[1]).resolve()), *shlex.split(line)]
@@ -256,10 +256,12 @@ def check_recovery() -> None:
     for variant in ["Raft", "HeartbeatsAreNoOps", "Hibernates", "NoInitialEntry"]:
         check(variant, "run busy.json behind.json restarted.json --seeds 4", 0)
     check("Raft", "run overloaded.json --seeds 2", 0)
-    check("SendsOneEntryPerHeartbeat", "run backlog.json", 0, "a quorum was too far behind")
-    check("HibernatesEarly", "fuzz behind.json --seeds 6", 3, "note: recovery partly checked in 3 runs", "idle leader fell silent")
-    # The load would add 60,000 entries before the limit, so it ends early and the idle stage finds the stall.
-    check("NeverCommits", "run flooded.json", 3, "idle leader n3 does not commit", "ends at entry 1437")
+    assert "partly checked" not in check("SendsOneEntryPerHeartbeat", "run backlog.json", 0)
+    check("HibernatesEarly", "run behind.json --seeds 6", 3, "0 runs passed", "declare `hibernates`")
+    check("HibernatesEarly", "fuzz behind.json --seeds 6", 3, "note: recovery partly checked in 3 runs", "idle leader fell silent",
+          hello={"hibernates": True})
+    # The load would add 60,000 entries before the limit, so it is throttled.
+    check("NeverCommits", "run flooded.json", 3, "commits nothing while clients keep writing", "ends at entry 1833")
     check("WaitsBeforeElections", "run restarted.json", 3, "settle_within")
     check("WaitsBeforeElections", "run restarted.json", 0, project='settle_within = "2m"')
 

@@ -43,8 +43,9 @@ pub fn record_lean(
     record_then_add_detail(runner, plan, settings, last_step, detail_level, Footprint::Lean)
 }
 
-/// Frees the timers, inbox lengths and clock readings of a recording, which only explanations use.
+/// Frees the log positions, timers, inbox lengths and clock readings of a recording, which only explanations use.
 pub fn discard_explanation_data(recording: &mut Recording) {
+    recording.log_positions = Vec::new();
     recording.timer_changes.fill_with(Vec::new);
     recording.inbox_length_changes.fill_with(Vec::new);
     recording.leader_clock_readings.fill_with(Vec::new);

@@ -101,6 +101,7 @@ pub struct Recording {
     bug_affected_steps: Vec<At>,
     lease_status: LeaseStatus,
     record_contents: Vec<RecordContent>,
+    log_positions: Vec<(u32, Index, Term)>,
     node_log_output: NodeLog,
     /// For each node, every change to the number of events queued in its inbox, with the time point of the
     /// change.
@@ -304,6 +305,13 @@ impl Recording {
     pub fn content(&self, pos: usize) -> Option<&RecordContent> {
         let i = self.record_contents.binary_search_by_key(&pos, |content| content.record).ok()?;
         self.record_contents.get(i)
+    }
+
+    /// Returns the log position that the message handled in `step` states, if the system exposes it.
+    pub(crate) fn log_position(&self, step: u32) -> Option<(Index, Term)> {
+        let (_, index, term) =
+            self.log_positions[self.log_positions.binary_search_by_key(&step, |position| position.0).ok()?];
+        Some((index, term))
     }
 
     /// Returns the diagnostic log output of the nodes. Only [`record_until`] and

@@ -15,7 +15,7 @@ use std::rc::Rc;
 use whitewater_check::finding::Findings;
 use whitewater_check::membership::QuorumSizes;
 use whitewater_check::observe::{Observation, Role};
-use whitewater_check::types::{At, Entry, Index, Nanos, NodeId};
+use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::Quantifier;
 use whitewater_scenario::predicate::Condition;
 use whitewater_sim::contents::RecordContent;
@@ -74,6 +74,7 @@ impl RunObserver for RecordingObserver {
         recorder.bug_affected_steps = cluster.mistakes().to_vec();
         recorder.quorum_sizes = cluster.quorum_sizes();
         recorder.lease_status = cluster.leases();
+        recorder.log_positions = cluster.log_positions().to_vec();
         recorder.record_contents = cluster.contents().to_vec();
         recorder.node_log_output = cluster.log().cloned().unwrap_or_default();
         recorder.final_faults = node_ids(cluster).map(|node| node_faults(cluster, node)).collect();
@@ -105,6 +106,7 @@ pub(super) struct Recorder {
     lease_status: LeaseStatus,
     quorum_sizes: QuorumSizes,
     record_contents: Vec<RecordContent>,
+    log_positions: Vec<(u32, Index, Term)>,
     node_log_output: NodeLog,
     condition_histories: Vec<ConditionHistory>,
 }
@@ -202,6 +204,7 @@ impl Recorder {
             lease_status: self.lease_status,
             quorum_sizes: self.quorum_sizes,
             record_contents: self.record_contents,
+            log_positions: self.log_positions,
             node_log_output: self.node_log_output,
             inbox_length_changes,
             leader_clock_readings,

@@ -127,10 +127,10 @@ impl Explainer<'_> {
         replies
     }
 
-    /// Returns true if votes can be counted from the trace: a RequestVoteReply has arrived by `time_point`,
+    /// Returns true if votes can be counted from the trace: a RequestVoteReply was sent by `time_point`,
     /// or the cluster has a single node.
     fn are_votes_observable(&self, time_point: Moment) -> bool {
-        let is_reply = |record: &Record| record.what == RecordKind::Received(Kind::RequestVoteReply);
+        let is_reply = |record: &Record| record.what.message() == Some(Kind::RequestVoteReply);
         self.recording.nodes() == 1
             || self.records(0, self.recording.trace_len(time_point)).any(|(_, record)| is_reply(record))
     }
@@ -245,7 +245,7 @@ impl Explainer<'_> {
                     format_log_end((voter_last_index, voter_last_term))
                 ),
             );
-            self.blame_step(voter, grant_time_point, "§5.4.1", text);
+            self.blame_response(request_pos, "§5.4.1", text);
         }
     }
 

@@ -33,7 +33,9 @@ impl Explainer<'_> {
         let uses_wrong_config = evidence
             .iter()
             .any(|evidence_item| matches!(evidence_item.says, Statement::UsesOtherMembers { .. }));
-        if uses_wrong_config && self.check_configuration(event.node, time_point) {
+        // A configuration that a restart lost is reported only at the node's next election.
+        let has_reverted_earlier = matches!(evidence, [Evidence { says: Statement::ReturnsToMembers { members, .. }, .. }] if self.recording.state(event.node, self.recording.moment_before(pos)).members == *members);
+        if (uses_wrong_config || has_reverted_earlier) && self.check_configuration(event.node, time_point) {
             return true;
         }
         let violation_formatters = [

@@ -51,7 +51,10 @@ impl Explainer<'_> {
             .or_else(|| self.describe_leadership_violation(evidence, location))
             .or_else(|| self.describe_membership_violation(evidence, location));
         if let Some(text) = single_node_violation_text {
-            self.blame_record(pos, paper_section, text);
+            match evidence.last().map(|evidence_item| evidence_item.says) {
+                Some(Statement::PreVotedWithLog { .. }) => self.blame_response(pos, paper_section, text),
+                _ => self.blame_record(pos, paper_section, text),
+            }
         } else if is_step_mentioned
             || has_blamed_step
             || self.lines.iter().any(|ranked_line| ranked_line.topic == LineTopic::Read)
@@ -96,7 +99,7 @@ impl Explainer<'_> {
     }
 
     /// Describes a commitIndex, matchIndex or nextIndex that is too low.
-    fn describe_index_violation(&self, evidence: &[Evidence], at: At) -> Option<(LineTopic, String)> {
+    fn describe_index_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(LineTopic, String)> {
         use Statement::{CommitIndex, MatchIndex, NextIndex};
         let (node, trigger_text) = (at.node, self.describe_trigger_at(at));
         let text = match (evidence.first()?.says, evidence.last()?.says) {
@@ -105,6 +108,12 @@ impl Explainer<'_> {
             }
             (MatchIndex { index: old_index, .. }, MatchIndex { index, peer, .. }) => {
                 format!("{node} lowers matchIndex for {peer} from {old_index} to {index}{trigger_text}")
+            }
+            (_, Statement::UnacknowledgedMatch { peer, term, index }) => {
+                self.queue_explanation(ExplainTask::Election(node, term));
+                format!(
+                    "{node} has matchIndex {index} for {peer}{trigger_text}, although {peer} has not acked that index in term {term}"
+                )
             }
             (_, Statement::CountedStaleReply { peer, reply_term, index, entry_term }) => format!(
                 "{node} counts {peer}'s reply from term {reply_term} for entry {index}, which is from term {entry_term}"
@@ -124,6 +133,19 @@ impl Explainer<'_> {
         use Statement::{AskedWithLog, Heard, PreVotedSoon, PreVotedWithLog, VotedSoon};
         let (first_evidence, last_evidence, node) = (evidence.first()?, evidence.last()?, at.node);
         let text = match (first_evidence.says, last_evidence.says) {
+            (contact, Statement::VotedAsLeader { candidate, is_pre_vote }) => {
+                if let Statement::LastHeard { term, peer } = contact {
+                    self.add_context_line(
+                        first_evidence.at,
+                        LineTopic::StepStart,
+                        format!("{node} hears from {peer} as leader of term {term}"),
+                    );
+                }
+                let vote_kind = if is_pre_vote { "pre-vote" } else { "vote" };
+                format!(
+                    "{node} grants {candidate} a {vote_kind}, although it is leader and has had a quorum within the min election timeout"
+                )
+            }
             (_, Statement::Changed(state_change)) => {
                 format!("{node} {}{}", describe_state_change(state_change), self.describe_trigger_at(at))
             }

@@ -17,6 +17,7 @@
 //! | a log gained or lost an entry, a matchIndex rose without an ack | `replication` |
 //! | a node applied an entry, a client was answered | `applied_entries`, `clients`, `reads` |
 //! | a node sent what it had not persisted | `persistence` |
+//! | a response contradicts the log of the request's sender | `log_positions` |
 //! | a node used a configuration | `membership` |
 //! | a pre-vote or a leadership transfer started an election | `pre_vote`, `transfer` |
 //! | a violation for which the checker identified the faulty step | `extension_violations` |
@@ -43,6 +44,7 @@ mod format;
 mod invariants;
 mod line_selection;
 mod liveness;
+mod log_positions;
 mod lost_state;
 mod membership;
 mod network;

@@ -217,6 +217,7 @@ func (n *node) send(messages []raftpb.Message, do *whitewater.Effects) {
 	for i := range messages {
 		sent := n.described(&messages[i])
 		sent.Body = []byte(do.Share(&messages[i]))
+		do.LogPosition(messages[i].Index, messages[i].LogTerm)
 		do.Send(sent)
 	}
 }

@@ -26,6 +26,20 @@ func (s *server) describeRequest(l *layout, args reflect.Value) ww.Message {
 	return message
 }
 
+// reportPosition passes on what a request states about the log, if its fields have the names of the paper.
+func (s *server) reportPosition(args reflect.Value) {
+	if args = reflect.Indirect(args); args.Kind() != reflect.Struct {
+		return
+	}
+	for _, names := range [...][2]string{{"PrevLogIndex", "PrevLogTerm"}, {"LastLogIndex", "LastLogTerm"}} {
+		if index, term := args.FieldByName(names[0]), args.FieldByName(names[1]); index.CanInt() && term.CanInt() {
+			// Solutions mark the empty log with 0 or with -1.
+			s.Do.LogPosition(uint64(max(index.Int(), 0)), uint64(max(term.Int(), 0)))
+			return
+		}
+	}
+}
+
 // describeReply runs right after the handler. The reply's own term is not used: many solutions leave it stale.
 func (s *server) describeReply(from int, request *rpc, reply reflect.Value) ww.Message {
 	asked, v := request.description, s.inspect()

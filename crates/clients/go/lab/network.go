@@ -57,6 +57,9 @@ func (s *server) call(to int, method *method, args, reply any) bool {
 	request := &rpc{method: method, args: clone(args, method.handler.Type().In(1))}
 	request.description = s.describeRequest(&method.layout, request.args)
 	request.description.To = to
+	if to != s.Start.Node {
+		s.reportPosition(request.args)
+	}
 	var result any
 	if to == s.Start.Node {
 		result, _ = s.Serve(to, request)

@@ -67,6 +67,12 @@ func (s *server) Serve(_ int, request any) (any, ww.Message) {
 func (s *server) Call(to int, request any) (raft.Reply, bool) {
 	message := describe(request)
 	message.To = to
+	switch r := request.(type) {
+	case raft.RequestVote:
+		s.process.Do.LogPosition(r.LastLogIndex, r.LastLogTerm)
+	case raft.AppendEntries:
+		s.process.Do.LogPosition(r.PrevLogIndex, r.PrevLogTerm)
+	}
 	reply, ok := s.process.Call(message, request, 10*s.process.Start.ElectionTimeout[1]).(raft.Reply)
 	return reply, ok
 }

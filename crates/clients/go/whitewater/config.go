@@ -39,6 +39,8 @@ type Config struct {
 	// TimeScale, from 1 to 1,000,000, makes the nodes' clocks run that many times as fast, for a library that
 	// counts in seconds. With 20, the default heartbeat is one second.
 	TimeScale uint64
+	// Hibernates is true if an idle leader may stop sending while a follower is behind.
+	Hibernates bool
 
 	_ struct{}
 }
@@ -79,6 +81,9 @@ func (c *Config) declare(hello *line) {
 	}
 	if c.Snapshots {
 		hello.truth("snapshots", true)
+	}
+	if c.Hibernates {
+		hello.truth("hibernates", true)
 	}
 	if c.DetectsEmptyDisk {
 		hello.truth("detects_empty_disk", true)

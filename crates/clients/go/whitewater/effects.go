@@ -23,6 +23,9 @@ type Effects struct {
 	process *process
 	// step is nil except in a change_members event that has one.
 	step *ChangeStep
+	// position is the index and term from LogPosition, if hasPosition is true.
+	position    [2]uint64
+	hasPosition bool
 }
 
 // Record is an atomic disk write: a crash keeps all of it or none.
@@ -127,6 +130,12 @@ func (e *Effects) Send(message Message) {
 	out.raw("}}")
 }
 
+// LogPosition reports what the next message states about the sender's log: lastLogIndex and lastLogTerm, or
+// prevLogIndex and prevLogTerm. Explanations need it to tell a wrong request from a wrong response.
+func (e *Effects) LogPosition(index, term uint64) {
+	e.position, e.hasPosition = [2]uint64{index, term}, true
+}
+
 // beginSend adds a message up to its body. The caller adds the body and two closing braces.
 func (e *Effects) beginSend(message *Message) *line {
 	out := e.next()
@@ -156,6 +165,12 @@ func (e *Effects) beginSend(message *Message) *line {
 		out.text("kind", kind)
 		// Replies to PreVote also go by names such as RequestPreVoteResponse and MsgPreVoteResp.
 		out.result(message, strings.HasSuffix(kind, "eply") || strings.Contains(kind, "VoteRes"))
+	}
+	if e.hasPosition {
+		out.field(`,"log_position":[`, e.position[0])
+		out.field(",", e.position[1])
+		out.raw("]")
+		e.hasPosition = false
 	}
 	out.raw(`,"message":`)
 	return out

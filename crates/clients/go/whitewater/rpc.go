@@ -23,6 +23,9 @@ type RPC struct {
 
 // SendRPC is Send for an RPC. The receiver passes the body to ReceiveRPC. The RPC and its entries are copied.
 func (e *Effects) SendRPC(to int, rpc RPC) {
+	if rpc.Kind == AppendEntries || rpc.Kind == RequestVote || rpc.Kind == "PreVote" {
+		e.LogPosition(rpc.PrevIndex, rpc.PrevTerm)
+	}
 	out := e.beginSend(&Message{
 		To: to, Kind: rpc.Kind, Term: rpc.Term, Granted: rpc.Granted, Acknowledged: rpc.MatchIndex,
 		PrevLogIndex: rpc.PrevIndex, Entries: len(rpc.Entries), CommitIndex: rpc.CommitIndex,

@@ -35,6 +35,9 @@ func TestRPCSurvivesTheRoundTrip(t *testing.T) {
 				t.Errorf("%+v was sent as %s and read as %+v", test.rpc, body, parsed)
 			}
 			test.metadata.To, test.metadata.Body = 2, body
+			if test.rpc.Kind == RequestVote || test.rpc.Kind == AppendEntries {
+				want.LogPosition(test.rpc.PrevIndex, test.rpc.PrevTerm)
+			}
 			want.Send(test.metadata)
 			expect(t, string(got.list), string(want.list))
 		}

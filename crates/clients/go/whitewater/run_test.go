@@ -99,6 +99,10 @@ func TestEffects(t *testing.T) {
 			do.MembersChanged(members)
 			do.ChangeRefused()
 		},
+		`{"send":{"to":3,"kind":"request_vote","term":2,"log_position":[4,0],"message":null}}`: func(do *Effects) {
+			do.LogPosition(4, 0)
+			do.Send(Message{To: 3, Kind: RequestVote, Term: 2})
+		},
 		`{"send":{"to":3,"kind":"append_entries","term":2,"commit_index":1,"prev_log_index":4,"entries":2,"message":null}}`: func(do *Effects) {
 			do.Send(Message{To: 3, Kind: AppendEntries, Term: 2, CommitIndex: 1, PrevLogIndex: 4, Entries: 2})
 		},

@@ -9,6 +9,7 @@ public final class Metadata {
     private Long prevLogIndex;
     private Integer entries;
     private Long commitIndex;
+    private long[] logPosition;
 
     private Metadata(String kind, Long term) {
         this.kind = kind;
@@ -73,9 +74,21 @@ public final class Metadata {
         return this;
     }
 
+    /**
+     * For a request: its lastLogIndex and lastLogTerm, or its prevLogIndex and prevLogTerm. Explanations need them to
+     * tell a wrong request from a wrong response.
+     */
+    public Metadata logPosition(long index, long entryTerm) {
+        logPosition = new long[] {index, entryTerm};
+        return this;
+    }
+
     void writeFields(JsonWriter json) {
         json.key("kind").string(kind).optional("term", term).optional("granted", granted);
         json.optional("acknowledged", acknowledged).optional("prev_log_index", prevLogIndex);
         json.optional("entries", entries).optional("commit_index", commitIndex);
+        if (logPosition != null) {
+            json.key("log_position").open('[').number(logPosition[0]).number(logPosition[1]).close(']');
+        }
     }
 }

@@ -54,6 +54,11 @@ public final class Program {
         return declare("snapshots", true);
     }
 
+    /** An idle leader may stop sending while a follower is behind. */
+    public Program hibernates() {
+        return declare("hibernates", true);
+    }
+
     /** A voter whose disk was wiped stays out of Raft, and halts. */
     public Program detectsEmptyDisk() {
         return declare("detects_empty_disk", true);

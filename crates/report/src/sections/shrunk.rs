@@ -78,10 +78,8 @@ pub(crate) fn seed_caption(
     let last_step = explanation.lines.iter().map(|line| u64::from(line.at.step)).max().unwrap_or(0);
     let (shrink_note, original_or_shrunk) = match step_counts {
         // A liveness failure is reported at the step where progress stopped, but the run continues until
-        // the recovery deadline, so the explanation can cite later steps.
-        Some((_, after)) if last_step > after => {
-            (format!(", shrunk; the failure begins at step {}", format_number(after)), "shrunk")
-        }
+        // the recovery deadline, so the explanation can cite later steps. A step count would contradict them.
+        Some((_, after)) if last_step > after => (", shrunk".to_owned(), "shrunk"),
         // A shrunk run can be longer than the original, because the shrinker accepts more steps in
         // exchange for fewer faults or less randomness.
         Some((before, after)) if after > before => {
@@ -210,7 +208,7 @@ mod tests {
         use whitewater_check::types::At;
         for (step_counts, step, expected) in [
             ((90, 20), 20, "Seed 7, shrunk from 90 steps to 20."),
-            ((90, 20), 200, "Seed 7, shrunk; the failure begins at step 20."),
+            ((90, 20), 200, "Seed 7, shrunk."),
             ((13, 16), 16, "Seed 7, simplified to a run of 16 steps."),
         ] {
             let position = At { step, ..At::default() };

@@ -122,6 +122,7 @@ impl ExternalProgram {
         let abilities = [
             (hello.transfer, Ability::Transfer),
             (hello.leases, Ability::Leases),
+            (hello.hibernates, Ability::Hibernates),
             (has_dynamic_membership, Ability::Members),
             (hello.snapshots, Ability::Snapshots),
             (hello.detects_empty_disk, Ability::DetectsEmptyDisk),

@@ -36,6 +36,10 @@ impl IndexOffset {
                     sent_message.acknowledged.iter_mut().chain(&mut sent_message.commit_index),
                 );
                 self.shift_indexes_saturating([&mut sent_message.prev_log_index]);
+                if let Some([index, term]) = &mut sent_message.log_position {
+                    // A placeholder may have any term, and stands for the empty log.
+                    (*index, *term) = if *index > self.0 { (*index - self.0, *term) } else { (0, 0) };
+                }
             }
             Effect::Apply(apply_batch) => self.shift_entry_index("apply", Some(&mut apply_batch.from)),
             Effect::Reply(reply) => self.shift_entry_index("reply", Some(&mut reply.index)),

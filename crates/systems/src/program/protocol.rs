@@ -223,6 +223,9 @@ pub(super) struct Hello {
     pub(super) transfer: bool,
     #[serde(default)]
     pub(super) leases: bool,
+    /// Whether an idle leader may stop sending while a follower is behind.
+    #[serde(default)]
+    pub(super) hibernates: bool,
     /// Whether the program handles the `take_snapshot` event.
     #[serde(default)]
     pub(super) snapshots: bool,
@@ -371,6 +374,8 @@ pub(super) struct Sent<'a> {
     pub(super) prev_log_index: Index,
     #[serde(default)]
     pub(super) entries: u32,
+    /// The index and term that the request states: the candidate's last entry, or the one before the entries.
+    pub(super) log_position: Option<[u64; 2]>,
     /// The payload: any JSON value. It is delivered unchanged, and the checkers do not read it.
     #[serde(borrow)]
     #[schemars(with = "serde_json::Value")]

@@ -54,6 +54,7 @@ pub(super) struct ProgramNode {
 #[derive(Clone, Default)]
 pub(super) struct ProgramMessage {
     info: MessageInfo,
+    log_position: Option<(Index, Term)>,
     /// JSON text.
     payload: String,
     /// Whether the payload may contain a snapshot name or a handle chosen by the program. Those can differ
@@ -88,6 +89,10 @@ impl Replica for ProgramNode {
 
     fn describe(message: &ProgramMessage) -> MessageInfo {
         message.info
+    }
+
+    fn log_position(message: &ProgramMessage) -> Option<(Index, Term)> {
+        message.log_position
     }
 
     fn fingerprint_of(message: &ProgramMessage) -> Option<u64> {
@@ -303,7 +308,8 @@ impl ProgramNode {
             ));
         }
         effects.send_with(to, &info, |message_buffer| {
-            message_buffer.info = info;
+            (message_buffer.info, message_buffer.log_position) =
+                (info, sent_message.log_position.map(Into::into));
             sent_message.message.0.clone_into(&mut message_buffer.payload);
             message_buffer.may_contain_reference =
                 self.hello.message_references || !store.captured_states.is_empty();
@@ -385,7 +391,10 @@ impl ProgramNode {
             protocol::Role::Candidate => Role::Candidate,
             protocol::Role::Leader => Role::Leader,
         };
-        self.observation.term = state.term;
+        // A client reports no progress for a leader without peers, so that of an earlier term must not linger.
+        if std::mem::replace(&mut self.observation.term, state.term) != state.term {
+            self.match_and_next_indexes.clear();
+        }
         self.observation.commit_index = state.commit_index;
         self.observation.last_applied = state.last_applied;
         self.step_down_timeout = state.leads_unheard.map(|time| self.time_scale.to_simulator(time));

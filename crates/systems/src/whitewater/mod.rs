@@ -323,6 +323,10 @@ impl Replica for Server {
         wire::message_info(&message.as_message())
     }
 
+    fn log_position(message: &Wire) -> Option<(Index, Term)> {
+        wire::log_position(&message.header)
+    }
+
     fn entries(message: &Wire) -> Option<Vec<Entry>> {
         matches!(message.header.body, Body::AppendEntries { .. }).then(|| message.to_sim_entries())
     }

@@ -134,6 +134,14 @@ pub(super) fn message_info<C>(message: &Message<'_, C>) -> MessageInfo {
     }
 }
 
+/// The index and term that a request states about its sender's log.
+pub(super) fn log_position<C>(message: &Message<'_, C>) -> Option<(raft::Index, raft::Term)> {
+    if let Body::AppendEntries { prev_log_index, prev_log_term, .. } = message.body {
+        return Some((prev_log_index, prev_log_term));
+    }
+    message.body.candidate_log().map(|(term, index)| (index, term))
+}
+
 fn pre_vote_granted(extension: Extension) -> Option<bool> {
     if let Extension::PreVoteReply { granted, .. } = extension { Some(granted) } else { None }
 }

@@ -13,6 +13,7 @@
 //! | an unmet expectation | `expectations` |
 
 pub(super) mod expectations;
+mod lost_request;
 mod no_leader;
 mod recovery_phase;
 mod rejections;

@@ -2,7 +2,7 @@
 //! refused.
 
 use crate::recording::Moment;
-use crate::recording::indexed_trace::{received_kind, sent_kind};
+use crate::recording::indexed_trace::{is_send_of, received_kind, sent_kind};
 use crate::why::elections::VotesByVoterAndTerm;
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{
@@ -45,10 +45,49 @@ impl Explainer<'_> {
     /// Explains why no leader is elected after trace position `since_pos`: missing or wrongly reset timers,
     /// failed elections and refused votes.
     pub(in crate::why) fn explain_no_leader(&mut self, since_pos: usize) {
-        self.node_ids().for_each(|node| self.check_missing_timer(node));
+        // A leader that stops its timer may have told its followers to stop theirs, so it is checked first.
+        let leaders = self.leaders_at(self.recording.moments().len().saturating_sub(1));
+        let line_count = self.lines.len();
+        leaders.into_iter().for_each(|(leader, _)| self.check_missing_timer(leader));
+        if self.lines.len() == line_count {
+            self.node_ids().for_each(|node| self.check_missing_timer(node));
+        }
         self.report_candidacies(since_pos);
         self.node_ids().for_each(|node| self.check_election_timer_reset(node));
+        self.node_ids().for_each(|node| self.check_starved_election_timer(node, since_pos));
         self.report_vote_refusals(since_pos);
+    }
+
+    /// Blames a voter that never times out, because the vote requests that it denies keep resetting its timer. Many
+    /// designs reset it on entering a term, so one such reset is no fault.
+    fn check_starved_election_timer(&mut self, node: NodeId, since_pos: usize) {
+        let recording = self.recording;
+        let since_pos = self
+            .last_record_pos(node, RecordKind::ElectionTimeout, since_pos, usize::MAX)
+            .unwrap_or(since_pos);
+        let resets_timer = |(_, reply): &(usize, &Record)| {
+            let election_deadline = |time_point| recording.timers(node, time_point).election;
+            let time_point = recording.step_end(reply.step, node);
+            election_deadline(time_point) != election_deadline(time_point.saturating_sub(1))
+        };
+        let denials = self.records(since_pos, usize::MAX).filter(|(_, reply)| {
+            reply.node == node && is_send_of(reply, "RequestVote reply") && reply.granted() == Some(false)
+        });
+        let resets = Vec::from_iter(denials.filter(resets_timer).map(|(pos, _)| pos));
+        let is_blamed =
+            self.lines.iter().any(|ranked_line| ranked_line.line.broken && ranked_line.line.at.node == node);
+        if let Some(pos) = self.first_of_sustained_failures(&resets)
+            && !is_blamed
+            && self.is_voter_at_end(node)
+            && self.is_leaderless(recording.moment_before(pos))
+        {
+            let text = format!(
+                "{node} resets its election timer on {}'s RequestVote, although it denies the vote; after {} such resets it has not timed out",
+                self.record_at(pos).peer,
+                resets.len()
+            );
+            self.blame_record(pos, "§5.2", text);
+        }
     }
 
     /// Adds an explanation line for each running node that says how many elections the node started
@@ -287,7 +326,12 @@ impl Explainer<'_> {
                     };
                     let text =
                         format!("{text}, although it has cast no other vote in term {term}; {logs_text}");
-                    self.blame_record(pos, paper_section, text);
+                    let request = self.recording.trace().step_start(self.record_at(pos).step);
+                    self.blame_response(
+                        request.map_or(pos, |(pos, _)| pos),
+                        paper_section,
+                        (LineTopic::Other, text),
+                    );
                 }
                 Some(RefusalReason::VoterLogNewer) => {
                     self.add_line(Priority::REFUSED_VOTE, pos, "§5.4.1", format!("{text}: {logs_text}"))

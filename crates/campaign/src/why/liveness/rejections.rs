@@ -1,14 +1,15 @@
 //! Explains a follower that keeps rejecting AppendEntries (§5.3), and determines whether the
 //! follower or the leader is at fault.
 
-use crate::recording::indexed_trace::sent_kind;
+use crate::recording::indexed_trace::{is_send_of, sent_kind};
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_log_end, format_ordinal};
 use crate::why::priority::Priority;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::decoded::Payload;
+use whitewater_sim::internal::MESSAGE_STORM;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 /// A leader counts as stuck once a follower has rejected the same log index this many times. A few
@@ -52,7 +53,7 @@ impl Explainer<'_> {
                 ),
             );
             self.add_line(Priority::REPEATED_REJECTION, send_pos, "§5.3", text);
-            if !is_follower_blamed {
+            if !is_follower_blamed && !self.check_multiplying_retries(node, leader, &positions) {
                 self.check_next_index_lowered(node, leader, &positions);
             }
         }
@@ -64,6 +65,50 @@ impl Explainer<'_> {
         let (recording, Record { node: leader, peer, .. }) = (self.recording, *self.record_at(reply_pos));
         let (index, term) = recording.last_log_id(leader, recording.moment_before(rejection_pos));
         index == 0 || recording.term_at(peer, index, recording.moment_before(reply_pos)) == Some(term)
+    }
+
+    /// The prevLogIndex of the request whose rejection arrives at trace position `pos`.
+    fn rejected_index(&self, pos: usize) -> Index {
+        let rejection = self.record_at(pos);
+        let request = self.recording.trace().step_start(rejection.cause).map(|(_, request)| request);
+        match request
+            .filter(|request| request.peer == rejection.node)
+            .and_then(|request| request.event().payload())
+        {
+            Some(Payload::AppendEntries { prev_log_index, .. }) => prev_log_index.into(),
+            // The follower replied in a later step, so only the reply itself can tell.
+            _ => rejection.event().log_index(),
+        }
+    }
+
+    /// In a message storm, blames a leader that answers even repeated rejections with a new request.
+    fn check_multiplying_retries(&mut self, node: NodeId, leader: NodeId, rejections: &[usize]) -> bool {
+        if !self.verdict.unmet().any(|expectation| expectation.measured.starts_with(MESSAGE_STORM)) {
+            return false;
+        }
+        let causes_retry = |pos: &usize| {
+            self.recording
+                .trace()
+                .step_records(self.record_at(*pos).step)
+                .any(|(_, record)| record.peer == node && is_send_of(record, "AppendEntries"))
+        };
+        let mut rejected_indexes = BTreeSet::new();
+        let repeats =
+            rejections.iter().copied().filter(|pos| !rejected_indexes.insert(self.rejected_index(*pos)));
+        let retries = Vec::from_iter(repeats.filter(causes_retry));
+        // A leader that always sends the same index has failed to lower nextIndex.
+        if rejected_indexes.len() == 1
+            || retries.len() < (rejections.len() / 2).max(MIN_REJECTIONS_WHEN_STUCK as usize)
+        {
+            return false;
+        }
+        let text = format!(
+            "{leader} retries on {node}'s second rejection of prevLogIndex {}; each rejection causes a retry, so duplicates multiply ({} such retries)",
+            self.rejected_index(retries[0]),
+            retries.len()
+        );
+        self.blame_record(retries[0], "§5.3", text);
+        true
     }
 
     /// Blames a leader that does not lower nextIndex after repeated rejections (§5.3). The leader need
@@ -93,7 +138,7 @@ impl Explainer<'_> {
         else {
             return;
         };
-        let rejected_index = |pos: usize| records[pos].event().log_index();
+        let rejected_index = |pos: usize| self.rejected_index(pos);
         let same_index_rejections = positions
             .iter()
             .filter(|pos| rejected_index(**pos) == rejected_index(positions[positions.len() - 1]));

@@ -428,7 +428,9 @@ impl Explainer<'_> {
         // the first step at which they form a quorum.
         let config_adopted_at = recording
             .history(leader)
-            .state_matches_since(last_time_point, |past_state| past_state.members == state.members)
+            .state_matches_since(last_time_point, |past_state| {
+                (past_state.life, past_state.members) == (state.life, state.members)
+            })
             .unwrap_or(0);
         let time_points: Vec<Moment> =
             self.step_end_time_points(leader).filter(|time_point| *time_point >= config_adopted_at).collect();

@@ -4,9 +4,10 @@
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::is_receipt_of;
-use crate::why::explainer::{Explainer, LineTopic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::format_admin_request;
 use crate::why::priority::Priority;
+use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::contract_types::Transferred;
@@ -15,7 +16,7 @@ use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
     /// If the run stalled on a membership change, leadership transfer or read, looks for the step at
-    /// fault. Returns true if a step was blamed.
+    /// fault. Returns true if that explains the stall.
     pub(in crate::why) fn check_stuck_request(&mut self, last_time_point: Moment) -> bool {
         let Some(violation) = self.verdict.stalled.as_ref().filter(|_| !self.has_blamed_step()) else {
             return false;
@@ -27,9 +28,35 @@ impl Explainer<'_> {
             Stall::Change => self.check_stuck_membership_change(since_pos, last_time_point),
             Stall::Transfer => self.check_stuck_transfer(since_pos),
             Stall::Read => self.check_stuck_read(violation.at.node, since_pos),
+            Stall::LostRequest => {
+                violation.facts.iter().for_each(|fact| self.explain_lost_request(&fact.text, since_pos));
+                return true;
+            }
+            Stall::UnstableLeader => self.blame_resignation(since_pos),
             Stall::Recovery | Stall::CatchUp | _ => {}
         }
         self.has_blamed_step()
+    }
+
+    /// Blames the last leader that stepped down on a timer after trace position `since_pos`.
+    fn blame_resignation(&mut self, since_pos: usize) {
+        let recording = self.recording;
+        let timers = self
+            .records(since_pos, usize::MAX)
+            .rev()
+            .filter(|(_, record)| matches!(record.what, RecordKind::Interval | RecordKind::ElectionTimeout));
+        for (pos, &Record { node, step, .. }) in timers {
+            let [before, after] = [recording.moment_before(pos), recording.step_end(step, node)]
+                .map(|time_point| recording.state(node, time_point));
+            if before.role == Role::Leader && (before.role, before.term) != (after.role, after.term) {
+                self.queue_explanation(ExplainTask::Election(node, before.term));
+                let text = format!(
+                    "{node} steps down in term {} on its timer, although it can reach a quorum of {}",
+                    before.term, before.members
+                );
+                return self.blame_record(pos, "thesis §6.2", text);
+            }
+        }
     }
 
     /// Adds an explanation line for the admin request, such as a membership change, at trace position

@@ -81,8 +81,10 @@ impl Explainer<'_> {
                 }
             });
             // Ignore requests that arrived while the node had unsynced writes, because the reply may be waiting
-            // for an fsync.
-            positions.retain(|pos| self.are_writes_synced(node, *pos));
+            // for an fsync in the background.
+            let syncs_in_background =
+                self.first_record_pos(node, RecordKind::Durable, 0, usize::MAX).is_some();
+            positions.retain(|pos| !syncs_in_background || self.are_writes_synced(node, *pos));
             if let Some(first_pos) = self.first_of_sustained_failures(&positions) {
                 let request = self.record_at(first_pos);
                 let text = format!(
@@ -91,7 +93,11 @@ impl Explainer<'_> {
                     format_message(request),
                     self.describe_config_at(node, first_pos)
                 );
-                return self.blame_record(first_pos, "figure 2", text);
+                // A voter may deny a request by ignoring it.
+                return match rpc_name.ends_with("Vote") {
+                    true => self.blame_response(first_pos, "figure 2", (LineTopic::Other, text)),
+                    false => self.blame_record(first_pos, "figure 2", text),
+                };
             }
         }
     }
@@ -255,7 +261,7 @@ impl Explainer<'_> {
 
     /// Given the trace positions of repeated failures, returns the first position if there are at least
     /// `MIN_FAILED_ATTEMPTS` failures and they span more than that many election timeouts.
-    fn first_of_sustained_failures(&self, positions: &[usize]) -> Option<usize> {
+    pub(super) fn first_of_sustained_failures(&self, positions: &[usize]) -> Option<usize> {
         let (first_pos, last_pos) = (*positions.first()?, *positions.last()?);
         let time_span = self.record_at(last_pos).time - self.record_at(first_pos).time;
         (positions.len() >= MIN_FAILED_ATTEMPTS
@@ -283,7 +289,7 @@ impl Explainer<'_> {
     }
 
     /// Returns true if no node is leader at any time from `since_time_point` to the end of the run.
-    fn is_leaderless(&self, since_time_point: Moment) -> bool {
+    pub(super) fn is_leaderless(&self, since_time_point: Moment) -> bool {
         self.node_ids().all(|node| {
             self.recording
                 .history(node)
@@ -311,7 +317,7 @@ impl Explainer<'_> {
             format_log_end(self.recording.last_log_id(node, time_point)),
             format_log_end(self.recording.last_log_id(candidate, time_point))
         );
-        self.blame_record(pos, "thesis §9.6", (LineTopic::Vote, text));
+        self.blame_response(pos, "thesis §9.6", (LineTopic::Vote, text));
     }
 
     /// Blames a node that repeatedly collects a quorum and ignores it. A quorum of pre-votes must start

@@ -55,11 +55,21 @@ enum FaultyParty {
     Receiver,
     /// Either the sender or the receiver broke the rule, but the trace does not show which.
     SenderOrReceiver,
+    /// The receiver broke the rule, provided that the message had the right prevLogTerm.
+    ReceiverUnlessMisled,
 }
 
 impl RuleViolation {
     fn by_receiver(paper_section: &'static str, text: String) -> Self {
         Self { faulty_party: FaultyParty::Receiver, paper_section, description: text }
+    }
+
+    fn unless_misled(self, depends_on_prev_term: bool) -> Self {
+        if depends_on_prev_term {
+            Self { faulty_party: FaultyParty::ReceiverUnlessMisled, ..self }
+        } else {
+            self
+        }
     }
 }
 
@@ -111,6 +121,9 @@ impl Explainer<'_> {
                 paper_section,
                 (LineTopic::Log, text),
             ),
+            FaultyParty::ReceiverUnlessMisled => {
+                self.blame_response(append.arrival_pos, paper_section, (LineTopic::Log, text))
+            }
             FaultyParty::SenderOrReceiver => self.add_step_line(
                 Priority::UNATTRIBUTED_VIOLATION,
                 append.node,
@@ -149,11 +162,15 @@ impl Explainer<'_> {
     /// accepted entries although its entry at prevLogIndex differs from the leader's, blames the step
     /// and returns true.
     pub(in crate::why) fn check_interrupted_append(&mut self, append: &ReceivedAppend) -> bool {
-        let Some(RuleViolation { paper_section, description: text, .. }) = self.check_prev_entry(append)
+        let Some(RuleViolation { faulty_party, paper_section, description: text }) =
+            self.check_prev_entry(append)
         else {
             return false;
         };
-        self.blame_record(append.arrival_pos, paper_section, (LineTopic::Log, text));
+        match matches!(faulty_party, FaultyParty::ReceiverUnlessMisled) {
+            true => self.blame_response(append.arrival_pos, paper_section, (LineTopic::Log, text)),
+            false => self.blame_record(append.arrival_pos, paper_section, (LineTopic::Log, text)),
+        }
         true
     }
 
@@ -223,7 +240,8 @@ impl Explainer<'_> {
         let leader_term =
             self.recording.entry(leader, prev_index, send_time_point).map(|log_entry| log_entry.term);
         let log_matches = prev_index == 0 || local_term.is_some() && local_term == leader_term;
-        let text = match self.recording.state(node, time_point_before_arrival).role {
+        let role = self.recording.state(node, time_point).role;
+        let text = match role {
             Role::Candidate => {
                 format!(
                     "{node} rejects {} and remains a candidate in the same term",
@@ -235,13 +253,9 @@ impl Explainer<'_> {
                 self.describe_append(append)
             ),
         };
-        let paper_section = if self.recording.state(node, time_point_before_arrival).role == Role::Candidate {
-            "§5.2"
-        } else {
-            "§5.3"
-        };
+        let paper_section = if role == Role::Candidate { "§5.2" } else { "§5.3" };
         (log_matches && self.recording.state(node, time_point).term == term)
-            .then(|| RuleViolation::by_receiver(paper_section, text))
+            .then(|| RuleViolation::by_receiver(paper_section, text).unless_misled(role != Role::Candidate))
     }
 
     /// Returns a violation if the node accepted entries although its entry at prevLogIndex differs from
@@ -256,14 +270,15 @@ impl Explainer<'_> {
             in_snapshot || local_entry.is_some_and(|local_entry| local_entry.term == leader_entry.term);
         let describe_violation = || {
             format!(
-                "{node} accepts {} with prevLogTerm {}, although it has {}",
+                "{node} accepts {}, although it has {} where {leader} has {}",
                 self.describe_append(append),
-                leader_entry.term,
-                format_optional_entry(prev_index, local_entry)
+                format_optional_entry(prev_index, local_entry),
+                format_entry(prev_index, leader_entry)
             )
         };
-        (prev_index > 0 && !prev_entry_matches)
-            .then(|| RuleViolation::by_receiver("§5.3", describe_violation()))
+        (prev_index > 0 && !prev_entry_matches).then(|| {
+            RuleViolation::by_receiver("§5.3", describe_violation()).unless_misled(local_entry.is_some())
+        })
     }
 
     /// Returns a violation if the receiver's log after the step is not the result of applying the

@@ -198,6 +198,15 @@ impl Replica for Server {
         Some(fingerprint(&(message, commands, snapshot)))
     }
 
+    fn log_position(wire_message: &Wire) -> Option<(Index, Term)> {
+        let position = match wire_message.message.as_ref()? {
+            Message::RequestVoteCall { last_position, .. } => *last_position,
+            Message::AppendEntriesCall { entries, .. } => entries.prev_position(),
+            Message::RequestVoteReply { .. } | Message::AppendEntriesReply { .. } => return None,
+        };
+        Some((position.index.get(), position.term.get()))
+    }
+
     fn describe(wire_message: &Wire) -> MessageInfo {
         let Some(message) = &wire_message.message else { return MessageInfo::default() };
         let base_info = MessageInfo { term: message.term().get(), ..MessageInfo::default() };

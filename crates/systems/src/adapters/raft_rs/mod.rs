@@ -308,6 +308,10 @@ impl Replica for Server {
         messages::rpc_kind(message.msg_type).err()
     }
 
+    fn log_position(message: &Message) -> Option<(Index, Term)> {
+        Some((message.index, message.log_term))
+    }
+
     fn describe(message: &Message) -> MessageInfo {
         messages::describe(message)
     }

@@ -33,7 +33,7 @@ pub(in crate::program) fn parse_answer(line: &str) -> Option<Answer<'_>> {
     fields!(json, 0, {
         br#""effects":"# => answer.effects = json.list(TYPICAL_LIST_LENGTH, effect)?,
         br#""state":"# => answer.state = Some(state(json)?),
-        br#""progress":"# => answer.progress = Some(json.list(TYPICAL_LIST_LENGTH, progress)?),
+        br#""progress":"# => answer.progress = Some(json.list(TYPICAL_LIST_LENGTH, optional_pair)?),
     })?;
     json.is_at_end_of_line().then_some(answer)
 }
@@ -80,6 +80,7 @@ fn effect<'a>(json: &mut Scanner<'a>) -> Option<Effect<'a>> {
 fn sent<'a>(json: &mut Scanner<'a>) -> Option<Sent<'a>> {
     let (mut to, mut kind, mut message, mut prev_log_index, mut entries) = (0, "", "", 0, 0);
     let (mut term, mut granted, mut acknowledged, mut commit_index) = (None, None, None, None);
+    let mut log_position = None;
     fields!(json, 3, {
         br#""to":"# => to = json.number()?,
         br#""kind":"# => kind = json.string()?,
@@ -90,9 +91,21 @@ fn sent<'a>(json: &mut Scanner<'a>) -> Option<Sent<'a>> {
         br#""commit_index":"# => commit_index = optional_number(json)?,
         br#""prev_log_index":"# => prev_log_index = json.number()?,
         br#""entries":"# => entries = json.number()?,
+        br#""log_position":"# => log_position = optional_pair(json)?,
     })?;
     let (kind, message) = (kind.into(), RawJson(message));
-    Some(Sent { to, kind, term, granted, acknowledged, commit_index, prev_log_index, entries, message })
+    Some(Sent {
+        to,
+        kind,
+        term,
+        granted,
+        acknowledged,
+        commit_index,
+        prev_log_index,
+        entries,
+        log_position,
+        message,
+    })
 }
 
 fn record<'a>(json: &mut Scanner<'a>) -> Option<Record<'a>> {
@@ -156,14 +169,14 @@ fn members(json: &mut Scanner<'_>) -> Option<Members> {
 }
 
 #[inline(always)]
-fn progress(json: &mut Scanner<'_>) -> Option<Option<[u64; 2]>> {
+fn optional_pair(json: &mut Scanner<'_>) -> Option<Option<[u64; 2]>> {
     if !json.skip(b"[") {
         return json.expect(b"null").map(|()| None);
     }
-    let match_index = json.number()?;
+    let first = json.number()?;
     json.expect(b",")?;
-    let next_index = json.number()?;
-    json.expect(b"]").map(|()| Some([match_index, next_index]))
+    let second = json.number()?;
+    json.expect(b"]").map(|()| Some([first, second]))
 }
 
 #[inline(always)]

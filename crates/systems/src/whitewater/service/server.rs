@@ -147,6 +147,10 @@ impl Replica for Server {
         self.run_until_idle(effects);
     }
 
+    fn log_position(ServiceMessage(envelope, _): &ServiceMessage) -> Option<(Index, Term)> {
+        wire::log_position(&envelope.as_ref()?.message())
+    }
+
     fn describe(ServiceMessage(envelope, _): &ServiceMessage) -> MessageInfo {
         envelope.as_ref().map(|envelope| wire::message_info(&envelope.message())).unwrap_or_default()
     }

@@ -1,0 +1,67 @@
+//! Judges a response by the request that its node received.
+//!
+//! A vote request states the candidate's last entry, and AppendEntries states the entry before its own. A response
+//! that contradicts the two logs is the receiver's fault only if that statement was true.
+
+use crate::recording::indexed_trace::is_receipt_of;
+use crate::why::explainer::{Explainer, LineTopic};
+use crate::why::format::{format_log_end, message_name};
+use crate::why::priority::Priority;
+
+impl Explainer<'_> {
+    /// Explains a response that is wrong for the sender's real log, in the step that began at `request_pos`.
+    pub(super) fn blame_response(
+        &mut self,
+        request_pos: usize,
+        paper_section: &'static str,
+        (topic, text): (LineTopic, String),
+    ) {
+        let request = self.record_at(request_pos);
+        if self.recording.log_position(request.step).is_none() {
+            let fields =
+                if is_receipt_of(request, "AppendEntries") { "prevLogTerm" } else { "last log entry" };
+            let text = format!(
+                "{text}; either this is wrong, or {} sent a wrong {fields} (report `log_position` to see which)",
+                request.peer
+            );
+            self.add_line(Priority::UNATTRIBUTED_VIOLATION, request_pos, paper_section, (topic, text));
+        } else if let Some((send_pos, paper_section, misstatement)) = self.find_misstatement(request_pos) {
+            self.blame_record(send_pos, paper_section, misstatement);
+            let decision =
+                text.split(';').next().and_then(|text| text.split(", although").next()).unwrap_or_default();
+            let text = format!("{decision}, misled by that request");
+            self.add_line(Priority::VIOLATION_SYMPTOM, request_pos, paper_section, (topic, text));
+        } else {
+            self.blame_record(request_pos, paper_section, (topic, text));
+        }
+    }
+
+    /// If the request misstates its sender's log, returns where it was sent, the broken rule, and a description.
+    fn find_misstatement(&self, request_pos: usize) -> Option<(usize, &'static str, String)> {
+        let (recording, request) = (self.recording, self.record_at(request_pos));
+        let ((index, term), send_pos) =
+            (recording.log_position(request.step)?, recording.trace().send_pos(request_pos)?);
+        let (sender, time_point) = self.sender_and_send_time_point(request_pos)?;
+        // A sender that crashed in its step was last recorded before it.
+        let time_points = [recording.moment_before(send_pos), time_point];
+        let mut time_points =
+            time_points.into_iter().filter(|time_point| recording.state(sender, *time_point).up);
+        let (last_time_point, name) = (time_points.clone().next_back()?, message_name(request));
+        if is_receipt_of(request, "AppendEntries") {
+            let real_term = if index == 0 { 0 } else { recording.term_at(sender, index, last_time_point)? };
+            let text = format!(
+                "{sender} sends prevLogTerm {term} for entry {index}, which is from term {real_term} in its log"
+            );
+            return (term != real_term).then_some((send_pos, "§5.3", text));
+        }
+        let real_end = recording.last_log_id(sender, last_time_point);
+        let is_true = time_points
+            .any(|time_point| recording.last_log_id(sender, time_point) == (index, term))
+            || index > 0 && index == real_end.0 && self.is_entry_unrecorded(sender, index, last_time_point);
+        let text = format!(
+            "{sender} sends {name} with lastLogIndex {index} and lastLogTerm {term}, but its log {}",
+            format_log_end(real_end)
+        );
+        (!is_true).then_some((send_pos, "§5.4.1", text))
+    }
+}
