@@ -12,6 +12,12 @@ use whitewater_systems::bugs::SYSTEM;
 /// a longer log.
 const MAX_INITIAL_ENTRIES: u64 = 1_000;
 
+/// The longest timeout that the faults of `campaign/outages` are written to outlast, in nanoseconds.
+const OUTLASTED_TIMEOUT: u64 = 1_000_000_000;
+
+/// Longer runs would cost too much, and a longer timer is more likely for housekeeping than for Raft.
+const MAX_STRETCH_FACTOR: u64 = 10;
+
 /// Returns the scenario's text, adapted to the system under test, or the reason why that system
 /// cannot run the scenario.
 pub(super) fn adapt_scenario(
@@ -51,6 +57,10 @@ pub(super) fn adapt_scenario(
         scenario_json["system"] = json!({ probe.system_name: options });
         remove_actions(&mut scenario_json, &unsupported_actions);
         adapt_operator_actions(&mut scenario_json, probe);
+        if suite_entry.outlasts_timeouts() {
+            let longest_timeout = probe.longest_timeout(MAX_STRETCH_FACTOR * OUTLASTED_TIMEOUT);
+            stretch_durations(&mut scenario_json, longest_timeout.div_ceil(OUTLASTED_TIMEOUT).max(1));
+        }
         // Replace the trigger "two leaders exist", which may never fire: with CheckQuorum, a leader may
         // step down before its successor is elected.
         for action in scenario_json.get_mut("timeline").and_then(Value::as_array_mut).into_iter().flatten() {
@@ -63,6 +73,20 @@ pub(super) fn adapt_scenario(
         });
     }
     Ok(format!("{scenario_json:#}\n"))
+}
+
+/// Multiplies every duration that is written in milliseconds.
+fn stretch_durations(json: &mut Value, factor: u64) {
+    match json {
+        Value::String(text) => {
+            if let Some(Ok(millis)) = text.strip_suffix("ms").map(str::parse::<u64>) {
+                *text = format!("{}ms", millis * factor);
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(|item| stretch_durations(item, factor)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| stretch_durations(field, factor)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
 }
 
 /// Returns the system options in a scenario's text that `system` accepts. The text must have no

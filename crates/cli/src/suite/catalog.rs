@@ -97,6 +97,9 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
         .requiring(NEEDS_MEMBERSHIP_CHANGES),
     scripted_scenario("replication/snapshot-on-demand", 2_200)
         .requiring(FeatureRequirement::Action("snapshot")),
+    scripted_scenario("replication/follower-compacts-first", 200)
+        .forcing_timeout()
+        .requiring(FeatureRequirement::Action("snapshot")),
     scripted_scenario("disk/backup-writes-alone", 400)
         .forcing_timeout()
         .requiring(FeatureRequirement::OutdatedDiskDetection),
@@ -134,7 +137,9 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
         .requiring(FeatureRequirement::AllOptions(&["snapshot_every"])),
     randomized("campaign/disorder", 3_000, 65).for_programs(3_400, 90),
     randomized("campaign/sizes", 3_300, 18).for_programs(2_500, 30),
-    randomized("campaign/one-node", 250, 3).for_programs(100, 2),
+    randomized("campaign/one-node", 250, 5).for_programs(100, 10),
+    randomized("campaign/corners", 250, 30).for_programs(250, 120),
+    randomized("campaign/outages", 700, 15).for_programs(700, 40),
     randomized("campaign/aged", 1_100, 12).for_programs(1_600, 25),
     randomized("campaign/membership", 3_900, 40).for_programs(4_000, 100).requiring(NEEDS_MEMBERSHIP_CHANGES),
     randomized("campaign/liveness", 11_000, 25).for_programs(12_000, 20),
@@ -180,7 +185,7 @@ impl SuiteScenario {
         Self { program_steps_per_run, program_share, ..self }
     }
 
-    const fn forcing_timeout(self) -> Self {
+    pub(super) const fn forcing_timeout(self) -> Self {
         Self { forces_timeout: true, ..self }
     }
 
@@ -216,6 +221,11 @@ impl SuiteScenario {
     /// The limits were measured for the built-in Raft.
     pub(crate) fn has_performance_bounds(&self, system: &str) -> bool {
         self.source_name == "campaign/liveness" && system == SYSTEM
+    }
+
+    /// Returns true if the scenario's faults are meant to outlast the timeouts of the system under test.
+    pub(super) fn outlasts_timeouts(&self) -> bool {
+        self.source_name == "campaign/outages"
     }
 
     /// The text of the built-in scenario, before it is adapted to a system.

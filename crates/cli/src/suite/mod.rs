@@ -5,6 +5,8 @@
 
 mod adapt;
 mod catalog;
+#[cfg(test)]
+mod coverage;
 pub(crate) mod features;
 mod probe;
 

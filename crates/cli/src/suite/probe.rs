@@ -2,10 +2,15 @@
 //! them and seeing which it rejects.
 
 use serde_json::{Value, json};
+use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::rc::Rc;
+use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{MEMBERS_OPTION, Plan};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::run::Runner;
+use whitewater_sim::run::{Runner, Settings};
+use whitewater_sim::scene::ClusterState;
 use whitewater_systems::SystemEntry;
 
 /// Option values by name.
@@ -45,6 +50,25 @@ impl FeatureProbe {
                 self.accepts_options(options.map(|(name, value)| (name.to_owned(), value)).collect())
             })
         })
+    }
+
+    /// Starts a cluster, and returns the longer of a node's CheckQuorum limit and its first timer, up to `max`.
+    pub(super) fn longest_timeout(&mut self, max: Nanos) -> Nanos {
+        let mut plan = minimal_plan(self.system_name, &[]);
+        plan.nodes = 3;
+        plan.system
+            .options
+            .extend(self.supports_option("check_quorum").then(|| ("check_quorum".to_owned(), 1)));
+        let longest = Rc::new(Cell::new(0));
+        let seen = Rc::clone(&longest);
+        let observer = move |cluster: &dyn ClusterState| {
+            let first_timer = cluster.server(NodeId(0)).interval.filter(|deadline| *deadline <= max);
+            seen.set(first_timer.max(cluster.step_down_limit(NodeId(0))).unwrap_or(0).min(max));
+            ControlFlow::Continue(())
+        };
+        // If the system cannot even start, the runs of the suite report that.
+        _ = self.runner.watched(plan, &Settings { max_events: 0, ..Settings::default() }, Box::new(observer));
+        longest.get()
     }
 
     /// Returns true if the system rejects a scenario solely because the scenario forces an election

@@ -50,13 +50,20 @@ pub(crate) static LOAD_CHECK: FeatureCheck = feature_check!(
     "the leader sends entries only with heartbeats, or too few in each message"
 );
 
-pub(crate) static FEATURE_CHECKS: [&FeatureCheck; 11] = [
+pub(crate) static FEATURE_CHECKS: [&FeatureCheck; 12] = [
     &feature_check!(
         "check-restart",
         FeatureRequirement::Nothing,
         "restarts",
         "`start` does not load the term, the vote and the log, or state survives in a global variable"
     ),
+    &FeatureCheck {
+        scenario: SuiteScenario::with_text("check-restart-vote", include_str!("check-restart-vote.json"))
+            .forcing_timeout(),
+        feature: "votes across restarts",
+        likely_bug: "`start` does not load the vote, or a vote is not written",
+        evidence: &[],
+    },
     &PRELOADED_DISK_CHECK,
     &feature_check!(
         "check-snapshots",

@@ -20,7 +20,7 @@ use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 const MIN_STEP_BUDGET: u64 = 900_000;
 
 /// Raise this when a change of the suite makes failures of external programs more frequent within the same budget.
-const PROGRAM_SUITE_VERSION: u64 = 2;
+const PROGRAM_SUITE_VERSION: u64 = 3;
 
 /// By how much a failure may be more frequent than it was in an earlier version of the suite, whose runs were
 /// fewer and longer.
