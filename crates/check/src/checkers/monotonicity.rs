@@ -211,19 +211,19 @@ impl MonotonicityChecker {
             *highest_match = ObservedMatchIndex { index: match_index, at };
             let is_cause =
                 |reply: &StaleReply| (reply.at.step, reply.peer, reply.index) == (at.step, peer, match_index);
+            let heard = self.acknowledgements[at.node.slot() * self.node_count + peer.slot()];
             if let Some(reply) = self.stale_reply.filter(is_cause) {
                 check_stale_reply(reply, replica, violations);
-            } else if !self.acknowledgements[at.node.slot() * self.node_count + peer.slot()].supports(
-                term,
-                match_index,
-                (at.node, peer), cluster)
-// A caller of the checks that reports no received messages cannot be checked.
-&& self.acknowledgements.iter().any(|heard| *heard != PeerAcknowledgement::default())
-            {
+            } else if !heard.supports(term, match_index, (at.node, peer), cluster) && self.sees_messages() {
                 let statement = Statement::UnacknowledgedMatch { peer, term, index: match_index };
                 violations.report(Property::Monotonicity, at, || vec![Evidence::new(at, statement)]);
             }
         }
+    }
+
+    /// Returns false for a caller of the checks that reports no received messages, and so shows no acknowledgements.
+    fn sees_messages(&self) -> bool {
+        self.acknowledgements.iter().any(|heard| *heard != PeerAcknowledgement::default())
     }
 
     /// Reports a log that changed by an implausibly large number of entries.

@@ -35,6 +35,8 @@ struct SenderState {
     persisted_at: At,
     /// The last term in which the node requested votes, as long as its own vote is not durable.
     unsynced_self_vote_term: Option<Term>,
+    /// The last term in which it began to act as leader without a durable vote for itself.
+    unsynced_win_term: Option<Term>,
     /// The log acknowledgements that the node has sent in its current step, to be checked when it ends.
     unchecked_acks: Vec<UncheckedAck>,
 }
@@ -54,7 +56,7 @@ impl PersistBeforeSendChecker {
         self.senders.resize_with(node_count, SenderState::default);
         for sender in &mut self.senders {
             (sender.term, sender.vote, sender.persisted_at) = (0, None, At::default());
-            sender.unsynced_self_vote_term = None;
+            (sender.unsynced_self_vote_term, sender.unsynced_win_term) = (None, None);
             sender.unchecked_acks.clear();
         }
     }
@@ -113,6 +115,11 @@ impl PersistBeforeSendChecker {
         self.senders[node.slot()].unsynced_self_vote_term == Some(term)
     }
 
+    /// Records that the node acts as leader of `term` without a durable vote for itself. Returns true the first time.
+    pub(crate) fn record_unsynced_win(&mut self, node: NodeId, term: Term) -> bool {
+        self.senders[node.slot()].unsynced_win_term.replace(term) != Some(term)
+    }
+
     /// Reports a violation if the node's vote for itself in `term` is not durable. Call this when the
     /// node needed that vote to become leader.
     #[cold]
@@ -158,6 +165,7 @@ impl PersistBeforeSendChecker {
     pub(crate) fn on_crash(&mut self, node: NodeId) -> Option<Term> {
         let sender = &mut self.senders[node.slot()];
         sender.unchecked_acks.clear();
+        sender.unsynced_win_term = None;
         sender.unsynced_self_vote_term.take()?;
         // A self-vote that is already on disk survives the crash, so only self-votes in later terms are
         // lost.

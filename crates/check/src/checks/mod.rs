@@ -218,7 +218,10 @@ impl Checks {
     /// Checks that the leader of `term` has persisted its own vote, if it needed that vote to win.
     #[cold]
     fn check_self_vote_durable(&mut self, at: At, term: Term) {
-        if self.election_quorum.needs_own_vote(at, term, &self.quorums) {
+        // Only the configuration at the election counts. A later one may give the leader's vote more weight.
+        if self.persist_before_send.record_unsynced_win(at.node, term)
+            && self.election_quorum.needs_own_vote(at, term, &self.quorums)
+        {
             self.persist_before_send.check_self_vote_durable(at, term, &mut self.violations);
         }
     }

@@ -1,13 +1,14 @@
 //! Tests the rules that a leader can break by what it believes about its peers, or by giving way to a candidate.
 
 use crate::harness::{Harness, append_ack, append_entries, request_vote, vote_reply};
-use whitewater_check::observe::{Kind, MessageInfo, MessageName};
+use crate::members::{append_config, append_entry, cluster_with_config, replicate_log, voter_config};
+use whitewater_check::observe::{Kind, MessageInfo, MessageName, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
 
 fn named(name: &str, term: u64, granted: Option<bool>) -> MessageInfo {
     MessageInfo {
-        kind: Kind::Named(MessageName::new(name).unwrap()),
+        kind: Kind::Named(MessageName::new(name).expect("the name is short")),
         term,
         granted,
         ..MessageInfo::default()
@@ -65,4 +66,23 @@ fn leader_with_a_quorum_grants_no_vote_or_pre_vote() {
         grant_after(|harness| harness.current_step += 100).assert_no_violation();
         grant_after(|harness| harness.send(1, 3, named("TimeoutNow", 1, None))).assert_no_violation();
     }
+}
+
+#[test]
+fn later_configuration_does_not_make_an_unused_own_vote_necessary() {
+    let mut harness = cluster_with_config(voter_config(&[1, 2, 3]));
+    harness.persist_term(1, 1, None);
+    for voter in [2, 3] {
+        harness.send(1, voter, request_vote(1));
+        harness.persist_term(voter, 1, Some(1));
+        harness.send(voter, 1, vote_reply(1, true));
+    }
+    harness.send(1, 2, append_entries(1, 0, 0));
+    harness.set_role(1, Role::Leader, 1);
+    append_entry(&mut harness, 1, None);
+    replicate_log(&mut harness, 1, &[2, 3]);
+    harness.commit(1, 1);
+    append_config(&mut harness, 1, voter_config(&[1, 2, 3, 4]));
+    harness.send(1, 2, append_entries(1, 1, 1));
+    harness.assert_no_violation();
 }
