@@ -1,8 +1,8 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
+pub use crate::world::liveness::allowances::DESIGN_REASONS;
 pub use crate::world::liveness::message_storm::MESSAGE_STORM;
-pub use crate::world::liveness::passive_stages::HIBERNATION_REASONS;
 
 /// Functions that report whether a run ran out of memory, and whether there is enough memory to
 /// render a trace as text.

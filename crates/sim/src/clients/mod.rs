@@ -268,12 +268,14 @@ impl Clients {
 
     /// Records that a node has sent a response. The network may still lose the response.
     pub(crate) fn record_response(&mut self, from: NodeId, command: Command, response: Response) {
-        self.request_tracker.record_response(from, command, response);
+        let session = self.sessions.get(command.client() as usize);
+        let is_read = session.and_then(|session| session.operation).is_some_and(Operation::is_read);
+        self.request_tracker.record_response(from, command, is_read, response);
         // A leader may respond directly to a request that another node has forwarded.
-        if let Some(session) = self.sessions.get(command.client() as usize)
+        if let Some(session) = session
             && session.target != from
         {
-            self.request_tracker.record_response(session.target, command, response);
+            self.request_tracker.record_response(session.target, command, is_read, response);
         }
     }
 

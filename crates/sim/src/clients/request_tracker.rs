@@ -24,6 +24,9 @@ pub(crate) struct BurstRequest {
 #[derive(Clone, Copy, Debug, Default)]
 struct OpenRequests {
     count: u32,
+    peak_count: u32,
+    /// At how many consecutive samples it had an unanswered read, without responding to any read in between.
+    unanswered_read_samples: u32,
     leader_term: Option<Term>,
 }
 
@@ -61,10 +64,11 @@ impl RequestTracker {
     ) {
         let (open, leader_term) = (&mut self.open_requests[node.slot()], leader_term(observation));
         // A deposed leader routinely drops its pending requests.
-        *open = OpenRequests {
-            count: if open.leader_term == leader_term { open.count + 1 } else { 1 },
-            leader_term,
-        };
+        if open.leader_term != leader_term {
+            *open = OpenRequests { leader_term, ..OpenRequests::default() };
+        }
+        open.count += 1;
+        open.peak_count = open.peak_count.max(open.count);
         if is_read {
             self.pending_reads[node.slot()] = Some(PendingRead {
                 command,
@@ -74,10 +78,22 @@ impl RequestTracker {
         }
     }
 
-    /// Returns true if the node has left a request without a response in its current role.
-    pub(crate) fn has_open_request(&self, node: NodeId, observation: &Observation) -> bool {
+    /// How many requests the node has left without a response in its current role.
+    pub(crate) fn open_request_count(&self, node: NodeId, observation: &Observation) -> u32 {
         let open = self.open_requests[node.slot()];
-        open.count > 0 && open.leader_term == leader_term(observation)
+        if open.leader_term == leader_term(observation) { open.count } else { 0 }
+    }
+
+    /// The most requests that were open at once in the role in which the node got its last request.
+    pub(crate) fn peak_request_count(&self, node: NodeId) -> u32 {
+        self.open_requests[node.slot()].peak_count
+    }
+
+    /// Returns for how many consecutive samples the node has had a read that it could answer, and answered none.
+    pub(crate) fn sample_unanswered_reads(&mut self, node: NodeId, could_answer: bool) -> u32 {
+        let samples = &mut self.open_requests[node.slot()].unanswered_read_samples;
+        *samples = if could_answer { *samples + 1 } else { 0 };
+        *samples
     }
 
     pub(crate) fn responds_as_follower(&self, node: NodeId) -> bool {
@@ -92,9 +108,16 @@ impl RequestTracker {
 
     /// Clears the node's pending read if `response` answers it. A rejection counts as an answer, unless
     /// the node received the read as leader.
-    pub(super) fn record_response(&mut self, node: NodeId, command: Command, response: Response) {
+    pub(super) fn record_response(
+        &mut self,
+        node: NodeId,
+        command: Command,
+        is_read: bool,
+        response: Response,
+    ) {
         let open = &mut self.open_requests[node.slot()];
         open.count = open.count.saturating_sub(1);
+        open.unanswered_read_samples *= u32::from(!is_read);
         self.burst.iter_mut().for_each(|sent| sent.has_response |= sent.request.command == command);
         self.pending_reads[node.slot()].take_if(|read| {
             read.command == command

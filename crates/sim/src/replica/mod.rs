@@ -226,8 +226,9 @@ pub trait Replica: Observe + Sized {
     }
 
     /// The index and term that a request states about its sender's log: lastLogIndex and lastLogTerm in a vote or
-    /// pre-vote request, or prevLogIndex and prevLogTerm in AppendEntries. Without them, an explanation cannot tell a
-    /// wrong request from a wrong response, and blames neither node.
+    /// pre-vote request, or prevLogIndex and prevLogTerm in AppendEntries. For a rejection, they are the prevLogIndex
+    /// that it suggests, and any term. Without them, an explanation cannot tell a wrong message from a wrong reaction to
+    /// it, and blames neither node.
     fn log_position(message: &Self::Message) -> Option<(Index, Term)> {
         let _ = message;
         None

@@ -20,7 +20,7 @@ use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_scenario::internal::has_partial_writes;
 use whitewater_scenario::plan::CrashMode;
-use whitewater_sim::internal::HIBERNATION_REASONS;
+use whitewater_sim::internal::DESIGN_REASONS;
 
 /// The overall conclusion of a test command, serialized as the JSON field `result`.
 #[derive(Debug, Serialize)]
@@ -198,8 +198,7 @@ impl TestReport {
     fn notes(&self) -> Vec<String> {
         let mut notes: Vec<String> =
             self.coverage_summary_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
-        notes
-            .extend(HIBERNATION_REASONS.iter().filter_map(|reason| self.skipped_liveness_check_note(reason)));
+        notes.extend(DESIGN_REASONS.iter().filter_map(|reason| self.skipped_liveness_check_note(reason)));
         notes.extend(self.write_order_note());
         notes.extend(self.components.iter().flat_map(component_notes));
         notes.extend(self.exemption_notes());
@@ -321,7 +320,7 @@ impl RunCounts {
 /// Methods of [`TestReport`] for the `whitewater` command-line tool, kept out of the stable API.
 pub trait TestReportExt {
     /// Formats one line for each reason why runs skipped part of the liveness check. The
-    /// `HIBERNATION_REASONS` are left out, because the report's notes already include them.
+    /// `DESIGN_REASONS` are left out, because the report's notes already include them.
     #[must_use]
     fn omitted_probe_lines(&self) -> StyledText;
 
@@ -354,11 +353,8 @@ impl TestReportExt for TestReport {
 
     fn omitted_probe_lines(&self) -> StyledText {
         let mut output = StyledText::new();
-        let reasons = self
-            .causes
-            .omitted_probes
-            .keys()
-            .filter(|reason| !HIBERNATION_REASONS.contains(&reason.as_str()));
+        let reasons =
+            self.causes.omitted_probes.keys().filter(|reason| !DESIGN_REASONS.contains(&reason.as_str()));
         reasons
             .filter_map(|reason| self.skipped_liveness_check_note(reason))
             .for_each(|line| _ = output.plain(line).end_line());

@@ -8,6 +8,17 @@ use crate::world::World;
 use whitewater_check::observe::{Observation, Observe, Role};
 use whitewater_check::types::NodeId;
 
+/// A queue of events and fsyncs is long if it takes more than this many maximum election timeouts.
+const LONG_QUEUE_TIMEOUTS: u64 = 40;
+
+pub(super) const SILENT_LEADER_REASON: &str = "the idle leader fell silent before every node had caught up";
+pub(super) const ELECTS_ON_DEMAND_REASON: &str = "the idle cluster elected no leader until a client wrote";
+pub(super) const LOAD_SHEDDING_REASON: &str =
+    "a healthy leader left some requests of a large burst without a response";
+
+/// The notes that come from the system's behaviour, and so show a bug unless that is its design.
+pub const DESIGN_REASONS: [&str; 3] = [SILENT_LEADER_REASON, ELECTS_ON_DEMAND_REASON, LOAD_SHEDDING_REASON];
+
 /// A case in which a correct cluster may do less than the liveness check otherwise requires.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Allowance {
@@ -17,6 +28,9 @@ pub(super) enum Allowance {
     NoLoad,
     /// The cluster cannot keep up, so the simulator throttles the clients until the backlog has drained.
     Overload,
+    /// A node's queue is so long that, without writes to sync, a leader would answer thousands of stale replies at one
+    /// instant. That looks like a message storm, so the idle stage is omitted.
+    LongQueue,
     /// The idle cluster has no leader and seeks none, so the idle stage ends with a note.
     ElectsOnDemand,
     /// The idle leader sleeps while a follower is behind, so the idle stage ends with a note.
@@ -29,6 +43,8 @@ pub(super) enum Allowance {
     LateConfiguration(NodeId),
     /// The node need not respond to clients unless it is the leader.
     SilentFollower(NodeId),
+    /// The node may drop requests of a large burst, with a note. It must still respond to all of a small one.
+    LoadShedding(NodeId),
     /// A lasting fault may block what this leader needs for any request, so no probe sends one.
     BlockedRequests(NodeId),
     /// A lasting fault may make this leader refuse a probe, or lose its leadership during one.
@@ -45,10 +61,19 @@ impl<S: System> World<S> {
             Allowance::InjectedFault => self.find_liveness_skip_reason().is_some(),
             Allowance::NoLoad => self.has_no_load(),
             Allowance::Overload => self.passive_stages.load.overload_reason.is_some(),
+            Allowance::LongQueue => {
+                self.max_queued_work_time() > self.election_timeouts_to_nanos(LONG_QUEUE_TIMEOUTS)
+            }
             Allowance::ElectsOnDemand => self.leader().is_none() && !self.has_active_candidate(),
             // Sleep explains a follower that is behind, but not a leader that has work of its own left.
             Allowance::Hibernation(leader) => {
-                self.systems.for_node(leader).abilities().contains(&Ability::Hibernates)
+                // A leader cannot know that a follower has lost its commit index in a restart.
+                let has_only_restarted = |node: NodeId| {
+                    self.environment.processes[node.slot()].incarnation > 1
+                        && state_of(node).last_index == state_of(leader).last_index
+                };
+                let is_declared = self.systems.for_node(leader).abilities().contains(&Ability::Hibernates);
+                (is_declared || self.lagging_nodes(leader) & !self.nodes_where(has_only_restarted) == 0)
                     && self.is_silent(leader)
                     && self.lagging_nodes(leader) & leader.bit() == 0
             }
@@ -64,6 +89,7 @@ impl<S: System> World<S> {
             Allowance::SilentFollower(node) => {
                 !self.environment.clients.request_tracker.responds_as_follower(node)
             }
+            Allowance::LoadShedding(node) => self.got_large_burst(node),
             Allowance::BlockedRequests(leader) => !self.can_serve_requests(leader),
             Allowance::DegradedCluster(leader) => {
                 self.nodes_available_to(leader) != self.nodes_where(|_| true)

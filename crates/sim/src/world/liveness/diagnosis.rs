@@ -79,7 +79,9 @@ impl<S: System> World<S> {
         };
         match (stage, self.has_met_commit_requirement()) {
             (Some(RecoveryStage::UnderLoad), _) => {
-                format!("leader {leader} commits nothing while clients keep writing")
+                let state = &self.environment.observations[leader.slot()];
+                let verb = if state.last_applied < state.commit_index { "applies" } else { "commits" };
+                format!("leader {leader} {verb} nothing while clients keep writing")
             }
             (Some(RecoveryStage::Idle), false)
                 if self.environment.counters.last_commit_at > self.diagnosis_window_start() =>

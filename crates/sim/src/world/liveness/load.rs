@@ -34,6 +34,7 @@ const MAX_THROTTLED_ENTRIES: Index = 16;
 /// many events as the run had until then, whichever is greater.
 const MAX_EVENTS_UNDER_LOAD: u64 = 200_000;
 
+const BACKLOG_REASON: &str = "the load built a long backlog, and nothing was committed";
 pub(super) const OVERLOADED_REASON: &str = "the cluster was overloaded, and committed nothing under load";
 
 /// What the simulator remembers about the load between its polls.
@@ -48,6 +49,8 @@ pub(super) struct LoadState {
     events_before_stage: u64,
     /// The last index of the longest log when the faults ended.
     initial_last_index: Index,
+    /// The highest index that any node had applied then.
+    pub(super) initial_applied_index: Index,
     /// When a client last sent a write to the leader, or to any node while there was no leader.
     last_write_at: Option<Nanos>,
     /// When such a write last passed the throttle.
@@ -63,6 +66,7 @@ impl<S: System> World<S> {
         LoadState {
             events_before_stage: self.environment.counters.event_count,
             initial_last_index: self.max_last_index(),
+            initial_applied_index: self.environment.counters.max_applied_index,
             ..LoadState::default()
         }
     }
@@ -120,7 +124,9 @@ impl<S: System> World<S> {
         } else if is_past_grace_period && self.remaining_catch_up_timeouts() > Some(MAX_CATCH_UP_TIMEOUTS) {
             "a quorum was too far behind to commit under load"
         } else if is_past_grace_period && self.backlog_grows_too_fast() {
-            "the load built a long backlog, and nothing was committed"
+            // Nothing shows that the backlog prevents the commit, so the throttle may be what repairs the cluster.
+            self.passive_stages.inconclusive_reason = Some(BACKLOG_REASON);
+            BACKLOG_REASON
         } else {
             return;
         };
@@ -138,6 +144,12 @@ impl<S: System> World<S> {
 
     fn backlog_grows_too_fast(&self) -> bool {
         let (now, Some(recovery)) = (self.environment.now, self.recovery) else { return false };
+        // If replication is not the obstacle, keep the load, unless a longer time limit would make that too costly.
+        if self.plan.settle_within.is_none()
+            && self.leader().is_some_and(|leader| self.followers_blocking_commit(leader).is_err())
+        {
+            return false;
+        }
         let log_growth = self.max_last_index().saturating_sub(self.passive_stages.load.initial_last_index);
         let (elapsed, time_left) = (now - recovery.stage_start.time, recovery.deadline.saturating_sub(now));
         // Extrapolate the log's growth rate to the deadline. Cross-multiplying avoids a division.

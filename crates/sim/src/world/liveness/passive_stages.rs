@@ -10,7 +10,7 @@
 use crate::queue::event::ScheduledEvent;
 use crate::replica::System;
 use crate::world::World;
-use crate::world::liveness::allowances::Allowance;
+use crate::world::liveness::allowances::{Allowance, ELECTS_ON_DEMAND_REASON, SILENT_LEADER_REASON};
 use crate::world::liveness::delivery_times::MessageClass;
 use crate::world::liveness::load::{LoadState, OVERLOADED_REASON};
 use crate::world::liveness::recovery::RecoveryState;
@@ -23,12 +23,6 @@ const GRACE_PERIOD_ELECTION_TIMEOUTS: Nanos = 2;
 
 /// A leader is silent after this many maximum election timeouts without sending a message.
 const SILENCE_ELECTION_TIMEOUTS: Nanos = 3;
-
-const SILENT_LEADER_REASON: &str = "the idle leader fell silent before every node had caught up";
-const ELECTS_ON_DEMAND_REASON: &str = "the idle cluster elected no leader until a client wrote";
-
-/// The reasons for ending the idle stage that come from the system's behaviour, and not from the scenario.
-pub const HIBERNATION_REASONS: [&str; 2] = [SILENT_LEADER_REASON, ELECTS_ON_DEMAND_REASON];
 
 /// What the simulator remembers between its periodic checks (polls) of a recovering cluster, until it
 /// sends a test write of its own.
@@ -55,6 +49,9 @@ impl<S: System> World<S> {
     }
 
     pub(super) fn begin_idle_stage(&mut self) {
+        if self.allows(Allowance::LongQueue) {
+            return self.skip_to_write_stage("the cluster was too overloaded to become idle");
+        }
         self.environment.clients.stop_requests();
         self.begin_stage(RecoveryStage::Idle, None);
         self.poll_stage_after(self.plan.timing.election_timeout_max);
@@ -71,10 +68,14 @@ impl<S: System> World<S> {
 
     /// Returns true if a client command was committed while the leader got writes, after the faults ended.
     pub(super) fn has_committed_under_load(&self) -> bool {
-        self.passive_stages
-            .load
-            .baseline_commits
-            .is_some_and(|commits| self.environment.counters.commits > commits)
+        let load = &self.passive_stages.load;
+        // Followers can apply what their leader has only committed, but clients wait for the leader.
+        let is_applying = |leader: NodeId| {
+            let state = &self.environment.observations[leader.slot()];
+            state.last_applied >= state.commit_index || state.last_applied > load.initial_applied_index
+        };
+        load.baseline_commits.is_some_and(|commits| self.environment.counters.commits > commits)
+            && self.leader().is_none_or(is_applying)
     }
 
     /// Returns true if the idle leader has committed every entry that it had at the previous poll, or
@@ -121,7 +122,9 @@ impl<S: System> World<S> {
             (self.environment.now >= self.update_stage_deadline(), self.passive_stages.load);
         let is_still_overloaded = self.allows(Allowance::Overload)
             && (load.baseline_commits.is_none() || self.has_queued_work() || self.is_catching_up());
-        if self.exceeds_stage_event_budget() || is_past_deadline && is_still_overloaded {
+        if self.exceeds_stage_event_budget()
+            || is_still_overloaded && (is_past_deadline || self.allows(Allowance::LongQueue))
+        {
             self.passive_stages.inconclusive_reason = load.overload_reason.or(Some(OVERLOADED_REASON));
             self.begin_idle_stage();
         } else if !self.allows(Allowance::NoLoad) || is_still_overloaded {

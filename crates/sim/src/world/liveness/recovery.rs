@@ -310,7 +310,14 @@ impl<S: System> World<S> {
         // The `UnderLoad` stage needs only one commit, so count only the entries up to the first one
         // in the leader's term, not the whole backlog.
         let backlog_size = if stage == RecoveryStage::UnderLoad {
-            counters.max_applied_index.max(counters.longest_log_at_election)
+            // What only followers apply in this stage must not extend it, or a stuck leader would never time out.
+            let leader_applied_index =
+                self.leader().map_or(0, |leader| self.environment.observations[leader.slot()].last_applied);
+            self.passive_stages
+                .load
+                .initial_applied_index
+                .max(leader_applied_index)
+                .max(counters.longest_log_at_election)
         } else {
             self.backlog_size()
         };

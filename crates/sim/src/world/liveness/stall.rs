@@ -25,6 +25,8 @@ pub enum Stall {
     LostRequest,
     /// The leaders of a healthy cluster kept stepping down.
     UnstableLeader,
+    /// A node answered a read only after the clients had stopped writing.
+    StarvedRead,
 }
 
 impl Stall {
@@ -40,6 +42,7 @@ impl Stall {
             Self::CatchUp,
             Self::LostRequest,
             Self::UnstableLeader,
+            Self::StarvedRead,
         ]
         .into_iter();
         stall_kinds.find(|kind| text.starts_with(kind.title())).unwrap_or(Self::Recovery)
@@ -56,6 +59,7 @@ impl Stall {
             Self::Read => "read did not complete",
             Self::LostRequest => "request got no response",
             Self::UnstableLeader => "leaders kept stepping down",
+            Self::StarvedRead => "read was not answered under load",
             Self::CatchUp => "follower did not catch up under load",
         }
     }

@@ -2,13 +2,13 @@
 //!
 //! Clients retry, so a cluster that loses some of its requests still completes them all. A correct cluster can
 //! lose one too, such as during an election. So the probe fails only if several bursts lose requests under
-//! a stable leader.
+//! a stable leader. The first burst is as large as the run's own, so that it shows a limit on pending requests.
 
 use super::attempt::{ProbeRetryState, ProbeStatus};
 use crate::clients::BurstRequest;
 use crate::replica::System;
 use crate::world::World;
-use crate::world::liveness::allowances::Allowance;
+use crate::world::liveness::allowances::{Allowance, LOAD_SHEDDING_REASON};
 use crate::world::liveness::stall::Stall;
 use whitewater_check::types::{Nanos, NodeId, Term};
 use whitewater_scenario::text::nodes_in_mask;
@@ -16,7 +16,10 @@ use whitewater_scenario::text::nodes_in_mask;
 /// How many reads, and how many writes, each node gets in a burst.
 const REQUESTS_PER_KIND: usize = 3;
 
-const MAX_BURSTS: u64 = 8;
+/// The most reads, and the most writes, that the leader gets in the first burst.
+const MAX_REQUESTS_PER_KIND: usize = 32;
+
+const MAX_BURSTS: u64 = 12;
 const LOSSY_BURSTS_TO_FAIL: u64 = 3;
 
 /// A request counts as lost after this many maximum election timeouts without any response, plus two round trips
@@ -30,24 +33,40 @@ pub(super) struct BurstProbe {
     open_request_count: usize,
     last_response_at: Nanos,
     lossy_burst_count: u64,
+    /// Whether to send all bursts, because the leader has left several requests open and may lose only a few.
+    is_thorough: bool,
+    /// How many more reads, and writes, the leader gets in the next burst than the other nodes.
+    extra_leader_requests: usize,
 }
 
 impl<S: System> World<S> {
     /// Returns a probe, at most once in a run, if a member has left a request without a response.
     pub(super) fn burst_probe_if_needed(&mut self, leader: NodeId) -> Option<BurstProbe> {
-        let has_open_request = |node: NodeId| {
+        let open_requests = |node: NodeId| {
             self.environment
                 .clients
                 .request_tracker
-                .has_open_request(node, &self.environment.observations[node.slot()])
+                .open_request_count(node, &self.environment.observations[node.slot()])
         };
-        let is_needed =
-            !self.probes.has_sent_burst && nodes_in_mask(self.burst_recipients(leader)).any(has_open_request);
+        let is_needed = !self.probes.has_sent_burst
+            && nodes_in_mask(self.burst_recipients(leader)).any(|node| open_requests(node) > 0);
+        let is_thorough = u64::from(open_requests(leader)) >= LOSSY_BURSTS_TO_FAIL;
+        let peak_count = self.environment.clients.request_tracker.peak_request_count(leader) as usize;
+        let extra_leader_requests = match open_requests(leader) {
+            0 => 0,
+            _ => peak_count.min(MAX_REQUESTS_PER_KIND).saturating_sub(REQUESTS_PER_KIND),
+        };
         self.probes.has_sent_burst |= is_needed;
-        is_needed.then(BurstProbe::default)
+        is_needed.then(|| BurstProbe { is_thorough, extra_leader_requests, ..BurstProbe::default() })
     }
 
-    fn burst_recipients(&self, leader: NodeId) -> u64 {
+    /// Returns true if `node` got more requests in the last burst than every node must respond to.
+    pub(in crate::world::liveness) fn got_large_burst(&self, node: NodeId) -> bool {
+        let burst = &self.environment.clients.request_tracker.burst;
+        burst.iter().filter(|sent| sent.request.to == node).count() > 2 * REQUESTS_PER_KIND
+    }
+
+    pub(super) fn burst_recipients(&self, leader: NodeId) -> u64 {
         self.nodes_available_to(leader)
             & self.membership.committed_configs.members().all_nodes()
             & self.nodes_where(|node| node == leader || !self.allows(Allowance::SilentFollower(node)))
@@ -82,9 +101,19 @@ impl<S: System> World<S> {
         };
         let lost_request = open_requests().find(is_served_kind).map(|open| open.request);
         let has_stable_leader = probe.leader.take() == self.leader_and_term();
+        if lost_request.is_some_and(|request| self.allows(Allowance::LoadShedding(request.to))) {
+            // This note replaces any other, because it is shown even without `-v`.
+            self.probes.first_skipped_check =
+                has_stable_leader.then_some(LOAD_SHEDDING_REASON).or(self.probes.first_skipped_check);
+            return ProbeStatus::Pending;
+        }
         probe.lossy_burst_count += u64::from(lost_request.is_some() && has_stable_leader);
         match lost_request {
-            None if probe.lossy_burst_count == 0 => ProbeStatus::Finished,
+            None if probe.lossy_burst_count == 0
+                && (!probe.is_thorough || attempts.attempt_count == MAX_BURSTS) =>
+            {
+                ProbeStatus::Finished
+            }
             Some(request) if probe.lossy_burst_count == LOSSY_BURSTS_TO_FAIL => {
                 let (node, title) = (request.to, Stall::LostRequest.title());
                 let kind = if request.read_only { "read" } else { "write" };
@@ -118,23 +147,23 @@ impl<S: System> World<S> {
         attempts.attempt_count += 1;
         self.environment.clients.request_tracker.burst.clear();
         for node in nodes_in_mask(self.burst_recipients(leader)) {
-            for is_read in [[true, false]; REQUESTS_PER_KIND].into_iter().flatten() {
-                let environment = &mut self.environment;
-                let operation = environment.clients.start_probe_request(
-                    node,
-                    is_read,
-                    environment.now,
-                    &environment.keys,
-                );
-                environment
-                    .clients
-                    .request_tracker
-                    .burst
-                    .push(BurstRequest { request: operation.request, has_response: false });
-                environment.record_invocation(&operation);
-                environment.send_request(operation.request);
+            let extra_count =
+                if node == leader { std::mem::take(&mut probe.extra_leader_requests) } else { 0 };
+            for is_read in std::iter::repeat_n([true, false], REQUESTS_PER_KIND + extra_count).flatten() {
+                self.send_request_once(node, is_read);
             }
         }
         ProbeStatus::Pending
+    }
+
+    /// Sends a request that is never retried, and tracks its response as part of the current burst.
+    pub(super) fn send_request_once(&mut self, node: NodeId, is_read: bool) {
+        let environment = &mut self.environment;
+        let operation =
+            environment.clients.start_probe_request(node, is_read, environment.now, &environment.keys);
+        let request = operation.request;
+        environment.clients.request_tracker.burst.push(BurstRequest { request, has_response: false });
+        environment.record_invocation(&operation);
+        environment.send_request(request);
     }
 }

@@ -17,8 +17,9 @@ use whitewater_scenario::text::format_duration;
 /// The simulator later tests a follower for starvation if, during the run, the follower makes no
 /// progress for this many maximum election timeouts.
 const STUCK_FOLLOWER_TIMEOUTS: u32 = 10;
-/// Replaces `STUCK_FOLLOWER_TIMEOUTS` for a follower that needs a snapshot from the leader.
-const STUCK_BEHIND_SNAPSHOT_TIMEOUTS: u32 = 3;
+/// Replaces `STUCK_FOLLOWER_TIMEOUTS` for a follower that needs a snapshot from the leader, or has committed entries
+/// that it does not apply.
+const SUSPECT_FOLLOWER_TIMEOUTS: u32 = 3;
 /// A follower is starved after this many maximum election timeouts without progress.
 const STARVATION_ELECTION_TIMEOUTS: Nanos = 40;
 /// Client load counts as the cause of starvation only if, once the load stops, the follower catches
@@ -100,19 +101,22 @@ impl<S: System> World<S> {
             self.replicas[leader.slot()].as_ref().map_or(0, |replica| replica.snapshot().0);
         let (last_term, last_commit_index) =
             std::mem::replace(&mut self.probes.lag_monitor.last_term_and_commit, (term, commit_index));
+        self.sample_unanswered_reads(leader, term == last_term && commit_index > last_commit_index);
         for node in self.nodes() {
             let (progress, (last_progress, stuck_samples)) =
                 (self.log_progress_of(node), self.probes.lag_monitor.progress_by_node[node.slot()]);
             // A node is stuck if it made no progress while the same leader kept committing entries that
-            // the node could have received.
-            let is_stuck = progress == last_progress
+            // the node could have received. More entries are no progress for a node that applies none of those it has.
+            let could_apply = progress.0 >= last_commit_index;
+            let is_stuck = (progress == last_progress || progress.1 == last_progress.1 && could_apply)
                 && term == last_term
                 && (progress.1 + 1..commit_index).contains(&last_commit_index)
                 && self.required_followers(leader) & node.bit() != 0;
             let stuck_samples = if is_stuck { stuck_samples + 1 } else { 0 };
             self.probes.lag_monitor.progress_by_node[node.slot()] = (progress, stuck_samples);
             if stuck_samples == STUCK_FOLLOWER_TIMEOUTS
-                || stuck_samples == STUCK_BEHIND_SNAPSHOT_TIMEOUTS && progress.0 < leader_snapshot_index
+                || stuck_samples == SUSPECT_FOLLOWER_TIMEOUTS
+                    && (could_apply || progress.0 < leader_snapshot_index)
             {
                 self.probes.lag_monitor.stuck_follower = Some((node, commit_index - progress.1));
             }
@@ -143,6 +147,16 @@ impl<S: System> World<S> {
         self.log_action(Action::Crash(Target::node(node)), None);
         self.crash(node);
         self.after_event();
+        self.restart_clients();
+        Some(CatchUpProbe {
+            node,
+            target_index: self.environment.counters.max_applied_index + lag_entries,
+            phase: CatchUpPhase::FollowerDown,
+        })
+    }
+
+    /// Puts the scenario's load on the cluster again.
+    pub(super) fn restart_clients(&mut self) {
         let environment = &mut self.environment;
         for client in environment.clients.start_workload_clients(&environment.keys) {
             environment.schedule(
@@ -150,11 +164,6 @@ impl<S: System> World<S> {
                 ScheduledEvent::NextClientRequest(client),
             );
         }
-        Some(CatchUpProbe {
-            node,
-            target_index: environment.counters.max_applied_index + lag_entries,
-            phase: CatchUpPhase::FollowerDown,
-        })
     }
 
     pub(super) fn poll_catch_up(
@@ -167,9 +176,11 @@ impl<S: System> World<S> {
         let starvation_window =
             self.plan.timing.election_timeout_max.saturating_mul(STARVATION_ELECTION_TIMEOUTS);
         let elapsed = now - attempts.start.time;
+        let (last_index, last_applied) = self.log_progress_of(node);
         let new_stuck_period = StuckPeriod {
             started_at: now,
-            log_progress: self.log_progress_of(node),
+            // Entries beyond the target bring the follower no closer to applying it.
+            log_progress: (last_index.min(probe.target_index), last_applied),
             leader: self.leader_and_term(),
             max_applied,
         };

@@ -11,6 +11,7 @@ mod catch_up;
 mod membership_change;
 mod read;
 mod stability;
+mod starved_read;
 mod transfer;
 
 use crate::queue::event::ScheduledEvent;
@@ -26,6 +27,7 @@ use catch_up::{CatchUpProbe, LagMonitor};
 use membership_change::MembershipChangeProbe;
 use read::ReadProbe;
 use stability::StabilityProbe;
+use starved_read::{StarvedReadProbe, SuspectReader};
 use transfer::TransferProbe;
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
@@ -42,6 +44,7 @@ enum LivenessProbe {
     Burst(BurstProbe),
     Stability(StabilityProbe),
     Transfer(TransferProbe),
+    StarvedRead(StarvedReadProbe),
     CatchUp(CatchUpProbe),
 }
 
@@ -51,9 +54,12 @@ pub(crate) struct LivenessProbeState {
     active_probe: Option<(LivenessProbe, ProbeRetryState)>,
     next_poll_at: Nanos,
     lag_monitor: LagMonitor,
+    suspect_reader: Option<SuspectReader>,
     has_sent_burst: bool,
     /// How often a leader has stepped down on a timer while it could reach a quorum.
     resignation_count: u32,
+    /// For how long the last of them had led.
+    last_tenure: Nanos,
     has_probed_stability: bool,
     /// Whether a lasting fault has defeated a probe. Its request is then not probed again.
     is_defeated: bool,
@@ -132,6 +138,10 @@ impl<S: System> World<S> {
                         .map(LivenessProbe::MembershipChange)
                 })
                 .or_else(|| self.transfer_probe_if_needed(min_term, leader).map(LivenessProbe::Transfer));
+            if is_last_stage {
+                probe =
+                    probe.or_else(|| self.start_starved_read_probe(leader).map(LivenessProbe::StarvedRead));
+            }
         }
         // The catch-up probe crashes a node, which could hide a stall from a later stage, so it runs last.
         if is_last_stage {
@@ -196,6 +206,7 @@ impl<S: System> World<S> {
             LivenessProbe::Burst(probe) => self.poll_burst_probe(probe, &mut attempts),
             LivenessProbe::Stability(probe) => self.poll_stability_probe(*probe, &attempts),
             LivenessProbe::Transfer(probe) => self.poll_transfer_probe(probe, &mut attempts),
+            LivenessProbe::StarvedRead(probe) => self.poll_starved_read_probe(probe, &attempts),
             LivenessProbe::CatchUp(probe) => self.poll_catch_up(probe, &attempts),
         };
         match status {

@@ -7,10 +7,13 @@ use crate::world::World;
 use crate::world::liveness::allowances::Allowance;
 use crate::world::liveness::stall::Stall;
 use whitewater_check::observe::Observe;
-use whitewater_check::types::NodeId;
+use whitewater_check::types::{Nanos, NodeId};
 
 /// A slow reply can cost one leader its quorum, so the probe fails only after this many resignations in a row.
 const RESIGNATIONS_TO_FAIL: u32 = 4;
+
+/// A leader that resigns after more than this many maximum election timeouts may rotate by design.
+const MAX_TENURE_ELECTION_TIMEOUTS: Nanos = 20;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StabilityProbe {
@@ -23,6 +26,9 @@ impl<S: System> World<S> {
     pub(in crate::world::liveness) fn on_resignation(&mut self, node: NodeId) {
         if self.membership_of_node(node).voters & node.bit() != 0 && self.can_serve_requests(node) {
             self.probes.resignation_count += 1;
+            let tenure = self.environment.now - self.environment.counters.last_election_at;
+            let may_rotate = tenure > self.election_timeouts_to_nanos(MAX_TENURE_ELECTION_TIMEOUTS);
+            self.probes.last_tenure = if may_rotate { 0 } else { tenure };
         }
     }
 
@@ -48,10 +54,14 @@ impl<S: System> World<S> {
             );
             return ProbeStatus::Failed { node: attempts.start.node, message, cause: title.to_owned() };
         }
-        if leader.is_some_and(|leader| leader.leads_unheard().is_none_or(|limit| time_as_leader > limit)) {
+        let tenure = self.probes.last_tenure;
+        let has_outlasted = |limit: Nanos| time_as_leader > limit.saturating_add(tenure);
+        if leader.is_some_and(|leader| leader.leads_unheard().is_none_or(has_outlasted)) {
             return ProbeStatus::Finished;
         }
-        if has_failed || attempts.has_expired(now) {
+        // The time that the probe must wait for resignations does not count against its limit.
+        let waiting_time = tenure * u64::from(RESIGNATIONS_TO_FAIL);
+        if has_failed || attempts.has_expired(now.saturating_sub(waiting_time).max(attempts.start.time)) {
             self.probes.record_skipped_probe(Stall::UnstableLeader);
             return ProbeStatus::Finished;
         }

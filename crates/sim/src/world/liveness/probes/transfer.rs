@@ -93,6 +93,11 @@ impl<S: System> World<S> {
             return ProbeStatus::Failed { node, message, cause: format!("{title}; requests are aborted") };
         }
         let refusal_count = self.environment.counters.admin_request_counts.transfers.refused;
+        let last_index = |node: NodeId| self.environment.observations[node.slot()].last_index;
+        // A leader that keeps appending no-ops may rightly abort a transfer to a target that lags.
+        if self.leader().is_some_and(|leader| last_index(leader) != last_index(probe.target)) {
+            probe.aborts_at_start = self.environment.counters.admin_request_counts.transfers.gave_up;
+        }
         let has_expired = attempts.has_expired(self.environment.now);
         if (has_expired || attempts.attempt_count > MAX_SLOW_ATTEMPTS)
             && self.allows(Allowance::SlowRoundTrips)
