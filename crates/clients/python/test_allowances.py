@@ -18,6 +18,7 @@ from test_verdicts import (
     SCENARIOS,
     WRITE,
     HeartbeatsAreNoOps,
+    HibernatesEarly,
     NoInitialEntry,
     check,
 )
@@ -118,6 +119,17 @@ class CommitsOnlyWhenIdle(Raft):
             super().count_copies()
 
 
+class LeaderStopsApplying(CommitsOnlyWhenIdle):
+    def count_copies(self) -> None:
+        Raft.count_copies(self)
+
+    def commit(self, index: int) -> None:
+        if self.role == "leader" and self.requested_at:
+            self.commit_index = index
+        else:
+            super().commit(index)
+
+
 class VotesOnlyAfterRequest(Raft):
     """Unlike a cluster that hibernates, it keeps holding elections."""
 
@@ -184,6 +196,93 @@ class RepliesOncePerStep(Raft):
         if self.replied_at != self.now:
             super().reply(command, index)
         self.replied_at = self.now
+
+
+class LosesSomeReplies(Raft):
+    def reply(self, command: str, index: int) -> None:
+        if index % 20:
+            super().reply(command, index)
+
+
+class NeverReplies(Operated):
+    """Also compacts its log at once, so that a lone voter's configuration entry is never seen in it."""
+
+    def adopt(self, entries: list[Entry]) -> None:
+        if self.snapshot.last_index == 0 or any(entry.members for entry in entries):
+            super().adopt(entries)
+
+    def commit(self, index: int) -> None:
+        super().commit(index)
+        if not self.peers:
+            self.snapshot_requested()
+
+    def reply(self, command: str, index: int) -> None:
+        pass
+
+
+class RejectsWhenBusy(Raft):
+    def request(self, command: str, read_only: bool) -> None:
+        if self.last_index() - self.commit_index < 8:
+            super().request(command, read_only)
+        else:
+            self.refuse(command)
+
+
+class DropsWhenBusy(RejectsWhenBusy, IgnoresRequestsAsFollower):
+    pass
+
+
+class ReadsWaitForLatestEntry(Raft):
+    def started(self) -> None:
+        self.reads: dict[str, int] = {}
+        super().started()
+
+    def request(self, command: str, read_only: bool) -> None:
+        if read_only and self.role == "leader":
+            self.reads[command] = 0
+        super().request(command, read_only)
+
+    def reply(self, command: str, index: int) -> None:
+        if command in self.reads:
+            self.reads[command] = index
+        else:
+            super().reply(command, index)
+
+    def commit(self, index: int) -> None:
+        super().commit(index)
+        if self.commit_index == self.last_index():
+            for command in [command for command, applied_at in self.reads.items() if applied_at]:
+                super().reply(command, self.reads.pop(command))
+
+
+class FollowersCommitOnHeartbeats(Raft):
+    def append_entries(self, sender: int, term: int, *arguments: Any, **fields: Any) -> None:
+        if fields["entries"]:
+            fields["commit_index"] = 0
+        super().append_entries(sender, term, *arguments, **fields)
+
+
+class WakesOnlyOnWrites(HibernatesEarly):
+    def request(self, command: str, read_only: bool) -> None:
+        (Raft if read_only else HibernatesEarly).request(self, command, read_only)
+
+
+class MisstatesSnapshotTerm(Raft):
+    def send(self, to: int, kind: str, **fields: Any) -> None:
+        term = self.term
+        self.term = self.snapshot.last_term if kind == "install_snapshot" else term
+        super().send(to, kind, **fields)
+        self.term = term
+
+
+class WrongHint(Raft):
+    def reject(self, sender: int, try_from: int) -> None:
+        self.sync()
+        self.send(sender, "append_entries_reply", granted=False, try_from=61, log_position=[60, 0])
+
+    def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        fields.pop("log_position", None)
+        super().message(sender, kind, term, fields)
 
 
 class MisstatesLastTerm(Raft):
@@ -282,11 +381,18 @@ SCENARIOS |= {
     "lost": {"timeline": [ELECT, lasting("crash", node="n3"), WRITE]},
     "readers": {"clients": [{"count": 1, "every": "100ms", "reads": 1}]},
     "steady": {"clients": [{**BUSY[0], "every": "100ms", "reads": 0.5}], "network": {"loss": 0.05}},
+    "hurried": {"run_for": "300ms", "disk": {"sync": "100us"}, "clients": [{"count": 1, "every": "4ms", "reads": 0, "timeout": "50ms"}]},
+    "buried": {"disk": {"sync": "40ms"}, "timeline": [ELECT, {"at": "900ms", "do": {"request": {"node": "n1", "count": 400}}}]},
+    "burst": {"timeline": [ELECT, {"at": "100ms", "do": {"request": {"node": "n1", "count": 20}}}]},
     "lone": {"nodes": 1, "timeline": [ELECT, WRITE, restart("n1")]},
     "shrinks": {"nodes": 2, "system": {"program": {"members": 2}},
                 "timeline": [ELECT, remove("n1", "60ms"), lasting("crash", node="n1"), restart("n2")]},
     "degraded": {"system": {"program": {"members": 3}},
                  "timeline": [ELECT, lasting("crash", node="n3"), WRITE, remove("n3", "101ms")]},
+    "dwindles": {"system": {"program": {"members": 3}}, "timeline": [ELECT, remove("n3", "100ms"), remove("n2", "200ms")]},
+    "compacted": {"timeline": [ELECT, {"at": "50ms", "do": {"crash": {"node": "n3"}}, "for": "200ms"}, WRITE,
+                               {"at": "180ms", "do": {"snapshot": {"node": ["n1", "n2"]}}},
+                               {"at": "200ms", "do": {"timeout": {"node": "n2"}}}]},
     "one-way": {"timeline": [ELECT, lasting("drop", **{"from": "n3"}), WRITE, TRANSFER]},
     "far": {"network": {"latency": "30ms"}, "timeline": [ELECT, WRITE, TRANSFER]},
     "hasty": {"start": [{"node": ["n1", "n2"], "term": 1, "log": [1]}],
@@ -300,12 +406,16 @@ HIDDEN_BUGS = [
     ("InjectedFault", "lost", "Raft", "NeedsEveryNode", "does not commit"),
     ("NoLoad", "readers", "Raft", "FollowersNeverCommit", "is idle but"),
     ("Overload", "overloaded", "Raft", "CommitsOnlyWhenIdle", "commits nothing while clients keep writing"),
+    ("Overload", "hurried", "Raft", "CommitsOnlyWhenIdle", "commits nothing while clients keep writing"),
+    ("Overload", "steady", "Raft", "LeaderStopsApplying", "applies nothing while clients keep writing"),
+    ("LongQueue", "buried", "Raft", "FollowersNeverCommit", "did not catch up"),
     ("ElectsOnDemand", "restarted", "Hibernates", "VotesOnlyAfterRequest", "there is no leader"),
     ("Hibernation", "lone", "Raft", "ResumesWithoutReplay", "idle leader n1 does not commit"),
     ("NoInitialEntry", "lone", "NoInitialEntry", "SkipsNoOpAfterFirstTerm", "idle leader n1 does not commit"),
     ("EndlessNoOps", "behind", "HeartbeatsAreNoOps", "NoOpsNeverReachFollowers", "did not catch up"),
     ("LateConfiguration", "shrinks", "Operated", "RestartsWithOldConfiguration", "there is no leader, although n2 is up"),
     ("SilentFollower", "steady", "IgnoresRequestsAsFollower", "ForwardsOneAtATime", "request got no response: follower"),
+    ("LoadShedding", "burst", "RejectsWhenBusy", "RepliesOncePerStep", "request got no response: leader"),
     ("BlockedRequests", "one-way", "Operated", "LosesTransfers", "leadership transfer did not complete"),
     ("DegradedCluster", "degraded", "Operated", "WaitsForRemovedNode", "membership change did not complete"),
 ]
@@ -315,9 +425,9 @@ def check_allowances() -> None:
     for allowance, scenario, correct, faulty, symptom in HIDDEN_BUGS:
         hello = {**MEMBERS, "hibernates": allowance == "Hibernation"}
         output = check(correct, f"run {scenario}.json --seeds 3", 0, hello=hello)
-        assert ("partly checked" in output) == (allowance == "ElectsOnDemand"), output
+        assert ("partly checked" in output) == (allowance in ("ElectsOnDemand", "LongQueue")), output
         # The waiver leaves each bug to the liveness check.
-        check(faulty, f"run {scenario}.json --seeds 3 --waive members_from_log", 3, symptom, hello=hello)
+        check(faulty, f"run {scenario}.json --waive members_from_log", 3, symptom, hello=hello)
     check("RestartsWithOldConfiguration", "run shrinks.json", 1, "members_from_log", "at startup breaks", hello=MEMBERS)
     # SlowRoundTrips: a lost transfer cannot be told from an aborted one, so the pass names the gap.
     assert "partly checked" not in check("Operated", "run far.json", 0)
@@ -327,14 +437,26 @@ def check_allowances() -> None:
 def check_requests() -> None:
     check("ResignsAlone", "run lone.json", 3, "leaders kept stepping down", "on its timer, although it can reach a quorum")
     check("AbortsMostTransfers", "run far.json --set network.latency=2ms", 3, "the leader aborted 6 transfers")
+    check("LosesSomeReplies", "run steady.json --set run_for=3s", 3, "request got no response: leader")
     check("ForwardsRequests", "run steady.json --seeds 6", 0)
     check("RepliesOncePerStep", "run steady.json --seeds 6", 3, "request got no response: leader", "but does not answer it")
+
+
+def check_load() -> None:
+    check("DropsWhenBusy", "fuzz burst.json --seeds 2", 0, "in 2 runs", "some requests of a large burst without a response")
+    assert "partly checked" not in check("Raft", "run suite/sustained-load", 0)
+    check("ReadsWaitForLatestEntry", "run suite/sustained-load", 3, "not answered under load", "only after the clients have stopped")
+    check("FollowersCommitOnHeartbeats", "run suite/sustained-load", 3, "follower did not catch up under load")
+    check("WakesOnlyOnWrites", "run suite/idle-failover", 0, "elected no leader until a client wrote")
+    assert "elected no leader" not in check("HibernatesEarly", "run suite/idle-failover", 0, hello={"hibernates": True})
 
 
 def check_blame() -> None:
     for variant, scenario, blamed in [
         ("MisstatesLastTerm", "restarted", "and lastLogTerm 0, but its log ends"),
         ("MisstatesPreviousTerm", "behind", "sends prevLogTerm 0 for entry 1"),
+        ("MisstatesSnapshotTerm", "compacted", "every later InstallSnapshot with an earlier term (1)"),
+        ("WrongHint", "conflict", "rejects prevLogIndex 60, but suggests prevLogIndex 60"),
         ("DeniesEqualLogs", "restarted", "although it has cast no other vote"),
         ("DenialsResetTimer", "hasty", "resets its election timer on n3's RequestVote"),
         ("RetriesEveryRejection", "conflict", "each rejection causes a retry"),
@@ -342,6 +464,8 @@ def check_blame() -> None:
         output = check(variant, f"run {scenario}.json", 3, blamed)
         assert output.count(" breaks ") == output.count(blamed), output
     assert " breaks " not in check("HidesLastTerm", "run restarted.json", 3, "log_position")
+    assert " breaks " not in check("NeverReplies", "run dwindles.json", 3, "but never answers it", hello=MEMBERS)
+    check("FollowersNeverCommit", "run behind.json", 3, "has all of n1's log, but its commitIndex is 0")
 
 
 def check_suite() -> None:
@@ -353,5 +477,5 @@ if __name__ == "__main__":
     if sys.argv[1] == "--play":
         play((vars(test_verdicts) | globals())[sys.argv[2]], **json.loads(sys.argv[3]))
     else:
-        for group in [check_allowances, check_requests, check_blame, check_suite]:
+        for group in [check_allowances, check_requests, check_load, check_blame, check_suite]:
             group()

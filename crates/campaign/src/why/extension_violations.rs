@@ -34,7 +34,11 @@ impl Explainer<'_> {
             .iter()
             .any(|evidence_item| matches!(evidence_item.says, Statement::UsesOtherMembers { .. }));
         // A configuration that a restart lost is reported only at the node's next election.
-        let has_reverted_earlier = matches!(evidence, [Evidence { says: Statement::ReturnsToMembers { members, .. }, .. }] if self.recording.state(event.node, self.recording.moment_before(pos)).members == *members);
+        let members_before = self.recording.state(event.node, self.recording.moment_before(pos)).members;
+        let has_reverted_earlier = matches!(
+            evidence,
+            [Evidence { says: Statement::ReturnsToMembers { members, .. }, .. }] if *members == members_before
+        );
         if (uses_wrong_config || has_reverted_earlier) && self.check_configuration(event.node, time_point) {
             return true;
         }

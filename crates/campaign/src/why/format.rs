@@ -43,8 +43,8 @@ pub(super) fn format_node_list(node_mask: u64) -> String {
     nodes_in_mask(node_mask).map(|node| node.to_string()).collect::<Vec<_>>().join(", ")
 }
 
-/// Describes why the nodes in `counted_nodes` do not form a quorum, such as `1 of 3 voters, n4 not
-/// voting`.
+/// Describes why the nodes in `counted_nodes` do not form a quorum, such as `1 of 3 voters, not counting
+/// non-voting n4`.
 pub(super) fn format_quorum_shortfall(members: Membership, counted_nodes: u64) -> String {
     let format_count = |node_mask: u64| {
         format!("{} of {}", (counted_nodes & node_mask).count_ones(), node_mask.count_ones())
@@ -58,7 +58,7 @@ pub(super) fn format_quorum_shortfall(members: Membership, counted_nodes: u64) -
     };
     match counted_nodes & !(old_voters | new_voters) {
         0 => counts_text,
-        non_voters => format!("{counts_text}, {} not voting", format_nodes(non_voters)),
+        non_voters => format!("{counts_text}, not counting non-voting {}", format_nodes(non_voters)),
     }
 }
 

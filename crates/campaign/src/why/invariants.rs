@@ -138,7 +138,7 @@ impl Explainer<'_> {
                     self.add_context_line(
                         first_evidence.at,
                         LineTopic::StepStart,
-                        format!("{node} hears from {peer} as leader of term {term}"),
+                        format!("{node}, leader of term {term}, hears from {peer}"),
                     );
                 }
                 let vote_kind = if is_pre_vote { "pre-vote" } else { "vote" };

@@ -17,7 +17,12 @@ impl Explainer<'_> {
         (topic, text): (LineTopic, String),
     ) {
         let request = self.record_at(request_pos);
-        if self.recording.log_position(request.step).is_none() {
+        // No candidate can be behind an empty log, so then the request cannot have misled the voter.
+        let is_log_empty =
+            self.recording.state(request.node, self.recording.moment_before(request_pos)).last_index == 0;
+        if is_log_empty && !is_receipt_of(request, "AppendEntries") {
+            self.blame_record(request_pos, paper_section, (topic, text));
+        } else if self.recording.log_position(request.step).is_none() {
             let fields =
                 if is_receipt_of(request, "AppendEntries") { "prevLogTerm" } else { "last log entry" };
             let text = format!(

@@ -217,7 +217,9 @@ func (n *node) send(messages []raftpb.Message, do *whitewater.Effects) {
 	for i := range messages {
 		sent := n.described(&messages[i])
 		sent.Body = []byte(do.Share(&messages[i]))
-		do.LogPosition(messages[i].Index, messages[i].LogTerm)
+		if sent.Kind != whitewater.AppendEntriesReply {
+			do.LogPosition(messages[i].Index, messages[i].LogTerm)
+		}
 		do.Send(sent)
 	}
 }

@@ -139,6 +139,9 @@ pub(super) fn log_position<C>(message: &Message<'_, C>) -> Option<(raft::Index, 
     if let Body::AppendEntries { prev_log_index, prev_log_term, .. } = message.body {
         return Some((prev_log_index, prev_log_term));
     }
+    if let Body::AppendEntriesReply(Verdict::Rejected { conflict_index, .. }) = message.body {
+        return Some((conflict_index.saturating_sub(1), 0));
+    }
     message.body.candidate_log().map(|(term, index)| (index, term))
 }
 

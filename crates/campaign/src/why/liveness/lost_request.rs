@@ -1,24 +1,73 @@
-//! Explains a request that a healthy cluster lost among concurrent ones. Messages do not show which request they
-//! serve, so the explanation follows the request as far as the trace does, and blames no step.
+//! Explains a request that a healthy cluster did not answer, or answered only without load. Messages do not show which
+//! request they serve, so the explanation follows the request as far as the trace does, and blames no step.
 
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_trigger, message_name};
 use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
+use whitewater_check::types::NodeId;
+use whitewater_sim::decoded::RequestId;
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
-    /// Explains the request that `message`, the text of the violation, names.
-    pub(super) fn explain_lost_request(&mut self, message: &str, since_pos: usize) {
-        let lost_request = self
+    /// Adds a line for the arrival of the request that `message`, the text of the violation, names.
+    fn add_probe_request_line(&mut self, message: &str, since_pos: usize) -> Option<(usize, RequestId)> {
+        let (pos, request) = self
             .records(since_pos, usize::MAX)
             .rev()
             .filter(|(_, record)| record.what == RecordKind::Requested)
-            .filter_map(|(pos, record)| Some((pos, record, record.event().request()?)))
-            .find(|(.., request)| message.contains(&format!(" {request},")));
-        let Some((pos, &Record { node, step, .. }, request)) = lost_request else { return };
-        let text = format!("{node} receives request {request}, which the recovery check sends only once");
+            .filter_map(|(pos, record)| Some((pos, record.event().request()?)))
+            .find(|(_, request)| message.contains(&format!(" {request},")))?;
+        let text = format!(
+            "{} receives request {request}, which the recovery check sends only once",
+            self.record_at(pos).node
+        );
         self.add_line(Priority::STUCK_REQUEST, pos, "", (LineTopic::StepStart, text));
+        Some((pos, request))
+    }
+
+    /// Explains a read that was answered only after the clients had stopped.
+    pub(super) fn explain_starved_read(&mut self, message: &str, since_pos: usize) {
+        let Some((pos, read)) = self.add_probe_request_line(message, since_pos) else { return };
+        let Some((answer_pos, &Record { node, .. })) = self.answer_to(read, pos) else { return };
+        let [applied_before, applied_after] = [pos, answer_pos]
+            .map(|pos| self.recording.state(node, self.recording.moment_before(pos)).last_applied);
+        let text = format!(
+            "{node} answers {read}, only after the clients have stopped; since the request it has applied {} entries",
+            applied_after.saturating_sub(applied_before)
+        );
+        self.add_line(Priority::STUCK_REQUEST_CAUSE, answer_pos, "§8", text);
+    }
+
+    /// Shows the last request that `leader` has received and applied since `since_pos`, if no node has answered it.
+    pub(super) fn report_unanswered_write(&mut self, leader: NodeId, since_pos: usize) {
+        let requests_of = |kind: RecordKind, from_pos: usize| {
+            self.records(from_pos, usize::MAX)
+                .filter(move |(_, record)| (record.node, record.what) == (leader, kind))
+                .filter_map(|(pos, record)| Some((pos, record.event().request()?)))
+        };
+        let Some((_, write)) = requests_of(RecordKind::Requested, since_pos).next_back() else { return };
+        let apply = requests_of(RecordKind::Applied, since_pos).find(|(_, request)| *request == write);
+        if let Some((pos, _)) = apply.filter(|_| self.answer_to(write, 0).is_none()) {
+            self.add_line(
+                Priority::STALLED_REPLICATION,
+                pos,
+                "§8",
+                format!("{leader} applies {write}, but never answers it"),
+            );
+        }
+    }
+
+    fn answer_to(&self, request: RequestId, since_pos: usize) -> Option<(usize, &Record)> {
+        self.records(since_pos, usize::MAX).find(|(_, record)| {
+            record.what == RecordKind::Replied && record.event().request() == Some(request)
+        })
+    }
+
+    /// Explains a request of a burst that got no response.
+    pub(super) fn explain_lost_request(&mut self, message: &str, since_pos: usize) {
+        let Some((pos, request)) = self.add_probe_request_line(message, since_pos) else { return };
+        let Record { node, step, .. } = *self.record_at(pos);
         let is_leader = self.recording.state(node, self.recording.moment_before(pos)).role == Role::Leader;
         let forwarded = self
             .records(pos, usize::MAX)

@@ -10,6 +10,7 @@ use crate::why::format::{
 };
 use crate::why::priority::Priority;
 use std::collections::{BTreeMap, BTreeSet};
+use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::trace::{Record, RecordKind};
@@ -132,7 +133,10 @@ impl Explainer<'_> {
                         .all(|(_, term)| *term < self.recording.state(node, last_time_point).term) =>
                 {
                     let text = match self.is_voter_at_end(node) {
-                        true => format!("{node} has started no election since {since_text}"),
+                        true => format!(
+                            "{node} has started no election since {since_text}{}",
+                            self.config_clause(node, last_time_point)
+                        ),
                         false => self.describe_non_voter(node, last_time_point),
                     };
                     self.add_step_line(
@@ -169,6 +173,15 @@ impl Explainer<'_> {
             format!("{node} starts its {ordinal_text} pre-vote since {since_text}; none led to an election");
         self.add_line(Priority::FAILED_ELECTION, pos, "thesis §9.6", text);
         true
+    }
+
+    /// Names the configuration that `node` uses, unless every node is a voter in it.
+    fn config_clause(&self, node: NodeId, time_point: Moment) -> String {
+        let members = self.recording.state(node, time_point).members;
+        match members == Membership::with_first_voters(self.recording.nodes().into()) {
+            true => String::new(),
+            false => format!("; it uses {}", self.describe_config(node, members, time_point)),
+        }
     }
 
     /// Returns true if `node` is a voter in the cluster configuration that the node itself uses at the

@@ -1,7 +1,7 @@
 //! Explains a follower that keeps rejecting AppendEntries (§5.3), and determines whether the
 //! follower or the leader is at fault.
 
-use crate::recording::indexed_trace::{is_send_of, sent_kind};
+use crate::recording::indexed_trace::{is_receipt_of, is_send_of, sent_kind};
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_log_end, format_ordinal};
 use crate::why::priority::Priority;
@@ -39,14 +39,17 @@ impl Explainer<'_> {
             let Some(arrival_pos) = positions.last().copied() else { continue };
             let Some(send_pos) = self.recording.trace().send_pos(arrival_pos) else { continue };
             let step = self.recording.trace().records()[send_pos].step;
-            let rejected_append =
-                self.recording.trace().step_start(step).and_then(|(pos, _)| self.append_received_at(pos));
+            let request = self.recording.trace().step_start(step);
+            let rejected_append = request.and_then(|(pos, _)| self.append_received_at(pos));
+            // Some systems answer InstallSnapshot with an AppendEntries reply.
+            let is_snapshot = request.is_some_and(|(_, request)| is_receipt_of(request, "InstallSnapshot"));
+            let request_name = if is_snapshot { "InstallSnapshot" } else { "AppendEntries" };
             let is_follower_blamed = rejected_append.is_some_and(|append| self.check_append_rules(&append));
             let time_point = self.recording.step_end(step, node);
             let text = (
                 LineTopic::Log,
                 format!(
-                    "{node} rejects {leader}'s AppendEntries ({} time); it is in term {} and its log {}",
+                    "{node} rejects {leader}'s {request_name} ({} time); it is in term {} and its log {}",
                     format_ordinal(positions.len() as u32),
                     self.recording.state(node, time_point).term,
                     format_log_end(self.recording.last_log_id(node, time_point))
@@ -181,9 +184,29 @@ impl Explainer<'_> {
             "{leader} sends {node} prevLogIndex {prev_index} again after {rejection_count} rejections, \
                  instead of lowering nextIndex"
         );
-        match self.check_unacked_match_index(leader, node) {
-            true => self.add_line(Priority::RESENT_APPEND_ENTRIES, retry_pos, "§5.3", text),
-            false => self.blame_record(retry_pos, "§5.3", text),
+        if self.check_unacked_match_index(leader, node) {
+            return self.add_line(Priority::RESENT_APPEND_ENTRIES, retry_pos, "§5.3", text);
+        }
+        self.blame_repeated_index((pos, retry_pos), text);
+    }
+
+    /// Blames the leader that repeats a rejected prevLogIndex, unless the rejection told it to.
+    fn blame_repeated_index(&mut self, (rejection_pos, retry_pos): (usize, usize), text: String) {
+        let (Record { step, peer, .. }, rejected_index) =
+            (*self.record_at(rejection_pos), self.rejected_index(rejection_pos));
+        match self.recording.log_position(step).zip(self.recording.trace().send_pos(rejection_pos)) {
+            Some(((hint, _), _)) if hint < rejected_index => self.blame_record(retry_pos, "§5.3", text),
+            Some(((hint, _), send_pos)) => self.blame_record(
+                send_pos,
+                "§5.3",
+                format!("{peer} rejects prevLogIndex {rejected_index}, but suggests prevLogIndex {hint}"),
+            ),
+            None => {
+                let text = format!(
+                    "{text}; either this is wrong, or {peer} sent a wrong hint (report `log_position` to see which)"
+                );
+                self.add_line(Priority::UNATTRIBUTED_VIOLATION, retry_pos, "§5.3", text);
+            }
         }
     }
 }

@@ -59,6 +59,7 @@ impl Explainer<'_> {
             );
             self.add_step_line(Priority::STALLED_LEADER, node, last_time_point, "§5.3", text);
             self.check_missed_commit(node, last_time_point);
+            self.report_unanswered_write(node, stall_start_pos);
             self.report_follower_progress(node, last_time_point);
             self.peers(node, last_time_point).for_each(|peer| {
                 self.report_slow_follower(
@@ -501,11 +502,11 @@ impl Explainer<'_> {
                 self.recording.state(leader, last_time_point).term,
                 last_time_point,
             );
-            let has_blamed_step = self.has_blamed_step();
-            if !is_up
-                || has_blamed_step
-                || acked_indexes.contains(&(peer, self.recording.state(leader, last_time_point).last_index))
-            {
+            if !is_up || self.has_blamed_step() {
+                continue;
+            }
+            if acked_indexes.contains(&(peer, self.recording.state(leader, last_time_point).last_index)) {
+                self.report_stale_commit_index(leader, peer, last_time_point);
                 continue;
             }
             let text = format!(
@@ -513,6 +514,25 @@ impl Explainer<'_> {
                 format_message(record)
             );
             self.add_line(Priority::STALLED_REPLICATION, pos, "§5.3", text);
+        }
+    }
+
+    /// Reports a follower that has the leader's whole log, but not its commitIndex.
+    fn report_stale_commit_index(&mut self, leader: NodeId, peer: NodeId, last_time_point: Moment) {
+        let [leader_state, peer_state] =
+            [leader, peer].map(|node| self.recording.state(node, last_time_point));
+        if peer_state.commit_index < leader_state.commit_index {
+            let text = format!(
+                "{peer} has all of {leader}'s log, but its commitIndex is {}",
+                peer_state.commit_index
+            );
+            self.add_step_line(
+                Priority::STALLED_REPLICATION,
+                peer,
+                last_time_point,
+                "§5.3",
+                (LineTopic::FinalState, text),
+            );
         }
     }
 

@@ -32,6 +32,10 @@ impl Explainer<'_> {
                 violation.facts.iter().for_each(|fact| self.explain_lost_request(&fact.text, since_pos));
                 return true;
             }
+            Stall::StarvedRead => {
+                violation.facts.iter().for_each(|fact| self.explain_starved_read(&fact.text, since_pos));
+                return true;
+            }
             Stall::UnstableLeader => self.blame_resignation(since_pos),
             Stall::Recovery | Stall::CatchUp | _ => {}
         }

@@ -6,7 +6,9 @@ use crate::recording::Moment;
 use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_send_of, is_sent};
 use crate::recording::node_history::NodeState;
 use crate::why::explainer::{Explainer, LineTopic};
-use crate::why::format::{format_log_end, format_message, format_nodes, format_trigger, is_voter_in};
+use crate::why::format::{
+    format_log_end, format_message, format_nodes, format_trigger, is_voter_in, message_name,
+};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use std::collections::BTreeMap;
@@ -28,6 +30,7 @@ impl Explainer<'_> {
     /// `since_pos`. Stops as soon as one of the checks has blamed a step.
     pub(in crate::why) fn check_stuck_rpcs(&mut self, since_pos: usize, last_time_point: Moment) {
         let stall_checks = [
+            Self::check_outdated_request_term,
             Self::check_ignored_requests,
             Self::check_endless_snapshot,
             Self::check_ignored_vote_quorum,
@@ -48,6 +51,33 @@ impl Explainer<'_> {
                 }
             }
         }
+    }
+
+    /// Blames a node whose requests keep carrying an earlier term than its own. Their receivers must reject them (§5.1).
+    fn check_outdated_request_term(&mut self, node: NodeId, since_pos: usize) {
+        let own_term = |pos: usize| self.recording.state(node, self.recording.moment_before(pos)).term;
+        // Term 0 means that the message does not expose its term, and the trace saturates a very large one.
+        let is_outdated = |(pos, record): &(usize, &Record)| {
+            (1..u32::MAX).contains(&record.term) && Term::from(record.term) < own_term(*pos)
+        };
+        let first_outdated_pos = |rpc_name: &str| {
+            let sends = self
+                .records(since_pos, usize::MAX)
+                .filter(|(_, record)| record.node == node && is_send_of(record, rpc_name));
+            let mut positions = Vec::from_iter(sends.rev().take_while(is_outdated).map(|(pos, _)| pos));
+            positions.reverse();
+            self.first_of_sustained_failures(&positions)
+        };
+        let Some(pos) = RPC_REQUEST_NAMES.into_iter().find_map(first_outdated_pos) else { return };
+        let request = self.record_at(pos);
+        let text = format!(
+            "{node} is in term {}, but sends {} this and every later {} with an earlier term ({})",
+            own_term(pos),
+            request.peer,
+            message_name(request),
+            request.term
+        );
+        self.blame_record(pos, "§5.1", text);
     }
 
     fn check_ignored_requests(&mut self, node: NodeId, since_pos: usize) {
@@ -450,6 +480,11 @@ impl Explainer<'_> {
             (chunk_id(record)?, chunk_id(self.record_at(second_pos))?);
         let is_installed = self.recording.state(node, self.recording.moment_before(second_pos)).commit_index
             >= u64::from(snapshot_index);
+        // The follower must reject a chunk from an earlier term.
+        if Term::from(record.term) < self.recording.state(node, self.recording.moment_before(first_pos)).term
+        {
+            return None;
+        }
         let next_chunk_text = format_message(self.record_at(send_pos));
         if next_snapshot_index != snapshot_index {
             let text = format!(

@@ -195,9 +195,9 @@ impl Explainer<'_> {
         }
         let state = self.recording.state(node, previous_time_point);
         let configs = self.config_entries(node, previous_time_point);
-        let Some(&(index, newest_config)) =
-            configs.last().filter(|(_, newest_config)| *newest_config != state.members)
-        else {
+        let Some(&(index, newest_config)) = configs.last().filter(|(_, newest_config)| {
+            *newest_config != state.members && !self.may_have_unrecorded_config(node, previous_time_point)
+        }) else {
             return;
         };
         let text = format!(

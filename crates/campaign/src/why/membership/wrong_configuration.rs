@@ -46,6 +46,25 @@ impl Explainer<'_> {
         *self.cached_adopts_on_append.get_or_init(|| self.node_ids().any(has_adopted_on_append))
     }
 
+    /// Returns true if `node`'s snapshot may cover a later configuration entry than the recording shows. A sole voter can
+    /// append, commit and compact such an entry within one step, and logs are recorded only between steps.
+    pub(super) fn may_have_unrecorded_config(&self, node: NodeId, time_point: Moment) -> bool {
+        let latest_index = self.latest_config(node, Index::MAX, time_point).map_or(0, |(index, _)| index);
+        let later_indexes = latest_index..self.recording.state(node, time_point).covered;
+        let hides_config = |[before, after]: [NodeState; 2]| {
+            after.role == Role::Leader
+                && (before.life, before.up) == (after.life, true)
+                && before.members != after.members
+                && after.covered > before.last_index
+                && later_indexes.contains(&before.last_index)
+        };
+        self.node_ids().any(|leader| {
+            let frames = self.recording.history(leader).frames.windows(2);
+            let mut snapshots = frames.filter(|pair| pair[1].1.covered > pair[0].1.covered.max(latest_index));
+            snapshots.any(|pair| hides_config(self.states_around_step(leader, pair[1].0)))
+        })
+    }
+
     /// Returns true if `node`'s cluster configuration at `time_point` contradicts the node's log and
     /// snapshot. Allows both for implementations that adopt a configuration on append and for those
     /// that adopt it on apply.
@@ -60,22 +79,18 @@ impl Explainer<'_> {
             return false;
         }
         let configs = self.config_entries(node, time_point);
-        let Some(&(latest_index, newest_config)) = configs.last() else {
+        let Some(&(_, newest_config)) = configs.last() else {
             return !self.is_initial_config(state.members)
                 && state.members.all_nodes() != 0
-                && self.adopts_config_on_append();
+                && self.adopts_config_on_append()
+                && !self.may_have_unrecorded_config(node, time_point);
         };
-        // A sole voter can append, commit and compact a configuration entry within one step. Logs are
-        // recorded only between steps, so that entry is unknown and the configuration cannot be checked.
-        if newest_config.voters.count_ones() == 1 && latest_index < state.covered && state.members.is_joint()
-        {
-            return false;
-        }
         let snapshot_config_position = configs.iter().rposition(|(index, _)| *index <= state.covered);
         let config_predates_snapshot = |i| configs[i..].iter().all(|(_, members)| *members != state.members);
         newest_config != state.members
             && (self.adopts_config_on_append()
                 || snapshot_config_position.is_some_and(config_predates_snapshot))
+            && !self.may_have_unrecorded_config(node, time_point)
     }
 
     /// If `node`'s cluster configuration at `time_point` is wrong, returns the end of the step in which
@@ -125,9 +140,23 @@ impl Explainer<'_> {
                 );
                 self.blame_record(origin_pos, "§7", (LineTopic::Snapshot, text));
             }
+            None if event.what == RecordKind::Received(Kind::InstallSnapshot)
+                && newest_config.is_none_or(|(index, _)| index <= state.covered)
+                && !self.shows_snapshot_config(state.covered) =>
+            {
+                let text =
+                    format!("{text}; either this is wrong, or {} sent a wrong configuration", event.peer);
+                self.add_line(Priority::UNATTRIBUTED_VIOLATION, pos, "§7", (LineTopic::Configuration, text));
+            }
             None => self.blame_record(pos, "§6", (LineTopic::Configuration, text)),
         }
         true
+    }
+
+    fn shows_snapshot_config(&self, index: Index) -> bool {
+        self.node_ids().any(|node| {
+            self.recording.snapshot_metadata(node, index).and_then(Membership::from_bytes).is_some()
+        })
     }
 
     /// Returns true if `node`'s cluster configuration at `time_point` came from the node's snapshot rather

@@ -34,6 +34,14 @@ impl Explainer<'_> {
             (LineTopic::StepStart, format!("{node} receives read {read_request}")),
         );
         let is_leader = self.recording.state(node, self.recording.moment_before(pos)).role == Role::Leader;
+        let step = self.record_at(pos).step;
+        if is_leader
+            && self.recording.trace().step_records(step).any(|(_, record)| record.what == RecordKind::Refused)
+        {
+            let text =
+                format!("{node} rejects read {read_request}, although it is leader, and answers no retry");
+            return self.blame_record(pos, READ_INDEX_THESIS_SECTION, text);
+        }
         let arrival_pos = if is_leader { Some(pos) } else { self.read_index_request_pos(pos, usize::MAX) };
         let Some(arrival_pos) = arrival_pos else {
             return self.blame_record(
@@ -89,11 +97,12 @@ impl Explainer<'_> {
             if let Some(quorum_check_pos) = self.pending_quorum_check_pos(arrival_pos) {
                 return self.check_quorum_check_retry(quorum_check_pos, arrival_pos, read_text);
             }
-            self.blame_record(
-                arrival_pos,
-                READ_INDEX_THESIS_SECTION,
-                format!("{node} starts no quorum check for {read_text} and never answers it"),
-            );
+            let members = self.recording.state(node, self.recording.moment_before(arrival_pos)).members;
+            let text = match self.is_quorum(QuorumKind::Commit, members, node.bit()) {
+                true => format!("{node} is a quorum by itself, but never answers {read_text}"),
+                false => format!("{node} starts no quorum check for {read_text} and never answers it"),
+            };
+            self.blame_record(arrival_pos, READ_INDEX_THESIS_SECTION, text);
         }
     }
 

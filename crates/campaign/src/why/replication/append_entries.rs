@@ -418,7 +418,10 @@ impl Explainer<'_> {
             }
             Some(stored_entry) => self
                 .check_misplaced_entry(append, index, stored_entry)
-                .filter(|_| stored_entry.command != leader_entry.command)
+                .filter(|_| {
+                    stored_entry.command != leader_entry.command
+                        && self.has_altered_entry(append, index, stored_entry)
+                })
                 .or_else(|| Some(self.altered_entry_violation(append, index, stored_entry, leader_entry))),
             None => {
                 let text = format!(
@@ -432,6 +435,19 @@ impl Explainer<'_> {
                     .then(|| RuleViolation::by_receiver("§5.3", text))
             }
         }
+    }
+
+    /// Returns true if the receiver, and not the message, must have put `stored_entry` at `index`.
+    fn has_altered_entry(&self, append: &ReceivedAppend, index: Index, stored_entry: Entry) -> bool {
+        let [old_end, new_end] = [append.time_point_before_arrival, append.step_end_time_point]
+            .map(|time_point| self.recording.state(append.node, time_point).last_index);
+        let sent_entries =
+            self.recording.content(append.arrival_pos).and_then(|content| content.carries.as_ref());
+        // No contents of the message explain a log that has grown beyond its last entry.
+        new_end > old_end.max(append.last_index)
+            || sent_entries.is_some_and(|entries| {
+                entries.get((index - append.prev_index - 1) as usize) != Some(&stored_entry)
+            })
     }
 
     /// Builds the violation for a follower that stored an entry that differs from the leader's. The

@@ -309,7 +309,7 @@ impl Replica for Server {
     }
 
     fn log_position(message: &Message) -> Option<(Index, Term)> {
-        Some((message.index, message.log_term))
+        Some((if message.reject { message.reject_hint } else { message.index }, message.log_term))
     }
 
     fn describe(message: &Message) -> MessageInfo {
