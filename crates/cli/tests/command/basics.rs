@@ -91,7 +91,7 @@ fn misspelt_bug_name_is_rejected_with_a_suggestion() {
     assert!(node_typo_error.contains("did you mean `forgets-vote`? "), "{node_typo_error}");
     let unknown_node_error = stderr_for(&["--bug", "n63.forgets-vote", "--seed", "1"]);
     assert!(
-        unknown_node_error.contains("refers to a node outside this 5-node cluster")
+        unknown_node_error.contains("refers to a node outside this 3-node cluster")
             && !unknown_node_error.contains("did you mean"),
         "{unknown_node_error}"
     );
