@@ -75,6 +75,12 @@ const fn randomized(source_name: &'static str, steps_per_run: u64, budget_share:
 /// All scenarios of the suite, in the order in which they start.
 pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     SuiteScenario::with_text("reads", include_str!("reads.json")),
+    SuiteScenario::with_text("idle-failover", include_str!("idle-failover.json")),
+    SuiteScenario {
+        steps_per_run: 4_000,
+        program_steps_per_run: 8_000,
+        ..SuiteScenario::with_text("sustained-load", include_str!("sustained-load.json"))
+    },
     scripted_scenario("election/first-leader", 1_200),
     scripted_scenario("election/split-vote", 950).forcing_timeout(),
     scripted_scenario("election/stale-log", 240).forcing_timeout(),
@@ -130,15 +136,16 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     scripted_scenario("process/full-inbox", 8_100).mark_optional(),
     scripted_scenario("process/rolling-restarts", 6_600).mark_optional(),
     scripted_scenario("replication/slow-follower", 16_000).mark_optional(),
-    randomized("campaign/small", 720, 50).for_programs(750, 70),
-    randomized("campaign/default", 2_000, 45).for_programs(2_300, 60),
-    randomized("campaign/snapshots", 940, 30)
+    randomized("campaign/small", 1_200, 50).for_programs(750, 70),
+    randomized("campaign/default", 1_400, 45).for_programs(1_500, 60),
+    randomized("campaign/snapshots", 1_400, 30)
         .for_programs(1_200, 60)
         .requiring(FeatureRequirement::AllOptions(&["snapshot_every"])),
     randomized("campaign/disorder", 3_000, 65).for_programs(3_400, 90),
-    randomized("campaign/sizes", 3_300, 18).for_programs(2_500, 30),
+    randomized("campaign/sizes", 4_500, 18).for_programs(2_500, 30),
     randomized("campaign/one-node", 250, 5).for_programs(100, 10),
     randomized("campaign/corners", 250, 30).for_programs(250, 120),
+    randomized("campaign/missed-changes", 320, 10).for_programs(320, 50).requiring(NEEDS_MEMBERSHIP_CHANGES),
     randomized("campaign/outages", 700, 15).for_programs(700, 40),
     randomized("campaign/aged", 1_100, 12).for_programs(1_600, 25),
     randomized("campaign/membership", 3_900, 40).for_programs(4_000, 100).requiring(NEEDS_MEMBERSHIP_CHANGES),
