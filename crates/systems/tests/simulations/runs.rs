@@ -170,14 +170,14 @@ fn every_system_passes_with_frequent_snapshots() {
 const GOLDEN_DIGESTS: [(&str, &str, u64, u64); 13] = [
     ("partition/split-brain.json", "whitewater", 42, 0xc6d2_2673_c689_2077),
     ("partition/split-brain.json", "noraft", 42, 0x2d88_2b62_1a3e_113d),
-    ("campaign/default.json", "whitewater", 0, 0x2e55_6d70_c44e_ac3d),
-    ("campaign/default.json", "whitewater", u64::MAX, 0x3fd1_bdcf_1866_d699),
-    ("campaign/default.json", "noraft", 7, 0x574b_b124_b2f4_d49c),
+    ("campaign/default.json", "whitewater", 0, 0xa287_3c52_7713_5200),
+    ("campaign/default.json", "whitewater", u64::MAX, 0x6c30_3b55_528d_775c),
+    ("campaign/default.json", "noraft", 7, 0xb3cd_0891_a3fd_28e7),
     ("campaign/snapshots.json", "whitewater", 3, 0x3b66_b152_a93a_b392),
     ("campaign/membership.json", "whitewater", 1, 0x3e7c_93fa_fedd_14b2),
     ("campaign/membership.json", "whitewater", 2, 0x3f41_0676_9804_f3c7),
     ("campaign/production.json", "whitewater", 1, 0x9804_4b09_eed6_6c63),
-    ("campaign/production.json", "whitewater", 2, 0xc2cd_3a41_4b83_b6c4),
+    ("campaign/production.json", "whitewater", 2, 0xda53_04bc_ad96_11f5),
     ("campaign/leases.json", "whitewater", 1, 0x3cb8_1dc9_4daf_c8f5),
     ("campaign/leases.json", "whitewater", 2, 0x9078_ee03_d2cb_33b0),
     ("power/total-loss.json", "whitewater", 5, 0x77c4_78c8_7306_29b8),
@@ -197,7 +197,7 @@ fn digests_match_golden_values() {
 
 #[test]
 fn digest_is_independent_of_checks_and_tracing() {
-    let make_plan = || load_scenario("campaign/default.json").plan(12);
+    let make_plan = || load_scenario("campaign/default.json").plan(14);
     let traced_run =
         run_plan(make_plan(), &Settings { keep: TraceRetention::All, ladder: true, ..Settings::default() });
     let run_without_checks = run_plan(
