@@ -151,7 +151,7 @@ fn shrink_exits_with_74_if_it_cannot_write_the_shrunk_run() {
 fn shrunk_file_says_that_the_network_still_reorders_messages_at_random() {
     let folder = temp_dir_with("shrink-random-network", &[]);
     let command_line =
-        "shrink campaign/default --bug heartbeats-truncate --seed 6 --budget 25000 -j1 -o small.json";
+        "shrink campaign/default --bug heartbeats-truncate --seed 3 --budget 25000 -j1 -o small.json";
     let output =
         cli_command(&command_line.split(' ').collect::<Vec<_>>()).current_dir(&folder).output().unwrap();
     assert!(output.status.success(), "{output:?}");

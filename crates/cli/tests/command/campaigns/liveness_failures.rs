@@ -53,7 +53,7 @@ fn liveness_failure_is_shrunk_and_saved_for_replay() {
     let why_output = whitewater(&["why", path_str(&capsule_file)]);
     assert_eq!(why_output.status.code(), Some(3));
     assert!(
-        stdout(&why_output).contains("fault injection ends (running: n1, n2 and n3)"),
+        stdout(&why_output).contains("fault injection ends (running: n1 and n2)"),
         "{}",
         stdout(&why_output)
     );

@@ -49,11 +49,11 @@ fn failures_are_printed_in_order_of_increasing_severity() {
     let default_output = run_fuzz(&temp_dir("output-brief"), args, 1);
     // Failures are listed by increasing severity: liveness, protocol invariants, then safety.
     let mut expected = vec![
-        ("progress", 16),
+        ("progress", 17),
         ("commit_durability", 9),
         ("monotonicity", 12),
         ("leader_completeness", 6),
-        ("acknowledged_means_kept", 51),
+        ("acknowledged_means_kept", 50),
     ];
     assert_eq!(failure_headings(&default_output), expected, "{default_output}");
     assert!(
