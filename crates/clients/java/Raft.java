@@ -1,3 +1,4 @@
+import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -250,16 +251,18 @@ public final class Raft extends Node {
 
     /** Commits up to the last entry from the current term that is stored on a majority. */
     private void advanceCommitIndex() {
-        for (long index = log.lastIndex(); index > commitIndex; index--) {
-            if (log.termAt(index) == currentTerm && isMajority(countCopies(index))) {
-                commit(index);
-                return;
-            }
+        long[] logEnds = new long[followers.size() + 1];
+        int count = 0;
+        logEnds[count++] = log.lastIndex();
+        for (Follower follower : followers.values()) {
+            logEnds[count++] = follower.matchIndex;
         }
-    }
-
-    private long countCopies(long index) {
-        return 1 + followers.values().stream().filter(follower -> follower.matchIndex >= index).count();
+        // A scan of the uncommitted entries would make every step slow while the leader has a backlog.
+        Arrays.sort(logEnds);
+        long index = logEnds[(count - 1) / 2];
+        if (index > commitIndex && log.termAt(index) == currentTerm) {
+            commit(index);
+        }
     }
 
     private void commit(long index) {
