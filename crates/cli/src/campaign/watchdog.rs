@@ -14,6 +14,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How often a running campaign saves its partial results for `--resume`.
 pub(super) const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(20);
 
+/// Replaces `CHECKPOINT_INTERVAL` for an external program. A checkpoint waits for the longest of its interleaved runs and
+/// restarts its processes, which loses the work of a JIT compiler.
+const PROGRAM_CHECKPOINT_INTERVAL: Duration = Duration::from_secs(120);
+
 /// Callbacks that the watchdog invokes while a campaign runs.
 pub(crate) trait WatchdogHooks {
     /// Called each time the watchdog polls the campaign, and once more when the campaign ends.
@@ -39,6 +43,8 @@ pub(crate) fn supervise(
 ) -> (Results, Vec<WorkerStatus>) {
     let mut detector = HangDetector::default();
     let mut hung_workers = Vec::new();
+    let checkpoint_interval =
+        if program::is_registered() { PROGRAM_CHECKPOINT_INTERVAL } else { CHECKPOINT_INTERVAL };
     let (mut last_checkpoint, mut is_stopping) = (Instant::now(), false);
     loop {
         let mut is_pausing = false;
@@ -57,7 +63,7 @@ pub(crate) fn supervise(
             // A suspected hang only pauses the campaign. If the slow step does return, the remaining seeds
             // must still run.
             is_pausing |=
-                !hung_workers.is_empty() || now.duration_since(last_checkpoint) >= CHECKPOINT_INTERVAL;
+                !hung_workers.is_empty() || now.duration_since(last_checkpoint) >= checkpoint_interval;
             if is_stopping || is_pausing {
                 campaign.stop();
             }
