@@ -73,6 +73,12 @@ fn is_known_next_index_bug(violation: &Finding) -> bool {
         && details_mention("matchIndex")
 }
 
+/// Whether the violation is the known bug in which a single voter sends entries before it has persisted its term.
+fn is_known_single_voter_bug(violation: &Finding) -> bool {
+    violation.property == Property::PersistBeforeSend
+        && violation.facts.iter().any(|detail| detail.text.contains("sent AppendEntries with term"))
+}
+
 /// Skips scenarios that depend on one implementation (they count messages, expect snapshots, plant a
 /// bug or change an option that raft-rs lacks), and scenarios that need leases. Also skips
 /// `old-majority-lost`: its nodes use an uncommitted configuration, but raft-rs activates a configuration
@@ -97,8 +103,16 @@ fn raft_rs_passes_all_scenarios_not_tied_to_another_implementation() {
         system_config.options.insert("progress".to_owned(), 0);
         let has_leases = system_config.options.keys().any(|option| option.starts_with("lease"));
         let is_excluded = ["liveness", "old-majority-lost"].contains(&original_plan.name.as_str());
-        if !is_system_specific && !has_leases && !is_excluded {
-            assert_passes(&run::<RaftRs>(Plan { system: system_config, ..original_plan }));
+        if is_system_specific || has_leases || is_excluded {
+            continue;
+        }
+        let verdict = run::<RaftRs>(Plan { system: system_config, ..original_plan });
+        // This campaign elects a single voter that has a learner.
+        if verdict.scenario == "corners" {
+            assert_eq!(verdict.violations().find(|violation| !is_known_single_voter_bug(violation)), None);
+            assert_eq!(verdict.settling, RecoveryOutcome::Settled);
+        } else {
+            assert_passes(&verdict);
         }
     }
 }
@@ -255,10 +269,6 @@ fn membership_changes_with_snapshots_cause_only_known_raft_rs_violations() {
             [("members", 2 + seed % 3), ("single_changes", seed % 2), ("snapshot_every", seed % 7)];
         let options = [seed_options, [("progress", 0), ("pre_vote", 1), ("read_index", 1)]].concat();
         let verdict = run::<RaftRs>(raft_rs_plan(&scenario, seed, &options));
-        let is_known_single_voter_bug = |violation: &Finding| {
-            violation.property == Property::PersistBeforeSend
-                && violation.facts.iter().any(|detail| detail.text.contains("sent AppendEntries with term"))
-        };
         let mut other_violations =
             verdict.violations().filter(|violation| violation.property != Property::StepsDownInTime);
         assert_eq!(
