@@ -384,6 +384,7 @@ SCENARIOS |= {
     "hurried": {"run_for": "300ms", "disk": {"sync": "100us"}, "clients": [{"count": 1, "every": "4ms", "reads": 0, "timeout": "50ms"}]},
     "buried": {"disk": {"sync": "40ms"}, "timeline": [ELECT, {"at": "900ms", "do": {"request": {"node": "n1", "count": 400}}}]},
     "burst": {"timeline": [ELECT, {"at": "100ms", "do": {"request": {"node": "n1", "count": 20}}}]},
+    "compacting": {"system": {"program": {"snapshot_every": 1}}, "clients": [{**BUSY[0], "every": "100ms", "reads": 0.5}], "network": {"loss": 0.05}},
     "lone": {"nodes": 1, "timeline": [ELECT, WRITE, restart("n1")]},
     "shrinks": {"nodes": 2, "system": {"program": {"members": 2}},
                 "timeline": [ELECT, remove("n1", "60ms"), lasting("crash", node="n1"), restart("n2")]},
@@ -415,6 +416,7 @@ HIDDEN_BUGS = [
     ("EndlessNoOps", "behind", "HeartbeatsAreNoOps", "NoOpsNeverReachFollowers", "did not catch up"),
     ("LateConfiguration", "shrinks", "Operated", "RestartsWithOldConfiguration", "there is no leader, although n2 is up"),
     ("SilentFollower", "steady", "IgnoresRequestsAsFollower", "ForwardsOneAtATime", "request got no response: follower"),
+    ("SkippedWrites", "compacting", "ForwardsRequests", "ForwardsOneAtATime", "request got no response: follower"),
     ("LoadShedding", "burst", "RejectsWhenBusy", "RepliesOncePerStep", "request got no response: leader"),
     ("BlockedRequests", "one-way", "Operated", "LosesTransfers", "leadership transfer did not complete"),
     ("DegradedCluster", "degraded", "Operated", "WaitsForRemovedNode", "membership change did not complete"),
@@ -423,7 +425,7 @@ HIDDEN_BUGS = [
 
 def check_allowances() -> None:
     for allowance, scenario, correct, faulty, symptom in HIDDEN_BUGS:
-        hello = {**MEMBERS, "hibernates": allowance == "Hibernation"}
+        hello = {"options": ["members", "snapshot_every"], "hibernates": allowance == "Hibernation"}
         output = check(correct, f"run {scenario}.json --seeds 3", 0, hello=hello)
         assert ("partly checked" in output) == (allowance in ("ElectsOnDemand", "LongQueue")), output
         # The waiver leaves each bug to the liveness check.

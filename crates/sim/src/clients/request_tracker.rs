@@ -37,6 +37,8 @@ fn leader_term(observation: &Observation) -> Option<Term> {
 #[derive(Debug, Default)]
 pub(crate) struct RequestTracker {
     pub burst: Vec<BurstRequest>,
+    /// Bitmask of the nodes that have installed a snapshot since the burst was sent.
+    pub installed_since_burst: u64,
     open_requests: Vec<OpenRequests>,
     pending_reads: Vec<Option<PendingRead>>,
     /// Bitmask of the nodes that have rejected or forwarded a request while not being leader. Other
@@ -52,7 +54,7 @@ impl RequestTracker {
         self.open_requests.resize(usize::from(node_count), OpenRequests::default());
         self.pending_reads.clear();
         self.pending_reads.resize(usize::from(node_count), None);
-        self.responding_followers_mask = 0;
+        (self.installed_since_burst, self.responding_followers_mask) = (0, 0);
     }
 
     pub(crate) fn record_request(

@@ -158,6 +158,7 @@ impl Environment {
         // Loading a node's own snapshot at startup does not count as a snapshot installation.
         if !self.processes[node.slot()].is_starting {
             self.count_coverage_marker(Marker::SnapshotInstalled);
+            self.clients.request_tracker.installed_since_burst |= node.bit();
         }
         if self.checks_enabled {
             self.checks.on_snapshot_restore(at, snapshot.last_index, state);

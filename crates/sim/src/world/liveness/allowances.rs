@@ -43,6 +43,8 @@ pub(super) enum Allowance {
     LateConfiguration(NodeId),
     /// The node need not respond to clients unless it is the leader.
     SilentFollower(NodeId),
+    /// A snapshot may have replaced the entries of writes that this follower forwarded, so it cannot know their results.
+    SkippedWrites(NodeId),
     /// The node may drop requests of a large burst, with a note. It must still respond to all of a small one.
     LoadShedding(NodeId),
     /// A lasting fault may block what this leader needs for any request, so no probe sends one.
@@ -88,6 +90,9 @@ impl<S: System> World<S> {
             Allowance::LateConfiguration(node) => self.observed_design.adopts_on_append & node.bit() == 0,
             Allowance::SilentFollower(node) => {
                 !self.environment.clients.request_tracker.responds_as_follower(node)
+            }
+            Allowance::SkippedWrites(node) => {
+                self.environment.clients.request_tracker.installed_since_burst & node.bit() != 0
             }
             Allowance::LoadShedding(node) => self.got_large_burst(node),
             Allowance::BlockedRequests(leader) => !self.can_serve_requests(leader),

@@ -99,7 +99,11 @@ impl<S: System> World<S> {
             };
             open.request.to == leader || burst.iter().any(|other| other.has_response && is_alike(other))
         };
-        let lost_request = open_requests().find(is_served_kind).map(|open| open.request);
+        let is_answerable = |open: &&BurstRequest| {
+            open.request.read_only || !self.allows(Allowance::SkippedWrites(open.request.to))
+        };
+        let lost_request =
+            open_requests().filter(is_answerable).find(is_served_kind).map(|open| open.request);
         let has_stable_leader = probe.leader.take() == self.leader_and_term();
         if lost_request.is_some_and(|request| self.allows(Allowance::LoadShedding(request.to))) {
             // This note replaces any other, because it is shown even without `-v`.
@@ -146,6 +150,7 @@ impl<S: System> World<S> {
         (probe.leader, probe.last_response_at) = (self.leader_and_term(), self.environment.now);
         attempts.attempt_count += 1;
         self.environment.clients.request_tracker.burst.clear();
+        self.environment.clients.request_tracker.installed_since_burst = 0;
         for node in nodes_in_mask(self.burst_recipients(leader)) {
             let extra_count =
                 if node == leader { std::mem::take(&mut probe.extra_leader_requests) } else { 0 };

@@ -102,12 +102,14 @@ impl<S: System> World<S> {
         let (last_term, last_commit_index) =
             std::mem::replace(&mut self.probes.lag_monitor.last_term_and_commit, (term, commit_index));
         self.sample_unanswered_reads(leader, term == last_term && commit_index > last_commit_index);
+        // In an overloaded cluster, news of a commit can wait in a queue for as long as the load lasts.
+        let is_overloaded = self.has_queued_work();
         for node in self.nodes() {
             let (progress, (last_progress, stuck_samples)) =
                 (self.log_progress_of(node), self.probes.lag_monitor.progress_by_node[node.slot()]);
             // A node is stuck if it made no progress while the same leader kept committing entries that
             // the node could have received. More entries are no progress for a node that applies none of those it has.
-            let could_apply = progress.0 >= last_commit_index;
+            let could_apply = progress.0 >= last_commit_index && !is_overloaded;
             let is_stuck = (progress == last_progress || progress.1 == last_progress.1 && could_apply)
                 && term == last_term
                 && (progress.1 + 1..commit_index).contains(&last_commit_index)
@@ -179,8 +181,11 @@ impl<S: System> World<S> {
         let (last_index, last_applied) = self.log_progress_of(node);
         let new_stuck_period = StuckPeriod {
             started_at: now,
-            // Entries beyond the target bring the follower no closer to applying it.
-            log_progress: (last_index.min(probe.target_index), last_applied),
+            // Entries beyond the target bring the follower no closer to applying it, unless a queue holds up the commit.
+            log_progress: (
+                if self.has_queued_work() { last_index } else { last_index.min(probe.target_index) },
+                last_applied,
+            ),
             leader: self.leader_and_term(),
             max_applied,
         };
