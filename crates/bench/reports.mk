@@ -20,7 +20,7 @@ bench: ## measure speed, time per bug and scaling, and write the report
 	cargo build --profile dist --package whitewater-cli
 	cargo bench --package whitewater-bench --features raft-rs,bench-turmoil --bench speed -- --report-dir $(CURDIR)/reports \
 		--command $(abspath $(TARGET))/dist/whitewater "$$(date +%F)" "$$(rustc --version)" "$$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)"
-bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go and cc
+bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go, Java and cc
 	cargo build --profile dist --package whitewater-cli
 	python3 crates/bench/benches/commands.py $(TARGET)/dist/whitewater --report reports/shrinking.md
 bench-machines: ## measure the speed of state machine tests, and write the report; needs Python and Go 1.21 or later

@@ -98,6 +98,13 @@ def build(languages: Path, language: str, folder: Path, edit: tuple[str, str] = 
     return f'"{source.parent / "program"}"'
 
 
+def build_java(languages: Path, folder: Path) -> str:
+    """Builds the Java example, and returns the command that its project file has."""
+    source, classes = languages / "java", folder / "classes"
+    subprocess.run(["javac", "-sourcepath", source, "-d", classes, source / "Raft.java"], check=True)
+    return f'java -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp "{classes}" Raft'
+
+
 def programs(whitewater: Path, languages: Path, folder: Path, language: str) -> list[Result]:
     bugs = [(name, edit, tuple[str, ...]()) for name, edit in GO_BUGS.items()]
     if language == "Python":
@@ -187,6 +194,7 @@ def main() -> None:
             for language in SPEED_SEEDS:
                 program = build(languages, language, Path(folder))
                 profiles += default_profile(whitewater, f"{language} example", "--program", program)
+            profiles += default_profile(whitewater, "Java starter", "--program", build_java(languages, Path(folder)))
         long_runs = ""
         if arguments.only in (None, "long"):
             long_runs = "".join(long_run(whitewater, Path(folder), run_for) for run_for in LONG_RUN_SECONDS)
