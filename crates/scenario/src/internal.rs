@@ -1,10 +1,12 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
+pub use crate::bytes::format_bytes;
 pub use crate::file::condition::ALWAYS_TRUE;
 pub use crate::model::annotations::{
-    DecodedAction, DecodedEntry, chaos_actions, has_partial_writes, restart_options_mut, set_partial_writes,
-    timeline_actions, timeline_entries,
+    DecodedAction, DecodedEntry, capacity_of, chaos_actions, has_partial_writes, restart_options_mut,
+    set_capacity, set_partial_writes, timeline_actions, timeline_entries,
 };
+pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
 pub use crate::scenario::from_plan::from_plan;
 
 use crate::model::per_node::split_node_prefix;

@@ -14,6 +14,7 @@
 //! | [`duration`], [`text`] | durations, rates and node sets as text |
 //! | [`ladder`] | the digest checkpoints that a capsule (a saved failing run) stores |
 
+mod bytes;
 mod compat;
 pub mod duration;
 mod file;

@@ -1,5 +1,6 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
+pub use crate::capacity::series::CapacitySample;
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
 pub use crate::world::liveness::allowances::DESIGN_REASONS;
 pub use crate::world::liveness::message_storm::MESSAGE_STORM;
@@ -8,4 +9,10 @@ pub use crate::world::liveness::message_storm::MESSAGE_STORM;
 /// render a trace as text.
 pub mod memory {
     pub use crate::memory::{has_memory_to_render_trace, ran_out_of_memory};
+}
+
+/// The heading of a failed capacity check, if `text` describes one.
+#[must_use]
+pub fn capacity_heading(text: &str) -> Option<&'static str> {
+    crate::stall::CAPACITY_STALLS.iter().map(|stall| stall.title()).find(|title| text.starts_with(title))
 }

@@ -15,6 +15,7 @@
 //! | Other task | Module |
 //! |---|---|
 //! | Scripted and random fault injection | `world::faults` |
+//! | Sizes, rates and processing times | `capacity` |
 //! | Administrative requests | `world::admin_requests`, [`admin_requests`] |
 //! | Recovery and the liveness check | `world::liveness` |
 //! | Scenario conditions and expectations | `world::watch`, [`expectations`] |
@@ -25,6 +26,7 @@
 //!
 //! See the `whitewater` crate for a guide to testing your own Raft.
 
+mod capacity;
 mod clients;
 mod compat;
 pub mod contract_types;

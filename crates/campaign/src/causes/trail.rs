@@ -57,12 +57,16 @@ const EXPECTATION_KIND_LABELS: [&str; 8] = [
 ];
 
 /// The kinds of liveness failure that are grouped separately, each with the label of its group.
-const STALL_LABELS: [(Stall, &str); 5] = [
+const STALL_LABELS: [(Stall, &str); 9] = [
     (Stall::Joint, "joint_consensus"),
     (Stall::Change, "membership_change"),
     (Stall::Transfer, "transfer"),
     (Stall::Read, "read"),
     (Stall::CatchUp, "catch_up"),
+    (Stall::Capacity, "capacity"),
+    (Stall::RepeatedData, "repeated_data"),
+    (Stall::EndlessSnapshots, "endless_snapshots"),
+    (Stall::BlockedBySlowNode, "slow_node"),
 ];
 
 /// Returns the labels by which an unmet scenario expectation is grouped: `expectation`, followed by

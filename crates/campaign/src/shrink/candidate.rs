@@ -15,7 +15,7 @@ use whitewater_check::finding::Finding;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
-use whitewater_scenario::internal::set_partial_writes;
+use whitewater_scenario::internal::{CapacityPlan, set_capacity, set_partial_writes};
 use whitewater_scenario::plan::{Action, ClockPlan, CrashMode, InitialState, Plan, TimelineEntry};
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::TraceRetention;
@@ -48,11 +48,13 @@ pub(super) struct TargetFailure {
     /// The kinds of the events that caused the violation, latest first. `None` if any violation of the
     /// property is accepted.
     pub cause_labels: Option<Vec<&'static str>>,
-    /// The cause of the panic. `None` if the failure is not a panic, or if the runner reports no causes.
-    pub panic_cause: Option<Cause>,
+    /// The cause of a panic or of a failed capacity check. `None` for other failures, or if the runner reports none.
+    pub cause: Option<Cause>,
     /// Whether candidates run with `disk.partial_writes`. A plan stores that setting in its timeline,
     /// which the passes rebuild, so candidates do not carry it themselves.
     pub has_partial_writes: bool,
+    /// The sizes and rates, which are stored in the same way.
+    pub capacity: Option<CapacityPlan>,
 }
 
 /// The point in a candidate's run at which the failure is detected.
@@ -180,6 +182,7 @@ impl TargetFailure {
     /// Returns a candidate plan with the settings that candidates do not carry.
     pub(super) fn complete_plan(&self, plan: &Plan) -> Plan {
         let mut plan = plan.clone();
+        set_capacity(&mut plan, self.capacity.clone());
         set_partial_writes(&mut plan, self.has_partial_writes);
         plan
     }
@@ -217,10 +220,9 @@ impl TargetFailure {
                 let budget_used = budget_used_by_run(plan, Some(&verdict));
                 // Compare panic causes too: all panics violate the same property, but panics with
                 // different messages may be different bugs.
-                let is_same_panic =
-                    self.panic_cause.as_ref().is_none_or(|cause| runner.causes().contains(cause));
+                let is_same_cause = self.cause.as_ref().is_none_or(|cause| runner.causes().contains(cause));
                 CandidateResult {
-                    failure_point: self.find_reproduction(&verdict, plan.run_for).filter(|_| is_same_panic),
+                    failure_point: self.find_reproduction(&verdict, plan.run_for).filter(|_| is_same_cause),
                     budget_used,
                 }
             }

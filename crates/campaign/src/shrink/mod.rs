@@ -43,7 +43,7 @@ use std::sync::atomic::AtomicBool;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::set_partial_writes;
+use whitewater_scenario::internal::{CapacityPlan, capacity_of, set_capacity, set_partial_writes};
 use whitewater_scenario::plan::{Action, Plan};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::run::Settings;
@@ -140,16 +140,24 @@ pub fn shrink_with(
             ..TargetFailure::settings_for_property(failing_case.property)
         },
     )?;
-    let panic_cause = runner_pool
+    let capacity = capacity_of(&failing_case.plan).map(|capacity| CapacityPlan {
+        measures: Vec::new(),
+        bounds: Vec::new(),
+        ..capacity.clone()
+    });
+    // With other timings or options, a cluster can fall behind for quite another reason.
+    let keeps_cause = is_panic || failing_case.property == Property::Progress && capacity.is_some();
+    let cause = runner_pool
         .runner()
         .causes()
         .into_iter()
-        .find(|cause| is_panic && cause.property() == failing_case.property);
+        .find(|cause| keeps_cause && cause.property() == failing_case.property);
     let violation = verdict.failure_of(failing_case.property)?;
     let target_failure = TargetFailure {
         property: failing_case.property,
         cause_labels: Some(trail(&verdict.trace, violation)),
-        panic_cause,
+        cause,
+        capacity,
         // A run without a partial record is the same without the mode, and must not shrink into a
         // failure that needs one.
         has_partial_writes: verdict.trace.iter().any(is_partial_write),
@@ -209,6 +217,7 @@ pub fn shrink_with(
 fn first_candidate_plan(failing_plan: &Plan) -> Plan {
     let mut plan = failing_plan.clone().without_expectations();
     set_partial_writes(&mut plan, false);
+    set_capacity(&mut plan, None);
     Plan { measures: Vec::new(), free: false, drawn: Vec::new(), ..plan }
 }
 
@@ -392,7 +401,7 @@ impl RunnerPool<'_> {
 impl TargetFailure {
     /// The settings for a run that looks for any violation of this property.
     fn settings_for_property(property: Property) -> Settings {
-        Self { property, cause_labels: None, panic_cause: None, has_partial_writes: false }
+        Self { property, cause_labels: None, cause: None, capacity: None, has_partial_writes: false }
             .run_settings(Settings::default().max_events)
     }
 }

@@ -6,7 +6,7 @@ use crate::shrink::pool::new_runner;
 use crate::shrink::simplify::default_setting_restorers;
 use crate::shrink::{Candidate, FailingCase, Shrinker};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_scenario::internal::set_partial_writes;
+use whitewater_scenario::internal::{set_capacity, set_partial_writes};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::run::Settings;
@@ -125,6 +125,7 @@ impl Shrinker<'_> {
                 None => set_partial_writes(&mut best_fault_checked.candidate.plan, true),
             }
         }
+        set_capacity(&mut best_fault_checked.candidate.plan, self.target_failure.capacity.take());
         best_fault_checked
     }
 

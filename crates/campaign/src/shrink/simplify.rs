@@ -413,7 +413,7 @@ pub(super) fn without_nodes(plan: &Plan, removed_mask: u64) -> Plan {
                 renumber_action_nodes(decoded_action.action, &renumber_mask)?
             }
             DecodedEntry::Expectation(..) => Action::Nothing,
-            DecodedEntry::PartialWrites => timeline_entry.act.clone(),
+            DecodedEntry::Setting => timeline_entry.act.clone(),
         };
         Some(TimelineEntry { act: action, ..timeline_entry.clone() })
     };

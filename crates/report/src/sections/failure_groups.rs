@@ -23,6 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
+use whitewater_sim::internal::capacity_heading;
 use whitewater_sim::verdict::ExpectationResult;
 
 #[doc(hidden)]
@@ -289,7 +290,11 @@ impl RepresentativeGroup<'_> {
         let details = failure_group_details(self.group)
             .into_iter()
             .filter(|detail_text| verbose || should_print_detail(explanation, *property, detail_text));
-        details.for_each(|detail_text| _ = output.append(detail_line(detail_text)));
+        for text in details {
+            let without_heading =
+                capacity_heading(&text).and_then(|heading| text[heading.len()..].strip_prefix(": "));
+            output.append(detail_line(without_heading.unwrap_or(&text)));
+        }
         // The explanation may describe a different run: if an earlier campaign saved a shorter run with
         // the same failure, that capsule was kept instead of this group's run.
         let saved_by_earlier_campaign = retried_failures.iter().any(|failure| {

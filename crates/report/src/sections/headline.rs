@@ -10,6 +10,7 @@ use whitewater_check::finding::Finding;
 use whitewater_check::finding::specific_heading;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
+use whitewater_sim::internal::capacity_heading;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, MESSAGE_STORM};
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
@@ -80,7 +81,9 @@ pub(crate) fn heading_for_details<'a>(
     property: Property,
     details: impl IntoIterator<Item = &'a String>,
 ) -> Option<String> {
-    let heading = details.into_iter().find_map(|detail| specific_heading(detail))?;
+    let heading = details
+        .into_iter()
+        .find_map(|detail| specific_heading(detail).or_else(|| capacity_heading(detail)))?;
     Some(format!("{heading} ({})", property.name()))
 }
 

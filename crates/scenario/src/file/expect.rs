@@ -1,10 +1,11 @@
 //! Expectations in a scenario file: assertions about a run, checked in addition to Raft's safety
 //! properties.
 
+use crate::bytes::Size;
 use crate::duration::DurationSpec;
 use crate::file::condition::ConditionSpec;
-use crate::file::names::{MeasureName, PropertyName};
-use crate::measure::{Measure, Unit};
+use crate::file::names::{MeasureName, PropertyName, Quantity};
+use crate::model::capacity::CapacityMeasure;
 use crate::model::plan;
 use crate::model::plan::{Action, AnnotatedAction, Bound, Quantifier, TimelineEntry, Trigger};
 use schemars::JsonSchema;
@@ -53,41 +54,40 @@ pub(crate) enum Expectation {
 pub(crate) struct MeasureBound {
     /// The measure. It must also be listed in `measure`.
     pub(crate) what: MeasureName,
-    /// The percentile: 0 is the min, 50 the median and 100 the max.
-    #[serde(default = "default_percentile")]
+    /// The percentile: 0 is the min, 50 the median and 100 the max. Default: 50, but 100 for the measures
+    /// that need `capacity`.
     #[schemars(extend("maximum" = 100))]
-    pub(crate) percent: u64,
+    pub(crate) percent: Option<u64>,
     /// The inclusive upper bound.
     pub(crate) at_most: Option<MeasureLimit>,
     /// The inclusive lower bound.
     pub(crate) at_least: Option<MeasureLimit>,
 }
 
-fn default_percentile() -> u64 {
-    50
-}
-
-/// A bound on a measured value: a duration, or an integer rate per second.
+/// A bound on a measured value: a duration, a size, or an integer rate per second.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum MeasureLimit {
     /// A duration.
     Time(DurationSpec),
     /// A rate per second.
     PerSecond(u64),
+    /// A number of bytes.
+    Size(Size),
 }
 
 impl MeasureLimit {
-    /// Returns true if the limit is in the unit of `measure`.
-    pub(crate) fn matches_unit(self, measure: Measure) -> bool {
-        match (self, measure.unit()) {
-            (Self::Time(_), Unit::Nanoseconds) | (Self::PerSecond(_), Unit::PerSecond) => true,
-            (Self::Time(_), Unit::PerSecond) | (Self::PerSecond(_), Unit::Nanoseconds) => false,
+    pub(crate) fn quantity(self) -> Quantity {
+        match self {
+            Self::Time(_) => Quantity::Time,
+            Self::PerSecond(_) => Quantity::PerSecond,
+            Self::Size(_) => Quantity::Size,
         }
     }
 
     fn to_number(self) -> u64 {
         match self {
             Self::Time(time) => time.0,
+            Self::Size(size) => size.0,
             Self::PerSecond(number) => number,
         }
     }
@@ -105,7 +105,11 @@ impl Expectation {
             Self::Sometimes(condition) => plan::Expect::Sometimes(condition.as_predicate()?),
             Self::Never(condition) => plan::Expect::Never(condition.as_predicate()?),
             Self::BeforeRecovery(_) | Self::Always(_) | Self::Eventually(_) => return None,
-            Self::Measured(measure_bound) => measure_bound.resolve(),
+            Self::Measured(measure_bound) => plan::Expect::Measured {
+                measure: measure_bound.what.basic()?,
+                percent: measure_bound.percent.unwrap_or(50) as u8,
+                bound: measure_bound.bound(),
+            },
         })
     }
 
@@ -116,6 +120,16 @@ impl Expectation {
         let expectation = Some((quantifier, condition.parsed_condition().clone()));
         let action = AnnotatedAction { expectation, ..AnnotatedAction::new(Action::Nothing) }.into_action();
         Some(TimelineEntry { due: Trigger::At(0), act: action, lasts: None, standing: false, note: None })
+    }
+
+    pub(crate) fn capacity_bound(&self) -> Option<(CapacityMeasure, u8, Bound)> {
+        let Self::Measured(measure_bound) = self else { return None };
+        // The median link is an idle one between followers, so a bound on it would say nothing.
+        Some((
+            measure_bound.what.of_capacity()?,
+            measure_bound.percent.unwrap_or(100) as u8,
+            measure_bound.bound(),
+        ))
     }
 
     pub(crate) fn quantifier_and_condition(&self) -> Option<(Quantifier, &ConditionSpec)> {
@@ -132,14 +146,10 @@ impl Expectation {
 }
 
 impl MeasureBound {
-    fn resolve(self) -> plan::Expect {
+    fn bound(self) -> Bound {
         let lower_bound = self.at_least.map(|min| Bound::AtLeast(min.to_number()));
         let bound = self.at_most.map(|max| Bound::AtMost(max.to_number())).or(lower_bound);
-        plan::Expect::Measured {
-            measure: self.what.0,
-            percent: self.percent as u8,
-            bound: bound.expect("a measured value without a bound was refused"),
-        }
+        bound.expect("a measured value without a bound was refused")
     }
 }
 
@@ -155,10 +165,14 @@ impl Visitor<'_> for MeasureLimitVisitor {
     type Value = MeasureLimit;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a duration such as \"150ms\", or a whole number per second")
+        f.write_str("a duration such as \"150ms\", a size such as \"5GB\", or a whole number per second")
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<MeasureLimit, E> {
+        // Every unit of size has this letter, and no unit of time does.
+        if text.contains(['B', 'b']) {
+            return Size::deserialize(text.into_deserializer()).map(MeasureLimit::Size);
+        }
         DurationSpec::deserialize(text.into_deserializer()).map(MeasureLimit::Time)
     }
 

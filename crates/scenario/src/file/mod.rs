@@ -5,6 +5,7 @@
 //! module checks the semantics, and the `resolve` module builds the plan for a run.
 
 pub(crate) mod action;
+pub(crate) mod capacity;
 pub mod capsule;
 pub(crate) mod clients;
 pub(crate) mod condition;
@@ -28,6 +29,7 @@ pub(crate) mod write_resolved;
 
 use crate::duration::DurationSpec;
 use crate::file::action::Action;
+use crate::file::capacity::CapacitySpec;
 use crate::file::capsule::RecordedFailure;
 use crate::file::clients::ClientGroup;
 use crate::file::condition::ConditionSpec;
@@ -93,6 +95,8 @@ pub(crate) struct ScenarioFile {
     /// Fsync latency, and which writes survive a crash.
     #[serde(default)]
     pub(crate) disk: DiskSpec,
+    /// Sizes, rates and processing times. Default: messages have no size, and only latencies take time.
+    pub(crate) capacity: Option<CapacitySpec>,
     /// Clock drift and offset. Default: none.
     #[serde(default)]
     pub(crate) clock: ClockSpec,

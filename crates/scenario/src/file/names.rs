@@ -1,6 +1,7 @@
 //! Deserializes the names of checked properties and of measures (metrics) in a scenario file.
 
-use crate::measure::Measure;
+use crate::measure::{Measure, Unit};
+use crate::model::capacity::CapacityMeasure;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
 use whitewater_check::property::Property;
@@ -11,7 +12,54 @@ pub(crate) struct PropertyName(pub(crate) Property);
 
 /// A measure (a recorded metric, such as election time), deserialized from its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct MeasureName(pub(crate) Measure);
+pub(crate) enum MeasureName {
+    Basic(Measure),
+    Capacity(CapacityMeasure),
+}
+
+/// What a measure's values are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Quantity {
+    Time,
+    PerSecond,
+    Size,
+}
+
+impl MeasureName {
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
+        Measure::ALL.map(Self::Basic).into_iter().chain(CapacityMeasure::ALL.map(Self::Capacity))
+    }
+
+    pub(crate) fn basic(self) -> Option<Measure> {
+        if let Self::Basic(measure) = self { Some(measure) } else { None }
+    }
+
+    pub(crate) fn of_capacity(self) -> Option<CapacityMeasure> {
+        if let Self::Capacity(measure) = self { Some(measure) } else { None }
+    }
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Basic(measure) => measure.name(),
+            Self::Capacity(measure) => measure.name(),
+        }
+    }
+
+    pub(crate) fn description(self) -> &'static str {
+        match self {
+            Self::Basic(measure) => measure.description(),
+            Self::Capacity(measure) => measure.description(),
+        }
+    }
+
+    pub(crate) fn quantity(self) -> Quantity {
+        match self {
+            Self::Basic(measure) if measure.unit() == Unit::PerSecond => Quantity::PerSecond,
+            Self::Basic(_) | Self::Capacity(CapacityMeasure::CatchUpTime) => Quantity::Time,
+            Self::Capacity(CapacityMeasure::LinkBytes | CapacityMeasure::LinkQueue) => Quantity::Size,
+        }
+    }
+}
 
 impl<'de> Deserialize<'de> for PropertyName {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -23,14 +71,9 @@ impl<'de> Deserialize<'de> for PropertyName {
 
 impl<'de> Deserialize<'de> for MeasureName {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let valid_names = Measure::ALL.iter().map(|measure| measure.name()).collect();
-        deserializer
-            .deserialize_str(NameVisitor {
-                name_category: "measure",
-                valid_names,
-                lookup: Measure::from_name,
-            })
-            .map(Self)
+        let valid_names = Self::all().map(Self::name).collect();
+        let lookup = |name: &str| Self::all().find(|measure| measure.name() == name);
+        deserializer.deserialize_str(NameVisitor { name_category: "measure", valid_names, lookup })
     }
 }
 

@@ -3,6 +3,7 @@
 //! A random value is sampled once per run. Each sample depends only on the seed and the value's
 //! path in the file, so replacing one random value with a constant does not change the others.
 
+use crate::bytes::{ByteRate, Size};
 use crate::duration::{DisplayDuration, DurationSpec};
 use crate::file::probability::Probability;
 use crate::file::rate::ClockRate;
@@ -59,6 +60,38 @@ impl Sampleable for DurationSpec {
 
     fn to_scenario_text(self) -> String {
         DisplayDuration(self.0).to_string()
+    }
+}
+
+impl Sampleable for Size {
+    const EXPECTED_DESCRIPTION: &'static str = Self::EXPECTED;
+
+    fn from_number(number: u64) -> Self {
+        Self(number)
+    }
+
+    fn to_number(self) -> u64 {
+        self.0
+    }
+
+    fn to_scenario_text(self) -> String {
+        self.to_string()
+    }
+}
+
+impl Sampleable for ByteRate {
+    const EXPECTED_DESCRIPTION: &'static str = Self::EXPECTED;
+
+    fn from_number(number: u64) -> Self {
+        Self(number)
+    }
+
+    fn to_number(self) -> u64 {
+        self.0
+    }
+
+    fn to_scenario_text(self) -> String {
+        self.to_string()
     }
 }
 
@@ -156,6 +189,16 @@ impl Sampler {
         };
         self.sampled_values.push((path, value.to_scenario_text()));
         value
+    }
+
+    /// Samples an optional field of the object at `path`, as a number.
+    pub(crate) fn sample_field<T: Sampleable>(
+        &mut self,
+        path: &JsonPath<'_>,
+        name: &str,
+        value_spec: &Option<MaybeRandom<T>>,
+    ) -> Option<u64> {
+        Some(self.sample(&path.field(name), value_spec.as_ref()?).to_number())
     }
 
     /// Returns true for about half of all seeds. Swarm testing uses this coin flip to decide whether the

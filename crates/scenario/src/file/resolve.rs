@@ -15,7 +15,8 @@ use crate::file::{
     ChaosSpec, ClockSpec, CrashMode, FaultChoice, InitialStateSpec, LinkOverride, NetworkSpec, ScenarioFile,
     SeedMode, TimelineEntrySpec,
 };
-use crate::model::annotations::set_partial_writes;
+use crate::model::annotations::{set_capacity, set_partial_writes};
+use crate::model::capacity::CapacityPlan;
 use crate::model::plan;
 use crate::model::plan::{
     AnnotatedAction, ChaosTrigger, ClockPlan, DiskPlan, InitialState, LinkPlan, NetworkPlan, Plan,
@@ -88,7 +89,7 @@ impl ScenarioFile {
             chaos: resolve_each(&self.chaos, &root_path.field("chaos"), |chaos_spec, path| {
                 chaos_spec.resolve(sampler, path)
             }),
-            measures: self.measure.iter().map(|measure| measure.0).collect(),
+            measures: self.measure.iter().filter_map(|measure| measure.basic()).collect(),
             expect: self
                 .expect
                 .iter()
@@ -102,9 +103,19 @@ impl ScenarioFile {
             plan.actions_mut().for_each(allow_undetected_loss);
         }
         plan.timeline.extend(self.expect.iter().filter_map(Expectation::to_timeline_entry));
+        set_capacity(&mut plan, self.resolve_capacity(sampler, root_path));
         plan.drawn = std::mem::replace(sampler, Sampler::new(seed)).into_sampled_values();
         set_partial_writes(&mut plan, self.disk.partial_writes);
         plan
+    }
+
+    fn resolve_capacity(&self, sampler: &mut Sampler, root_path: &JsonPath<'_>) -> Option<CapacityPlan> {
+        let capacity = self.capacity.as_ref()?.resolve(sampler, &root_path.field("capacity"));
+        Some(CapacityPlan {
+            measures: self.measure.iter().filter_map(|measure| measure.of_capacity()).collect(),
+            bounds: self.expect.iter().filter_map(Expectation::capacity_bound).collect(),
+            ..capacity
+        })
     }
 
     fn resolve_timing(&self, sampler: &mut Sampler, root_path: &JsonPath<'_>) -> Timing {

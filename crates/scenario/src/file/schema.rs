@@ -4,6 +4,7 @@
 //! This module has the parts that cannot be derived. The schema is more permissive than the parser:
 //! it does not detect times after the end of the run, or nodes that do not exist.
 
+use crate::bytes::{ByteRate, Size};
 use crate::duration::DurationSpec;
 use crate::file::condition::{ConditionSpec, coverage_marker_names};
 use crate::file::distribution::{DistributionSpec, ExponentialParams, LognormalParams};
@@ -18,7 +19,6 @@ use crate::file::rate::ClockRate;
 use crate::file::system::SystemSpec;
 use crate::file::target::{NodeSet, TARGET_ROLES, TargetSpec};
 use crate::file::{MAX_KEYS, ScenarioFile};
-use crate::measure::Measure;
 use schemars::transform::{Transform, transform_subschemas};
 use schemars::{JsonSchema, Schema, SchemaGenerator, generate::SchemaSettings, json_schema};
 use serde_json::{Value, json};
@@ -27,12 +27,15 @@ use whitewater_check::observe::MessageName;
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
 
+const SIZE_PATTERN: &str = r"\s*[0-9]+(\.[0-9]+)?\s*(B|kB|[KMGT]i?B|[kKMG]bit)\s*";
+
 /// The human-readable title of each schema definition, by its key under `$defs`. The keys must not
 /// change, because external tools refer to them.
 const DEFINITION_TITLES: &[(&str, &str)] = &[
     ("Act", "Action"),
     ("Amount", "Limit"),
     ("At", "Node action"),
+    ("ByteRate", "Byte rate"),
     ("CrashLeaves", "Crash mode"),
     ("Entry", "Timeline entry"),
     ("Expect", "Expectation"),
@@ -42,9 +45,11 @@ const DEFINITION_TITLES: &[(&str, &str)] = &[
     ("MessageKind", "Message type"),
     ("MessagePick", "Message filter"),
     ("OneWay", "Direction"),
+    ("OpenByteRate", "Byte rate"),
     ("OpenNumber", "Number"),
     ("OpenProbability", "Probability"),
     ("OpenRate", "Clock rate"),
+    ("OpenSize", "Size"),
     ("OpenTime", "Duration"),
     ("OptionValue", "Option value"),
     ("Pick", "Fault choice"),
@@ -166,6 +171,37 @@ impl JsonSchema for DurationSpec {
             "type": "string",
             "pattern": r"^\s*([0-9]+(\.[0-9]+)?\s*(ns|us|ms|s|m|h)\s*)+$",
             "examples": ["150ms", "1.5s", "10us", "1h30m"],
+        })
+    }
+}
+
+impl JsonSchema for Size {
+    fn schema_name() -> Cow<'static, str> {
+        "Size".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "A number and a unit: B, KB, MB, GB or TB (powers of 1,000), KiB, MiB, GiB or TiB \
+                            (powers of 1,024), or Kbit, Mbit or Gbit. At most 100TB.",
+            "type": "string",
+            "pattern": format!("^{SIZE_PATTERN}$"),
+            "examples": ["512B", "64KiB", "1.5GB"],
+        })
+    }
+}
+
+impl JsonSchema for ByteRate {
+    fn schema_name() -> Cow<'static, str> {
+        "ByteRate".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "A size followed by `/s`. At least 1B/s.",
+            "type": "string",
+            "pattern": format!(r"^{SIZE_PATTERN}/s\s*$"),
+            "examples": ["10MiB/s", "100Mbit/s"],
         })
     }
 }
@@ -325,8 +361,8 @@ impl JsonSchema for MeasureName {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         let measure_schema =
-            |measure: &Measure| json!({"const": measure.name(), "description": measure.description()});
-        let variants: Vec<Value> = Measure::ALL.iter().map(measure_schema).collect();
+            |measure: Self| json!({"const": measure.name(), "description": measure.description()});
+        let variants: Vec<Value> = Self::all().map(measure_schema).collect();
         json_schema!({"description": "A quantity recorded during a run.", "oneOf": variants})
     }
 }
@@ -339,8 +375,8 @@ impl JsonSchema for MeasureLimit {
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let duration_schema = generator.subschema_for::<DurationSpec>();
         json_schema!({
-            "description": "A duration, or a whole number for a rate per second.",
-            "anyOf": [duration_schema, {"type": "integer", "minimum": 0}],
+            "description": "A duration, a size, or a whole number for a rate per second.",
+            "anyOf": [duration_schema, generator.subschema_for::<Size>(), {"type": "integer", "minimum": 0}],
         })
     }
 }

@@ -1,6 +1,7 @@
 //! Reads and edits a plan's annotations: the trigger conditions, IDs, expectations and settings that
 //! are attached to actions because the plan's own fields cannot represent them.
 
+use crate::model::capacity::CapacityPlan;
 use crate::model::plan::{
     Action, AdminRequest, AnnotatedAction, Chaos, ChaosTrigger, Expect, FaultChoice, Plan, Quantifier,
     TimelineEntry, Trigger,
@@ -15,9 +16,8 @@ pub enum DecodedEntry<'a> {
     Action(DecodedAction<'a>),
     /// An expectation that is stored in the timeline because [`Expect`] cannot represent its condition.
     Expectation(Quantifier, &'a Condition),
-    /// The setting `disk.partial_writes`, which is stored in the timeline because
-    /// [`DiskPlan`](crate::model::plan::DiskPlan) has no field for it.
-    PartialWrites,
+    /// `disk.partial_writes` or `capacity`, which are stored in the timeline because [`Plan`] has no field for them.
+    Setting,
 }
 
 /// A scripted action from a plan's timeline, separated from its annotations (ID and trigger
@@ -46,7 +46,7 @@ impl DecodedAction<'_> {
 pub fn timeline_entries(plan: &Plan) -> impl Iterator<Item = DecodedEntry<'_>> {
     plan.timeline.iter().enumerate().map(|(index, timeline_entry)| match timeline_entry.expectation() {
         Some((quantifier, condition)) => DecodedEntry::Expectation(*quantifier, condition),
-        None if timeline_entry.enables_partial_writes() => DecodedEntry::PartialWrites,
+        None if !timeline_entry.runs_action() => DecodedEntry::Setting,
         None => DecodedEntry::Action(DecodedAction {
             index,
             action: timeline_entry.act.unannotated(),
@@ -60,7 +60,7 @@ pub fn timeline_entries(plan: &Plan) -> impl Iterator<Item = DecodedEntry<'_>> {
 pub fn timeline_actions(plan: &Plan) -> impl Iterator<Item = DecodedAction<'_>> {
     timeline_entries(plan).filter_map(|timeline_entry| match timeline_entry {
         DecodedEntry::Action(action) => Some(action),
-        DecodedEntry::Expectation(..) | DecodedEntry::PartialWrites => None,
+        DecodedEntry::Expectation(..) | DecodedEntry::Setting => None,
     })
 }
 
@@ -100,10 +100,30 @@ pub fn set_partial_writes(plan: &mut Plan, is_enabled: bool) {
     if is_enabled {
         let setting =
             AnnotatedAction { enables_partial_writes: true, ..AnnotatedAction::new(Action::Nothing) };
-        // The entry goes last, so that the actions keep their positions.
-        let (due, act) = (Trigger::At(0), setting.into_action());
-        plan.timeline.push(TimelineEntry { due, act, lasts: None, standing: false, note: None });
+        push_setting(plan, setting);
     }
+}
+
+/// The plan's sizes and rates, if it has any.
+#[must_use]
+pub fn capacity_of(plan: &Plan) -> Option<&CapacityPlan> {
+    plan.timeline.iter().find_map(TimelineEntry::capacity)
+}
+
+/// Replaces the plan's sizes and rates. Code that replaces a plan's timeline must set them again.
+pub fn set_capacity(plan: &mut Plan, capacity: Option<CapacityPlan>) {
+    plan.timeline.retain(|timeline_entry| timeline_entry.capacity().is_none());
+    if capacity.is_some() {
+        push_setting(plan, AnnotatedAction { capacity, ..AnnotatedAction::new(Action::Nothing) });
+        // Plans with equal settings must be equal, in whichever order those were set.
+        set_partial_writes(plan, has_partial_writes(plan));
+    }
+}
+
+fn push_setting(plan: &mut Plan, setting: AnnotatedAction) {
+    // The entry goes last, so that the actions keep their positions.
+    let (due, act) = (Trigger::At(0), setting.into_action());
+    plan.timeline.push(TimelineEntry { due, act, lasts: None, standing: false, note: None });
 }
 
 impl Plan {
@@ -122,13 +142,18 @@ impl Plan {
     /// Returns true if the plan has any expectation, either in [`Plan::expect`] or stored in the timeline.
     #[must_use]
     pub fn has_expectations(&self) -> bool {
-        !self.expect.is_empty() || self.expected_conditions().next().is_some()
+        !self.expect.is_empty()
+            || self.expected_conditions().next().is_some()
+            || capacity_of(self).is_some_and(|capacity| !capacity.bounds.is_empty())
     }
 
     /// Removes all expectations.
     #[must_use]
     pub fn without_expectations(mut self) -> Self {
         self.expect.clear();
+        let capacities =
+            self.actions_mut().filter_map(|action| action.as_annotated_action_mut()?.capacity.as_mut());
+        capacities.for_each(|capacity| capacity.bounds.clear());
         self.timeline.retain(|timeline_entry| timeline_entry.expectation().is_none());
         self
     }
@@ -210,6 +235,10 @@ impl TimelineEntry {
 
     fn runs_action(&self) -> bool {
         !self.act.as_annotated_action().is_some_and(AnnotatedAction::is_placeholder)
+    }
+
+    fn capacity(&self) -> Option<&CapacityPlan> {
+        self.act.as_annotated_action()?.capacity.as_ref()
     }
 
     fn enables_partial_writes(&self) -> bool {

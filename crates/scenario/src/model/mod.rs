@@ -2,5 +2,6 @@
 
 pub(crate) mod action;
 pub(crate) mod annotations;
+pub(crate) mod capacity;
 pub mod per_node;
 pub mod plan;

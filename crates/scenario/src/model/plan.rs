@@ -9,6 +9,8 @@ pub use crate::model::action::{
     TrafficAction,
 };
 
+pub use crate::model::capacity::Throttle;
+
 use crate::measure::Measure;
 use crate::predicate::Predicate;
 use crate::random::distribution::Distribution;

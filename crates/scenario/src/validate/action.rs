@@ -42,6 +42,7 @@ impl Action {
             Self::Flap(args) => {
                 validator.check_duration(&path.field("every"), &args.every, MILLISECOND..=DAY)
             }
+            Self::Throttle(args) => validator.check_throttle(args, path),
             Self::Drift(args) => validator.require_nonempty_range(&path.field("rate"), Some(&args.rate)),
             Self::Jump(args) => validator.check_duration(&path.field("by"), &args.by, MILLISECOND..=DAY),
             Self::Restart(args) => validator.check_restart_options(args, &path.field("options")),

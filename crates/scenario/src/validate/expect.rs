@@ -1,17 +1,19 @@
 //! Validates a scenario file's measures (recorded metrics) and expectations.
 
 use crate::file::expect::{Expectation, MeasureBound, MeasureLimit};
-use crate::file::names::MeasureName;
+use crate::file::names::{MeasureName, Quantity};
 use crate::file::random_value::MaybeRandom;
-use crate::measure::Unit;
 use crate::syntax::path::JsonPath;
 use crate::validate::Validator;
 
 impl Validator<'_> {
     pub(super) fn check_measures(&mut self, measures: &[MeasureName], path: &JsonPath<'_>) {
         for (index, measure) in measures.iter().enumerate() {
+            if measure.of_capacity().is_some() {
+                self.require_capacity(measure.name(), &path.item(index));
+            }
             if measures[..index].contains(measure) {
-                self.report_problem(&path.item(index), format!("`{}` is listed twice", measure.0.name()));
+                self.report_problem(&path.item(index), format!("`{}` is listed twice", measure.name()));
             }
         }
     }
@@ -42,10 +44,15 @@ impl Validator<'_> {
         self.require_object(path);
         let MeasureBound { what: measure, percent, at_most: max_limit, at_least: min_limit } = bound;
         if !self.scenario.measure.contains(measure) && self.field_parsed_cleanly(&JsonPath::Root, "measure") {
-            let message = format!("`{}` is not measured: add it to `measure`", measure.0.name());
+            let message = format!("`{}` is not measured: add it to `measure`", measure.name());
             self.report_problem(&path.field("what"), message);
         }
-        self.check_integer(&path.field("percent"), &MaybeRandom::Constant(*percent), 0..=100);
+        self.check_optional_integer(
+            &path.field("percent"),
+            percent.map(MaybeRandom::Constant).as_ref(),
+            0,
+            100,
+        );
         let has_max = max_limit.is_some() || self.field_was_removed(path, "at_most");
         let has_min = min_limit.is_some() || self.field_was_removed(path, "at_least");
         if has_max && min_limit.is_some() {
@@ -67,17 +74,20 @@ impl Validator<'_> {
         limit: MeasureLimit,
         bound_path: &JsonPath<'_>,
     ) {
-        if limit.matches_unit(measure.0) || !self.parsed_cleanly(&bound_path.field("what")) {
+        if limit.quantity() == measure.quantity() || !self.parsed_cleanly(&bound_path.field("what")) {
             return;
         }
-        let measure_name = measure.0.name();
+        let measure_name = measure.name();
         self.report_problem(
             path,
-            match measure.0.unit() {
-                Unit::Nanoseconds => {
+            match measure.quantity() {
+                Quantity::Time => {
                     format!("`{measure_name}` is a duration: expected a value such as \"150ms\"")
                 }
-                Unit::PerSecond => format!("`{measure_name}` is a rate per second: expected a whole number"),
+                Quantity::Size => format!("`{measure_name}` is a size: expected a value such as \"5GB\""),
+                Quantity::PerSecond => {
+                    format!("`{measure_name}` is a rate per second: expected a whole number")
+                }
             },
         );
     }

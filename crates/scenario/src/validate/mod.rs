@@ -6,6 +6,7 @@
 //! A file that passes validation has a valid plan for every seed.
 
 mod action;
+mod capacity;
 mod capsule;
 mod clients;
 mod conditions;
@@ -121,6 +122,7 @@ impl Validator<'_> {
         let disk_path = root_path.field("disk");
         self.require_object(&disk_path);
         self.check_distribution(&disk_path.field("sync"), file.disk.sync.as_ref());
+        file.capacity.iter().for_each(|capacity| self.check_capacity(capacity, &root_path.field("capacity")));
         self.check_clock(&file.clock, &root_path.field("clock"));
         self.check_initial_states(&file.start, &root_path.field("start"));
         self.check_each(&file.clients, &root_path.field("clients"), Self::check_client_group);

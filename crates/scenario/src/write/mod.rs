@@ -6,12 +6,13 @@
 mod actions;
 mod environment;
 
+use crate::file::capacity::{capacity_to_json, size_to_json};
 use crate::file::capsule::RecordedFailure;
 use crate::file::exemptions::write_exemptions;
+use crate::file::names::{MeasureName, Quantity};
 use crate::file::to_json::{duration_to_json, json_list, json_object, nodes_to_json, number_to_json};
 use crate::file::write_resolved::system_to_json;
-use crate::measure::Measure;
-use crate::model::annotations::{has_partial_writes, timeline_actions};
+use crate::model::annotations::{capacity_of, has_partial_writes, timeline_actions};
 use crate::model::plan::{Bound, Expect, InitialState, Plan, SystemConfig, Timing};
 use crate::syntax::json::Json;
 use crate::write::actions::{chaos_to_json, needs_beyond_raft, timeline_entry_to_json};
@@ -58,6 +59,8 @@ pub(crate) fn format_plan(
     }
     add_system_field(&mut file_json, &plan.system);
     add_timing_fields(&mut file_json, &plan.timing);
+    let capacity = capacity_of(plan);
+    capacity.iter().for_each(|capacity| file_json.push_field("capacity", capacity_to_json(capacity)));
     let sections = [
         ("network", network_to_json(&plan.network, all_nodes_mask(plan))),
         ("disk", disk_to_json(&plan.disk, has_partial_writes(plan))),
@@ -73,15 +76,24 @@ pub(crate) fn format_plan(
     if needs_beyond_raft(plan) {
         file_json.push_field("beyond_raft", Json::Scalar("true".to_owned()));
     }
-    let measures = plan.measures.iter().map(|measure| Json::string(measure.name()));
+    let capacity_measures =
+        capacity.iter().flat_map(|capacity| &capacity.measures).map(|measure| measure.name());
+    let measures =
+        plan.measures.iter().map(|measure| measure.name()).chain(capacity_measures).map(Json::string);
     add_field_if_nonempty(&mut file_json, "measure", json_list(measures));
+    let capacity_bounds =
+        capacity.iter().flat_map(|capacity| &capacity.bounds).map(|&(measure, percent, bound)| {
+            measure_bound_to_json(MeasureName::Capacity(measure), percent, bound)
+        });
     let expected_conditions = plan.expected_conditions().map(|(quantifier, condition)| {
         json_object([(quantifier.name(), Json::string(&condition.to_string()))])
     });
     add_field_if_nonempty(
         &mut file_json,
         "expect",
-        json_list(plan.expect.iter().map(expectation_to_json).chain(expected_conditions)),
+        json_list(
+            plan.expect.iter().map(expectation_to_json).chain(expected_conditions).chain(capacity_bounds),
+        ),
     );
     write_exemptions(&mut file_json, exemptions);
     failure.iter().for_each(|failure| file_json.push_field("found", failure.to_json()));
@@ -157,16 +169,16 @@ fn expectation_to_json(expectation: &Expect) -> Json {
         Expect::Sometimes(predicate) => json_object([("sometimes", Json::string(&predicate.to_string()))]),
         Expect::Never(predicate) => json_object([("never", Json::string(&predicate.to_string()))]),
         Expect::Measured { measure, percent, bound } => {
-            json_object([("measured", measure_bound_to_json(*measure, *percent, *bound))])
+            measure_bound_to_json(MeasureName::Basic(*measure), *percent, *bound)
         }
     }
 }
 
-fn measure_bound_to_json(measure: Measure, percent: u8, bound: Bound) -> Json {
-    use crate::measure::Unit;
-    let limit_to_json = |limit: Nanos| match measure.unit() {
-        Unit::Nanoseconds => duration_to_json(limit),
-        Unit::PerSecond => number_to_json(limit),
+fn measure_bound_to_json(measure: MeasureName, percent: u8, bound: Bound) -> Json {
+    let limit_to_json = |limit: Nanos| match measure.quantity() {
+        Quantity::Time => duration_to_json(limit),
+        Quantity::Size => size_to_json(limit),
+        Quantity::PerSecond => number_to_json(limit),
     };
     let mut json =
         json_object([("what", Json::string(measure.name())), ("percent", number_to_json(percent.into()))]);
@@ -174,5 +186,5 @@ fn measure_bound_to_json(measure: Measure, percent: u8, bound: Bound) -> Json {
         Bound::AtMost(max) => json.push_field("at_most", limit_to_json(max)),
         Bound::AtLeast(min) => json.push_field("at_least", limit_to_json(min)),
     }
-    json
+    json_object([("measured", json)])
 }

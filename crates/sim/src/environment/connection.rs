@@ -138,7 +138,12 @@ impl Environment {
         // If no scripted fault is holding back an earlier message, all earlier messages are in the event
         // queue, so requeue this message after them.
         if !self.interceptor.hold_behind_earlier_message(message_slot, is_earlier_message) {
-            let arrival_time = self.connections.reserve_arrival_time(from, to, self.now);
+            // A released message can also be ahead of one that its link is still transmitting.
+            let link_due_at =
+                self.capacity.is_modelled.then(|| self.capacity.link(from, to).pipe.due_at()).flatten();
+            let retry_time = link_due_at
+                .map_or(self.now, |due_at| due_at.min(self.now.saturating_add(self.timing.heartbeat)));
+            let arrival_time = self.connections.reserve_arrival_time(from, to, self.now).max(retry_time);
             self.queue.push(arrival_time, ScheduledEvent::DeliverMessage(message_slot).pack());
         }
         false
@@ -151,13 +156,19 @@ impl Environment {
             released_messages.sort_by_key(|held_message| self.messages[held_message.slot].sequence);
         }
         for HeldMessage { slot, delay, .. } in released_messages {
-            let mut arrival_time = self.now.saturating_add(delay);
-            if self.connections.are_enabled() {
-                let Envelope { from, to, .. } = self.messages[slot];
-                arrival_time = self.connections.reserve_arrival_time(from, to, arrival_time);
-            }
-            self.queue.push(arrival_time, ScheduledEvent::DeliverMessage(slot).pack());
+            self.schedule_arrival(slot, delay);
         }
+    }
+
+    /// Schedules a message to arrive after `delay`, or after the earlier ones of its connection.
+    #[inline]
+    pub(super) fn schedule_arrival(&mut self, slot: u32, delay: Nanos) {
+        let mut arrival_time = self.now.saturating_add(delay);
+        if self.connections.are_enabled() {
+            let Envelope { from, to, .. } = self.messages[slot];
+            arrival_time = self.connections.reserve_arrival_time(from, to, arrival_time);
+        }
+        self.queue.push(arrival_time, ScheduledEvent::DeliverMessage(slot).pack());
     }
 
     /// Breaks a connection because a message has reached a cut link or a crashed node. All later
@@ -197,6 +208,9 @@ impl Environment {
             self.interceptor.blocks_all_messages(a, b) || self.interceptor.blocks_all_messages(b, a);
         if !is_running(a) || !is_running(b) || is_blocked || !self.network.are_connected(a, b) {
             return false;
+        }
+        if self.capacity.is_modelled {
+            self.discard_queues_between(a, b);
         }
         self.connections.connected_peers[a.slot()] |= b.bit();
         self.connections.connected_peers[b.slot()] |= a.bit();

@@ -4,6 +4,7 @@
 //! environment works with any system under test, because it reads only a message's Raft-level
 //! summary (`MessageInfo`).
 
+mod capacity;
 pub(crate) mod client_messages;
 pub(crate) mod connection;
 pub(crate) mod lost_state;
@@ -11,6 +12,7 @@ pub(crate) mod node_messages;
 pub(crate) mod step;
 pub(crate) mod storage;
 
+use crate::capacity::Capacity;
 use crate::clients::{Clients, Request, Response};
 use crate::contract_types::{LeaseStatus, TimerId};
 use crate::environment::connection::Connections;
@@ -92,6 +94,7 @@ pub(crate) struct Environment {
     pub queue: EventQueue,
     pub network: Network,
     pub connections: Connections,
+    pub capacity: Capacity,
     pub interceptor: Interceptor,
     /// Set when a node reads its clock, so that `explore` knows that time affects the system. Atomic
     /// because nodes read the clock through `&self`.
@@ -151,6 +154,7 @@ impl Environment {
             queue: EventQueue::default(),
             network: Network::default(),
             connections: Connections::default(),
+            capacity: Capacity::default(),
             interceptor: Interceptor::default(),
             was_clock_read: AtomicBool::new(false),
             processes: Vec::new(),
@@ -207,6 +211,10 @@ impl Environment {
             }
             let clock_rng_key = self.keys.key(KeyPurpose::Clock, u64::from(id.0));
             self.processes[node_index].clock = Clock::new(&plan.clock, clock_rng_key);
+        }
+        self.capacity.reset(plan);
+        if self.capacity.is_limited {
+            self.update_rates();
         }
         self.state_machines.reset(node_count);
         self.observations.clear();
@@ -294,7 +302,12 @@ impl Environment {
                 let suffix = suffix.as_ref().map(|(first_index, entries)| (*first_index, entries.as_slice()));
                 self.write(node, hard_state, suffix);
             }
-            DeferredEffect::CaptureState(state_handle) => self.capture_state(node, state_handle),
+            DeferredEffect::CaptureState(state_handle, blocks) => {
+                self.capture_state(node, state_handle, blocks)
+            }
+            DeferredEffect::SetPayloadSize(bytes) => {
+                self.capacity.hosts[node.slot()].next_payload_bytes = Some(bytes)
+            }
             DeferredEffect::WriteSnapshot(pending_write) => {
                 let (snapshot, (hard_state, suffix)) = *pending_write;
                 let suffix = suffix.as_ref().map(|(first_index, entries)| (*first_index, entries.as_slice()));
@@ -382,13 +395,19 @@ impl Environment {
                 digest.add_words(index << 8 | u64::from(node.0), hash);
                 trace.record(at, RecordKind::Applied, command_trace_detail(command, index));
             });
+        let mut entry_count = 0;
         if let Some(indexes) = reapplied_range {
+            entry_count = indexes.size_hint().0 as u64;
             *changed_condition_inputs |= StateDependencies::TERMS_AND_LOGS;
             checks.on_reapply(at, indexes);
         }
         for (index, command) in commands {
             let outcome = self.state_machines.apply(node, index, command, &self.checks);
             self.record_applied(node, index, command, outcome);
+            entry_count += 1;
+        }
+        if self.capacity.is_limited {
+            self.charge_applies(node, entry_count);
         }
     }
 
@@ -414,6 +433,9 @@ impl Environment {
         let outcome =
             self.state_machines.apply_without_dedup(node, index, (command, operation), &self.checks);
         self.record_applied(node, index, Some(command), outcome);
+        if self.capacity.is_limited {
+            self.charge_applies(node, 1);
+        }
     }
 
     #[inline(always)]

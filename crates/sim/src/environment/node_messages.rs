@@ -78,6 +78,10 @@ impl Environment {
                 true => delivery_from_outcome(outcome, info.kind),
                 false => self.apply_scripted_faults(from, to, info, outcome),
             };
+        let (bytes, (record_kind, delay, delivery)) = match self.capacity.is_limited {
+            false => (0, (record_kind, delay, delivery)),
+            true => self.admit_to_link((from, to), info, (record_kind, delay, delivery)),
+        };
         let (record_kind, delay, delivery) = match self.connections.are_enabled() {
             false => (record_kind, delay, delivery),
             true => self.send_in_order((from, to), sequence, info.kind, (record_kind, delay, delivery)),
@@ -100,7 +104,7 @@ impl Environment {
         (self.messages[slot].sequence, self.messages[slot].is_duplicate) = (sequence, false);
         let duplicate_delay = match delivery {
             DeliveryDecision::InFlight { duplicate_delay } => {
-                self.schedule(delay, ScheduledEvent::DeliverMessage(slot));
+                self.dispatch_message(slot, bytes, delay);
                 duplicate_delay
             }
             DeliveryDecision::Held => {
@@ -113,6 +117,15 @@ impl Environment {
             slot,
             duplicate_slot: duplicate_delay.map(|delay| self.send_duplicate(slot, delay)),
         })
+    }
+
+    #[inline(always)]
+    fn dispatch_message(&mut self, slot: u32, bytes: u64, delay: Nanos) {
+        if self.capacity.is_limited {
+            self.transmit(slot, bytes, delay);
+        } else {
+            self.schedule(delay, ScheduledEvent::DeliverMessage(slot));
+        }
     }
 
     /// Applies the active scripted interceptions (drop, hold, delay, duplicate) to a message. Also
@@ -171,7 +184,8 @@ impl Environment {
     #[inline(never)]
     fn send_duplicate(&mut self, slot: u32, delay: Nanos) -> u32 {
         let copy_slot = self.copy_envelope(slot);
-        self.schedule(delay, ScheduledEvent::DeliverMessage(copy_slot));
+        // The network makes the copy, so it waits for the original but takes no time itself.
+        self.dispatch_message(copy_slot, 0, delay);
         copy_slot
     }
 

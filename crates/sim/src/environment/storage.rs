@@ -111,12 +111,18 @@ impl Environment {
         if self.checks.may_be_handling_pre_vote(node) && hard_state.is_some() {
             self.check_pre_vote_write(node);
         }
+        if self.capacity.is_limited {
+            self.capacity.hosts[node.slot()].unsynced_bytes += entry_count * self.capacity.entry_bytes();
+        }
         (term, first_index, entry_count)
     }
 
-    pub(crate) fn capture_state(&mut self, node: NodeId, handle: StateName) {
+    pub(crate) fn capture_state(&mut self, node: NodeId, handle: StateName, blocks: bool) {
         self.state_machines.capture(node, handle);
         self.count_coverage_marker(Marker::SnapshotTaken);
+        if blocks && self.capacity.is_limited {
+            self.charge_snapshot(node);
+        }
     }
 
     pub(crate) fn write_snapshot(
@@ -171,6 +177,9 @@ impl Environment {
             RecordKind::Restored,
             RecordDetail { a: last_index, b: applied_index, ..RecordDetail::default() },
         );
+        if self.capacity.is_limited {
+            self.charge_restore(node, last_index);
+        }
     }
 
     pub(crate) fn sync(&mut self, node: NodeId, sync_token: Option<u64>) {
@@ -194,7 +203,11 @@ impl Environment {
         // The event carries the incarnation (restart count), so that the completion is ignored if the node
         // crashes before the fsync finishes.
         let incarnation = process.incarnation;
-        self.queue.push(finish_time, ScheduledEvent::SyncCompleted(node, incarnation).pack());
+        if self.capacity.is_limited {
+            self.write_then_sync(node, finish_time - self.now);
+        } else {
+            self.queue.push(finish_time, ScheduledEvent::SyncCompleted(node, incarnation).pack());
+        }
         if sync_token.is_none() {
             self.trace_node_event(node, RecordKind::Syncing, RecordDetail::default());
         } else {

@@ -44,8 +44,10 @@ pub(crate) enum DeferredEffect {
     /// Writes to disk. Holds a copy of the entries, because the replica may change its log before the
     /// write executes.
     Write(Box<DeferredWrite>),
-    /// Saves a copy of the state machine's state under the given handle.
-    CaptureState(StateName),
+    /// Saves a copy of the state machine's state under the given handle. The flag says whether that blocks the node.
+    CaptureState(StateName, bool),
+    /// Sets the size of the data in the next message.
+    SetPayloadSize(u64),
     /// Writes a snapshot to disk, together with any hard state and entries.
     WriteSnapshot(Box<(Snapshot, DeferredWrite)>),
     /// Restores the state machine from a snapshot.
@@ -171,8 +173,8 @@ pub(crate) struct Process {
     pub is_up: bool,
     /// Whether a pause fault has suspended the process.
     pub is_paused: bool,
-    /// Whether the process is waiting for a blocking fsync before it executes the remaining effects of
-    /// its step.
+    /// Whether the process is waiting for a blocking fsync, or for work that takes time, before it
+    /// executes the remaining effects of its step.
     pub is_blocked_on_sync: bool,
     /// Whether the blocking sync finished while the process was paused.
     pub sync_done_while_paused: bool,

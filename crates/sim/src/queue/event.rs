@@ -1,5 +1,6 @@
 //! The events that the simulator schedules. Each event is packed into a `u32` for the event queue.
 
+use crate::capacity::Resource;
 use crate::contract_types::TimerId;
 use whitewater_check::types::NodeId;
 
@@ -32,6 +33,10 @@ pub(crate) enum ScheduledEvent {
     ClientTimeout(u32),
     /// Two nodes whose connection is broken try to connect again.
     Reconnect(NodeId, NodeId),
+    /// The first job of a link, a disk or a state machine may be done.
+    Served(Resource),
+    /// The lags and queues of a run with `capacity` are sampled.
+    SampleCapacity,
 }
 
 const VARIANT_TAG_SHIFT: u32 = 28;
@@ -56,6 +61,10 @@ impl ScheduledEvent {
             Self::PhaseEnd => (9, 0),
             Self::DeliverResponse(slab_slot) => (10, slab_slot),
             Self::ClientTimeout(session) => (11, session),
+            Self::Served(Resource::Link(from, to)) => (12, u32::from(from.0) << 8 | u32::from(to.0)),
+            Self::Served(Resource::Disk(node)) => (13, u32::from(node.0)),
+            Self::Served(Resource::Machine(node)) => (14, u32::from(node.0)),
+            Self::SampleCapacity => (15, 0),
             Self::Reconnect(a, b) => (2, u32::from(a.0) << 8 | u32::from(b.0)),
         };
         tag << VARIANT_TAG_SHIFT | operand & ((1 << VARIANT_TAG_SHIFT) - 1)
@@ -79,6 +88,10 @@ impl ScheduledEvent {
             8 => Self::InjectRandomFault(operand),
             10 => Self::DeliverResponse(operand),
             11 => Self::ClientTimeout(operand),
+            12 => Self::Served(Resource::Link(NodeId((operand >> 8) as u8), NodeId(operand as u8))),
+            13 => Self::Served(Resource::Disk(NodeId(operand as u8))),
+            14 => Self::Served(Resource::Machine(NodeId(operand as u8))),
+            15 => Self::SampleCapacity,
             _ => Self::PhaseEnd,
         }
     }

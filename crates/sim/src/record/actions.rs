@@ -15,7 +15,8 @@ use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::operation::Operation;
 use whitewater_check::types::{Command, Nanos, NodeId, Term};
 use whitewater_scenario::plan::{
-    Action, AdminRequest, Interference, MessageFilter, ScriptedRequest, Target, TimelineEntry, Trigger,
+    Action, AdminRequest, Interference, MessageFilter, ScriptedRequest, Target, TimelineEntry, TrafficAction,
+    Trigger,
 };
 
 #[doc(hidden)]
@@ -118,6 +119,12 @@ impl ActionLog {
             let Trigger::At(time) = timeline_entry.due else { continue };
             // Skip a fault whose own duration has already elapsed.
             if timeline_entry.lasts.is_some_and(|duration| time.saturating_add(duration) <= now) {
+                continue;
+            }
+            // A throttle without a duration outlasts the other faults.
+            if timeline_entry.lasts.is_none()
+                && matches!(timeline_entry.act, Action::Traffic(TrafficAction::Throttle(_)))
+            {
                 continue;
             }
             let is_crash = matches!(

@@ -4,6 +4,9 @@
 
 mod metadata;
 mod reported_outcomes;
+mod sizes;
+
+pub use sizes::Sizes;
 
 use crate::contract_types::{
     HardState, NotLeader, Snapshot, StateName, Timer, TimerId, raise_contract_violation,
@@ -105,14 +108,19 @@ impl<'w, R: Replica> Effects<'w, R> {
 
     /// Captures the state machine and returns a handle that any node can [`restore`](Self::restore).
     ///
-    /// Writes nothing to disk: persist the handle with [`Effects::write_snapshot`] and a sync.
+    /// Writes nothing to disk: persist the handle with [`Effects::write_snapshot`] and a sync. Blocks the
+    /// node for the scenario's `capacity.snapshot_time`; see [`Effects::capture_in_background`].
     pub fn capture(&mut self) -> StateName {
+        self.capture_state(true)
+    }
+
+    fn capture_state(&mut self, blocks: bool) -> StateName {
         // Allocate the handle immediately, because the caller needs a handle even if the capture is
         // deferred or a crash prevents it.
         let handle = self.environment.state_machines.new_handle();
         match self.effect_handling() {
-            EffectHandling::Execute => self.environment.capture_state(self.node, handle),
-            EffectHandling::Defer => self.defer_effect(DeferredEffect::CaptureState(handle)),
+            EffectHandling::Execute => self.environment.capture_state(self.node, handle, blocks),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::CaptureState(handle, blocks)),
             EffectHandling::Discard => {}
         }
         handle

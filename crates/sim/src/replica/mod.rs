@@ -186,6 +186,9 @@ pub enum Ability {
     /// An idle leader may stop sending while a follower is behind, until the next write. A leader that sleeps only once
     /// every follower has caught up needs no declaration.
     Hibernates,
+    /// A leader paces what it sends, and keeps the entries that a follower needs after a snapshot. A cluster that
+    /// does not keep up despite ample `capacity` then fails, where it would otherwise get a note.
+    FlowControl,
 }
 
 /// The messages that the replicas of a system send to each other.

@@ -48,6 +48,7 @@ impl<S: System> World<S> {
         indexed_results.sort_by_key(|(index, _)| *index);
         let mut results: Vec<ExpectationResult> =
             indexed_results.into_iter().map(|(_, result)| result).collect();
+        results.extend_from_slice(&self.capacity_monitor.results);
         results.extend(self.liveness_skip_reason().map(|reason| ExpectationResult {
             held: true,
             ..unmet_expectation(ExpectationKind::RecoverySkipped, reason)

@@ -6,6 +6,7 @@
 
 pub(crate) mod action_logging;
 pub(crate) mod admin_requests;
+pub(crate) mod capacity;
 mod change_limits;
 pub mod expectations;
 pub(crate) mod failures;
@@ -34,9 +35,11 @@ use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::effects::Effects;
 use crate::replica::{Event, Message, Replica, System};
 use crate::verdict::StepDigest;
+use crate::world::capacity::CapacityMonitor;
 use crate::world::faults::nemesis::Nemesis;
 use crate::world::faults::timeline::Timeline;
 use crate::world::liveness::allowances::ObservedDesign;
+use crate::world::liveness::capacity::CapacityCheck;
 use crate::world::liveness::delivery_times::DeliveryTimes;
 use crate::world::liveness::livelock::LivelockDetector;
 use crate::world::liveness::message_storm::StormDetector;
@@ -72,6 +75,8 @@ pub(crate) struct World<S: System> {
     pub recovery: Option<RecoveryState>,
     /// The state of the first two recovery stages, in which the simulator only watches the cluster recover.
     pub passive_stages: PassiveStageState,
+    pub capacity_monitor: CapacityMonitor,
+    pub capacity_check: CapacityCheck,
     pub delivery_times: DeliveryTimes,
     pub observed_design: ObservedDesign,
     /// The state of the liveness probes, which retry unfinished requests on the recovered cluster.
@@ -125,6 +130,8 @@ impl<S: System> World<S> {
             step_down_monitor: StepDownMonitor::default(),
             recovery: None,
             passive_stages: PassiveStageState::default(),
+            capacity_monitor: CapacityMonitor::default(),
+            capacity_check: CapacityCheck::default(),
             delivery_times: DeliveryTimes::default(),
             observed_design: ObservedDesign::default(),
             probes: LivenessProbeState::default(),
@@ -177,6 +184,12 @@ impl<S: System> World<S> {
             ScheduledEvent::DeliverResponse(response_slot) => self.on_response(response_slot),
             ScheduledEvent::ClientTimeout(session) => self.environment.handle_client_timeout(session),
             ScheduledEvent::Reconnect(a, b) => self.reconnect(a, b),
+            ScheduledEvent::Served(resource) => {
+                if let Some(node) = self.environment.finish_job(resource) {
+                    self.resume_after_sync(node);
+                }
+            }
+            ScheduledEvent::SampleCapacity => self.sample_capacity(),
         }
     }
 

@@ -5,6 +5,7 @@
 //! no other effect: the run's digest is the same with and without an observer. A run without an
 //! observer has no overhead.
 
+use crate::capacity::series::CapacitySample;
 use crate::contract_types::HardState;
 pub use crate::contract_types::LeaseStatus;
 use crate::environment::Environment;
@@ -163,6 +164,12 @@ pub trait ClusterState {
     /// The log entries and hard state of each traced message and write, in trace order. Empty unless
     /// the observer requests them and the run keeps a trace.
     fn contents(&self) -> &[RecordContent] {
+        &[]
+    }
+
+    /// The lags and queues so far, if the scenario has `capacity`. Not part of the stable API.
+    #[doc(hidden)]
+    fn capacity_samples(&self) -> &[CapacitySample] {
         &[]
     }
 
@@ -383,6 +390,10 @@ impl<R: Replica> ClusterState for LiveClusterView<'_, R> {
 
     fn contents(&self) -> &[RecordContent] {
         self.environment.trace_contents.as_slice()
+    }
+
+    fn capacity_samples(&self) -> &[CapacitySample] {
+        &self.environment.capacity.series.samples
     }
 
     fn log_positions(&self) -> &[(u32, Index, Term)] {

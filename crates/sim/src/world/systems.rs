@@ -159,6 +159,7 @@ fn missing_ability_error(system_name: &str, ability: Ability, required_by: &Acti
                   allow an action outside Raft's fault model";
     let (feature, remedy) = match ability {
         Ability::Transfer => ("leadership transfer", ""),
+        Ability::FlowControl => ("flow control", ""),
         Ability::Hibernates => ("hibernation", ""),
         Ability::Leases => ("lease reads", ""),
         Ability::Members => ("membership changes without the option `members`", ""),

@@ -12,6 +12,7 @@
 //! | the crashes that the simulator causes after fault injection ends | `recovery_phase` |
 //! | an unmet expectation | `expectations` |
 
+mod capacity;
 pub(super) mod expectations;
 mod lost_request;
 mod no_leader;

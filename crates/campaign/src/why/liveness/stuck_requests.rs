@@ -36,6 +36,10 @@ impl Explainer<'_> {
                 violation.facts.iter().for_each(|fact| self.explain_starved_read(&fact.text, since_pos));
                 return true;
             }
+            Stall::Capacity | Stall::RepeatedData | Stall::EndlessSnapshots | Stall::BlockedBySlowNode => {
+                self.explain_lack_of_capacity(Stall::from_finding(violation), violation.at.node, since_pos);
+                return true;
+            }
             Stall::UnstableLeader => self.blame_resignation(since_pos),
             Stall::Recovery | Stall::CatchUp | _ => {}
         }

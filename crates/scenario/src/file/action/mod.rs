@@ -8,10 +8,12 @@ mod args;
 mod late_message;
 mod members;
 mod operator;
+mod throttle;
 
 pub(crate) use args::{ClientOperation, ClientRequestArgs, CrashArgs, LeaderTransferArgs, NodeArgs};
 pub(crate) use members::MembershipRequest;
 pub(crate) use operator::{RestartArgs, allow_undetected_loss};
+pub(crate) use throttle::ThrottleArgs;
 
 use crate::file::action::args::{ClockDriftArgs, ClockJumpArgs, FlapLinksArgs, LinkFaultArgs, PartitionArgs};
 use crate::file::action::args::{
@@ -99,6 +101,10 @@ declare_actions! {
     /// Repeatedly isolate and reconnect nodes. Requires `for`.
     "flap" => Flap(FlapLinksArgs),
         r#"{ "at": "1s", "do": { "flap": { "node": "n3", "every": "100ms" } }, "for": "2s" }"#;
+    /// Slow down the links, disks or state machines of nodes. Requires `capacity`. Without `for`, it lasts until the
+    /// end of the capacity check.
+    "throttle" => Throttle(ThrottleArgs),
+        r#"{ "at": "1s", "do": { "throttle": { "node": "n3", "link_rate": "1MiB/s" } }, "for": "2s" }"#;
     /// Heal all network partitions.
     "heal" => Heal,
         r#"{ "at": "2s", "do": "heal" }"#;
@@ -245,6 +251,7 @@ impl Action {
             Self::Flap(flap_args) => {
                 plan::Action::Flap(flap_args.node.0, sampler.sample(&path.field("every"), &flap_args.every).0)
             }
+            Self::Throttle(args) => args.resolve(sampler, &path),
             Self::Heal => plan::Action::Heal,
             Self::StallDisk(args) => plan::Action::StallDisk(args.node.0),
             Self::FailDisk(args) => plan::Action::FailDisk(args.node.0),
@@ -390,6 +397,7 @@ fn traffic_action_to_json(action: &plan::TrafficAction) -> Json {
             late_message::late_message_fault_to_json(late_message_fault)
         }
         plan::TrafficAction::CutQuorum(node) => node_action_to_json("cut_quorum", *node, []),
+        plan::TrafficAction::Throttle(throttle) => throttle::throttle_to_json(throttle),
         plan::TrafficAction::Quiet => Json::string("quiet"),
     }
 }

@@ -1,9 +1,10 @@
 //! Attaches extra data ("annotations") to an action: the ID of its timeline entry, a trigger
-//! condition or expectation that a `Predicate` cannot represent, or a disk setting. `Plan` has no
+//! condition or expectation that a `Predicate` cannot represent, or a setting. `Plan` has no
 //! fields for this data, so it is stored in a wrapper that moves with the action when the plan is
 //! edited.
 
 use crate::model::action::{Action, AdminRequest, Target};
+use crate::model::capacity::CapacityPlan;
 use crate::predicate::Condition;
 use std::fmt;
 
@@ -24,17 +25,22 @@ pub struct AnnotatedAction {
     /// The setting `disk.partial_writes`, which applies to the whole run. Like an expectation, it has a
     /// timeline entry of its own that runs no action.
     pub(crate) enables_partial_writes: bool,
+    /// The setting `capacity`, which has such an entry too.
+    pub(crate) capacity: Option<CapacityPlan>,
 }
 
 // An `explore` checkpoint identifies its plan by this text, so the setting appears only if it is on.
 impl fmt::Debug for AnnotatedAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { action, id, trigger_condition, expectation, enables_partial_writes } = self;
+        let Self { action, id, trigger_condition, expectation, enables_partial_writes, capacity } = self;
         let mut fields = f.debug_struct("AnnotatedAction");
         fields.field("action", action).field("id", id);
         fields.field("trigger_condition", trigger_condition).field("expectation", expectation);
         if *enables_partial_writes {
             fields.field("enables_partial_writes", enables_partial_writes);
+        }
+        if let Some(capacity) = capacity {
+            fields.field("capacity", capacity);
         }
         fields.finish()
     }
@@ -77,12 +83,19 @@ impl Quantifier {
 impl AnnotatedAction {
     /// An action without annotations.
     pub(crate) fn new(action: Action) -> Self {
-        Self { action, id: None, trigger_condition: None, expectation: None, enables_partial_writes: false }
+        Self {
+            action,
+            id: None,
+            trigger_condition: None,
+            expectation: None,
+            enables_partial_writes: false,
+            capacity: None,
+        }
     }
 
     /// Returns true if the timeline entry only stores an expectation or a setting.
     pub(crate) fn is_placeholder(&self) -> bool {
-        self.expectation.is_some() || self.enables_partial_writes
+        self.expectation.is_some() || self.enables_partial_writes || self.capacity.is_some()
     }
 
     /// Wraps this value in an `Action`. Returns the inner action unwrapped if it has no annotations.

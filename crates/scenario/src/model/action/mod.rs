@@ -390,6 +390,9 @@ impl Action {
             Self::Traffic(TrafficAction::CutQuorum(target)) => {
                 undoable_fault(Family::Partition, Some(target))
             }
+            Self::Traffic(TrafficAction::Throttle(throttle)) => {
+                undoable_fault(Family::Clog, Some(&mut throttle.node))
+            }
             Self::Traffic(TrafficAction::Quiet) => {
                 ActionProperties { can_be_undone: true, ..non_fault_action(None) }
             }

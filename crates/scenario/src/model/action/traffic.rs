@@ -1,6 +1,7 @@
 //! Network actions whose targets are resolved by role or at random when the action runs.
 
 use crate::model::action::{Interference, LateMessagePlan, MessageFilter, Target, describe_target};
+use crate::model::capacity::Throttle;
 use crate::text::{format_duration, node_names};
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Term;
@@ -31,6 +32,8 @@ pub enum TrafficAction {
     /// Partitions the cluster into groups of roles and nodes. Each role adds nodes that are not in a group yet, and the
     /// remaining nodes form one more group.
     Partition(Vec<Vec<Target>>),
+    /// Slows down links or nodes. It has no effect without the scenario's `capacity`.
+    Throttle(Throttle),
 }
 
 /// Selects messages for an action. Unlike a [`MessageFilter`], it can refer to nodes by role.
@@ -134,6 +137,7 @@ impl TrafficAction {
             | Self::Straggle(_)
             | Self::CutQuorum(_)
             | Self::Quiet
+            | Self::Throttle(_)
             | Self::Partition(_) => None,
             Self::Intercept(selector, _) | Self::Deliver(selector) | Self::DeliverCopy(selector) => {
                 Some(selector)
@@ -157,6 +161,11 @@ impl TrafficAction {
                 ..*late_message_fault
             }),
             Self::CutQuorum(target) => Self::CutQuorum(remap(*target)?),
+            Self::Throttle(throttle) => Self::Throttle(Throttle {
+                node: remap(throttle.node)?,
+                peer: remap(throttle.peer)?,
+                ..*throttle
+            }),
             Self::Intercept(selector, interference) => {
                 Self::Intercept(selector.map_targets(remap)?, *interference)
             }
@@ -190,6 +199,7 @@ impl TrafficAction {
                 }
                 format!("partition into {} | the rest", sides.join(" | "))
             }
+            Self::Throttle(throttle) => throttle.describe(resolved_nodes),
             Self::Quiet => "suspend random faults".to_owned(),
             Self::Intercept(selector, interference) => describe_message_fault(selector, *interference),
             Self::Deliver(selector) => format!("deliver {} now", selector.describe()),

@@ -16,8 +16,8 @@ impl<'w, R: Replica> Effects<'w, R> {
     ///
     /// Chunk 1 starts a new snapshot file, and a crash discards the file. Restoring a file that lacks a
     /// chunk, or has a chunk of another snapshot, violates `state_machine_safety`. A node that buffers
-    /// chunks out of order or across restarts should report the chunks when it concatenates them. Does
-    /// not affect the run.
+    /// chunks out of order or across restarts should report the chunks when it concatenates them. In a
+    /// scenario with `capacity`, `count` determines the size of later chunks.
     ///
     /// # Panics
     ///
@@ -28,6 +28,7 @@ impl<'w, R: Replica> Effects<'w, R> {
                 "cannot store chunk {number} of {count}; number chunks from 1 to their count"
             ));
         }
+        self.environment.capacity.chunk_count = Some(count.into());
         if self.environment.checks_enabled {
             let at = self.environment.current_step_of(self.node);
             self.environment.checks.on_snapshot_chunk(at, last_index, number, count);

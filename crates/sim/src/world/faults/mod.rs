@@ -59,6 +59,8 @@ pub(crate) enum FollowUp {
     DeliverMessage(u32),
     /// Crash the nodes that still run with outdated disks.
     StopOutdatedNodes,
+    /// End the throttle with this ID.
+    EndThrottle(u32),
     Nothing,
 }
 
@@ -80,6 +82,7 @@ impl FollowUp {
             Self::RetryMembershipChange(change_id) => (12, u64::from(change_id)),
             Self::DeliverMessage(message_slot) => (13, u64::from(message_slot)),
             Self::StopOutdatedNodes => (14, 0),
+            Self::EndThrottle(id) => (15, u64::from(id)),
         }
     }
 }
@@ -117,6 +120,7 @@ impl PermanentFaults {
                 | FollowUp::RetryMembershipChange(_)
                 | FollowUp::DeliverMessage(_)
                 | FollowUp::StopOutdatedNodes
+                | FollowUp::EndThrottle(_)
                 | FollowUp::Nothing => {}
             }
         }
@@ -187,6 +191,7 @@ impl<S: System> World<S> {
             FollowUp::RetryMembershipChange(change_id) => self.retry_membership_change(change_id),
             FollowUp::DeliverMessage(message_slot) => self.deliver_ignoring_clog(message_slot),
             FollowUp::StopOutdatedNodes => self.stop_outdated_nodes(),
+            FollowUp::EndThrottle(id) => self.end_throttles(|throttle| throttle.id == id),
             FollowUp::Nothing => {}
         }
         // A follow-up can change any cluster state, so re-evaluate all watched conditions.

@@ -58,6 +58,7 @@ impl<S: System> World<S> {
             RecordDetail { a: surviving_count as u64, b: lost_count, ..RecordDetail::default() },
         );
         environment.disconnect_all(node);
+        environment.discard_queues_of(node);
         self.discard_volatile_state(node);
     }
 
@@ -66,6 +67,9 @@ impl<S: System> World<S> {
         let environment = &mut self.environment;
         let process = &mut environment.processes[node.slot()];
         process.is_blocked_on_sync = false;
+        if environment.capacity.is_modelled {
+            environment.capacity.hosts[node.slot()].abort_step();
+        }
         for effect in process.deferred_effects.drain() {
             // A deferred send has already reserved a slot in the message pool. Free the slot to avoid a leak.
             if let DeferredEffect::Send(message_slot) = effect {
@@ -102,6 +106,7 @@ impl<S: System> World<S> {
                 // Some implementations remain leader across a restart. Such a leader could not hear from its
                 // peers while it was down, so restart its CheckQuorum timeout.
                 world.step_down_monitor.on_resume(world.environment.current_step_of(node));
+                world.environment.discard_queues_of(node);
                 world.start_node(node);
                 world.drain_inbox(node);
             }

@@ -239,10 +239,14 @@ impl<S: System> World<S> {
     fn poll_action_target(&mut self, action_index: usize) {
         let key = self.timeline.key.subkey(action_index as u64);
         let action = &self.plan.timeline[action_index].act;
-        // A partition needs more than a matching node: there must be a link to cut.
-        let is_partition =
-            matches!(action, Action::Traffic(TrafficAction::CutQuorum(_) | TrafficAction::Partition(_)));
-        let target = if is_partition { None } else { action.target() };
+        // A partition or a throttle needs more than a matching node: there must be a link to cut or to slow down.
+        let needs_link = matches!(
+            action,
+            Action::Traffic(
+                TrafficAction::CutQuorum(_) | TrafficAction::Partition(_) | TrafficAction::Throttle(_)
+            )
+        );
+        let target = if needs_link { None } else { action.target() };
         let is_runnable = match target {
             Some(_) if is_operator_action(action) => self.resolve_target(action, key).is_some(),
             Some(target) => self.select_nodes(target, key).is_some() && self.admin_targets_exist(action),

@@ -1,6 +1,7 @@
 //! Scenario actions that delay, drop, deliver or partition messages between nodes. The senders and
 //! receivers are chosen by role or at random.
 
+use crate::capacity::ActiveThrottle;
 use crate::environment::node_messages::Envelope;
 use crate::net::late_messages::LateMessageFault;
 use crate::net::network::partition_reachability;
@@ -15,7 +16,8 @@ use whitewater_check::membership::Membership;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::draws::{Key, uniform_between};
 use whitewater_scenario::plan::{
-    Action, Interference, LateMessagePlan, MessageFilter, MessageSelector, Nth, Target, TrafficAction,
+    Action, Interference, LateMessagePlan, MessageFilter, MessageSelector, Nth, Target, Throttle,
+    TrafficAction,
 };
 
 /// Identifiers of the independent random numbers that choose the senders and the receivers.
@@ -89,12 +91,45 @@ impl<S: System> World<S> {
                 &[pick_majority_excluding(self.current_members(), nodes, key)],
                 duration,
             ),
+            TrafficAction::Throttle(throttle) => self.start_throttle(*throttle, nodes, duration, key),
             TrafficAction::Quiet => {
                 self.nemesis.suspend(self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX)));
                 Some(FollowUp::Nothing)
             }
             _ => None,
         }
+    }
+
+    fn start_throttle(
+        &mut self,
+        mut limits: Throttle,
+        nodes: u64,
+        duration: Option<Nanos>,
+        key: Key,
+    ) -> Option<FollowUp> {
+        let peers = self.throttled_peers(&limits, nodes, key)?;
+        limits.node = Target::Nodes(nodes);
+        limits.peer = if limits.peer == Target::All { Target::All } else { Target::Nodes(peers) };
+        self.log_action(Action::Traffic(TrafficAction::Throttle(limits)), duration);
+        if !self.environment.capacity.is_limited {
+            return Some(FollowUp::Nothing);
+        }
+        let (id, has_duration) = (self.nemesis.next_fault_id(), duration.is_some());
+        self.environment.capacity.throttles.push(ActiveThrottle { id, nodes, peers, has_duration, limits });
+        self.environment.update_rates();
+        Some(FollowUp::EndThrottle(id))
+    }
+
+    /// Chooses the other ends of the throttled links. Returns `None` if no other node has that role.
+    fn throttled_peers(&self, throttle: &Throttle, nodes: u64, key: Key) -> Option<u64> {
+        let mut selector = MessageSelector::default();
+        (selector.from, selector.to) = (Target::Nodes(nodes), throttle.peer);
+        Some(self.resolve_sender_and_receiver(&selector, key)?.to_filter()?.to)
+    }
+
+    pub(crate) fn end_throttles(&mut self, has_ended: impl Fn(&ActiveThrottle) -> bool) {
+        self.environment.capacity.throttles.retain(|throttle| !has_ended(throttle));
+        self.environment.update_rates();
     }
 
     /// Duplicates a held or in-flight message. Returns the duplicate's slot in the message pool.
@@ -248,6 +283,11 @@ impl<S: System> World<S> {
             return self
                 .select_nodes(*target, key)
                 .is_some_and(|nodes| pick_majority_excluding(self.current_members(), nodes, key) != 0);
+        }
+        if let Action::Traffic(TrafficAction::Throttle(throttle)) = action {
+            return self
+                .select_nodes(throttle.node, key)
+                .is_some_and(|nodes| self.throttled_peers(throttle, nodes, key).is_some());
         }
         let Some(selector) = action.message_selector() else { return false };
         let Some(selector) = self.resolve_sender_and_receiver(&selector, key) else { return false };

@@ -16,8 +16,11 @@ pub(super) const ELECTS_ON_DEMAND_REASON: &str = "the idle cluster elected no le
 pub(super) const LOAD_SHEDDING_REASON: &str =
     "a healthy leader left some requests of a large burst without a response";
 
+pub(super) const NO_FLOW_CONTROL_REASON: &str =
+    "the cluster did not keep up on slow links or nodes; declare flow control to make that a failure";
 /// The notes that come from the system's behaviour, and so show a bug unless that is its design.
-pub const DESIGN_REASONS: [&str; 3] = [SILENT_LEADER_REASON, ELECTS_ON_DEMAND_REASON, LOAD_SHEDDING_REASON];
+pub const DESIGN_REASONS: [&str; 4] =
+    [SILENT_LEADER_REASON, ELECTS_ON_DEMAND_REASON, LOAD_SHEDDING_REASON, NO_FLOW_CONTROL_REASON];
 
 /// A case in which a correct cluster may do less than the liveness check otherwise requires.
 #[derive(Clone, Copy, Debug)]
@@ -53,6 +56,10 @@ pub(super) enum Allowance {
     DegradedCluster(NodeId),
     /// Replies may take so long that a leader aborts a transfer, or steps down.
     SlowRoundTrips,
+    /// The node's links, disk or state machine have no wide margin over the load, so it may stay behind, with a note.
+    NarrowMargin(NodeId),
+    /// The system does not claim flow control, so a failed capacity check is only a note.
+    NoFlowControl,
 }
 
 impl<S: System> World<S> {
@@ -100,6 +107,10 @@ impl<S: System> World<S> {
                 self.nodes_available_to(leader) != self.nodes_where(|_| true)
             }
             Allowance::SlowRoundTrips => self.is_transfer_slow(),
+            Allowance::NarrowMargin(node) => !self.has_wide_margin(node),
+            Allowance::NoFlowControl => self
+                .nodes()
+                .any(|node| !self.systems.for_node(node).abilities().contains(&Ability::FlowControl)),
         }
     }
 }

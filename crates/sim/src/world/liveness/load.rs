@@ -74,6 +74,9 @@ impl<S: System> World<S> {
     /// Records a client request for a live node during the recovery phase. Returns false if the throttle drops it.
     #[cold]
     pub(crate) fn admit_recovery_request(&mut self, request: Request) -> bool {
+        if self.environment.capacity.is_limited && !request.read_only && self.leader() == Some(request.to) {
+            self.capacity_check.on_write(self.environment.now);
+        }
         if self.recovery_stage() != Some(RecoveryStage::UnderLoad) {
             return true;
         }

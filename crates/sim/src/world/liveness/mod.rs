@@ -2,6 +2,7 @@
 //! makes recovery impossible.
 
 pub(crate) mod allowances;
+pub(crate) mod capacity;
 pub(crate) mod configurations;
 pub(crate) mod convergence;
 pub(crate) mod delivery_times;

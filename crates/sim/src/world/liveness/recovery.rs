@@ -13,6 +13,8 @@
 //! 5. All nodes come back and must apply the same commands, so that end-of-run (`finally`)
 //!    expectations cover the whole cluster.
 //!
+//! In a scenario with `capacity`, the `capacity` check comes first, and these stages then run without its limits.
+//!
 //! After stages 3 and 5, the `probes` module retries the requests that the run left unfinished.
 //!
 //! In half of the runs a random minority of the nodes is kept down, because a node beyond the
@@ -168,6 +170,9 @@ impl<S: System> World<S> {
             .metrics
             .stop(self.environment.now, self.environment.clients.completed_operation_count());
         self.evaluate_before_recovery();
+        if self.environment.capacity.is_limited {
+            self.capacity_monitor.results = self.evaluate_capacity_measures();
+        }
         if !self.plan.settles {
             self.has_fault_phase_ended = true;
             return;
@@ -183,7 +188,11 @@ impl<S: System> World<S> {
         self.environment.trace_cluster_event(RecordKind::Settling, remaining_cuts as u64, 0);
         self.recovery = Some(RecoveryState { started_at: self.environment.now, ..RecoveryState::default() });
         // Begin the first stage before restarting nodes, because a restarted node takes a step immediately.
-        self.begin_under_load_stage();
+        if self.environment.capacity.is_limited {
+            self.begin_capacity_check();
+        } else {
+            self.begin_under_load_stage();
+        }
         self.recover_nodes(&permanent_faults);
         self.schedule_stop_of_outdated_nodes();
     }
@@ -226,9 +235,14 @@ impl<S: System> World<S> {
         let (recoverable_nodes, key) =
             (self.recoverable_nodes(), self.environment.keys.key(KeyPurpose::Settle, 0));
         // With membership changes, keep all nodes, because a later configuration may need a different
-        // quorum. Nodes that have lost their state already count as down.
+        // quorum. Nodes that have lost their state already count as down. The capacity check is about
+        // the nodes beyond the quorum.
         let has_lost_nodes = self.environment.lost_state.lost_nodes() != 0;
-        if self.membership.initial_members.is_some() || has_lost_nodes || key.draw(0) & 1 == 0 {
+        if self.membership.initial_members.is_some()
+            || has_lost_nodes
+            || self.environment.capacity.is_limited
+            || key.draw(0) & 1 == 0
+        {
             return recoverable_nodes;
         }
         let (quorum_sizes, node_count) = (&self.membership.quorum_sizes, u32::from(self.plan.nodes));
@@ -378,6 +392,10 @@ impl<S: System> World<S> {
         else {
             return false;
         };
+        // The capacity check ends at one of its samples.
+        if stage == RecoveryStage::Capacity {
+            return false;
+        }
         // Under load the followers always trail the leader, so require only one commit, not convergence.
         if stage == RecoveryStage::UnderLoad {
             if self.has_committed_under_load() {

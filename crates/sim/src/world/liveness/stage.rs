@@ -2,6 +2,8 @@
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum RecoveryStage {
+    /// Faults have ended, but the scenario's `capacity` still applies, and its clients still run.
+    Capacity,
     /// Faults have ended, and the scenario's clients still run.
     #[default]
     UnderLoad,

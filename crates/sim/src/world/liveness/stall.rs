@@ -27,7 +27,19 @@ pub enum Stall {
     UnstableLeader,
     /// A node answered a read only after the clients had stopped writing.
     StarvedRead,
+    /// A node or a backlog stayed behind, although the links and disks could carry the load with a wide margin.
+    Capacity,
+    /// Like `Capacity`, because most of what the leader sent was data that it had sent before.
+    RepeatedData,
+    /// Like `Capacity`, because each snapshot was outdated before the follower had restored it.
+    EndlessSnapshots,
+    /// A healthy quorum committed nothing while another node was behind.
+    BlockedBySlowNode,
 }
+
+/// The failures of the capacity check.
+pub(crate) const CAPACITY_STALLS: [Stall; 4] =
+    [Stall::Capacity, Stall::RepeatedData, Stall::EndlessSnapshots, Stall::BlockedBySlowNode];
 
 impl Stall {
     /// Determines the kind of a liveness violation from the start of its text.
@@ -44,7 +56,8 @@ impl Stall {
             Self::UnstableLeader,
             Self::StarvedRead,
         ]
-        .into_iter();
+        .into_iter()
+        .chain(CAPACITY_STALLS);
         stall_kinds.find(|kind| text.starts_with(kind.title())).unwrap_or(Self::Recovery)
     }
 
@@ -60,6 +73,10 @@ impl Stall {
             Self::LostRequest => "request got no response",
             Self::UnstableLeader => "leaders kept stepping down",
             Self::StarvedRead => "read was not answered under load",
+            Self::Capacity => "cluster did not catch up despite spare capacity",
+            Self::RepeatedData => "leader filled a link with repeated data",
+            Self::EndlessSnapshots => "follower kept needing another snapshot",
+            Self::BlockedBySlowNode => "commits stopped for a node that the quorum does not need",
             Self::CatchUp => "follower did not catch up under load",
         }
     }
