@@ -170,6 +170,7 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
         .requiring(FeatureRequirement::AllOptions(&["pre_vote", "check_quorum"])),
     randomized("campaign/replays", 600, 30).for_programs(550, 150),
     randomized("campaign/fading-leader", 170, 2).for_programs(160, 6),
+    randomized("campaign/capacity", 3_000, 20).for_programs(5_000, 60),
     randomized("campaign/operations", 1_500, 60).requiring(FeatureRequirement::LossDetection),
     randomized("campaign/long", 54_000, 8).mark_optional(),
 ];

@@ -94,7 +94,7 @@ impl System for Whitewater {
     }
 
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let options = &self.options;
+        let options = &self.options.with_sizes(effects.sizes());
         let is_bug_disabled = options
             .bug_disabled_steps
             .is_some_and(|disabled_steps| disabled_steps.disables_bug_in(effects.step()));

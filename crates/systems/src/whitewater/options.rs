@@ -6,6 +6,7 @@ use whitewater_check::types::Nanos;
 use whitewater_raft::features::Features;
 use whitewater_raft::types::NodeId;
 use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig};
+use whitewater_sim::effects::Sizes;
 use whitewater_sim::replica::{Ability, StartState, Unsupported};
 
 /// The name of the option that disables planted bugs after a given simulation step. Setting it
@@ -14,6 +15,9 @@ pub const HONEST_AFTER: &str = "honest_after";
 
 /// The name of the option that disables planted bugs in one given simulation step.
 pub const HONEST_IN: &str = "honest_in";
+
+/// In a scenario with sizes, the limits in bytes are the defaults of the service API, which are multiples of this.
+pub(super) const MIB: u64 = 1 << 20;
 
 /// The built-in Raft's options.
 #[derive(Clone, Copy, Debug)]
@@ -38,6 +42,10 @@ pub(super) struct Options {
     pub(super) uses_single_server_changes: bool,
     /// Number of chunks per snapshot.
     pub(super) chunks_per_snapshot: u32,
+    has_chosen_chunks: bool,
+    /// The size of the log, and that of the entries that a leader keeps after a snapshot.
+    pub(super) max_log_bytes: u64,
+    pub(super) sizes: Option<Sizes>,
     /// Whether a leader repairs a follower that has lost acknowledged entries.
     pub(super) repairs_wiped_followers: bool,
     pub(super) bug_disabled_steps: Option<BugDisabledSteps>,
@@ -57,6 +65,9 @@ impl Default for Options {
             initial_voter_count: 0,
             uses_single_server_changes: false,
             chunks_per_snapshot: 1,
+            has_chosen_chunks: false,
+            max_log_bytes: 128 * MIB,
+            sizes: None,
             repairs_wiped_followers: false,
             bug_disabled_steps: None,
         }
@@ -64,7 +75,7 @@ impl Default for Options {
 }
 
 /// The valid option names, listed in the error for an unknown option.
-const OPTION_NAMES: [&str; 12] = [
+const OPTION_NAMES: [&str; 13] = [
     "entries_per_append",
     "snapshot_every",
     "pre_vote",
@@ -77,6 +88,7 @@ const OPTION_NAMES: [&str; 12] = [
     "single_changes",
     "snapshot_pieces",
     "recover_wiped",
+    "max_log_bytes",
 ];
 
 impl Options {
@@ -93,6 +105,17 @@ impl Options {
         options.read_index |= options.lease_reads;
         options.check_quorum |= options.lease_reads || options.initial_voter_count > 0;
         Ok(options)
+    }
+
+    /// In a scenario with sizes, limits each message and each chunk to 1 MiB.
+    pub(super) fn with_sizes(mut self, sizes: Option<Sizes>) -> Self {
+        if let Some(Sizes { entry, state, .. }) = sizes {
+            self.entries_per_append = self.entries_per_append.min((MIB / entry).max(1) as usize);
+            if !self.has_chosen_chunks {
+                self.chunks_per_snapshot = state.div_ceil(MIB).max(1) as u32;
+            }
+        }
+        Self { sizes, ..self }
     }
 
     fn set_option(&mut self, name: &str, value: u64) -> Result<(), Unsupported> {
@@ -113,7 +136,13 @@ impl Options {
             (MEMBERS_OPTION, _) => self.initial_voter_count = u8::try_from(value).unwrap_or(u8::MAX),
             ("recover_wiped", _) => self.repairs_wiped_followers = parse_bool()?,
             ("single_changes", _) => self.uses_single_server_changes = parse_bool()?,
-            ("snapshot_pieces", 1..=1_000) => self.chunks_per_snapshot = value as u32,
+            ("snapshot_pieces", 1..=1_000) => {
+                (self.chunks_per_snapshot, self.has_chosen_chunks) = (value as u32, true)
+            }
+            ("max_log_bytes", 1..) => self.max_log_bytes = value,
+            ("max_log_bytes", 0) => {
+                return Err(Unsupported("max_log_bytes is 0; it must be at least 1".to_owned()));
+            }
             (HONEST_AFTER, step) => self.bug_disabled_steps.get_or_insert_default().after_step = step,
             (HONEST_IN, step) => self.bug_disabled_steps.get_or_insert_default().in_step = step,
             ("entries_per_append", _) => {

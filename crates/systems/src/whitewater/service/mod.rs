@@ -8,7 +8,7 @@ mod replay;
 mod server;
 mod storage;
 
-use crate::whitewater::options::Options;
+use crate::whitewater::options::{MIB, Options};
 use crate::whitewater::service::bugs::Bug;
 use crate::whitewater::service::calls::Calls;
 use crate::whitewater::service::machine::{MAX_COMMAND_BYTES, RecordingStateMachine, TYPICAL_SNAPSHOT_BYTES};
@@ -57,6 +57,7 @@ impl System for ServiceApiSystem {
         let has_identity = config.options.remove(NO_IDENTITY_OPTION).unwrap_or(0) == 0;
         let options = Options::from_config(&config)?;
         let mut abilities = options.abilities().to_vec();
+        abilities.push(Ability::FlowControl);
         // A node that has stopped can only be replaced by a membership change.
         if has_identity && options.initial_voter_count > 0 {
             abilities.extend([Ability::DetectsEmptyDisk, Ability::DetectsOutdatedDisk]);
@@ -80,9 +81,11 @@ impl System for ServiceApiSystem {
         if self.has_identity && !mix(start_state.luck, 0).is_multiple_of(4) {
             storage = storage.with_files(effects, self.bug);
         }
-        let (limits, now) = (self.byte_limits(), node_clock(effects));
+        let options = self.options.with_sizes(effects.sizes());
+        let (limits, now) = (Self::byte_limits(&options), node_clock(effects));
         let machine = RecordingStateMachine::new(calls.clone(), random, self.bug);
-        let result = self.builder(&start_state, founders, random, limits).start(now, storage, machine);
+        let result =
+            self.builder(&start_state, founders, random, (&options, limits)).start(now, storage, machine);
         let mut raft = result.unwrap_or_else(|error| panic!("{error}"));
         if is_bootstrap {
             raft.bootstrap(now).unwrap_or_else(|error| panic!("{error}"));
@@ -90,7 +93,7 @@ impl System for ServiceApiSystem {
         Server::start(
             raft,
             Replay::new(calls, start_state.snapshot),
-            (self.options, limits),
+            (options, limits),
             &start_state,
             effects,
         )
@@ -110,10 +113,15 @@ impl System for ServiceApiSystem {
 
 impl ServiceApiSystem {
     /// Derives limits in bytes from the scenario's limits in entries, so that either can be reached first.
-    fn byte_limits(&self) -> ByteLimits {
+    fn byte_limits(options: &Options) -> ByteLimits {
         let for_entries = |count: u64| count.saturating_mul(MAX_COMMAND_BYTES / 2 + 16);
-        let message = for_entries(self.options.entries_per_append as u64).max(TYPICAL_SNAPSHOT_BYTES as u64);
-        let log = for_entries(self.options.snapshot_every.max(16)).saturating_mul(2);
+        let message = for_entries(options.entries_per_append as u64).max(TYPICAL_SNAPSHOT_BYTES as u64);
+        // The node's commands keep their own sizes, so its limits must hold as many entries as the real ones would.
+        if let Some(sizes) = options.sizes {
+            let scaled = |bytes: u64| for_entries(bytes.div_ceil(sizes.entry));
+            return ByteLimits { message, uncommitted: scaled(16 * MIB), log: scaled(options.max_log_bytes) };
+        }
+        let log = for_entries(options.snapshot_every.max(16)).saturating_mul(2);
         ByteLimits { message, uncommitted: log / 4, log }
     }
 
@@ -122,10 +130,9 @@ impl ServiceApiSystem {
         start_state: &StartState<'_>,
         founders: &[raft::NodeId],
         random: u64,
-        limits: ByteLimits,
+        (options, limits): (&Options, ByteLimits),
     ) -> Builder {
-        let (options, id, to_duration) =
-            (&self.options, raft::NodeId(start_state.node.0), Duration::from_nanos);
+        let (id, to_duration) = (raft::NodeId(start_state.node.0), Duration::from_nanos);
         let mut builder = match (self.has_identity, founders.len()) {
             (true, 0 | 1) => Builder::member(id, random),
             (true, _) => Builder::member(id, random).cluster(ClusterId::from(CLUSTER_ID)),

@@ -3,7 +3,7 @@
 use crate::whitewater::service::calls::{Call, Calls, Write};
 use crate::whitewater::service::storage::{SNAPSHOT_IS_IN_FILE, decode_snapshot, encode_configuration};
 use std::collections::BTreeMap;
-use whitewater_check::types::Index;
+use whitewater_check::types::{Index, Nanos};
 use whitewater_raft::service::SavedSnapshot;
 use whitewater_sim::contract_types::{Snapshot, StateName};
 use whitewater_sim::effects::Effects;
@@ -23,6 +23,8 @@ pub(super) struct Replay {
     /// The last index that the simulator's state machine has applied.
     last_applied: Index,
     pub(super) first_changed_index: Option<Index>,
+    /// The time that the next task needs to write its snapshot.
+    pub(super) snapshot_time: Nanos,
 }
 
 impl Replay {
@@ -35,6 +37,7 @@ impl Replay {
             local_snapshot: (Vec::new(), None),
             last_applied: 0,
             first_changed_index: None,
+            snapshot_time: 0,
         }
     }
 
@@ -64,7 +67,12 @@ impl Replay {
                         None
                     };
                     self.apply_no_ops_up_to(written.map_or(last_applied, |saved| saved.last_index), effects);
-                    self.local_snapshot = (data, Some(effects.capture()));
+                    let (state, snapshot_time) = if written.is_some() {
+                        (effects.capture(), 0)
+                    } else {
+                        effects.capture_in_background()
+                    };
+                    (self.local_snapshot, self.snapshot_time) = ((data, Some(state)), snapshot_time);
                 }
                 Call::RestoreSnapshot(data) => {
                     let stored = decode_snapshot(effects.attached(self.snapshot.state));

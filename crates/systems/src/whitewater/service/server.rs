@@ -11,7 +11,7 @@ use std::time::Duration;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Progress};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
-use whitewater_raft::message::Body;
+use whitewater_raft::message::{Body, Extension};
 use whitewater_raft::service::{
     self as raft, Envelope, Error, Output, Payload, Raft, RequestId, StateMachine, Task,
 };
@@ -274,12 +274,21 @@ impl Server {
             .states_by_index
             .get(&info.prev_log_index)
             .filter(|_| info.kind == Kind::InstallSnapshot);
+        if let (Some(sizes), Body::Extension(Extension::Piece { pieces, .. })) =
+            (self.options.sizes, envelope.message().body)
+        {
+            effects.set_payload_size(sizes.state.div_ceil(pieces.into()));
+        }
         effects.send_with(to, &info, |buffer| *buffer = ServiceMessage(Some(envelope), state.copied()));
     }
 
-    fn schedule_next_task(&self, effects: &mut Effects<'_, Self>) {
+    fn schedule_next_task(&mut self, effects: &mut Effects<'_, Self>) {
         if !self.tasks.is_empty() {
-            effects.set_timer(TASK_TIMER_ID, 1 + mix(effects.clock(), 0) % self.max_task_duration);
+            let delay = 1 + mix(effects.clock(), 0) % self.max_task_duration;
+            effects.set_timer(
+                TASK_TIMER_ID,
+                delay.saturating_add(std::mem::take(&mut self.replay.snapshot_time)),
+            );
         }
     }
 
