@@ -227,7 +227,9 @@ impl RepresentativeGroup<'_> {
     /// Groups of unmet expectations never match.
     fn is_same_failure_as(&self, other: &FailureGroup) -> bool {
         let group = self.group;
+        let capacity_failure = |group: &FailureGroup| capacity_heading(group.facts.first()?);
         (group.property, &group.system, &group.bug) == (other.property, &other.system, &other.bug)
+            && capacity_failure(group) == capacity_failure(other)
             && !group.is_unmet_expectation()
             && !other.is_unmet_expectation()
     }
