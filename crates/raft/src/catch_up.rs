@@ -4,11 +4,19 @@
 //! the follower would need another snapshot after each one. So the leader postpones compaction while
 //! the follower receives the snapshot and the entries after it. It stops waiting if the follower
 //! stops responding or does not reduce its lag, which is measured in rounds as in thesis §4.2.1.
+//!
+//! A leader with flow control never postpones compaction. `flow_control.rs` uses these records to keep entries instead.
 
 use alloc::vec::Vec;
 
+use crate::features::Time;
 use crate::progress::PartialSnapshot;
 use crate::types::{Index, NodeId, Snapshot};
+
+/// The range of the number of heartbeats that a follower may answer without acknowledging a chunk. The first replies
+/// can be to heartbeats that were ahead of the chunk.
+const MIN_BACKOFF: u32 = 3;
+const MAX_BACKOFF: u32 = 24;
 
 /// The snapshots that this node is currently sending or receiving in chunks.
 #[derive(Clone, Debug, Default, Hash)]
@@ -31,6 +39,38 @@ struct SnapshotReceiver {
     target_index: Index,
     /// The number of applied entries that the follower lacked when the round began.
     lag_entries: u64,
+    /// With flow control, the chunk that was sent last. `None` once the snapshot is acknowledged.
+    in_flight: Option<ChunkInFlight>,
+}
+
+#[derive(Clone, Copy, Debug, Hash)]
+struct ChunkInFlight {
+    chunk_index: u32,
+    was_resent: bool,
+    /// The heartbeat intervals since it was sent in which the follower has replied, and the latest such reply.
+    answered_heartbeats: u32,
+    reply_time: Time,
+    backoff: u32,
+}
+
+impl ChunkInFlight {
+    fn after(previous: Option<Self>, chunk_index: u32, now: Time) -> Self {
+        let was_resent = previous.is_some_and(|previous| previous.chunk_index == chunk_index);
+        let backoff = match previous {
+            Some(previous) if was_resent => 2 * previous.backoff,
+            // The acknowledgement may be of either copy, so it says nothing about the round trip.
+            Some(previous) if previous.was_resent => previous.backoff,
+            Some(previous) => 2 * previous.answered_heartbeats,
+            None => 0,
+        };
+        Self {
+            chunk_index,
+            was_resent,
+            answered_heartbeats: 0,
+            reply_time: now,
+            backoff: backoff.clamp(MIN_BACKOFF, MAX_BACKOFF),
+        }
+    }
 }
 
 impl SnapshotTransfers {
@@ -43,7 +83,23 @@ impl SnapshotTransfers {
     }
 
     pub(crate) fn is_sending(&self, snapshot: &Snapshot) -> bool {
-        self.receivers.iter().any(|receiver| receiver.partial_snapshot.snapshot == *snapshot)
+        self.in_flight().any(|(_, sent)| sent == *snapshot)
+    }
+
+    /// With flow control, the unacknowledged snapshots and their receivers.
+    pub(crate) fn in_flight(&self) -> impl Iterator<Item = (NodeId, Snapshot)> {
+        let receivers = self.receivers.iter().filter(|receiver| receiver.in_flight.is_some());
+        receivers.map(|receiver| (receiver.node, receiver.partial_snapshot.snapshot))
+    }
+
+    /// Counts a heartbeat, given the time of the latest reply from `node`. If a chunk is in flight, returns how many
+    /// heartbeats the node has answered since it was sent, and the backoff.
+    pub(crate) fn count_heartbeat(&mut self, node: NodeId, reply_time: Time) -> Option<(u32, u32)> {
+        let chunk = self.receivers.iter_mut().find(|receiver| receiver.node == node)?.in_flight.as_mut()?;
+        if reply_time > chunk.reply_time {
+            (chunk.answered_heartbeats, chunk.reply_time) = (chunk.answered_heartbeats + 1, reply_time);
+        }
+        Some((chunk.answered_heartbeats, chunk.backoff))
     }
 
     /// The part of a snapshot that `node` has received, if one is being sent to it.
@@ -88,16 +144,24 @@ impl SnapshotTransfers {
     }
 
     /// Records that the leader sent `node` a chunk of `partial_snapshot`, and starts tracking that
-    /// follower if it is not tracked yet.
-    pub(crate) fn record_chunk_sent(&mut self, node: NodeId, partial_snapshot: PartialSnapshot) {
+    /// follower if it is not tracked yet. A leader with flow control passes the time.
+    pub(crate) fn record_chunk_sent(
+        &mut self,
+        node: NodeId,
+        partial_snapshot: PartialSnapshot,
+        now: Option<Time>,
+    ) {
+        let known_receiver = self.receivers.iter_mut().find(|receiver| receiver.node == node);
+        let previous_chunk = known_receiver.as_ref().and_then(|receiver| receiver.in_flight);
         let new_receiver = SnapshotReceiver {
             node,
             partial_snapshot,
             heartbeats_until_timeout: 0,
             target_index: partial_snapshot.snapshot.last_index,
             lag_entries: u64::MAX,
+            in_flight: now.map(|now| ChunkInFlight::after(previous_chunk, partial_snapshot.arrived, now)),
         };
-        match self.receivers.iter_mut().find(|receiver| receiver.node == node) {
+        match known_receiver {
             // Only a reply extends the timeout. Otherwise resending to a dead follower would block
             // compaction forever.
             Some(known_receiver) => {
@@ -151,6 +215,7 @@ impl SnapshotReceiver {
         timeout_heartbeats: u32,
     ) -> bool {
         self.heartbeats_until_timeout = timeout_heartbeats;
+        self.in_flight.take_if(|_| match_index >= self.partial_snapshot.snapshot.last_index);
         // The lag is only compared at the end of a round (thesis §4.2.1).
         if match_index < self.target_index {
             return true;

@@ -69,6 +69,14 @@ pub trait Effects<C> {
         max_entries
     }
 
+    /// The size of the entries after index `after` and up to `up_to`, for the limits in
+    /// [`Features`](crate::features::Features). They may be ones that a leader has kept after a snapshot. Override this
+    /// if commands own memory.
+    #[inline]
+    fn log_bytes(&self, after: Index, up_to: Index) -> u64 {
+        up_to.saturating_sub(after).saturating_mul(size_of::<Entry<C>>() as u64)
+    }
+
     /// Start a timer; this replaces an earlier deadline of the same timer. The driver chooses the duration. For the
     /// election timer, it must choose a new random duration at each call (§5.2).
     fn set_timer(&mut self, timer: Timer, reason: Reason);

@@ -29,6 +29,15 @@ pub struct Features {
     pub lease_drift: Option<u32>,
     /// The max number of unacknowledged entries per follower (thesis §10.2). 0 means no limit.
     pub max_in_flight: u64,
+    /// Protects slow links and slow followers. Heartbeats repeat no data: a leader resends only what the follower's
+    /// replies show to be missing. It compacts its log on time, but keeps in memory the entries that followers
+    /// still need.
+    pub flow_control: bool,
+    /// The size of unacknowledged entries from which a follower is sent no more. 0 means no limit. See
+    /// [`Effects::log_bytes`](crate::effects::Effects::log_bytes).
+    pub max_bytes_in_flight: u64,
+    /// With `flow_control`, the max size of the entries that a leader keeps although its snapshot covers them.
+    pub max_retained_bytes: u64,
     /// Enables membership changes (§6). A node that does not start as a voter knows no peers until a
     /// leader sends it the log. Requires `check_quorum`, because a removed node may not know of its
     /// removal and must not disrupt the cluster (thesis §4.2.3).

@@ -18,6 +18,7 @@ impl<C: Hash> Hash for Node<C> {
             learner_catch_up_round: catch_up_round,
             reads,
             snapshot_transfers,
+            retained_log,
             config_history,
             has_simple_quorum,
             own_member_slot: own_slot,
@@ -48,6 +49,9 @@ impl<C: Hash> Hash for Node<C> {
             .hash(hasher);
         if let Some(round) = catch_up_round {
             round.hash(hasher);
+        }
+        if let Some(log) = retained_log {
+            log.hash(hasher);
         }
     }
 }

@@ -17,7 +17,7 @@ impl<C: Clone> Node<C> {
         // Progress from an earlier term is invalid, because other leaders may have changed the logs.
         self.state.progress.fill(Progress::new(self.state.log.last_index()));
         // Give the followers a full timeout to reply before CheckQuorum can depose the new leader.
-        if self.features.check_quorum {
+        if self.features.check_quorum || self.features.flow_control {
             self.last_contact.reset(self.state.voters.len(), self.now);
         }
         self.reset_reads();
@@ -39,6 +39,9 @@ impl<C: Clone> Node<C> {
     /// leader is still probing for where the follower's log matches. Then it carries no entries, which
     /// is cheap if the follower is down.
     pub(crate) fn broadcast_heartbeat(&mut self, out: &mut impl Effects<C>) {
+        if self.features.flow_control {
+            return self.broadcast_paced_heartbeat(out);
+        }
         let window = self.send_window;
         self.state.progress.iter_mut().for_each(Progress::rewind);
         self.send_to_all(
@@ -104,14 +107,15 @@ impl<C: Clone> Node<C> {
 
     /// Sends at most `max_entries` entries from nextIndex on. Sends the snapshot if the log no longer has the entry before
     /// them (§7).
-    fn send_entries(&mut self, peer_slot: usize, max_entries: usize, out: &mut impl Effects<C>) {
+    pub(crate) fn send_entries(&mut self, peer_slot: usize, max_entries: usize, out: &mut impl Effects<C>) {
         let state = &self.state;
         let prev_log_index = state.progress[peer_slot].prev_log_index().min(state.log.last_index());
+        let log = self.log_after(prev_log_index);
         // The previous entry has been compacted, so only a snapshot can catch the follower up (§7).
-        let Some(prev_log_term) = state.log.term_at(prev_log_index) else {
-            return self.send_snapshot(peer_slot, out);
+        let Some(prev_log_term) = log.term_at(prev_log_index) else {
+            return self.send_snapshot_unless_in_flight(peer_slot, out);
         };
-        let entries = state.log.slice(prev_log_index + 1, max_entries);
+        let entries = log.slice(prev_log_index + 1, max_entries);
         let last_sent_index = prev_log_index + entries.len() as Index;
         let body =
             Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit: state.commit_index };

@@ -215,6 +215,7 @@ mod disk;
 pub mod effects;
 mod election;
 pub mod features;
+mod flow_control;
 mod follower;
 mod hash;
 mod leader;

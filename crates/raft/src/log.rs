@@ -179,6 +179,13 @@ impl<C> Log<C> {
         self.changed_from = self.changed_from.map(|from| from.max(snapshot.last_index.saturating_add(1)));
     }
 
+    /// Compacts the log up to a snapshot of its own entries, and appends those to `retained`.
+    pub(crate) fn compact_into(&mut self, snapshot: Snapshot, retained: &mut Self) {
+        retained.entries.extend(self.entries.drain(..self.vec_position(snapshot.last_index + 1)));
+        self.snapshot = snapshot;
+        self.changed_from = self.changed_from.map(|from| from.max(snapshot.last_index + 1));
+    }
+
     fn vec_position(&self, index: Index) -> usize {
         let position = index.saturating_sub(self.snapshot.last_index).saturating_sub(1);
         usize::try_from(position).unwrap_or(usize::MAX).min(self.entries.len())

@@ -27,6 +27,8 @@ pub(crate) struct SendWindow {
     pub(crate) entries_per_append: usize,
     /// The max number of unacknowledged entries per follower (thesis §10.2). 0 means no limit.
     pub(crate) max_in_flight: u64,
+    /// The same in bytes. One message may exceed it.
+    pub(crate) max_bytes_in_flight: u64,
 }
 
 impl SendWindow {
@@ -35,8 +37,14 @@ impl SendWindow {
     pub(crate) fn sendable_entries<C>(self, progress: &Progress, out: &impl Effects<C>) -> usize {
         match self.entries_in_window(progress) {
             0 => 0,
+            _ if self.max_bytes_in_flight > 0 && self.is_full_in_bytes(progress, out) => 0,
             max_entries => out.entries_that_fit(progress.next_index, max_entries),
         }
+    }
+
+    fn is_full_in_bytes<C>(self, progress: &Progress, out: &impl Effects<C>) -> bool {
+        progress.mode == Mode::Replicate
+            && out.log_bytes(progress.match_index, progress.prev_log_index()) >= self.max_bytes_in_flight
     }
 
     #[inline]
@@ -61,7 +69,8 @@ pub enum Mode {
     /// each rejection, and repeats the probe with empty heartbeats.
     Probe,
     /// The logs match up to `next_index - 1`, unless a message was lost. The leader pipelines batches,
-    /// and resends unacknowledged entries with each heartbeat.
+    /// and resends unacknowledged entries with each heartbeat, unless it has
+    /// [flow control](crate::features::Features::flow_control).
     Replicate,
 }
 

@@ -257,7 +257,7 @@ impl<C: Clone> Node<C> {
     pub(crate) fn compact_to(&mut self, snapshot: Snapshot, members: Members, out: &mut impl Effects<C>) {
         self.config_history.set_oldest_config(IndexedMembers { index: snapshot.last_index, members });
         self.update_active_members();
-        self.state.log.compact_to(snapshot, true);
+        self.compact_log(snapshot, out);
         out.write(Record { hard_state: None, snapshot: Some(snapshot), suffix: None });
         self.check_invariants();
     }

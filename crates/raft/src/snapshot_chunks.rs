@@ -14,20 +14,27 @@ use crate::types::{Index, NodeId, Role, Snapshot};
 impl<C: Clone> Node<C> {
     /// §7: sends a snapshot, because the log no longer has the entries that the receiver needs.
     pub(crate) fn send_snapshot(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
+        let preferred_snapshot = self.preferred_snapshot();
         let (to, progress) = (self.state.voters[peer_slot], &mut self.state.progress[peer_slot]);
         let partial_snapshot =
-            self.snapshot_transfers.snapshot_for(to, progress.match_index, *self.state.log.snapshot());
+            self.snapshot_transfers.snapshot_for(to, progress.match_index, preferred_snapshot);
         let PartialSnapshot { snapshot, arrived: received_chunk_count } = partial_snapshot;
         let chunk_count = out.pieces(&snapshot);
-        // A snapshot that fits in one message needs no transfer state, and entries can follow it.
+        // Without flow control, a snapshot that fits in one message needs no transfer state, and entries can follow it.
+        if chunk_count > 1 || self.features.flow_control {
+            // Stop pipelining: the follower cannot accept entries until the snapshot is complete.
+            progress.mode = Mode::Probe;
+            self.snapshot_transfers.record_chunk_sent(
+                to,
+                partial_snapshot,
+                self.features.flow_control.then_some(self.now),
+            );
+        }
         if chunk_count <= 1 {
             progress.record_sent(snapshot.last_index);
             let body = Body::InstallSnapshot(snapshot);
             return out.send(to, Message { term: self.state.current_term, body });
         }
-        // Stop pipelining: the follower cannot accept entries until the snapshot is complete.
-        progress.mode = Mode::Probe;
-        self.snapshot_transfers.record_chunk_sent(to, partial_snapshot);
         let chunk_index = received_chunk_count.min(chunk_count - 1);
         self.send_extension(to, Extension::Piece { snapshot, piece: chunk_index, pieces: chunk_count }, out);
     }

@@ -79,6 +79,8 @@ pub const SYSTEMS: &[SystemEntry] = &[
             "pre_vote, check_quorum, read_index and lease_reads (0 or 1)",
             "lease_drift (max clock drift in percent)",
             "max_in_flight (entries, 0 for no limit)",
+            "flow_control (0 or 1; by default, 1 in a scenario with sizes)",
+            "max_log_bytes (what flow control keeps for followers after a snapshot)",
             "leadership transfer",
             "membership changes (set members to the initial number of voters)",
             "single_changes (1 changes one voter without joint consensus)",

@@ -49,6 +49,8 @@ pub struct Node<C> {
     pub(crate) learner_catch_up_round: Option<LearnerCatchUpRound>,
     pub(crate) reads: ReadIndexState,
     pub(crate) snapshot_transfers: SnapshotTransfers,
+    /// Leader only: the entries just before its log that a follower still needs.
+    pub(crate) retained_log: Option<Log<C>>,
     /// The configurations in the log, if membership changes are enabled.
     pub(crate) config_history: ConfigHistory,
     /// Whether every known node is a voter and the configuration is not joint.
@@ -143,7 +145,11 @@ impl<C: Clone> Node<C> {
             feature_rules: FeatureRules::THESIS,
             disk,
             own_member_slot,
-            send_window: SendWindow { entries_per_append, max_in_flight: features.max_in_flight },
+            send_window: SendWindow {
+                entries_per_append,
+                max_in_flight: features.max_in_flight,
+                max_bytes_in_flight: features.max_bytes_in_flight,
+            },
             snapshot_every,
             features,
             now,
@@ -153,6 +159,7 @@ impl<C: Clone> Node<C> {
             learner_catch_up_round: None,
             reads: ReadIndexState::default(),
             snapshot_transfers: SnapshotTransfers::default(),
+            retained_log: None,
             config_history: ConfigHistory::default(),
             has_simple_quorum: true,
         };
@@ -242,7 +249,7 @@ impl<C: Clone> Node<C> {
             self.become_follower(message.term, None, out);
         }
         // For CheckQuorum, only replies in this term show that the peer still follows this leader.
-        if self.features.check_quorum
+        if (self.features.check_quorum | self.features.flow_control)
             && message.term == self.state.current_term
             && message.body.is_reply_to_leader()
         {
@@ -374,6 +381,7 @@ impl<C: Clone> Node<C> {
             // A follower cannot confirm reads or catch up other nodes, so drop the leader-only state.
             self.reject_pending_reads(leader, out);
             self.snapshot_transfers.clear_receivers();
+            self.retained_log = None;
             self.learner_catch_up_round = None;
         }
         // The vote is cleared only in a newer term. Otherwise the node could vote twice (§5.2).
@@ -451,7 +459,7 @@ impl<C: Clone> Node<C> {
     #[inline(always)]
     fn maybe_compact(&mut self, out: &mut impl Effects<C>) {
         if self.state.last_applied - self.state.log.snapshot().last_index >= self.snapshot_every
-            && !self.snapshot_transfers.blocks_compaction()
+            && (self.features.flow_control || !self.snapshot_transfers.blocks_compaction())
         {
             self.take_snapshot(out);
         }
@@ -470,7 +478,7 @@ impl<C: Clone> Node<C> {
         // A joining node may not know the configuration yet, and a snapshot must include it (§7).
         let Some(snapshot_data_id) = snapshot_data_id else { return };
         let snapshot = Snapshot { last_index, last_term, state: snapshot_data_id };
-        self.state.log.compact_to(snapshot, true);
+        self.compact_log(snapshot, out);
         // Under the paper's rules, lastApplied and commitIndex do not change here. If a planted bug makes
         // the snapshot cover unapplied entries, those entries count as committed and applied.
         (self.state.last_applied, self.state.commit_index) =

@@ -26,12 +26,32 @@ pub struct FeatureRules<C> {
     /// The snapshot timeout, in heartbeats: how long after a follower's last reply the leader keeps the
     /// snapshot that it is sending, and the entries after it.
     pub snapshot_patience: u32,
+    /// With flow control: whether a heartbeat repeats the unacknowledged entries.
+    #[doc(hidden)]
+    pub heartbeat_repeats_entries: bool,
+    /// With flow control: returns true if a chunk is sent again, given the number of heartbeats that the follower has
+    /// answered without acknowledging it, and the current backoff.
+    #[doc(hidden)]
+    pub resends_chunk: fn(u32, u32) -> bool,
+    /// With flow control: returns true if a leader keeps entries for a follower, given whether that is catching up from
+    /// a snapshot, and whether it has replied lately.
+    #[doc(hidden)]
+    pub retains_entries: fn(bool, bool) -> bool,
 }
 
 impl<C> FeatureRules<C> {
     /// The correct rules, as specified in Ongaro's thesis.
-    pub const THESIS: Self =
-        Self { counts_for_reads, round_start, awaits_pre_votes, change_is_complete, snapshot_patience: 10 };
+    pub const THESIS: Self = Self {
+        counts_for_reads,
+        round_start,
+        awaits_pre_votes,
+        change_is_complete,
+        snapshot_patience: 10,
+        heartbeat_repeats_entries: false,
+        resends_chunk: |answered_heartbeats, backoff| answered_heartbeats >= backoff,
+        // A follower is silent for as long as it restores a snapshot.
+        retains_entries: |is_catching_up, is_responsive| is_catching_up || is_responsive,
+    };
 }
 
 // Written by hand, because a derive would require `C: Copy`.

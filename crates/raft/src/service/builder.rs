@@ -12,6 +12,7 @@ use crate::types::NodeId;
 
 const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 const MIB: u64 = 1 << 20;
+pub(super) const DEFAULT_LOG_BYTES: u64 = 128 * MIB;
 
 /// The settings of a node. PreVote, CheckQuorum, ReadIndex and joint consensus are on by default.
 #[derive(Clone, Debug)]
@@ -29,6 +30,7 @@ pub struct Builder {
     pub(super) lease_drift: Option<u32>,
     pub(super) entries_per_message: usize,
     pub(super) entries_in_flight: u64,
+    pub(super) max_bytes_in_flight: u64,
     pub(super) max_message_bytes: u64,
     pub(super) max_uncommitted_bytes: u64,
     pub(super) max_log_bytes: u64,
@@ -54,7 +56,7 @@ impl Builder {
             seed: random,
             max_message_bytes: MIB,
             max_uncommitted_bytes: 16 * MIB,
-            max_log_bytes: 128 * MIB,
+            max_log_bytes: DEFAULT_LOG_BYTES,
             ..Self::joining(id)
         }
     }
@@ -80,6 +82,7 @@ impl Builder {
             lease_drift: None,
             entries_per_message: 64,
             entries_in_flight: 4096,
+            max_bytes_in_flight: 4 * MIB,
             max_message_bytes: u64::MAX,
             max_uncommitted_bytes: u64::MAX,
             max_log_bytes: u64::MAX,
@@ -130,6 +133,12 @@ impl Builder {
         Self { entries_in_flight: max_entries, ..self }
     }
 
+    /// The size of unacknowledged entries from which a follower is sent no more. Heartbeats and reads wait behind
+    /// that much on a slow link, and a fast link carries at most that much per round trip. The default is 4 MiB.
+    pub fn max_bytes_in_flight(self, max_bytes: u64) -> Self {
+        Self { max_bytes_in_flight: max_bytes, ..self }
+    }
+
     /// The max size of the entries or the snapshot data in one message, by
     /// [`command_bytes`](crate::service::StateMachine::command_bytes) plus 16 per entry. A larger command is refused.
     /// Allow 1 KiB more for the rest of the message, and 100 bytes per node. A member's default is 1 MiB.
@@ -144,8 +153,9 @@ impl Builder {
     }
 
     /// The size of the log from which a leader refuses proposals as [overloaded](crate::service::Error::Overloaded),
-    /// and a follower waits for its snapshot. A snapshot starts at half this size. A leader keeps its log while it
-    /// sends a snapshot, so leave room for the writes of that time. A member's default is 128 MiB.
+    /// and a follower waits for its snapshot. A snapshot starts at half this size. A leader keeps up to as much again
+    /// in memory for followers that are behind, so leave room for the writes during the transfer and the restore of a
+    /// snapshot. A member's default is 128 MiB, and a node without a limit keeps that much for followers.
     pub fn max_log_bytes(self, max_bytes: u64) -> Self {
         Self { max_log_bytes: max_bytes, ..self }
     }
@@ -197,6 +207,7 @@ impl Builder {
         let must_be_positive = [
             ("entries_per_message", self.entries_per_message as u64),
             ("entries_in_flight", self.entries_in_flight),
+            ("max_bytes_in_flight", self.max_bytes_in_flight),
             ("max_message_bytes", self.max_message_bytes),
             ("max_uncommitted_bytes", self.max_uncommitted_bytes),
             ("max_log_bytes", self.max_log_bytes),

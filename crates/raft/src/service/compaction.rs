@@ -99,7 +99,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         let (last_applied, log) = (self.node.last_applied(), self.node.log());
         let is_due = last_applied - log.snapshot().last_index >= self.settings.snapshot_every
             || self.driver.log_sizes.bytes_up_to(last_applied) > self.settings.max_log_bytes / 2;
-        if is_due && !self.node.snapshot_transfers.blocks_compaction() {
+        if is_due {
             self.start_snapshot();
         }
         if self.driver.snapshots.has_garbage {
@@ -138,9 +138,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         if last_index <= self.node.log().snapshot().last_index {
             self.background_snapshot = None;
             self.driver.snapshots.has_garbage = true;
-        } else if !self.node.snapshot_transfers.blocks_compaction()
-            && (self.is_log_full() || !self.is_needed_up_to(last_index))
-        {
+        } else {
             self.background_snapshot = None;
             self.driver.snapshots.current_chunk = Some(SnapshotChunk { members, data: Vec::new() });
             self.driver.snapshots.current_file = Some(file);
@@ -150,16 +148,6 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 &mut self.driver,
             );
         }
-    }
-
-    /// Returns true if a responsive follower still needs entries up to `index`, which are far cheaper to send than
-    /// a snapshot.
-    fn is_needed_up_to(&self, index: Index) -> bool {
-        let compactable = self.node.log().snapshot().last_index..index;
-        self.members().all_nodes().iter().any(|peer| {
-            self.node.progress(peer).is_some_and(|progress| compactable.contains(&progress.match_index))
-                && self.is_reachable(peer)
-        })
     }
 
     fn delete_unused_files(&mut self) {

@@ -175,6 +175,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
     /// Resolves the requests that this step has completed or interrupted, and drops unused snapshots.
     pub(super) fn end_step(&mut self, node: &Node<Payload<M::Command>>) {
         self.commit_index = node.commit_index();
+        self.log_sizes.discard_up_to(node.last_discarded_index());
         let (is_leader, outputs) = (node.role() == Role::Leader, &mut self.outputs);
         let outcome_unknown = |request| Output::Failed { request, error: Error::OutcomeUnknown };
         self.membership_changes.retain(|&(members, request)| {
@@ -254,6 +255,11 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
     #[inline]
     fn entries_that_fit(&self, first: Index, max_entries: usize) -> usize {
         self.log_sizes.entries_that_fit(first, max_entries, self.max_message_bytes)
+    }
+
+    #[inline]
+    fn log_bytes(&self, after: Index, up_to: Index) -> u64 {
+        self.log_sizes.bytes_between(after, up_to)
     }
 
     fn set_timer(&mut self, timer: Timer, _: Reason) {

@@ -13,13 +13,15 @@ pub(super) const ENTRY_OVERHEAD_BYTES: u64 = 16;
 #[derive(Debug)]
 pub(super) struct LogSizes {
     snapshot_index: Index,
-    /// Element `i` is the total up to index `snapshot_index + i`. Only differences are meaningful.
+    /// Below `snapshot_index` while a leader retains entries.
+    discarded_index: Index,
+    /// Element `i` is the total up to index `discarded_index + i`. Only differences are meaningful.
     totals: Vec<u64>,
 }
 
 impl LogSizes {
     pub(super) fn new(snapshot_index: Index) -> Self {
-        Self { snapshot_index, totals: alloc::vec![0] }
+        Self { snapshot_index, discarded_index: snapshot_index, totals: alloc::vec![0] }
     }
 
     /// Replaces the log from index `from` on.
@@ -33,22 +35,39 @@ impl LogSizes {
     }
 
     pub(super) fn compact_to(&mut self, snapshot_index: Index) {
-        self.totals.drain(..self.position(snapshot_index));
         self.snapshot_index = snapshot_index;
+        // A snapshot from the leader can end beyond the log.
+        if snapshot_index >= self.discarded_index + self.totals.len() as Index {
+            self.discard_up_to(snapshot_index);
+        }
+    }
+
+    #[inline]
+    pub(super) fn discard_up_to(&mut self, index: Index) {
+        if index > self.discarded_index {
+            self.totals.drain(..self.position(index));
+            self.discarded_index = index;
+        }
     }
 
     pub(super) fn has_entry(&self, index: Index) -> bool {
-        index > self.snapshot_index
+        index > self.discarded_index
     }
 
     /// The size of the entries after `index`.
     pub(super) fn bytes_after(&self, index: Index) -> u64 {
-        self.total_up_to(Index::MAX) - self.total_up_to(index)
+        self.bytes_between(index.max(self.snapshot_index), Index::MAX)
     }
 
     /// The size of the entries up to `index`.
     pub(super) fn bytes_up_to(&self, index: Index) -> u64 {
-        self.total_up_to(index) - self.total_up_to(0)
+        self.bytes_between(self.snapshot_index, index)
+    }
+
+    /// The size of a range of entries, including retained ones.
+    #[inline]
+    pub(super) fn bytes_between(&self, after: Index, up_to: Index) -> u64 {
+        self.total_up_to(up_to).saturating_sub(self.total_up_to(after))
     }
 
     /// See [`Effects::entries_that_fit`](crate::effects::Effects::entries_that_fit).
@@ -72,7 +91,7 @@ impl LogSizes {
     /// The position of `index` in `totals`, or of the nearest index that the log has.
     #[inline]
     fn position(&self, index: Index) -> usize {
-        index.saturating_sub(self.snapshot_index).min(self.totals.len() as u64 - 1) as usize
+        index.saturating_sub(self.discarded_index).min(self.totals.len() as u64 - 1) as usize
     }
 }
 

@@ -3,12 +3,15 @@
 use core::fmt;
 
 use crate::members::Members;
+use crate::rules::FeatureRules;
 use crate::types::{Index, NodeId, Term};
 
 /// The decisions that protect a cluster from lost storage. Copy [`ServiceRules::CORRECT`] and replace a field.
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub struct ServiceRules {
+    /// The rules of flow control. The other fields of this table are ignored.
+    pub flow_control: FeatureRules<()>,
     /// Returns true if a leader with this committed configuration admits a node whose storage is empty.
     pub admits: fn(&Members, NodeId) -> bool,
     /// Returns true if a node may vote for a log that ends at the first position, given the position at which the
@@ -22,6 +25,8 @@ pub struct ServiceRules {
 impl ServiceRules {
     /// The rules without a planted bug.
     pub const CORRECT: Self = Self {
+        flow_control: FeatureRules::THESIS,
+
         // A learner has made no promise that the cluster relies on.
         admits: |members, node| members.learners.contains(node),
         // An earlier node with this ID may have acknowledged any entry of that log (§5.4.1).
@@ -29,6 +34,12 @@ impl ServiceRules {
         // A node that restarts from a backup reuses the numbers of the lost writes.
         contains_write: |write_count, write, is_same_run| write <= write_count && is_same_run,
     };
+
+    pub(super) fn feature_rules<C>(&self) -> FeatureRules<C> {
+        let FeatureRules { heartbeat_repeats_entries, resends_chunk, retains_entries, .. } =
+            self.flow_control;
+        FeatureRules { heartbeat_repeats_entries, resends_chunk, retains_entries, ..FeatureRules::THESIS }
+    }
 }
 
 impl fmt::Debug for ServiceRules {

@@ -9,7 +9,7 @@ use crate::features::Features;
 use crate::members::Members;
 use crate::node::Node;
 use crate::rules::Rules;
-use crate::service::builder::Builder;
+use crate::service::builder::{Builder, DEFAULT_LOG_BYTES};
 use crate::service::driver::{Driver, Timers, mix};
 use crate::service::error::Error;
 use crate::service::identity::Identity;
@@ -106,6 +106,14 @@ impl Builder {
             members: true,
             lease_drift: self.lease_drift,
             max_in_flight: self.entries_in_flight,
+            flow_control: true,
+            max_bytes_in_flight: self.max_bytes_in_flight,
+            // Without any limit, a follower that dies during a transfer would exhaust the memory.
+            max_retained_bytes: if self.max_log_bytes == u64::MAX {
+                DEFAULT_LOG_BYTES
+            } else {
+                self.max_log_bytes
+            },
             election_timeout_min: to_nanos(*self.election_timeout.start())?,
             election_timeout_max: to_nanos(*self.election_timeout.end())?,
             ..Features::default()
@@ -129,7 +137,9 @@ impl Builder {
         // After a restart, a node honours the lease that it may have granted, even if it uses no leases itself.
         let is_restart = stored.hard_state.current_term > 0;
         let rules = if is_restart { Rules { heard_before: |_| true, ..Rules::PAPER } } else { Rules::PAPER };
-        Node::start_with(features, driver.timers.now, config, rules, stored, driver)
+        let mut node = Node::start_with(features, driver.timers.now, config, rules, stored, driver);
+        node.set_feature_rules(self.rules.feature_rules());
+        node
     }
 
     /// Loads the stored state, and checks that it is complete and consistent.

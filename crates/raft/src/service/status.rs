@@ -107,11 +107,6 @@ impl<M: StateMachine, S> Raft<M, S> {
         })
     }
 
-    /// See [`FollowerStatus::is_reachable`].
-    pub(super) fn is_reachable(&self, peer: NodeId) -> bool {
-        self.follower_status(peer).is_some_and(|follower| follower.is_reachable)
-    }
-
     /// Returns false if this leader has waited a max election timeout for a reply from `peer`.
     pub(super) fn is_in_contact(&self, peer: NodeId) -> bool {
         self.node.silence_of(peer).is_some_and(|silence| silence < self.node.features.election_timeout_max)

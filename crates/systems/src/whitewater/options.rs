@@ -2,9 +2,9 @@
 
 use crate::whitewater::bug_steps::BugDisabledSteps;
 use crate::whitewater::bugs;
-use whitewater_check::types::Nanos;
+use whitewater_check::types::{Command, Nanos};
 use whitewater_raft::features::Features;
-use whitewater_raft::types::NodeId;
+use whitewater_raft::types::{Entry, NodeId};
 use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig};
 use whitewater_sim::effects::Sizes;
 use whitewater_sim::replica::{Ability, StartState, Unsupported};
@@ -46,6 +46,8 @@ pub(super) struct Options {
     /// The size of the log, and that of the entries that a leader keeps after a snapshot.
     pub(super) max_log_bytes: u64,
     pub(super) sizes: Option<Sizes>,
+    /// By default, flow control is on in a scenario with sizes.
+    flow_control: Option<bool>,
     /// Whether a leader repairs a follower that has lost acknowledged entries.
     pub(super) repairs_wiped_followers: bool,
     pub(super) bug_disabled_steps: Option<BugDisabledSteps>,
@@ -68,6 +70,7 @@ impl Default for Options {
             has_chosen_chunks: false,
             max_log_bytes: 128 * MIB,
             sizes: None,
+            flow_control: None,
             repairs_wiped_followers: false,
             bug_disabled_steps: None,
         }
@@ -75,7 +78,7 @@ impl Default for Options {
 }
 
 /// The valid option names, listed in the error for an unknown option.
-const OPTION_NAMES: [&str; 13] = [
+const OPTION_NAMES: [&str; 14] = [
     "entries_per_append",
     "snapshot_every",
     "pre_vote",
@@ -88,6 +91,7 @@ const OPTION_NAMES: [&str; 13] = [
     "single_changes",
     "snapshot_pieces",
     "recover_wiped",
+    "flow_control",
     "max_log_bytes",
 ];
 
@@ -134,6 +138,7 @@ impl Options {
             ("lease_drift", 0..=10_000) => self.lease_drift_percent = value as u32,
             ("max_in_flight", _) => self.max_entries_in_flight = value,
             (MEMBERS_OPTION, _) => self.initial_voter_count = u8::try_from(value).unwrap_or(u8::MAX),
+            ("flow_control", _) => self.flow_control = Some(parse_bool()?),
             ("recover_wiped", _) => self.repairs_wiped_followers = parse_bool()?,
             ("single_changes", _) => self.uses_single_server_changes = parse_bool()?,
             ("snapshot_pieces", 1..=1_000) => {
@@ -171,6 +176,16 @@ impl Options {
         features.check_quorum = self.check_quorum;
         features.lease_drift = self.lease_reads.then_some(self.lease_drift_percent);
         features.max_in_flight = self.max_entries_in_flight;
+        if self.has_flow_control() {
+            // The node measures entries by their size in memory.
+            let own_entry_bytes = size_of::<Entry<Command>>() as u64;
+            let scaled = |bytes: u64| {
+                self.sizes.map_or(bytes, |sizes| bytes.div_ceil(sizes.entry).saturating_mul(own_entry_bytes))
+            };
+            features.flow_control = true;
+            (features.max_bytes_in_flight, features.max_retained_bytes) =
+                (scaled(4 * MIB), scaled(self.max_log_bytes));
+        }
         features.recover_wiped = self.repairs_wiped_followers;
         features.members = self.initial_voter_count > 0;
         features.single_changes = self.uses_single_server_changes;
@@ -192,16 +207,27 @@ impl Options {
     }
 
     pub(super) fn abilities(&self) -> &'static [Ability] {
-        match (self.lease_reads, self.initial_voter_count > 0) {
-            (false, false) => &[Ability::Snapshots, Ability::Transfer],
-            (true, false) => &[Ability::Snapshots, Ability::Transfer, Ability::Leases],
-            (false, true) => &[Ability::Snapshots, Ability::Transfer, Ability::Members],
-            (true, true) => &[Ability::Snapshots, Ability::Transfer, Ability::Leases, Ability::Members],
-        }
+        let abilities: &'static [Ability] = match (self.lease_reads, self.initial_voter_count > 0) {
+            (false, false) => &[Ability::FlowControl, Ability::Snapshots, Ability::Transfer],
+            (true, false) => &[Ability::FlowControl, Ability::Snapshots, Ability::Transfer, Ability::Leases],
+            (false, true) => &[Ability::FlowControl, Ability::Snapshots, Ability::Transfer, Ability::Members],
+            (true, true) => &[
+                Ability::FlowControl,
+                Ability::Snapshots,
+                Ability::Transfer,
+                Ability::Leases,
+                Ability::Members,
+            ],
+        };
+        if self.flow_control == Some(false) { &abilities[1..] } else { abilities }
+    }
+
+    fn has_flow_control(&self) -> bool {
+        self.flow_control.unwrap_or(self.sizes.is_some())
     }
 
     /// Returns true if an enabled feature needs the node's clock.
     pub(super) fn needs_clock(&self) -> bool {
-        self.pre_vote || self.check_quorum || self.read_index
+        self.pre_vote || self.check_quorum || self.read_index || self.has_flow_control()
     }
 }

@@ -5,6 +5,12 @@ use whitewater_sim::replica::Unsupported;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Bug {
+    /// Every heartbeat repeats the current snapshot chunk.
+    HeartbeatsRepeatChunks,
+    /// Every heartbeat repeats the unacknowledged entries.
+    HeartbeatsRepeatEntries,
+    /// A leader discards the entries after a snapshot while the follower that restores it is silent.
+    CompactsDuringRestore,
     /// A leader admits an empty node that is a voter.
     AdmitsEmptyVoter,
     /// A node whose disk was replaced starts as a founder.
@@ -21,7 +27,10 @@ pub(super) enum Bug {
     RestoreForgetsSessions,
 }
 
-const BUGS: [(&str, Bug); 7] = [
+const BUGS: [(&str, Bug); 10] = [
+    ("heartbeats-repeat-chunks", Bug::HeartbeatsRepeatChunks),
+    ("heartbeats-repeat-entries", Bug::HeartbeatsRepeatEntries),
+    ("compacts-during-restore", Bug::CompactsDuringRestore),
     ("admits-empty-voter", Bug::AdmitsEmptyVoter),
     ("bootstraps-empty-disk", Bug::BootstrapsEmptyDisk),
     ("votes-before-catching-up", Bug::VotesBeforeCatchingUp),
@@ -42,6 +51,11 @@ impl Bug {
     pub(super) fn rules(self) -> ServiceRules {
         let mut rules = ServiceRules::CORRECT;
         match self {
+            Self::HeartbeatsRepeatChunks => rules.flow_control.resends_chunk = |_, _| true,
+            Self::HeartbeatsRepeatEntries => rules.flow_control.heartbeat_repeats_entries = true,
+            Self::CompactsDuringRestore => {
+                rules.flow_control.retains_entries = |_, is_responsive| is_responsive
+            }
             Self::AdmitsEmptyVoter => rules.admits = |members, node| members.all_nodes().contains(node),
             Self::VotesBeforeCatchingUp => rules.may_vote_for = |_, _| true,
             Self::IgnoresLostWrites => rules.contains_write = |_, _, _| true,

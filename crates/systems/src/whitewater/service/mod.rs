@@ -49,6 +49,11 @@ impl System for ServiceApiSystem {
         {
             return Err(Unsupported(format!("whitewater-service has no option `{name}`")));
         }
+        if config.options.get("flow_control") == Some(&0) {
+            return Err(Unsupported(
+                "whitewater-service always has flow control; remove `flow_control`".to_owned(),
+            ));
+        }
         let bugs = config.bugs().map(Bug::named).collect::<Result<Vec<_>, _>>()?;
         if bugs.len() > 1 {
             return Err(Unsupported("whitewater-service takes one planted bug at a time".to_owned()));
@@ -57,7 +62,7 @@ impl System for ServiceApiSystem {
         let has_identity = config.options.remove(NO_IDENTITY_OPTION).unwrap_or(0) == 0;
         let options = Options::from_config(&config)?;
         let mut abilities = options.abilities().to_vec();
-        abilities.push(Ability::FlowControl);
+
         // A node that has stopped can only be replaced by a membership change.
         if has_identity && options.initial_voter_count > 0 {
             abilities.extend([Ability::DetectsEmptyDisk, Ability::DetectsOutdatedDisk]);
@@ -119,10 +124,15 @@ impl ServiceApiSystem {
         // The node's commands keep their own sizes, so its limits must hold as many entries as the real ones would.
         if let Some(sizes) = options.sizes {
             let scaled = |bytes: u64| for_entries(bytes.div_ceil(sizes.entry));
-            return ByteLimits { message, uncommitted: scaled(16 * MIB), log: scaled(options.max_log_bytes) };
+            return ByteLimits {
+                message,
+                in_flight: scaled(4 * MIB),
+                uncommitted: scaled(16 * MIB),
+                log: scaled(options.max_log_bytes),
+            };
         }
         let log = for_entries(options.snapshot_every.max(16)).saturating_mul(2);
-        ByteLimits { message, uncommitted: log / 4, log }
+        ByteLimits { message, in_flight: 2 * message, uncommitted: log / 4, log }
     }
 
     fn builder(
@@ -163,6 +173,7 @@ impl ServiceApiSystem {
             .entries_per_message(options.entries_per_append)
             .snapshot_every(options.snapshot_every)
             .max_message_bytes(limits.message)
+            .max_bytes_in_flight(limits.in_flight)
             .max_uncommitted_bytes(limits.uncommitted)
             .max_log_bytes(limits.log)
     }

@@ -35,6 +35,7 @@ const ENTRY_OVERHEAD_BYTES: u64 = 16;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ByteLimits {
     pub(super) message: u64,
+    pub(super) in_flight: u64,
     pub(super) uncommitted: u64,
     pub(super) log: u64,
 }

@@ -1,0 +1,175 @@
+//! Flow control for slow links and slow followers; see [`Features::flow_control`](crate::features::Features).
+//!
+//! Silence does not show a loss: the data may still be on a slow link, or the follower may be restoring a snapshot.
+//! So a heartbeat carries no copy of it, and only names the index at which it ends. A follower that lacks the data
+//! rejects the heartbeat, and only such replies cause a resend.
+//!
+//! Compaction waits for no follower, because a full log would stop writes. The entries that a follower still needs
+//! move to `retained_log`, up to a limit in bytes. A follower beyond that limit needs a snapshot.
+
+use alloc::vec::Vec;
+
+use crate::effects::{Effects, Reason, Timer};
+use crate::log::Log;
+use crate::members::NodeSet;
+use crate::message::{Body, Message};
+use crate::node::Node;
+use crate::progress::{Mode, Progress};
+use crate::types::{Index, NodeId, Role, Snapshot};
+
+impl<C> Node<C> {
+    /// The part of the log to read for the entries after `index`.
+    #[inline]
+    pub(crate) fn log_after(&self, index: Index) -> &Log<C> {
+        match &self.retained_log {
+            Some(retained_log) if index < self.state.log.snapshot().last_index => retained_log,
+            Some(_) | None => &self.state.log,
+        }
+    }
+
+    /// The last index whose entry this node no longer has in memory.
+    #[inline]
+    pub(crate) fn last_discarded_index(&self) -> Index {
+        self.log_after(0).snapshot().last_index
+    }
+}
+
+impl<C: Clone> Node<C> {
+    /// Sends every follower a heartbeat, with only such entries as it has not been sent yet.
+    #[inline(never)]
+    pub(crate) fn broadcast_paced_heartbeat(&mut self, out: &mut impl Effects<C>) {
+        if self.feature_rules.heartbeat_repeats_entries {
+            self.state.progress.iter_mut().for_each(Progress::rewind);
+        }
+        if self.retained_log.is_some()
+            && self.lowest_needed_index(self.state.log.snapshot().last_index, out).is_none()
+        {
+            self.retained_log = None;
+        }
+        let own_slot = self.own_member_slot;
+        for peer_slot in (0..self.state.voters.len()).filter(|slot| *slot != own_slot) {
+            let progress = &self.state.progress[peer_slot];
+            if progress.prev_log_index() < self.last_discarded_index() {
+                self.send_snapshot_or_heartbeat(peer_slot, out);
+            } else if progress.mode == Mode::Probe {
+                self.send_entries(peer_slot, 0, out);
+            } else {
+                self.send_entries(peer_slot, self.send_window.sendable_entries(progress, out), out);
+            }
+        }
+        out.set_timer(Timer::Heartbeat, Reason::Leading);
+    }
+
+    fn send_snapshot_or_heartbeat(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
+        let (peer, reply_time) =
+            (self.state.voters[peer_slot], self.last_contact.voter_reply_times[peer_slot]);
+        let is_due = match self.snapshot_transfers.count_heartbeat(peer, reply_time) {
+            Some((answered_heartbeats, backoff)) => {
+                (self.feature_rules.resends_chunk)(answered_heartbeats, backoff)
+            }
+            // A transfer to a node that is down would hold on to a snapshot and to entries for nothing.
+            None => self.is_responsive(peer),
+        };
+        if is_due {
+            return self.send_snapshot(peer_slot, out);
+        }
+        // While probing, the leader takes a rejection of this heartbeat as stale. An acceptance replaces a lost
+        // acknowledgement of the snapshot.
+        self.state.progress[peer_slot].mode = Mode::Probe;
+        let Snapshot { last_index: prev_log_index, last_term: prev_log_term, .. } =
+            self.snapshot_in_flight_to(peer).unwrap_or(*self.state.log.snapshot());
+        let body = Body::AppendEntries {
+            prev_log_index,
+            prev_log_term,
+            entries: &[],
+            leader_commit: self.state.commit_index,
+        };
+        out.send(peer, Message { term: self.state.current_term, body });
+    }
+
+    #[cold]
+    pub(crate) fn send_snapshot_unless_in_flight(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
+        let peer = self.state.voters[peer_slot];
+        if self.features.flow_control
+            && (self.snapshot_in_flight_to(peer).is_some() || !self.is_responsive(peer))
+        {
+            self.state.progress[peer_slot].mode = Mode::Probe;
+        } else {
+            self.send_snapshot(peer_slot, out);
+        }
+    }
+
+    /// The snapshot for a new transfer. One that is being sent anyway needs no more disk space.
+    pub(crate) fn preferred_snapshot(&self) -> Snapshot {
+        let mut snapshots = self.snapshot_transfers.in_flight().map(|(_, snapshot)| snapshot);
+        snapshots
+            .find(|snapshot| snapshot.last_index >= self.last_discarded_index())
+            .unwrap_or(*self.state.log.snapshot())
+    }
+
+    /// Replaces entries by this node's own snapshot, but retains those that followers need.
+    pub(crate) fn compact_log(&mut self, snapshot: Snapshot, out: &impl Effects<C>) {
+        if !self.features.flow_control || self.state.role != Role::Leader {
+            return self.state.log.compact_to(snapshot, true);
+        }
+        self.limit_transfers(snapshot.last_index, out);
+        let needed_index = self.lowest_needed_index(snapshot.last_index, out);
+        let mut log =
+            self.retained_log.take().unwrap_or_else(|| Log::new(*self.state.log.snapshot(), Vec::new()));
+        let Some(last_index) = needed_index else { return self.state.log.compact_to(snapshot, true) };
+        self.state.log.compact_into(snapshot, &mut log);
+        if let Some(last_term) = log.term_at(last_index) {
+            log.compact_to(Snapshot { last_index, last_term, ..Snapshot::default() }, true);
+            self.retained_log = Some(log);
+        }
+    }
+
+    /// Lets the transfers of only one snapshot outlast a compaction, because each such snapshot takes disk space.
+    fn limit_transfers(&mut self, up_to: Index, out: &impl Effects<C>) {
+        let is_useful = |snapshot: &Snapshot| self.can_retain(snapshot.last_index, up_to, out);
+        let transfers = || self.snapshot_transfers.in_flight();
+        // Even an outdated snapshot is progress, which starting over at each compaction would never make.
+        let kept_snapshot = transfers()
+            .filter_map(|(peer, snapshot)| {
+                (is_useful(&snapshot) || self.is_responsive(peer)).then_some(snapshot)
+            })
+            .min_by_key(|snapshot| (!is_useful(snapshot), snapshot.last_index));
+        let aborted: NodeSet = transfers()
+            .filter(|(_, snapshot)| Some(*snapshot) != kept_snapshot)
+            .map(|(peer, _)| peer)
+            .collect();
+        self.snapshot_transfers.retain_receivers(|peer| !aborted.contains(peer));
+    }
+
+    /// The lowest index below `up_to` after which a follower needs entries that can be retained.
+    fn lowest_needed_index(&self, up_to: Index, out: &impl Effects<C>) -> Option<Index> {
+        let followers = self.state.voters.iter().zip(&self.state.progress).filter(|(peer, _)| {
+            let is_catching_up = self.snapshot_transfers.sent_to(**peer).is_some();
+            **peer != self.state.id
+                && (self.feature_rules.retains_entries)(is_catching_up, self.is_responsive(**peer))
+        });
+        let needed_indexes = followers.flat_map(|(peer, progress)| {
+            let snapshot_index = self.snapshot_in_flight_to(*peer).map(|snapshot| snapshot.last_index);
+            // Entries in flight may be lost. While probing, matchIndex says nothing about what is missing.
+            let match_index = (progress.mode == Mode::Replicate).then_some(progress.match_index);
+            [snapshot_index, match_index, Some(progress.prev_log_index())]
+        });
+        needed_indexes.flatten().filter(|index| self.can_retain(*index, up_to, out)).min()
+    }
+
+    fn can_retain(&self, after: Index, up_to: Index, out: &impl Effects<C>) -> bool {
+        (self.last_discarded_index()..up_to).contains(&after)
+            && out.log_bytes(after, up_to) <= self.features.max_retained_bytes
+    }
+
+    fn snapshot_in_flight_to(&self, peer: NodeId) -> Option<Snapshot> {
+        self.snapshot_transfers
+            .in_flight()
+            .find(|(receiver, _)| *receiver == peer)
+            .map(|(_, snapshot)| snapshot)
+    }
+
+    fn is_responsive(&self, peer: NodeId) -> bool {
+        self.silence_of(peer).is_some_and(|silence| silence <= self.features.election_timeout_max)
+    }
+}
