@@ -7,13 +7,20 @@ pub use crate::text::{format_number, pluralize, printable};
 pub use crate::why::single_run::{explain_single_run, explain_unless_contents_are_missing};
 
 use crate::jobs::batch::Batch;
+use crate::recording::Recording;
 use crate::runner::fuzz::CauseCounts;
 use crate::runner::run::{RunEvent, RunOptions, run_batches};
 use crate::runner::summary::Summary;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
-use whitewater_sim::internal::ExpectationKind;
+use whitewater_sim::internal::{CapacitySample, ExpectationKind};
 use whitewater_sim::trace::Record;
+
+/// The lags and queues of a run with `capacity`.
+#[must_use]
+pub fn capacity_samples(recording: &Recording) -> &[CapacitySample] {
+    &recording.capacity_samples
+}
 
 /// The number of runs in which the linearizability search did not finish.
 #[must_use]

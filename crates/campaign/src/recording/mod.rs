@@ -38,6 +38,7 @@ use whitewater_check::statement::Evidence;
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::{CrashMode, Plan};
 use whitewater_sim::contents::RecordContent;
+use whitewater_sim::internal::CapacitySample;
 use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
@@ -102,6 +103,7 @@ pub struct Recording {
     lease_status: LeaseStatus,
     record_contents: Vec<RecordContent>,
     log_positions: Vec<(u32, Index, Term)>,
+    pub(crate) capacity_samples: Vec<CapacitySample>,
     node_log_output: NodeLog,
     /// For each node, every change to the number of events queued in its inbox, with the time point of the
     /// change.

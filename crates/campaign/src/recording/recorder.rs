@@ -19,6 +19,7 @@ use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::Quantifier;
 use whitewater_scenario::predicate::Condition;
 use whitewater_sim::contents::RecordContent;
+use whitewater_sim::internal::CapacitySample;
 use whitewater_sim::scene::{ClusterState, DiskContents, LeaseStatus, RunObserver};
 use whitewater_sim::trace::{NodeLog, Record};
 
@@ -75,6 +76,7 @@ impl RunObserver for RecordingObserver {
         recorder.quorum_sizes = cluster.quorum_sizes();
         recorder.lease_status = cluster.leases();
         recorder.log_positions = cluster.log_positions().to_vec();
+        recorder.capacity_samples = cluster.capacity_samples().to_vec();
         recorder.record_contents = cluster.contents().to_vec();
         recorder.node_log_output = cluster.log().cloned().unwrap_or_default();
         recorder.final_faults = node_ids(cluster).map(|node| node_faults(cluster, node)).collect();
@@ -107,6 +109,7 @@ pub(super) struct Recorder {
     quorum_sizes: QuorumSizes,
     record_contents: Vec<RecordContent>,
     log_positions: Vec<(u32, Index, Term)>,
+    capacity_samples: Vec<CapacitySample>,
     node_log_output: NodeLog,
     condition_histories: Vec<ConditionHistory>,
 }
@@ -205,6 +208,7 @@ impl Recorder {
             quorum_sizes: self.quorum_sizes,
             record_contents: self.record_contents,
             log_positions: self.log_positions,
+            capacity_samples: self.capacity_samples,
             node_log_output: self.node_log_output,
             inbox_length_changes,
             leader_clock_readings,

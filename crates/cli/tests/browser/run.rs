@@ -352,3 +352,31 @@ fn node_debug_output_is_shown_even_for_a_step_that_panics() {
     browser.wait_for_paint();
     assert_eq!(node_log_text(), "n2  log: event 2.");
 }
+
+#[test]
+fn plots_show_the_lag_and_the_queue_at_the_clicked_time() {
+    let browser = Browser::open(1400, 1000, false);
+    browser.visit(&write_html_report(
+        "plots.html",
+        &[
+            "campaign/capacity",
+            "--set",
+            "capacity.link_rate=4MiB/s",
+            "--set",
+            "capacity.state_size=8MiB",
+            "--set",
+            "system.whitewater.snapshot_every=10",
+        ],
+    ));
+    let plots_text = || browser.eval_text("return document.getElementById('plots').innerText");
+    let text_at_start = plots_text();
+    assert!(text_at_start.contains("lag in entries") && text_at_start.contains('→'), "{text_at_start}");
+    let point = browser.eval(
+        "const box = document.querySelector('#plots figure').getBoundingClientRect();
+         return [box.left + 0.7 * box.width, box.top + 5];",
+    );
+    browser.click_at(point[0].as_f64().unwrap(), point[1].as_f64().unwrap());
+    let share = browser.eval("return page.run.c.moment_time[page.moment] / page.plots.end").as_f64().unwrap();
+    assert!((0.68..0.72).contains(&share), "{share}");
+    assert_ne!(plots_text(), text_at_start);
+}

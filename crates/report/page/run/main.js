@@ -20,6 +20,8 @@ class Page {
     this.diagram = new Diagram(run, $("lanes"), this.colours);
     this.map = new Minimap(this.diagram, $("map"));
     this.labels = new Labels(run, $("labels"), (label) => this.choose(label.step, label.moment));
+    const goTo = (time) => this.select(Math.max(lastAtMost(run.c.moment_time, time, 0, run.count), 0));
+    this.plots = run.head.plots && new Plots(run.head.plots, $("plots"), goTo);
     this.view = new View(1);
     this.buildAxis(this.only ? "focus" : "order");
     this.listen();
@@ -111,6 +113,7 @@ class Page {
     $("scrub").value = this.moment;
     $("where").textContent = `${this.stepWords(step)}   ${seconds(this.run.c.moment_time[this.moment])}`;
     this.panels.show(this.moment);
+    this.plots?.show(this.run.c.moment_time[this.moment]);
     if (reveal) this.view.reveal(this.axis.ofMoment(this.moment));
     this.redraw();
   }

@@ -2,6 +2,8 @@
 
 interface Box { left: number; right: number; top: number; bottom: number }
 interface Band { from: number; to: number; nodes: number[]; groups: number[][] }
+interface Series { name: string; values: (number | null)[] }
+interface PlotData { times: number[]; lags: Series[]; queues: Series[] }
 
 /** `Run` in model.js. */
 interface RunData {

@@ -5,6 +5,7 @@
 //! | the data of a run | `run` |
 //! | recording a run | [`recorded`], `lean_run` |
 //! | the log entry and client operations involved in a violation | `highlights` |
+//! | lags and queues | `plots` |
 //! | compact encoding of numeric columns | `columns` |
 //! | a campaign | [`campaign`] |
 //! | filling in the template | `template` |
@@ -17,6 +18,7 @@ pub mod campaign;
 mod columns;
 mod highlights;
 pub(crate) mod lean_run;
+mod plots;
 pub mod recorded;
 mod records;
 mod run;
@@ -52,6 +54,7 @@ const PAGE_SCRIPT: &str = concat!(
     include_str!("../../page/run/spacing.js"),
     include_str!("../../page/run/features.js"),
     include_str!("../../page/run/clients.js"),
+    include_str!("../../page/run/plots.js"),
     include_str!("../../page/run/labels.js"),
     include_str!("../../page/run/panels.js"),
     include_str!("../../page/run/main.js"),

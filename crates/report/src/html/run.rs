@@ -8,6 +8,7 @@ use crate::exemptions::notes;
 use crate::html::RunView;
 use crate::html::columns::{ColumnDescriptor, EncodedColumns};
 use crate::html::highlights::ViolationHighlights;
+use crate::html::plots::PlotsJson;
 use crate::html::records::{LookupTables, intern, node_numbers, values_by_id, write_records};
 use crate::sections::headline::{property_heading, violation_heading};
 use crate::sections::shrunk::{describe_faults, result_without_fault};
@@ -64,6 +65,8 @@ struct RunHeaderJson<'a> {
     contested: ViolationHighlights,
     /// The cluster membership configurations, which the columns refer to by index.
     configurations: Vec<ConfigurationJson>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    plots: Option<PlotsJson>,
     replay: String,
     counts: RowCounts,
     columns: &'a [ColumnDescriptor],
@@ -239,6 +242,7 @@ fn build_header<'a>(
         tables: lookup_tables,
         contested: ViolationHighlights::from_run(run),
         configurations,
+        plots: PlotsJson::new(run.film),
         replay: subject.reproduce_command(verdict.seed),
         counts: row_counts,
         columns,

@@ -267,6 +267,7 @@ impl<'a> RunOverview<'a> {
                 | ExpectationKind::LeaderWithin(_)
                 | ExpectationKind::CommittedAtLeast(_)
                 | ExpectationKind::Condition(..)
+                | ExpectationKind::Other(_)
                 // Any further sentence is advice, which the failure repeats.
                 | ExpectationKind::Percentile(..) => format!(": {}", result.measured.split(". ").next()?),
                 _ => return None,
