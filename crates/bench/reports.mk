@@ -1,7 +1,7 @@
 # The targets that write the files in reports/. The Makefile includes this file, so paths start at the repository's root.
 FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 
-.PHONY: zoo samples paper bench bench-commands bench-machines bench-stores bench-service bench-file-systems
+.PHONY: zoo samples paper bench bench-commands bench-machines bench-stores bench-service bench-capacity bench-file-systems
 
 ##@ Reports
 zoo: ## detect and shrink every planted bug, and write the report
@@ -32,5 +32,8 @@ bench-stores: ## measure log store tests on the example's log, and write the rep
 bench-service: ## measure the kv example with 500 MB of state, and write the report; needs Linux and 6 GB of disk
 	cargo build --profile dist --package whitewater-raft --features serde --example kv
 	python3 crates/bench/benches/service.py $(TARGET)/dist/examples/kv >reports/service.md
+bench-capacity: ## compare simulated catch-up times with those of the kv example, and write the report
+	cargo build --profile dist --package whitewater-cli --package whitewater-raft --features whitewater-raft/serde --bin whitewater --example kv
+	python3 crates/bench/benches/capacity.py $(TARGET)/dist/whitewater $(TARGET)/dist/examples/kv >reports/capacity.md
 bench-file-systems: ## see what ext4 and XFS leave after a power failure, and write the report; needs root
 	python3 crates/bench/benches/file_systems.py >reports/file-systems.md

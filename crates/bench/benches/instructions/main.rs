@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::env;
 use std::fs;
 use std::process::{Command, ExitCode};
+use whitewater_scenario::internal::{CapacityPlan, set_capacity};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_systems::whitewater::Whitewater;
@@ -32,7 +33,8 @@ const BASELINE_TOLERANCE: f64 = 0.1;
 
 /// The name, short size and long size of each workload. A size is a number of seeds for the "campaign"
 /// workload, and a number of simulated seconds for the others.
-const WORKLOADS: [(&str, u64, u64); 3] = [("quiet", 2, 6), ("faults", 2, 8), ("campaign", 2, 8)];
+const WORKLOADS: [(&str, u64, u64); 4] =
+    [("quiet", 2, 6), ("capacity", 2, 6), ("faults", 2, 8), ("campaign", 2, 8)];
 
 #[expect(clippy::print_stdout, reason = "what was counted is for people to read")]
 fn main() -> ExitCode {
@@ -86,6 +88,15 @@ fn run_workload(workload_name: &str, workload_size: u64) -> u64 {
         .unwrap_or_else(|errors| panic!("{}", errors[0]));
     match workload_name {
         "quiet" => count_events(Workload { seconds: workload_size, ..DEFAULT_WORKLOAD }.plan(1)),
+        "capacity" => {
+            let mut plan = Workload { seconds: workload_size, ..DEFAULT_WORKLOAD }.plan(1);
+            let (link_rate, disk_rate) = (Some(12_500_000), Some(100_000_000));
+            set_capacity(
+                &mut plan,
+                Some(CapacityPlan { command_size: 1_000, link_rate, disk_rate, ..CapacityPlan::default() }),
+            );
+            count_events(plan)
+        }
         "faults" => {
             count_events(Workload { seconds: workload_size, inject_faults: true, ..DEFAULT_WORKLOAD }.plan(1))
         }
