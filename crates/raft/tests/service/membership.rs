@@ -91,14 +91,14 @@ fn status_and_events_show_progress_and_unreachable_peers() {
         n2: n1 is the leader in term 1
         n2: the configuration is now voters {n1, n2, n3}, learners {n4}
         n1: n2 is reachable again
-        n3: has no leader; the last one was n1
         n2: has no leader; the last one was n1
-        n3: started an election in term 2
-        n2: n3 is the leader in term 2
-        n3: n3 is the leader in term 2
-        n4: n3 is the leader in term 2
+        n2: started an election in term 2
+        n2: n2 is the leader in term 2
+        n3: has no leader; the last one was n1
+        n3: n2 is the leader in term 2
+        n4: n2 is the leader in term 2
         n1: has no leader; the last one was n1
-        n3: n1 is unreachable
+        n2: n1 is unreachable
     "#]]
     .assert_eq(&lines.collect::<String>());
     assert!(cluster.events.contains(&(0, Event::PeerUnreachable(NodeId(1)))));

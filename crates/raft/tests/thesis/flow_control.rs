@@ -1,7 +1,8 @@
-//! Flow control (thesis §10.2): a limit on the entries in flight to one follower.
+//! Flow control (thesis §10.2): limits on what is in flight to one follower, resends, and retained entries.
 
-use super::common::append_accepted;
-use super::start_leader;
+use super::common::{Command, TestServer, append_accepted, append_rejected};
+use super::{MAX_ELECTION_TIMEOUT, start_leader};
+use whitewater_raft::Entry;
 
 fn append_entry_counts(sent_messages: &[String], to: &str) -> Vec<usize> {
     let entry_count = |line: &String| {
@@ -33,4 +34,74 @@ fn heartbeat_resends_lost_entries_despite_in_flight_limit() {
     (0..40).for_each(|request_number| assert!(n1.propose(&format!("x{request_number}")).is_ok()));
     n1.heartbeat_timeout();
     assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), [6]);
+}
+
+const ENTRY_BYTES: u64 = size_of::<Entry<Command>>() as u64;
+
+/// Commits `count` more entries with n2, and compacts the log.
+fn commit_and_compact(leader: &mut TestServer, count: usize) {
+    for _ in 0..count {
+        let index = leader.propose("x").unwrap();
+        leader.finish_sync();
+        leader.receive(2, append_accepted(1, index));
+    }
+    leader.compact();
+}
+
+/// A leader that retains at most ten entries, and has just sent n3 its snapshot at index 21.
+fn leader_that_sends_a_snapshot() -> TestServer {
+    let mut n1 = start_leader(3, |features| {
+        (features.flow_control, features.max_retained_bytes) = (true, 10 * ENTRY_BYTES)
+    });
+    commit_and_compact(&mut n1, 20);
+    n1.heartbeat_timeout();
+    assert!(has_sent_snapshot(&n1));
+    n1
+}
+
+fn has_sent_snapshot(leader: &TestServer) -> bool {
+    leader.sent_messages().iter().any(|line| line.starts_with("-> n3 InstallSnapshot"))
+}
+
+#[test]
+fn entries_are_resent_after_a_rejection_but_not_with_heartbeats() {
+    let mut n1 = start_leader(3, |features| {
+        (features.flow_control, features.max_bytes_in_flight) = (true, 5 * ENTRY_BYTES)
+    });
+    n1.receive(2, append_accepted(1, 1));
+    (0..40).for_each(|_| assert!(n1.propose("x").is_ok()));
+    n1.heartbeat_timeout();
+    assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), [0]);
+    n1.receive(2, append_rejected(1, 6, 2, None));
+    assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), [40]);
+}
+
+#[test]
+fn a_snapshot_is_resent_with_backoff_and_only_to_a_follower_that_replies() {
+    for (replies, expected) in [(true, &[3, 9, 21, 45, 69][..]), (false, &[])] {
+        let mut n1 = leader_that_sends_a_snapshot();
+        let resends = Vec::from_iter((1..=70).filter(|heartbeat| {
+            n1.node.set_clock(MAX_ELECTION_TIMEOUT + 50 * heartbeat);
+            if replies {
+                n1.receive(3, append_rejected(1, 21, 1, None));
+            }
+            n1.heartbeat_timeout();
+            has_sent_snapshot(&n1)
+        }));
+        assert_eq!(resends, expected);
+    }
+}
+
+#[test]
+fn entries_after_a_snapshot_are_retained_for_a_silent_follower_up_to_the_limit() {
+    for (count, expected) in [(5, &[10][..]), (6, &[])] {
+        let mut n1 = leader_that_sends_a_snapshot();
+        n1.node.set_clock(100 * MAX_ELECTION_TIMEOUT);
+        commit_and_compact(&mut n1, 5);
+        commit_and_compact(&mut n1, count);
+        assert_eq!(n1.node.log().snapshot().last_index, n1.node.log().last_index());
+        n1.receive(3, append_accepted(1, 21));
+        assert_eq!(append_entry_counts(&n1.sent_messages(), "n3"), expected);
+        assert_eq!(has_sent_snapshot(&n1), expected.is_empty());
+    }
 }

@@ -1,6 +1,7 @@
 //! Tests for parsing, validating and serializing scenario files.
 
 mod actions;
+mod capacity;
 mod conditions;
 mod distribution;
 mod error_recovery;

@@ -145,6 +145,12 @@ impl Capacity {
         }
     }
 
+    /// The number of round trips that a snapshot needs even without limits.
+    pub(crate) fn chunks_after_limits(&self) -> u64 {
+        let assumed_count = self.plan.state_size / ASSUMED_CHUNK_BYTES;
+        if self.is_modelled && !self.is_limited { self.chunk_count.unwrap_or(assumed_count) } else { 0 }
+    }
+
     /// The time in which `node` restores a snapshot.
     pub(crate) fn restore_time(&self, node: NodeId) -> Nanos {
         let Host { disk, machine, .. } = &self.hosts[node.slot()];

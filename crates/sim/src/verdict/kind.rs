@@ -55,7 +55,7 @@ pub enum ExpectationKind<'a> {
     TimelineRuns,
     /// The run terminates.
     Termination,
-    /// A key that the simulator does not produce, for example from a custom runner.
+    /// A measure that needs `capacity`, or a key from a custom runner.
     Other(&'a str),
 }
 

@@ -134,9 +134,9 @@ impl<S: System> World<S> {
                 text: format!("{} ({node})", format_duration(value)),
             });
             let unfinished = self.nodes().filter_map(|node| {
-                let value = self.environment.now - monitor.behind_since[node.slot()]?;
+                let value = self.environment.now - monitor.behind_since[node.slot()]?; let traffic = &self.environment.capacity.hosts[node.slot()].inbound; let (begun, installed) = (traffic.transfer_count, traffic.install_count);
                 let text = format!(
-                    "over {} ({node} was still behind at the end of run_for)",
+                    "over {} ({node} was still behind at the end of run_for; snapshots begun: {begun}, installed: {installed})",
                     format_duration(value)
                 );
                 Some(Measurement { value, is_final: false, text })

@@ -18,6 +18,8 @@ pub const HONEST_IN: &str = "honest_in";
 
 /// In a scenario with sizes, the limits in bytes are the defaults of the service API, which are multiples of this.
 pub(super) const MIB: u64 = 1 << 20;
+/// A larger state gets larger chunks, so that its transfer can still be simulated.
+const MAX_CHUNKS: u64 = 1 << 16;
 
 /// The built-in Raft's options.
 #[derive(Clone, Copy, Debug)]
@@ -116,7 +118,7 @@ impl Options {
         if let Some(Sizes { entry, state, .. }) = sizes {
             self.entries_per_append = self.entries_per_append.min((MIB / entry).max(1) as usize);
             if !self.has_chosen_chunks {
-                self.chunks_per_snapshot = state.div_ceil(MIB).max(1) as u32;
+                self.chunks_per_snapshot = state.div_ceil(MIB).clamp(1, MAX_CHUNKS) as u32;
             }
         }
         Self { sizes, ..self }

@@ -341,6 +341,8 @@ impl<S: System> World<S> {
     /// The default time limit of a stage, given a backlog of entries and events.
     pub(super) fn default_stage_timeout(&self, backlog_size: u64) -> Nanos {
         let (timing, round_trip) = (&self.plan.timing, self.environment.mean_round_trip());
+        // A follower may have to finish an outdated snapshot before it gets the latest.
+        let backlog_size = backlog_size.saturating_add(2 * self.environment.capacity.chunks_after_limits());
         let backlog_time = backlog_size.saturating_mul(2).saturating_mul(round_trip);
         let timeout_range = timing.election_timeout_max.saturating_sub(timing.election_timeout_min);
         let has_membership_changes = self.membership.initial_members.is_some();

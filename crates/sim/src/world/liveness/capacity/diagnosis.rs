@@ -90,6 +90,19 @@ impl<S: System> World<S> {
         })
     }
 
+    fn describe_elections(&self, node: NodeId) -> String {
+        let text = format!("a new leader was elected {} times", self.capacity_check.leader_change_count);
+        let chunk_bytes = self.environment.capacity.hosts[node.slot()].inbound.chunk_bytes;
+        let chunk_time = self.inbound_rate(node).map_or(0, |rate| scale(chunk_bytes, NANOS_PER_SECOND, rate));
+        if chunk_time < self.plan.timing.election_timeout_min {
+            return text;
+        }
+        format!(
+            "{text}; one snapshot message holds up heartbeats to {node} for {} (try smaller chunks, or PreVote)",
+            format_duration(chunk_time)
+        )
+    }
+
     /// Returns why `node` is behind, and the figures that show it.
     fn find_cause(&self, node: NodeId) -> (Stall, &'static str, String) {
         let traffic = &self.environment.capacity.hosts[node.slot()].inbound;
@@ -132,11 +145,7 @@ impl<S: System> World<S> {
                 ),
             )
         } else if change_count >= MIN_REPEATS {
-            (
-                Stall::Capacity,
-                "leaders keep changing",
-                format!("a new leader was elected {change_count} times"),
-            )
+            (Stall::Capacity, "leaders keep changing", self.describe_elections(node))
         } else if traffic.reinstall_count > 0 {
             let (count, repeats) = (traffic.install_count, traffic.reinstall_count);
             (

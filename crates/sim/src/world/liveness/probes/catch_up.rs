@@ -102,6 +102,10 @@ impl<S: System> World<S> {
         let (last_term, last_commit_index) =
             std::mem::replace(&mut self.probes.lag_monitor.last_term_and_commit, (term, commit_index));
         self.sample_unanswered_reads(leader, term == last_term && commit_index > last_commit_index);
+        // A large snapshot looks like no progress at all. The capacity check knows how long it may take.
+        if self.environment.capacity.is_modelled {
+            return;
+        }
         // In an overloaded cluster, news of a commit can wait in a queue for as long as the load lasts.
         let is_overloaded = self.has_queued_work();
         for node in self.nodes() {

@@ -1,0 +1,171 @@
+//! Tests sizes and rates against arithmetic, and the capacity check against planted bugs and honest overloads.
+
+use crate::runs::{load_scenario, run_plan};
+use whitewater_scenario::internal::{CapacityPlan, set_capacity};
+use whitewater_scenario::plan::Plan;
+use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::run::Settings;
+use whitewater_sim::trace::TraceRetention;
+use whitewater_sim::verdict::{Outcome, Verdict};
+
+/// n1 leads, and gets 20 writes per second. n3 is down for the first 2 s, and then needs a snapshot.
+fn plan(capacity: &str, actions: &str, more_fields: &str) -> Plan {
+    let text = format!(
+        r#"{{ version: 1, name: "sizes", nodes: 3, run_for: "20s", system: {{ whitewater: {{ pre_vote: 1, snapshot_every: 20 }} }},
+          network: {{ latency: "100us" }}, disk: {{ sync: "100us" }}, capacity: {{ {capacity} }},
+          clients: [{{ count: 1, every: "50ms", reads: 0 }}],
+          timeline: [{{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }}, {{ at: "0s", do: {{ crash: {{ node: "n3" }} }}, for: "2s" }}, {actions}],
+          {more_fields} }}"#
+    );
+    Scenario::parse("sizes.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0])).plan(1)
+}
+
+fn run(plan: Plan) -> Verdict {
+    run_plan(plan, &Settings::default())
+}
+
+fn between(measure: &str, min: &str, max: &str) -> String {
+    format!(
+        r#"measure: ["{measure}"], expect: [{{ measured: {{ what: "{measure}", at_least: "{min}" }} }},
+                                            {{ measured: {{ what: "{measure}", at_most: "{max}" }} }}]"#
+    )
+}
+
+fn throttle(arguments: &str) -> String {
+    format!(r#"{{ at: "0s", do: {{ throttle: {{ {arguments} }} }} }}"#)
+}
+
+fn campaign_plan(scenario: &Scenario, seed: u64, system: &str, bug: Option<&str>) -> Plan {
+    let mut plan = scenario.plan(seed);
+    (plan.system.name, plan.system.bug) = (system.to_owned(), bug.map(str::to_owned));
+    plan
+}
+
+#[track_caller]
+fn assert_fully_passes(verdict: &Verdict) {
+    assert_eq!((verdict.outcome(), verdict.omitted_probe()), (Outcome::Held, None), "{:?}", verdict.expected);
+}
+
+#[test]
+fn catch_up_takes_the_time_that_sizes_and_rates_give() {
+    let lifted_throttle = r#"{ at: "0s", do: { throttle: { node: "n3", link_rate: "10KB/s" } }, for: "7s" }"#;
+    for (capacity, actions) in [
+        (r#"state_size: "50MB", link_rate: "80Mbit/s""#, String::new()),
+        (r#"state_size: "50MB", disk_rate: "25MB/s", restore_time: "3s""#, String::new()),
+        (r#"state_size: "50MB""#, throttle(r#"node: "n1", peer: "n3", one_way: "out", link_rate: "10MB/s""#)),
+        (r#"restore_time: "5s""#, throttle(r#"node: "n3", one_way: "out", link_rate: "100KB/s""#)),
+        (r#"restore_time: "1s""#, throttle(r#"node: "n3", slowdown: 5"#)),
+        (r#"link_rate: "1GB/s""#, lifted_throttle.to_owned()),
+    ] {
+        assert_fully_passes(&run(plan(capacity, &actions, &between("catch_up_time", "4900ms", "5300ms"))));
+    }
+}
+
+#[test]
+fn links_disks_and_state_machines_add_to_the_commit_latency() {
+    for capacity in [
+        r#"command_size: "100KB", link_rate: "10MB/s""#,
+        r#"command_size: "100KB", disk_rate: "10MB/s""#,
+        r#"apply_time: "10ms""#,
+    ] {
+        // A follower applies the previous entry before it acknowledges the next.
+        let max = if capacity.contains("apply") { "21ms" } else { "11ms" };
+        assert_fully_passes(&run(plan(capacity, "", &between("commit_latency", "10ms", max))));
+    }
+}
+
+#[test]
+fn a_transfer_sends_each_chunk_once_even_if_it_takes_several_election_timeouts() {
+    let capacity = r#"state_size: "10MB", link_rate: "1MB/s", restore_time: "2s""#;
+    assert_fully_passes(&run(plan(capacity, "", &between("link_bytes", "10MB", "10200KB"))));
+}
+
+#[test]
+fn an_unfinished_catch_up_meets_no_upper_bound() {
+    let verdict =
+        run(plan(r#"state_size: "30MB", link_rate: "1MB/s""#, "", &between("catch_up_time", "1s", "1h")));
+    let unmet = Vec::from_iter(verdict.unmet());
+    assert!(matches!(unmet[..], [result] if result.measured.contains("n3 was still behind")), "{unmet:?}");
+}
+
+#[test]
+fn a_raft_without_flow_control_fills_the_buffer_and_gets_a_note() {
+    let capacity = r#"state_size: "50MiB", link_rate: "5MiB/s", link_buffer: "20MiB""#;
+    let mut plan = plan(capacity, "", &between("link_queue", "20MiB", "23MiB"));
+    plan.system.options.insert("flow_control".to_owned(), 0);
+    let verdict = run(plan);
+    assert_eq!(verdict.outcome(), Outcome::Held, "{:?}", verdict.expected);
+    assert!(verdict.omitted_probe().is_some_and(|note| note.contains("declare flow control")));
+}
+
+#[test]
+fn an_honest_overload_gets_a_note() {
+    for (capacity, actions) in [
+        (r#"command_size: "100KB", link_rate: "1MB/s""#, String::new()),
+        (r#"command_size: "100KB""#, throttle(r#"node: "n3", link_rate: "1MB/s""#)),
+        (r#"command_size: "100KB""#, throttle(r#"node: "n3", disk_rate: "1MB/s""#)),
+        (r#"apply_time: "1ms""#, throttle(r#"node: "n3", slowdown: 100"#)),
+        (r#"state_size: "100TB""#, throttle(r#"node: "n3", link_rate: "1B/s""#)),
+    ] {
+        let verdict = run(plan(capacity, &actions, ""));
+        assert_eq!(verdict.outcome(), Outcome::Held, "{capacity} {actions}: {:?}", verdict.expected);
+        assert!(
+            verdict.omitted_probe().is_some_and(|note| note.contains("little capacity")),
+            "{capacity} {actions}"
+        );
+    }
+}
+
+#[test]
+fn a_leader_keeps_no_more_entries_than_its_limit() {
+    let mut plan = plan(r#"command_size: "10KB", restore_time: "5s""#, "", "");
+    assert_fully_passes(&run(plan.clone()));
+    plan.system.options.insert("max_log_bytes".to_owned(), 500_000);
+    assert!(
+        run(plan)
+            .stalled
+            .is_some_and(|stall| stall.facts[0].text.contains("the log was compacted during each"))
+    );
+}
+
+#[test]
+fn campaign_finds_each_planted_bug_and_names_its_cause() {
+    let scenario = load_scenario("campaign/capacity.json");
+    for (bug, cause) in [
+        ("heartbeats-repeat-chunks", "sent chunk"),
+        ("heartbeats-repeat-entries", "were repeats"),
+        ("compacts-during-restore", "the log was compacted during each"),
+        ("refuses-writes-during-transfer", "committed none of"),
+    ] {
+        let run_seed = |seed, bug| run(campaign_plan(&scenario, seed, "whitewater-service", bug));
+        let (seed, stall) =
+            (1..=20).find_map(|seed| Some((seed, run_seed(seed, Some(bug)).stalled?))).expect(bug);
+        assert!(stall.facts[0].text.contains(cause), "{bug}: {}", stall.facts[0].text);
+        assert_fully_passes(&run_seed(seed, None));
+    }
+}
+
+#[test]
+fn other_faults_stay_safe_with_sizes_and_observing_changes_nothing() {
+    let (link_rate, disk_rate) = (Some(50_000_000), Some(100_000_000));
+    let capacity = CapacityPlan {
+        link_rate,
+        disk_rate,
+        apply_time: 10_000,
+        snapshot_time: 500_000,
+        ..CapacityPlan::default()
+    };
+    let scenario = load_scenario("campaign/combined.json");
+    for seed in 1..=30 {
+        let mut plan = scenario.plan(seed);
+        set_capacity(&mut plan, Some(capacity.clone()));
+        if seed % 2 == 0 {
+            plan.network = plan.network.in_order();
+        }
+        let traced = run_plan(
+            plan.clone(),
+            &Settings { keep: TraceRetention::All, story: true, ..Settings::default() },
+        );
+        assert_eq!((traced.outcome(), traced.digest), (Outcome::Held, run(plan).digest), "seed {seed}");
+    }
+}
