@@ -88,7 +88,8 @@
 //! - **thesis §6.4, ReadIndex.** `reads.rs`: a majority confirms leadership before a read is served.
 //!   A lease (§6.4.1) avoids this round trip for a limited time.
 //! - **thesis §10.2, flow control.** [`max_in_flight`](features::Features::max_in_flight) limits the
-//!   unacknowledged entries per follower.
+//!   unacknowledged entries per follower. With [`flow_control`](features::Features::flow_control), which the service
+//!   API always uses, `flow_control.rs` resends only lost data, and retains entries instead of postponing compaction.
 //!
 //! # Deviations
 //!
@@ -98,7 +99,7 @@
 //! - *Two modes of sending* ([`Mode`]). The paper's leader retries at once and sends one request after another. Here a
 //!   leader sends one request at a time while it does not know where the logs agree. After that it streams entries.
 //!   While entries are in flight, it sends more only if they are worth a message (thesis §10.2.2). Heartbeats repeat
-//!   entries that were not acknowledged.
+//!   entries that were not acknowledged, unless flow control is on.
 //! - *A snapshot message holds only an identifier.* The driver stores the data and splits it into
 //!   chunks. The last chunk is acknowledged like an AppendEntries: the follower's log matches the
 //!   leader's up to the last index of the snapshot.
