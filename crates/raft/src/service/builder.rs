@@ -12,7 +12,7 @@ use crate::types::NodeId;
 
 const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 const MIB: u64 = 1 << 20;
-pub(super) const DEFAULT_LOG_BYTES: u64 = 128 * MIB;
+const DEFAULT_LOG_BYTES: u64 = 128 * MIB;
 
 /// The settings of a node. PreVote, CheckQuorum, ReadIndex and joint consensus are on by default.
 #[derive(Clone, Debug)]
@@ -34,6 +34,7 @@ pub struct Builder {
     pub(super) max_message_bytes: u64,
     pub(super) max_uncommitted_bytes: u64,
     pub(super) max_log_bytes: u64,
+    max_retained_bytes: Option<u64>,
     pub(super) snapshot_every: u64,
     pub(super) snapshot_chunk_bytes: usize,
     pub(super) seed: u64,
@@ -86,6 +87,7 @@ impl Builder {
             max_message_bytes: u64::MAX,
             max_uncommitted_bytes: u64::MAX,
             max_log_bytes: u64::MAX,
+            max_retained_bytes: None,
             snapshot_every: 10_000,
             snapshot_chunk_bytes: 1 << 20,
             seed: 0,
@@ -153,11 +155,16 @@ impl Builder {
     }
 
     /// The size of the log from which a leader refuses proposals as [overloaded](crate::service::Error::Overloaded),
-    /// and a follower waits for its snapshot. A snapshot starts at half this size. A leader keeps up to as much again
-    /// in memory for followers that are behind, so leave room for the writes during the transfer and the restore of a
-    /// snapshot. A member's default is 128 MiB, and a node without a limit keeps that much for followers.
+    /// and a follower waits for its snapshot. A snapshot starts at half this size. A member's default is 128 MiB.
     pub fn max_log_bytes(self, max_bytes: u64) -> Self {
         Self { max_log_bytes: max_bytes, ..self }
+    }
+
+    /// The max size of the entries that a leader keeps in memory, besides its log, for followers that are behind its
+    /// snapshot. Leave room for the writes during the transfer and the restore of one snapshot. The default is
+    /// [`max_log_bytes`](Self::max_log_bytes), or 128 MiB if the log has no limit.
+    pub fn max_retained_bytes(self, max_bytes: u64) -> Self {
+        Self { max_retained_bytes: Some(max_bytes), ..self }
     }
 
     /// Takes a snapshot whenever this many entries have been applied since the last one. The default is 10,000.
@@ -180,6 +187,12 @@ impl Builder {
     #[doc(hidden)]
     pub fn rules(self, rules: ServiceRules) -> Self {
         Self { rules, ..self }
+    }
+
+    pub(super) fn retained_bytes_limit(&self) -> u64 {
+        // Without any limit, a follower that dies during a transfer would exhaust the memory.
+        let default = if self.max_log_bytes == u64::MAX { DEFAULT_LOG_BYTES } else { self.max_log_bytes };
+        self.max_retained_bytes.unwrap_or(default)
     }
 
     pub(super) fn validate(&self) -> Result<(), String> {

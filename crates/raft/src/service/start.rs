@@ -9,7 +9,7 @@ use crate::features::Features;
 use crate::members::Members;
 use crate::node::Node;
 use crate::rules::Rules;
-use crate::service::builder::{Builder, DEFAULT_LOG_BYTES};
+use crate::service::builder::Builder;
 use crate::service::driver::{Driver, Timers, mix};
 use crate::service::error::Error;
 use crate::service::identity::Identity;
@@ -108,12 +108,7 @@ impl Builder {
             max_in_flight: self.entries_in_flight,
             flow_control: true,
             max_bytes_in_flight: self.max_bytes_in_flight,
-            // Without any limit, a follower that dies during a transfer would exhaust the memory.
-            max_retained_bytes: if self.max_log_bytes == u64::MAX {
-                DEFAULT_LOG_BYTES
-            } else {
-                self.max_log_bytes
-            },
+            max_retained_bytes: self.retained_bytes_limit(),
             election_timeout_min: to_nanos(*self.election_timeout.start())?,
             election_timeout_max: to_nanos(*self.election_timeout.end())?,
             ..Features::default()

@@ -149,6 +149,10 @@ impl ServiceApiSystem {
             (false, 0) => Builder::joining(id),
             (false, _) => Builder::new(id, founders.iter().copied()),
         };
+        // Short runs would otherwise rarely need a snapshot.
+        if options.sizes.is_none() && mix(start_state.luck, 1).is_multiple_of(2) {
+            builder = builder.max_retained_bytes(0);
+        }
         if options.lease_reads {
             builder = builder.lease_reads(options.lease_drift_percent);
         }
