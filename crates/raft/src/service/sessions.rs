@@ -1,10 +1,14 @@
 //! Client sessions (thesis §6.3): a state machine wrapper that applies a retried command once.
+//!
+//! Nodes of different releases apply the same log and exchange snapshots. So neither what a command does to the table
+//! nor the table's encoding may change, or their states would diverge unnoticed.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::fmt;
 
+use crate::service::driver::mix;
 use crate::service::error::BoxError;
 use crate::service::state_machine::StateMachine;
 use crate::service::stream::{FrozenState, SnapshotReader};
@@ -34,17 +38,32 @@ pub trait SessionStateMachine: StateMachine<Output: Clone> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Session {
+    /// The key in the table of sessions.
     client: u64,
     since: Index,
     serial: u64,
 }
 
 impl Session {
-    /// The first request of a session. `client` must be unique, for example random. `since` is a recent commit
-    /// index of the cluster, from [`Status`](crate::service::Status). It distinguishes a new session from an
-    /// expired one, without a log entry to open the session.
+    /// The first request of a session. `since` is a recent commit index of the cluster, from
+    /// [`Status`](crate::service::Status). It distinguishes a new session from an expired one, without a log entry to
+    /// open the session.
+    ///
+    /// `client` and `since` together identify the session. A client may keep its ID, such as that of its host, if each
+    /// of its sessions has a higher `since` than the last. If it cannot ensure that, it must draw a random ID.
     #[must_use]
     pub fn new(client: u64, since: Index) -> Self {
+        // `mix` is a bijection, so one client's sessions never share a key. Those of two clients are as unlikely to
+        // as random IDs. The second round keeps that true for IDs that come from the same well-known function.
+        Self::with_unique_id(client ^ mix(mix(since)), since)
+    }
+
+    /// Like [`new`](Self::new), but `client` alone identifies the session, and **must never be used for another**.
+    ///
+    /// This is the value that `new` returns in commit 6945cbf0. Use it to rebuild a session from its numbers if code
+    /// of that release may have built the same session.
+    #[must_use]
+    pub fn with_unique_id(client: u64, since: Index) -> Self {
         Self { client, since, serial: 1 }
     }
 

@@ -1,4 +1,4 @@
-//! Client sessions, with expiry, which the simulator's clients do not have.
+//! Client sessions: retries, expiry, and clients that keep their IDs.
 
 use std::collections::BTreeMap;
 
@@ -74,10 +74,45 @@ fn snapshot_from_before_the_sessions_is_restored() {
     assert_eq!(sessions.apply(2, &command), Ok(8));
 }
 
+#[test]
+fn sessions_of_one_client_are_independent() {
+    let (first, second) = (Session::new(7, 0), Session::new(7, 1));
+    let mut sessions = Sessions::new(Counter::default());
+    for (index, (session, expected)) in (1..).zip([
+        (first, Ok(1)),
+        (second, Ok(2)),
+        (first.next(), Ok(3)),
+        (second, Ok(2)),
+        (Session::new(7, 4), Ok(4)),
+        (first.next(), Err(SessionError::Expired)),
+    ]) {
+        assert_eq!(sessions.apply(index, &SessionCommand::new(Some(session), ())), expected, "index {index}");
+    }
+}
+
+/// Nodes of both releases must get the same state from one log, even if an old client has reused its ID.
+#[test]
+fn commands_of_commit_6945cbf0_give_its_snapshot() {
+    let mut sessions = Sessions::new(Counter::default());
+    for (index, (client, since, serial)) in (1..).zip([(6, 0, 1), (7, 1, 1), (7, 2, 1), (8, 3, 1), (7, 1, 2)])
+    {
+        let session = Session::with_unique_id(client, since).with_serial(serial);
+        sessions.apply(index, &SessionCommand::new(Some(session), ())).unwrap();
+    }
+    let words = [1, 2, 7, 2, 5, 8, 4, 8, 1, 4, 8, 3, 4].map(u64::to_le_bytes);
+    assert_eq!(sessions.snapshot(), [b"\xffraft sessions 1\xff", words.as_flattened()].concat());
+}
+
+/// A client may rebuild its session from its numbers after an upgrade.
+#[test]
+fn key_of_a_session_is_stable() {
+    assert_eq!(Session::new(7, 1), Session::with_unique_id(0x7ab4_0e09_0f36_3a7a, 1));
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Each step sends a request of one of a few sessions. A second replica is rebuilt from a snapshot before each.
+    /// Each step sends a request of one of a few sessions, which share two IDs. A second replica is rebuilt from a snapshot before each.
     #[test]
     fn no_request_is_applied_twice_across_expiry_and_snapshots(steps in prop::collection::vec((0..6_u64, 1..4_u64), 0..40)) {
         let (mut sessions, mut restored) = (Sessions::new(Counter::default()), Sessions::new(Counter::default()));
@@ -88,7 +123,7 @@ proptest! {
             restored = Sessions::new(Counter::default());
             restored.restore_from(&mut SnapshotReader::new(&data)).unwrap();
 
-            let session = Session::new(client, *starts.entry(client).or_insert(index - 1)).with_serial(serial);
+            let session = Session::new(client % 2, *starts.entry(client).or_insert(index - 1)).with_serial(serial);
             let (command, count) = (SessionCommand::new(Some(session), ()), sessions.inner().0);
             let result = sessions.apply(index, &command);
             prop_assert_eq!(result, restored.apply(index, &command));
