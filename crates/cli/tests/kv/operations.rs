@@ -78,12 +78,13 @@ fn voter_without_its_file_stops() {
     assert!((0..3).any(|node| cluster.log(node).contains("has lost its state and must stop")));
     assert!(cluster.run(&["add", &number(empty)]).unwrap_err().contains("remove it first"));
 
-    // Without a leader to confirm the loss, the node still stops, and elects no one.
+    // Without a leader to confirm the loss, the node warns, and elects no one.
     cluster.kill(leader);
     cluster.restart(empty);
-    assert!(cluster.await_exit(empty).contains("its storage is empty"));
+    retry_until_some("a warning", || cluster.log(empty).contains("no leader answers").then_some(()));
 
     cluster.restart(leader);
+    assert!(cluster.await_exit(empty).contains("its storage is empty"));
     cluster.retry(&["remove", &number(empty)]);
     cluster.restart(empty);
     cluster.retry(&["add", &number(empty)]);

@@ -96,8 +96,10 @@ impl Builder {
     }
 
     /// The cluster that a [member](Builder::member) belongs to. It then refuses another cluster's storage at the
-    /// start, joins no other cluster, and cannot be bootstrapped. A storage whose cluster has no ID, because it was
-    /// started with [`Builder::new`], gets this one; give all of its nodes the same.
+    /// start, joins no other cluster, is never stopped by one, and cannot be bootstrapped.
+    ///
+    /// A storage whose cluster has no ID, because it was started with [`Builder::new`], gets this one; give all of
+    /// its nodes the same.
     pub fn cluster(self, cluster: ClusterId) -> Self {
         Self { cluster: Some(cluster), ..self }
     }

@@ -4,18 +4,23 @@ use alloc::format;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use crate::features::Time;
 use crate::members::Members;
 use crate::service::Raft;
 use crate::service::envelope::Envelope;
 use crate::service::error::Error;
 use crate::service::log_sizes::ENTRY_OVERHEAD_BYTES;
-use crate::service::output::Output;
+use crate::service::output::{Event, Output};
 use crate::service::snapshot_files::SnapshotFile;
 use crate::service::snapshots::{NO_FILES, SnapshotChunk};
 use crate::service::state_machine::StateMachine;
 use crate::service::storage::Storage;
-use crate::service::task::{Task, TaskResult, Work};
+use crate::service::task::{Outcome, Task, TaskResult, Work};
+use crate::service::ticket::Ticket;
 use crate::types::{Index, Role, Snapshot, Term};
+
+/// After this many lost tasks in a row, a node with a full log stops, so that another can lead.
+const MAX_LOST_TASKS: u32 = 6;
 
 /// A snapshot that a task writes, or has written and that has not replaced the log yet.
 #[derive(Debug)]
@@ -25,6 +30,10 @@ pub(super) struct BackgroundSnapshot {
     members: Members,
     file: SnapshotFile,
     is_written: bool,
+    ticket: Ticket,
+    pub(super) started_at: Time,
+    /// How many tasks in a row were lost before this one.
+    lost_task_count: u32,
 }
 
 impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
@@ -38,19 +47,52 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         self.step(now, Self::start_snapshot)
     }
 
-    /// Takes the result of a [`Task`].
+    /// Takes the result of a [`Task`]. `now` may be earlier than in a previous call, as when a worker reads the clock
+    /// and then waits for the node's lock.
     ///
     /// # Errors
     ///
     /// [`Error::Storage`] if the task has failed.
-    pub fn finish_task(&mut self, now: Duration, TaskResult(result): TaskResult) -> Result<(), Error> {
-        self.step(now, |raft| match (result, &mut raft.background_snapshot) {
-            (Err(error), _) => raft.driver.stop(Error::Storage(error)),
-            (Ok(Some(file)), Some(snapshot)) if snapshot.file.number == file.number => {
-                (snapshot.file, snapshot.is_written) = (file, true);
-            }
-            (Ok(_), _) => {}
+    pub fn finish_task(&mut self, now: Duration, TaskResult(outcome): TaskResult) -> Result<(), Error> {
+        let now = now.max(Duration::from_nanos(self.driver.timers.now));
+        self.step(now, |raft| {
+            let result = match (outcome, &mut raft.background_snapshot) {
+                (Outcome::Write(result, ticket), Some(snapshot)) if snapshot.ticket.matches(&ticket) => {
+                    result.map(|file| (snapshot.file, snapshot.is_written) = (file, true))
+                }
+                // The task is from another node or an earlier run, whose file may have the same number.
+                (Outcome::Write(..), _) => Ok(()),
+                (Outcome::Delete(result), _) => result,
+            };
+            result.unwrap_or_else(|error| raft.driver.stop(Error::Storage(error)));
         })
+    }
+
+    /// Starts the snapshot again if its task has panicked, or the task or its result was dropped.
+    #[inline]
+    fn replace_lost_task(&mut self) {
+        let (timers, is_task_lost) = (&self.driver.timers, self.settings.rules.is_task_lost);
+        let Some(lost) = self.background_snapshot.take_if(|snapshot| {
+            // Freezing the state can be costly, so back off in case every task is lost.
+            let delay = timers.heartbeat_interval << snapshot.lost_task_count;
+            !snapshot.is_written
+                && timers.now - snapshot.started_at >= delay
+                && is_task_lost(snapshot.ticket.is_abandoned())
+        }) else {
+            return;
+        };
+        let lost_task_count = MAX_LOST_TASKS.min(lost.lost_task_count + 1);
+        if lost_task_count == MAX_LOST_TASKS && self.is_log_full() {
+            let reason = format!(
+                "the log is full, and the last {MAX_LOST_TASKS} snapshot tasks panicked or were dropped; \
+                 run each `Output::Task`, and pass its result to `finish_task`"
+            );
+            return self.driver.stop(Error::Storage(reason.into()));
+        }
+        self.driver.report(Event::SnapshotTaskLost);
+        self.driver.snapshots.discard_local_file();
+        self.start_snapshot();
+        self.background_snapshot.iter_mut().for_each(|snapshot| snapshot.lost_task_count = lost_task_count);
     }
 
     /// Returns an error if a leader has no room for `command`.
@@ -93,6 +135,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     /// Stores a finished snapshot, starts one that is due, and deletes unused files.
     #[inline]
     pub(super) fn advance_compaction(&mut self) {
+        self.replace_lost_task();
         if self.background_snapshot.as_ref().is_some_and(|snapshot| snapshot.is_written) {
             self.store_background_snapshot();
         }
@@ -120,10 +163,21 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             return;
         };
         self.driver.run_unless_stopped(|driver| {
-            let file = driver.snapshots.create_file().map_err(Error::Storage)?;
-            self.background_snapshot =
-                Some(BackgroundSnapshot { last_index, last_term, members, file, is_written: false });
-            let work = Work::Write(driver.state_machine.freeze(), file);
+            // A snapshot that was replaced earlier in this step must not keep its room on the disk.
+            driver.drop_unused_snapshots(&self.node);
+            let file = driver.snapshots.create_local_file().map_err(Error::Storage)?;
+            let ticket = Ticket::default();
+            let work = Work::Write(driver.state_machine.freeze(), file, ticket.clone());
+            self.background_snapshot = Some(BackgroundSnapshot {
+                last_index,
+                last_term,
+                members,
+                file,
+                is_written: false,
+                ticket,
+                started_at: driver.timers.now,
+                lost_task_count: 0,
+            });
             driver.outputs.push_back(new_task::<M>(&driver.persistence.storage, work)?);
             Ok(())
         });
@@ -137,7 +191,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         // A snapshot from the leader has overtaken this one.
         if last_index <= self.node.log().snapshot().last_index {
             self.background_snapshot = None;
-            self.driver.snapshots.has_garbage = true;
+            self.driver.snapshots.discard_local_file();
         } else {
             self.background_snapshot = None;
             self.driver.snapshots.current_chunk = Some(SnapshotChunk { members, data: Vec::new() });
@@ -151,11 +205,9 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     }
 
     fn delete_unused_files(&mut self) {
-        let file_in_progress = self.background_snapshot.as_ref().map(|snapshot| snapshot.file.number);
         self.driver.run_unless_stopped(|driver| {
             driver.snapshots.has_garbage = false;
-            let mut numbers = driver.snapshots.unused_files().map_err(Error::Storage)?;
-            numbers.retain(|number| Some(*number) != file_in_progress);
+            let numbers = driver.snapshots.unused_files().map_err(Error::Storage)?;
             // Deleting a large file can take longer than a heartbeat.
             if !numbers.is_empty() {
                 driver.outputs.push_back(new_task::<M>(&driver.persistence.storage, Work::Delete(numbers))?);

@@ -196,6 +196,11 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
         if !is_leader && !self.proposals.is_empty() {
             outputs.extend(self.proposals.drain(..).map(|(_, request)| outcome_unknown(request)));
         }
+        self.drop_unused_snapshots(node);
+    }
+
+    #[inline]
+    pub(super) fn drop_unused_snapshots(&mut self, node: &Node<Payload<M::Command>>) {
         self.snapshots.end_step(node.snapshot_transfers.incoming.is_some(), |metadata| {
             metadata == node.log().snapshot() || node.snapshot_transfers.is_sending(metadata)
         });

@@ -64,7 +64,7 @@ pub enum Error {
     /// This node's storage is empty, but the cluster has it as a voter. Remove the node from the cluster, start it,
     /// and add it again. Fatal.
     EmptyStorage {
-        /// The peer that has this node as a voter.
+        /// The leader that has this node as a voter.
         reported_by: NodeId,
     },
     /// This node's storage lacks writes that a peer has seen, as a backup does. Remove the node from the cluster,

@@ -2,7 +2,7 @@
 //!
 //! An empty node cannot tell whether it is new or has lost its state, so it ignores Raft's messages and asks their
 //! sender. A leader first confirms its leadership, as for a read, and then answers from its configuration:
-//! a learner is admitted, and a voter must stop.
+//! a learner is admitted, and a voter must stop. Any other node's configuration may be outdated, and stops no node.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -25,7 +25,7 @@ use crate::service::state_machine::StateMachine;
 use crate::service::storage::{SavedSnapshot, Storage, Update};
 use crate::types::{NodeId, Role, Stored};
 
-/// For how many max election timeouts an empty node waits for a leader while other nodes have it as a voter.
+/// For how many max election timeouts an empty node that others have as a voter waits for a leader before it warns.
 const LEADER_WAIT_TIMEOUTS: Time = 2;
 
 /// What an empty node has learned.
@@ -37,6 +37,7 @@ pub(super) struct Joining {
     listed_as_voter: Option<(Time, Time)>,
     /// A leader has said that this node is no member, so such configurations are outdated.
     is_confirmed_outsider: bool,
+    has_warned: bool,
 }
 
 impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
@@ -141,8 +142,12 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 self.joining.contacts = known_contacts.union(members.all_nodes());
                 self.ask_to_join(members.all_nodes().iter().filter(|node| !known_contacts.contains(*node)));
                 // Without this node there may be no quorum, and so no leader that could confirm the loss.
-                if now - since >= wait {
-                    self.driver.stop(Error::EmptyStorage { reported_by: from });
+                if now - since >= wait && !self.joining.has_warned {
+                    self.joining.has_warned = true;
+                    match (self.settings.rules.stops_without_leader)() {
+                        true => self.driver.stop(Error::EmptyStorage { reported_by: from }),
+                        false => self.driver.report(Event::ListedAsVoter(from)),
+                    }
                 }
             }
             JoinReply::NotLeader(_) => {}

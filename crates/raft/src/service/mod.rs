@@ -50,6 +50,7 @@ mod status;
 mod storage;
 mod stream;
 mod task;
+mod ticket;
 
 use alloc::format;
 use core::fmt;
@@ -86,8 +87,8 @@ pub use crate::types::{HardState, Index, NodeId, Role};
 
 /// A running node.
 ///
-/// Any method that takes `now` fails with [`Error::ClockWentBack`] if the time decreases. Those methods and
-/// [`poll`](Self::poll) can also return a [fatal](Error::is_fatal) error.
+/// Any method that takes `now`, except [`finish_task`](Self::finish_task), fails with [`Error::ClockWentBack`] if the
+/// time decreases. All of them, and [`poll`](Self::poll), can also return a [fatal](Error::is_fatal) error.
 pub struct Raft<M: StateMachine, S> {
     node: Node<Payload<M::Command>>,
     driver: Driver<M, S>,
@@ -352,6 +353,10 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     fn end_step(&mut self) -> Result<(), Error> {
         self.advance_pending_change();
         self.answer_join_requests();
+        // A leader will never get the rest of a partial snapshot, and needs the room for those that it sends.
+        if self.node.role() == Role::Leader {
+            self.node.snapshot_transfers.incoming = None;
+        }
         self.driver.end_step(&self.node);
         self.advance_compaction();
         if self.settings.random.is_some() {

@@ -78,6 +78,11 @@ pub enum Event {
     SnapshotStored(Index),
     /// A snapshot from this leader had the wrong checksum, and will be sent again.
     SnapshotRejected(NodeId),
+    /// A [`Task`] that writes a snapshot has panicked, or it or its result was dropped. The snapshot starts again.
+    SnapshotTaskLost,
+    /// This node is empty and no leader answers it, but this peer has it as a voter. Either this node has lost its
+    /// state, or the peer's configuration is outdated. The node keeps waiting.
+    ListedAsVoter(NodeId),
 }
 
 impl fmt::Display for Event {
@@ -95,6 +100,14 @@ impl fmt::Display for Event {
             }
             Self::SnapshotStored(index) => write!(f, "stored a snapshot up to index {index}"),
             Self::SnapshotRejected(leader) => write!(f, "a snapshot from {leader} had the wrong checksum"),
+            Self::SnapshotTaskLost => {
+                f.write_str("a snapshot task panicked or was dropped; starting another")
+            }
+            Self::ListedAsVoter(peer) => write!(
+                f,
+                "its storage is empty, but {peer} has it as a voter, and no leader answers; unless this node was \
+                 removed, it has lost its state; waiting for a leader"
+            ),
         }
     }
 }

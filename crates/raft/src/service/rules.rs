@@ -6,7 +6,8 @@ use crate::members::Members;
 use crate::rules::FeatureRules;
 use crate::types::{Index, NodeId, Term};
 
-/// The decisions that protect a cluster from lost storage. Copy [`ServiceRules::CORRECT`] and replace a field.
+/// The decisions that protect a cluster from lost storage, lost tasks and other clusters.
+/// Copy [`ServiceRules::CORRECT`] and replace a field.
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub struct ServiceRules {
@@ -20,6 +21,15 @@ pub struct ServiceRules {
     /// Returns true if a storage with the first number of writes contains the write with the second number.
     /// The flag says whether the same run of the process made that write in both.
     pub contains_write: fn(u64, u64, bool) -> bool,
+    /// Returns true if an empty node stops when others have had it as a voter for long, and no leader has answered.
+    pub stops_without_leader: fn() -> bool,
+    /// Returns true if another cluster's leader can stop a node, given whether the node's cluster ID is configured.
+    pub yields_to_other_cluster: fn(bool) -> bool,
+    /// Returns true if a snapshot must start again, given whether its task and any result have been dropped.
+    pub is_task_lost: fn(bool) -> bool,
+    /// Returns true if a node with the first number of snapshot files, and room for the second, deletes the unused
+    /// ones without waiting for a task.
+    pub has_too_many_files: fn(usize, usize) -> bool,
 }
 
 impl ServiceRules {
@@ -33,6 +43,12 @@ impl ServiceRules {
         may_vote_for: |candidate_log, log_at_admission| candidate_log >= log_at_admission,
         // A node that restarts from a backup reuses the numbers of the lost writes.
         contains_write: |write_count, write, is_same_run| write <= write_count && is_same_run,
+        // The others may have missed its removal, and an empty node is safe.
+        stops_without_leader: || false,
+        // The storage was checked against the configured ID at the start.
+        yields_to_other_cluster: |is_configured| !is_configured,
+        is_task_lost: |is_dropped| is_dropped,
+        has_too_many_files: |count, max_count| count > max_count,
     };
 
     pub(super) fn feature_rules<C>(&self) -> FeatureRules<C> {

@@ -96,9 +96,12 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         storage
     }
 
-    /// Stops the node if it appears to run on another cluster's storage. A node that has heard from its own cluster
-    /// never stops, so that a stray cluster cannot take down a healthy one.
+    /// Stops the node if it appears to run on another cluster's storage. A node that has heard from its own cluster,
+    /// or is configured for it, never stops, so that a stray cluster cannot take down a healthy one.
     fn on_foreign_message(&mut self, envelope: &Envelope<M::Command>) {
+        if !(self.settings.rules.yields_to_other_cluster)(self.settings.cluster.is_some()) {
+            return;
+        }
         let is_from_leader = matches!(
             envelope.message().body,
             Body::AppendEntries { .. } | Body::InstallSnapshot(_) | Body::Extension(Extension::Piece { .. })
@@ -114,7 +117,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 let (own, foreign) = (ClusterName(self.cluster()), ClusterName(envelope.cluster()));
                 self.driver.stop(Error::WrongStorage(format!(
                     "the storage belongs to {own}, but only {}, the leader of {foreign}, talks to this node; \
-                     start the node from its own storage, or with an empty one to join {foreign}",
+                     if the storage is the right one, as after a forced recovery, configure the node with its cluster ID; \
+                     otherwise start it from its own storage, or with an empty one to join {foreign}",
                     envelope.from()
                 )));
             }

@@ -13,11 +13,15 @@ use crate::message::{Body, Extension};
 use crate::progress::PartialSnapshot;
 use crate::service::checksum::Checksum;
 use crate::service::error::BoxError;
+use crate::service::rules::ServiceRules;
 use crate::service::snapshot_files::{SnapshotFile, SnapshotFiles};
 use crate::service::state_machine::StateMachine;
 use crate::service::storage::SavedSnapshot;
 use crate::service::stream::SnapshotReader;
 use crate::types::{NodeId, Snapshot};
+
+/// The latest snapshot, one that a task writes, and one that is being received or still being sent.
+const MAX_FILES: usize = 3;
 
 /// All or part of a snapshot's data, together with the snapshot's cluster configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,7 +87,10 @@ pub(super) struct SnapshotStore {
     pub(super) current_file: Option<SnapshotFile>,
     /// Whether a file may have become unused.
     pub(super) has_garbage: bool,
+    /// The file that was given to a task, until its snapshot is stored or discarded.
+    local_file: Option<SnapshotFile>,
     last_file_number: u64,
+    rules: ServiceRules,
 }
 
 /// Returns the snapshot that a message carries, its chunk index, and the number of chunks.
@@ -102,6 +109,7 @@ impl SnapshotStore {
         chunk_bytes: usize,
         files: Option<Box<dyn SnapshotFiles>>,
         latest: StoredSnapshot,
+        rules: ServiceRules,
     ) -> Self {
         Self {
             chunk_bytes,
@@ -113,7 +121,9 @@ impl SnapshotStore {
             current_chunk: None,
             current_file: None,
             has_garbage: false,
+            local_file: None,
             last_file_number: 0,
+            rules,
         }
     }
 
@@ -129,6 +139,7 @@ impl SnapshotStore {
     pub(super) fn retain_current(&mut self, node: NodeId, id: Snapshot) -> Option<&StoredSnapshot> {
         let SnapshotChunk { members, data } = self.current_chunk.take()?;
         let saved = SavedSnapshot::new(node, (id.last_index, id.last_term), members, data);
+        self.local_file.take_if(|local| self.current_file.is_some_and(|file| file.number == local.number));
         self.retained.push(StoredSnapshot {
             saved,
             file: self.current_file.take(),
@@ -154,19 +165,46 @@ impl SnapshotStore {
         }
     }
 
+    /// Creates the file for a snapshot of this node's own state.
+    pub(super) fn create_local_file(&mut self) -> Result<SnapshotFile, BoxError> {
+        self.create_file().inspect(|file| self.local_file = Some(*file))
+    }
+
+    pub(super) fn discard_local_file(&mut self) {
+        (self.local_file, self.has_garbage) = (None, true);
+    }
+
     /// Creates an empty file with an unused number.
-    pub(super) fn create_file(&mut self) -> Result<SnapshotFile, BoxError> {
-        let files = files_of(&mut self.files)?;
-        // A crash leaves files that no snapshot refers to, and a task may still be deleting a lower number.
-        self.last_file_number = files.list()?.into_iter().fold(self.last_file_number, u64::max) + 1;
-        SnapshotFile::create(files, self.last_file_number)
+    fn create_file(&mut self) -> Result<SnapshotFile, BoxError> {
+        // The tasks that delete files may be late or lost. Blocking is better than filling the disk.
+        self.delete_unused_files_above(MAX_FILES - 1)?;
+        self.last_file_number += 1;
+        SnapshotFile::create(files_of(&mut self.files)?, self.last_file_number)
+    }
+
+    /// Deletes the unused files at once, if there are more than `max_count` files in all.
+    pub(super) fn delete_unused_files_above(&mut self, max_count: usize) -> Result<(), BoxError> {
+        let numbers = files_of(&mut self.files)?.list()?;
+        // No number is used again, because a task may still be about to delete it.
+        self.last_file_number = numbers.iter().copied().fold(self.last_file_number, u64::max);
+        if (self.rules.has_too_many_files)(numbers.len(), max_count) {
+            for number in self.unused_files()? {
+                files_of(&mut self.files)?.delete(number)?;
+            }
+        }
+        Ok(())
     }
 
     /// Lists the files that belong to no retained or partial snapshot.
     pub(super) fn unused_files(&mut self) -> Result<Vec<u64>, BoxError> {
         let mut numbers = files_of(&mut self.files)?.list()?;
-        let used_files =
-            || self.retained.iter().filter_map(|snapshot| snapshot.file).chain(self.incoming_file);
+        let used_files = || {
+            self.retained
+                .iter()
+                .filter_map(|snapshot| snapshot.file)
+                .chain(self.incoming_file)
+                .chain(self.local_file)
+        };
         numbers.retain(|number| used_files().all(|file| file.number != *number));
         Ok(numbers)
     }
@@ -249,7 +287,10 @@ impl SnapshotStore {
         if chunk_index == 0 {
             self.incoming_data.clear();
             self.incoming_chunk_count = chunk_count;
-            self.has_garbage |= self.incoming_file.is_some();
+            // A leader that this chunk has deposed no longer sends its older snapshots.
+            let older_count = self.retained.len().saturating_sub(1);
+            self.has_garbage |= self.retained.drain(..older_count).any(|older| older.file.is_some());
+            self.has_garbage |= self.incoming_file.take().is_some();
             self.incoming_file = self.has_files().then(|| self.create_file()).transpose()?;
         }
         let Some(chunk) = &mut self.current_chunk else { return Ok(()) };

@@ -55,21 +55,27 @@ impl Builder {
         // Only a member has the metadata that says which file holds its snapshot.
         let files = self.random.and_then(|_| persistence.storage.snapshot_files());
         let chunk_bytes = self.max_message_bytes.min(self.snapshot_chunk_bytes as u64) as usize;
-        let snapshots = SnapshotStore::new(chunk_bytes, files, snapshot);
+        let snapshots = SnapshotStore::new(chunk_bytes, files, snapshot, self.rules);
         let seed = self.seed ^ u64::from(self.id.0) << SEED_ID_SHIFT;
         let timers = Timers::new(now, to_nanos(self.heartbeat_interval)?, &features, seed);
         let mut driver = Driver::new(&self, persistence, state_machine, timers, snapshots, &stored);
         let node = self.start_node(features, members, stored, &mut driver);
         driver.take_fatal_error()?;
+        // A crash leaves files that no snapshot refers to. An empty node keeps its files, because they may belong to a
+        // storage that the operator has yet to put back.
+        if driver.snapshots.has_files() && driver.persistence.identity.is_some() {
+            driver.snapshots.delete_unused_files_above(0).map_err(Error::Storage)?;
+        }
         Ok(Raft::new(self, node, driver))
     }
 
     /// Makes a member's storage that of a new cluster, with this node as its only voter, and returns the new ID.
-    /// Then start the node as usual, and add the others with empty storages.
+    /// Then start the node, and add the others with empty storages. Give all of them that [ID](Builder::cluster).
     ///
     /// This is the last resort after a quorum is lost for good, and the way to restore a backup. **Acknowledged
     /// commands that this storage lacks are lost**, and its uncommitted ones take effect. Stop all nodes first, and
-    /// choose the one with the latest log.
+    /// choose the one with the latest log: the highest [`last_term`](crate::service::Status::last_term), and among those
+    /// the highest `last_index`.
     ///
     /// # Errors
     ///

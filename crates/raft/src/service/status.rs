@@ -32,8 +32,13 @@ pub struct Status {
     pub commit_index: Index,
     /// The last index of its log.
     pub last_index: Index,
+    /// The term of the entry at `last_index`. Of two logs, the later one has the higher `(last_term, last_index)`
+    /// (§5.4.1), and may be the shorter one.
+    pub last_term: Term,
     /// The last index that its snapshot covers.
     pub snapshot_index: Index,
+    /// For how long a background snapshot has been in progress. If this keeps growing, its task hangs or is not run.
+    pub snapshot_pending_for: Option<Duration>,
     /// The size of its log, as [`max_log_bytes`](crate::service::Builder::max_log_bytes) counts it.
     pub log_bytes: u64,
     /// The size of the entries after `commit_index`.
@@ -74,7 +79,12 @@ impl<M: StateMachine, S> Raft<M, S> {
             members: *self.members(),
             commit_index: node.commit_index(),
             last_index: node.log().last_index(),
+            last_term: node.log().last_term(),
             snapshot_index: node.log().snapshot().last_index,
+            snapshot_pending_for: self
+                .background_snapshot
+                .as_ref()
+                .map(|snapshot| Duration::from_nanos(self.driver.timers.now - snapshot.started_at)),
             log_bytes: log_sizes.bytes_after(0),
             uncommitted_bytes: log_sizes.bytes_after(node.commit_index()),
             followers: self
@@ -115,7 +125,9 @@ impl<M: StateMachine, S> Raft<M, S> {
 
 impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { id, term, commit_index, members, last_index, snapshot_index, log_bytes, .. } = self;
+        let Self {
+            id, term, commit_index, members, last_index, last_term, snapshot_index, log_bytes, ..
+        } = self;
         match self.leader {
             _ if self.is_empty => return write!(f, "{id} is empty, and waits to be added to a cluster"),
             Some(leader) if leader == *id => write!(f, "leader {id}")?,
@@ -126,8 +138,11 @@ impl fmt::Display for Status {
         let cluster = ClusterName(self.cluster);
         write!(
             f,
-            "  {cluster}, snapshot up to {snapshot_index}, log up to {last_index} ({log_bytes} bytes)"
+            "  {cluster}, snapshot up to {snapshot_index}, log up to {last_index} of term {last_term} ({log_bytes} bytes)"
         )?;
+        if let Some(duration) = self.snapshot_pending_for {
+            write!(f, ", taking a snapshot for {duration:.1?}")?;
+        }
         self.followers.iter().try_for_each(|follower| write!(f, "\n  {follower}"))
     }
 }

@@ -125,7 +125,7 @@ pub(crate) struct Cluster {
     pub(crate) sent: Vec<Envelope<Vec<u8>>>,
     /// The nodes whose tasks wait in `held_tasks`.
     pub(crate) slow_nodes: BTreeSet<u8>,
-    held_tasks: Vec<(u8, Task)>,
+    pub(crate) held_tasks: Vec<(u8, Task)>,
     /// The error with which a node has stopped.
     pub(crate) stopped: BTreeMap<u8, Error>,
     pub(crate) events: Vec<(u8, Event)>,

@@ -64,7 +64,27 @@ fn empty_voter_does_not_elect_a_node_that_lacks_a_write() {
     cluster.start(1, Disk::default());
     cluster.run_for_seconds(10);
     assert!(cluster.leaders().is_empty());
-    assert!(matches!(cluster.stopped[&1], Error::EmptyStorage { reported_by: NodeId(2) }));
+    assert!(cluster.events.contains(&(1, Event::ListedAsVoter(NodeId(2)))));
+    cluster.heal();
+    cluster.restart(0);
+    cluster.run_for_seconds(10);
+    assert!(matches!(cluster.stopped[&1], Error::EmptyStorage { reported_by: NodeId(0) }));
+}
+
+#[test]
+fn removed_node_that_knows_no_current_member_does_not_stop_an_empty_one() {
+    let mut cluster = Cluster::new(|builder| builder);
+    cluster.cut(2, &[0]);
+    cluster.start(3, Disk::default());
+    cluster.change(0, &[0, 1], &[3]).unwrap();
+    cluster.change(0, &[3], &[]).unwrap();
+    cluster.stop(0);
+    cluster.start(1, Disk::default());
+    cluster.run_for_seconds(30);
+    let warnings = cluster.events.iter().filter(|event| **event == (1, Event::ListedAsVoter(NodeId(2))));
+    assert_eq!((warnings.count(), cluster.stopped.len()), (1, 0));
+    cluster.change(3, &[3], &[1]).unwrap();
+    cluster.change(3, &[1, 3], &[]).unwrap();
 }
 
 #[test]
@@ -324,4 +344,34 @@ fn forced_cluster_keeps_the_state_and_shuts_out_the_old_nodes() {
         (cluster.node(2).cluster(), &cluster.node(2).state_machine().0[..]),
         (Some(new_id), &b"abcde"[..])
     );
+}
+
+#[test]
+fn old_cluster_cannot_stop_a_node_that_is_configured_for_the_forced_one() {
+    let mut cluster = Cluster::new(|builder| builder);
+    cluster.stop(1);
+    // The random number 0 gives the ID 0.
+    Builder::member(NodeId(1), 0).force_new_cluster(cluster.disks[&1].clone()).unwrap();
+    cluster.configure = |builder| builder.cluster(ClusterId::from(0));
+    cluster.restart(1);
+    cluster.start(3, Disk::default());
+    cluster.run_for_seconds(3);
+    cluster.change(1, &[1], &[3]).unwrap();
+    cluster.change(1, &[1, 3], &[]).unwrap();
+    cluster.stop(3);
+    cluster.restart(1);
+    cluster.run_for_seconds(30);
+    assert!(cluster.stopped.is_empty() && cluster.leaders() == [0], "{:?}", cluster.stopped);
+}
+
+#[test]
+fn status_shows_that_the_shorter_log_is_the_later_one() {
+    let mut cluster = Cluster::new(|builder| builder);
+    cluster.cut(0, &[1, 2]);
+    (0..8).for_each(|_| _ = cluster.call(0, |node, now| node.propose(now, Vec::new())).unwrap());
+    cluster.run_for_seconds(10);
+    cluster.write(cluster.leaders()[0], b"a").unwrap();
+    let [longer, later] = [0, 1].map(|id| cluster.node(id).status());
+    assert!(longer.last_index > later.last_index && longer.last_term < later.last_term);
+    assert!(longer.to_string().contains(&format!("log up to {} of term 1 ", longer.last_index)));
 }

@@ -8,4 +8,5 @@ mod limits;
 mod membership;
 mod sessions;
 mod snapshot_files;
+mod tasks;
 mod without_identity;

@@ -121,3 +121,19 @@ fn restore_that_leaves_bytes_unread_fails() {
         .unwrap_err();
     assert!(error.to_string().contains("`restore_from` left"), "{error}");
 }
+
+#[test]
+fn start_deletes_leftover_files_unless_the_storage_is_empty() {
+    let mut cluster = Cluster::new(|builder| builder);
+    cluster.call(1, Raft::compact).unwrap();
+    cluster.write(0, b"a").unwrap();
+    cluster.slow_nodes.insert(1);
+    cluster.call(1, Raft::compact).unwrap();
+    let files = |cluster: &Cluster| Vec::from_iter(cluster.disks[&1].content().files.keys().copied());
+    let storage = std::mem::take(&mut cluster.disks[&1].content().storage);
+    cluster.restart(1);
+    assert_eq!(files(&cluster), [1, 2]);
+    cluster.disks[&1].content().storage = storage;
+    cluster.restart(1);
+    assert_eq!(files(&cluster), [1]);
+}
