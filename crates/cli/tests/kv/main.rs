@@ -12,11 +12,13 @@
 )]
 #![allow(clippy::print_stdout, reason = "this test has no harness")]
 
+mod client;
 mod cluster;
 mod history;
 #[path = "../../../raft/examples/kv/main.rs"]
 mod kv;
 mod operations;
+mod released;
 
 use std::io::{Read, Write};
 use std::process::ExitCode;
@@ -209,7 +211,8 @@ fn main() -> ExitCode {
     let (flags, filters): (Vec<_>, Vec<_>) =
         std::env::args().skip(1).partition(|argument| argument.starts_with('-'));
     let has_flag = |flag: &str| flags.iter().any(|arg| arg == flag);
-    for (name, test_fn) in tests.into_iter().chain(operations::TESTS).filter(|_| !has_flag("--ignored")) {
+    let tests = tests.into_iter().chain(operations::TESTS).chain(client::TESTS).chain(released::TESTS);
+    for (name, test_fn) in tests.filter(|_| !has_flag("--ignored")) {
         if has_flag("--list") {
             println!("{name}: test");
         } else if filters.is_empty() || filters.iter().any(|filter| name.contains(filter)) {

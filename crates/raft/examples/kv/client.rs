@@ -1,16 +1,20 @@
 //! A client that follows redirects to the leader. It writes in a session, so it can retry whatever the outcome was.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use whitewater_raft::service::{ClusterId, NodeId, Session};
+use whitewater_raft::service::{ClusterId, Index, NodeId, Session};
+use whitewater_raft::types::Term;
 
 use super::store::Put;
 use super::wire::{self, Frame, Request, Response};
 
 const RETRY_DELAY: Duration = Duration::from_millis(10);
+
+/// How long the client waits for one node before it tries the next.
+const NODE_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) struct Client {
     pub(crate) addresses: Vec<SocketAddr>,
@@ -23,10 +27,73 @@ pub(crate) struct Client {
     session: Option<Session>,
 }
 
-fn exchange(address: SocketAddr, frame: &Frame) -> io::Result<Response> {
+fn send(address: SocketAddr, frame: &Frame, timeout: Duration) -> io::Result<TcpStream> {
     let stream = wire::connect(address)?;
-    wire::write(&stream, frame)?;
-    wire::read(&stream)
+    stream.set_read_timeout(Some(timeout))?;
+    stream.set_write_timeout(Some(timeout))?;
+    wire::write(&stream, frame).map(|()| stream)
+}
+
+fn exchange(address: SocketAddr, frame: &Frame) -> io::Result<Response> {
+    wire::read(&send(address, frame, wire::TIMEOUT)?)
+}
+
+/// Asks a node about itself, and does not wait for one that hangs.
+fn inspect(address: SocketAddr, request: Request) -> io::Result<Response> {
+    wire::read(&send(address, &Frame::Client(request), 2 * NODE_TIMEOUT)?)
+}
+
+/// The connections on which a request has had no response yet, and when it was sent. They stay open while the client
+/// tries other nodes, because a silent node may be a slow leader rather than one that hangs.
+#[derive(Default)]
+struct OpenAttempts(BTreeMap<SocketAddr, (TcpStream, Instant)>);
+
+impl OpenAttempts {
+    /// Sends the request unless the node already has it, and waits up to `NODE_TIMEOUT` for the response.
+    fn exchange(&mut self, address: SocketAddr, frame: &Frame) -> io::Result<Response> {
+        let (stream, sent_at) = match self.0.remove(&address) {
+            Some(attempt) => attempt,
+            None => (send(address, frame, NODE_TIMEOUT)?, Instant::now()),
+        };
+        let Err(error) = stream.peek(&mut [0]) else { return wire::read(&stream) };
+        let is_silent = matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut);
+        if is_silent && sent_at.elapsed() < wire::TIMEOUT {
+            self.0.insert(address, (stream, sent_at));
+        }
+        Err(error)
+    }
+}
+
+/// Reads the cluster, and the term and index of the last entry, from a node's status. A node of commit 6945cbf0 does
+/// not give the term.
+fn parse_log_end(status: &str) -> Option<(&str, (Term, Index))> {
+    let (cluster, rest) = status.lines().nth(1)?.split_once(',')?;
+    let (index, rest) = rest.split_once("log up to ")?.1.split_once(" of term ")?;
+    Some((cluster, (rest.split(' ').next()?.parse().ok()?, index.parse().ok()?)))
+}
+
+/// Says which of these nodes a new cluster should start from.
+pub(crate) fn recovery_advice(statuses: &[(NodeId, String)]) -> String {
+    let mut logs = Vec::new();
+    for (node, status) in statuses {
+        let Some((cluster, log_end)) = parse_log_end(status) else {
+            return format!(
+                "Upgrade {node} before any `kv force-new-cluster`: it does not report its last term."
+            );
+        };
+        logs.push((log_end, node, cluster));
+    }
+    match logs.iter().max() {
+        None => "Start every node that still has its files.".to_owned(),
+        Some((.., cluster)) if logs.iter().any(|(.., other)| other != cluster) => {
+            "These nodes are in different clusters, so their logs cannot be compared.".to_owned()
+        }
+        Some((_, node, _)) => format!(
+            "Of the nodes that answer, {node} has the latest log.\n\
+             If a majority is lost for good, stop all nodes, and run `kv force-new-cluster {}`.",
+            usize::from(node.0) + 1
+        ),
+    }
 }
 
 impl Client {
@@ -42,9 +109,15 @@ impl Client {
             Some(cluster) => Frame::ClientOf(cluster, request.clone()),
             None => Frame::Client(request.clone()),
         };
-        while Instant::now() < deadline {
+        let mut attempts = OpenAttempts::default();
+        while Instant::now() < deadline || !attempts.0.is_empty() {
             let (address, mut leader) = (self.addresses[self.next_node], None);
-            match exchange(address, &frame) {
+            // After the deadline, only the attempts that have begun may finish.
+            if Instant::now() >= deadline && !attempts.0.contains_key(&address) {
+                self.next_node = (self.next_node + 1) % self.addresses.len();
+                continue;
+            }
+            match attempts.exchange(address, &frame) {
                 Ok(Response::Ok(value)) => return Ok(value),
                 Ok(Response::Error(reason)) => return Err(reason),
                 // A large snapshot takes as long as it takes.
@@ -85,20 +158,8 @@ impl Client {
 
     /// Returns the leader's status. Without a leader, the error has the status of each node.
     pub(crate) fn status(&mut self) -> Result<String, String> {
-        let describe = |(node, address)| match exchange(address, &Frame::Client(Request::LocalStatus)) {
-            Ok(Response::Ok(status)) => {
-                status.unwrap_or(format!("{node} is empty, and waits for `kv init` or `kv add`"))
-            }
-            _ => format!("{node} does not answer at {address}"),
-        };
-        let status = self.call(&Request::Status).map_err(|_| {
-            let nodes = Vec::from_iter(self.nodes().map(describe)).join("\n");
-            format!(
-                "there is no leader\n{nodes}\nIf a majority is lost for good, use `kv force-new-cluster`."
-            )
-        })?;
-        let mut status = status.unwrap_or_default();
-        let cluster_of = |(node, address)| match exchange(address, &Frame::Client(Request::LocalCluster)) {
+        let mut status = self.call(&Request::Status).map_err(|_| self.describe_nodes())?.unwrap_or_default();
+        let cluster_of = |(node, address)| match inspect(address, Request::LocalCluster) {
             Ok(Response::Ok(cluster)) => Some((cluster?, node)),
             _ => None,
         };
@@ -109,6 +170,22 @@ impl Client {
                 .extend(clusters.iter().map(|(cluster, node)| format!("\n  {node} is in cluster {cluster}")));
         }
         Ok(status)
+    }
+
+    /// Describes a cluster that has no leader.
+    pub(crate) fn describe_nodes(&self) -> String {
+        let (mut lines, mut statuses) = (Vec::new(), Vec::new());
+        for (node, address) in self.nodes() {
+            lines.push(match inspect(address, Request::LocalStatus) {
+                Ok(Response::Ok(Some(status))) => {
+                    statuses.push((node, status.clone()));
+                    status
+                }
+                Ok(Response::Ok(None)) => format!("{node} is empty, and waits for `kv init` or `kv add`"),
+                _ => format!("{node} does not answer at {address}"),
+            });
+        }
+        format!("there is no leader\n{}\n{}", lines.join("\n"), recovery_advice(&statuses))
     }
 
     pub(crate) fn add(&mut self, node: NodeId) -> Result<(), String> {

@@ -80,7 +80,7 @@ enum Action {
     Put { key: String, value: String },
     /// Read a value
     Get { key: String },
-    /// Show the leader, the members and each one's progress
+    /// Show the leader, the members and each one's progress; without a leader, the node with the latest log
     Status,
     /// Add a running node as a learner, and promote it when it has caught up
     Add { node: u8 },
@@ -207,7 +207,7 @@ fn run<S: Storage<Command> + 'static>(open_storage: OpenStorage<S>) -> Result<()
             let cluster = arguments.builder(id).force_new_cluster(storage)?;
             println!(
                 "{id} is the only voter of the new cluster {cluster}. Any write that it lacked is lost.\n\
-                 Stop the other nodes, delete their files, and add them. Use the new ID for --cluster-id."
+                 Stop the other nodes, delete their files, and add them. Give all nodes and clients the new --cluster-id."
             );
         }
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io::{self, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::mpsc::{self, Sender, SyncSender};
+use std::sync::mpsc::{self, Receiver, Sender, SyncSender};
 use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -18,6 +18,10 @@ use super::wire::{self, Frame, MAX_PUT_BYTES, Request, Response};
 
 const MAX_CONNECTIONS: usize = 256;
 const QUEUE_LENGTH: usize = 64;
+
+/// How long a promotion waits for its learner before the client hears of it. It must be below `wire::TIMEOUT`.
+const PROMOTION_WAIT: Duration = Duration::from_secs(8);
+const PROMOTION_RETRY_DELAY: Duration = Duration::from_millis(10);
 
 type Node<S> = Raft<Sessions<Store>, S>;
 
@@ -200,14 +204,40 @@ fn accept_connections(listener: &TcpListener, inbox: SyncSender<Input>, is_runni
 fn serve_connection(stream: &TcpStream, inbox: &SyncSender<Input>) -> io::Result<()> {
     wire::configure(stream)?;
     loop {
-        let (frame, (response_sender, response_receiver)) = (wire::read(stream)?, mpsc::channel());
-        let is_request = !matches!(frame, Frame::Raft(_));
-        inbox
-            .send(Input::Frame(frame, response_sender))
-            .map_err(|_| io::Error::other("the node has stopped"))?;
-        if is_request {
-            wire::write(stream, &response_receiver.recv_timeout(wire::TIMEOUT).map_err(io::Error::other)?)?;
+        match wire::read(stream)? {
+            frame @ Frame::Raft(_) => drop(enqueue(frame, inbox)?),
+            Frame::Client(Request::Promote(node)) => wire::write(stream, &promote(node, inbox)?)?,
+            frame @ (Frame::Client(_) | Frame::ClientOf(..)) => wire::write(stream, &ask(frame, inbox)?)?,
         }
+    }
+}
+
+fn enqueue(frame: Frame, inbox: &SyncSender<Input>) -> io::Result<Receiver<Response>> {
+    let (responder, response) = mpsc::channel();
+    inbox.send(Input::Frame(frame, responder)).map_err(|_| io::Error::other("the node has stopped"))?;
+    Ok(response)
+}
+
+fn ask(frame: Frame, inbox: &SyncSender<Input>) -> io::Result<Response> {
+    enqueue(frame, inbox)?.recv_timeout(wire::TIMEOUT).map_err(io::Error::other)
+}
+
+/// Repeats a promotion while the learner catches up. A client of commit 5fab25a7 cannot decode `CatchingUp`. Later ones
+/// send the same request, and need that response to extend their deadline. So it is sent as late as possible.
+fn promote(node: NodeId, inbox: &SyncSender<Input>) -> io::Result<Response> {
+    let (started_at, mut waited) = (Instant::now(), Duration::ZERO);
+    loop {
+        match ask(Frame::Client(Request::Promote(node)), inbox)? {
+            Response::CatchingUp if waited < PROMOTION_WAIT => thread::sleep(PROMOTION_RETRY_DELAY),
+            // The wait has used up time that the client needs for its retries.
+            Response::Retry { .. } if waited > PROMOTION_WAIT / 8 => return Ok(Response::CatchingUp),
+            response @ (Response::Ok(_)
+            | Response::Retry { .. }
+            | Response::Error(_)
+            | Response::OutcomeUnknown(_)
+            | Response::CatchingUp) => return Ok(response),
+        }
+        waited = started_at.elapsed();
     }
 }
 

@@ -1,4 +1,6 @@
 //! The protocol: each frame is a 4-byte length and a postcard value. It has no authentication and no encryption.
+//!
+//! Nodes and clients of the last release must understand every frame, so no variant or field can be added or moved.
 
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
