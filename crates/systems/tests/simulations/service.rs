@@ -56,6 +56,25 @@ fn operations_campaign_finds_the_planted_bugs() {
 }
 
 #[test]
+fn operations_campaign_finds_bugs_in_sessions_tasks_files_and_stops() {
+    let scenario = load_scenario("campaign/operations.json");
+    for (bug, symptom) in [
+        ("confuses-sessions", "of the session that client"),
+        ("waits-for-lost-task", "commits nothing"),
+        ("keeps-leftover-files", "the disk is full"),
+        ("yields-to-old-cluster", "the storage belongs to cluster"),
+        ("trusts-outdated-configuration", "without a leader's confirmation"),
+    ] {
+        let seed = (1..=500).find(|seed| {
+            let verdict = run_plan(on_service(scenario.plan(*seed), Some(bug)), &Settings::default());
+            let mut facts = verdict.violations().chain(&verdict.stalled).flat_map(|failure| &failure.facts);
+            facts.any(|fact| fact.text.contains(symptom))
+        });
+        assert_passes(on_service(scenario.plan(seed.unwrap_or_else(|| panic!("{bug} was not found"))), None));
+    }
+}
+
+#[test]
 fn scripted_restores_find_incomplete_detection_at_once() {
     for (name, bug) in [
         ("disk/backup-writes-alone.json", "compares-only-write-counts"),
@@ -78,10 +97,10 @@ fn vote_of_a_node_with_a_reused_id_is_found() {
     assert_passes(scenario.plan(1));
 }
 
-/// A removed node that missed the end of the change still has n3 as a voter, and stops the new n3 just after
+/// A removed node that missed the end of the change still has n3 as a voter, and tells the new n3 so just after
 /// the recovery check has restarted all nodes.
 #[test]
-fn new_node_that_an_outdated_configuration_stops_is_excused() {
+fn outdated_configuration_does_not_stop_a_new_node() {
     let text = r#"{ version: 1, name: "a", about: "A.", nodes: 4, seed: 8755782338522180952, seeds: "fixed", run_for: "3.864999473s",
       system: { "whitewater-service": { members: 4, pre_vote: 0, snapshot_every: 0 } },
       network: { latency: "1ms" }, disk: { sync: "1ms", crash_leaves: "all" },

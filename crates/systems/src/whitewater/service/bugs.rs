@@ -25,9 +25,19 @@ pub(super) enum Bug {
     SkipsSnapshotFileSync,
     /// A node loses the client sessions when it restores a snapshot.
     RestoreForgetsSessions,
+    /// All sessions of a client share one entry in the table.
+    ConfusesSessions,
+    /// A node waits forever for a snapshot whose task was lost.
+    WaitsForLostTask,
+    /// Only tasks delete unused files, and only after a later snapshot.
+    KeepsLeftoverFiles,
+    /// Another cluster's leader stops a node that is configured with the right cluster ID.
+    YieldsToOldCluster,
+    /// An empty node stops because a node other than a leader has it as a voter.
+    TrustsOutdatedConfiguration,
 }
 
-const BUGS: [(&str, Bug); 10] = [
+const BUGS: [(&str, Bug); 15] = [
     ("heartbeats-repeat-chunks", Bug::HeartbeatsRepeatChunks),
     ("heartbeats-repeat-entries", Bug::HeartbeatsRepeatEntries),
     ("compacts-during-restore", Bug::CompactsDuringRestore),
@@ -38,6 +48,11 @@ const BUGS: [(&str, Bug); 10] = [
     ("compares-only-write-counts", Bug::ComparesOnlyWriteCounts),
     ("skips-snapshot-file-sync", Bug::SkipsSnapshotFileSync),
     ("restore-forgets-sessions", Bug::RestoreForgetsSessions),
+    ("confuses-sessions", Bug::ConfusesSessions),
+    ("waits-for-lost-task", Bug::WaitsForLostTask),
+    ("keeps-leftover-files", Bug::KeepsLeftoverFiles),
+    ("yields-to-old-cluster", Bug::YieldsToOldCluster),
+    ("trusts-outdated-configuration", Bug::TrustsOutdatedConfiguration),
 ];
 
 impl Bug {
@@ -62,7 +77,14 @@ impl Bug {
             Self::ComparesOnlyWriteCounts => {
                 rules.contains_write = |write_count, write, _| write <= write_count
             }
-            Self::BootstrapsEmptyDisk | Self::SkipsSnapshotFileSync | Self::RestoreForgetsSessions => {}
+            Self::WaitsForLostTask => rules.is_task_lost = |_| false,
+            Self::KeepsLeftoverFiles => rules.has_too_many_files = |_, _| false,
+            Self::YieldsToOldCluster => rules.yields_to_other_cluster = |_| true,
+            Self::TrustsOutdatedConfiguration => rules.stops_without_leader = || true,
+            Self::ConfusesSessions
+            | Self::BootstrapsEmptyDisk
+            | Self::SkipsSnapshotFileSync
+            | Self::RestoreForgetsSessions => {}
         }
         rules
     }

@@ -10,7 +10,7 @@ use whitewater_sim::contract_types::HardState;
 pub(super) enum Call {
     Write(Write),
     Sync,
-    /// A snapshot file became durable with this content, or was deleted.
+    /// A snapshot file has this content after a crash, or was deleted.
     SetFile(u64, Option<Vec<u8>>),
     /// `is_retry` says that the node's sessions did not execute the command.
     Apply {

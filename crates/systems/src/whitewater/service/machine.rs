@@ -3,6 +3,7 @@
 
 use crate::whitewater::service::bugs::Bug;
 use crate::whitewater::service::calls::{Call, Calls};
+use crate::whitewater::service::short_sessions::ShortSessions;
 use whitewater_check::types::{Command, Index};
 use whitewater_raft::service::{
     BoxError, FrozenState, Session, SessionCommand, SessionStateMachine, Sessions, SnapshotReader,
@@ -19,31 +20,37 @@ pub(super) const TYPICAL_SNAPSHOT_BYTES: usize = 4_400;
 /// Commands claim a size up to this one, for the limits in bytes.
 pub(super) const MAX_COMMAND_BYTES: u64 = 2_000;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct DummyState {
     /// Determines the snapshot data, and changes with each executed command.
     seed: u64,
     /// Differs between nodes, so that they serialize the same state differently.
     salt: u64,
+    short_sessions: ShortSessions,
 }
 
 impl StateMachine for DummyState {
     type Command = Command;
     type Output = Command;
 
-    fn apply(&mut self, _: Index, command: &Command) -> Command {
+    fn apply(&mut self, index: Index, command: &Command) -> Command {
+        self.short_sessions.apply(index, *command);
         self.seed = mix(self.seed, self.salt);
         *command
     }
 
     fn snapshot(&self) -> Vec<u8> {
         let words = std::iter::once(self.seed).chain((1..DUMMY_DATA_WORDS).map(|word| mix(self.seed, word)));
-        words.flat_map(u64::to_le_bytes).collect()
+        let (mut data, table) =
+            (Vec::from_iter(words.flat_map(u64::to_le_bytes)), self.short_sessions.snapshot());
+        data[size_of::<u64>()..][..table.len()].copy_from_slice(&table);
+        data
     }
 
     fn restore(&mut self, data: &[u8]) -> Result<(), BoxError> {
         // A scenario's initial snapshot has no data.
-        if let Some(seed) = data.first_chunk() {
+        if let Some((seed, rest)) = data.split_first_chunk() {
+            self.short_sessions.restore(rest)?;
             self.seed = u64::from_le_bytes(*seed);
             assert!(self.snapshot() == data, "restored other data than any node has written");
         }
@@ -52,7 +59,7 @@ impl StateMachine for DummyState {
 }
 
 impl SessionStateMachine for DummyState {
-    /// The simulator's own sessions never expire, and the two must agree.
+    /// The simulator's own sessions never expire, and the two must agree. `ShortSessions` covers expiry.
     const MAX_SESSIONS: usize = usize::MAX;
 
     fn encode_output(command: &Command) -> Vec<u8> {
@@ -73,13 +80,17 @@ pub(super) struct RecordingStateMachine {
 
 impl RecordingStateMachine {
     pub(super) fn new(calls: Calls, salt: u64, bug: Option<Bug>) -> Self {
-        Self { calls, sessions: Sessions::new(DummyState { seed: 0, salt }), bug }
+        Self {
+            calls,
+            sessions: Sessions::new(DummyState { seed: 0, salt, short_sessions: ShortSessions::new(bug) }),
+            bug,
+        }
     }
 
     fn record_restore(&mut self) {
         self.calls.get().push(Call::RestoreSnapshot(self.sessions.snapshot()));
         if self.bug == Some(Bug::RestoreForgetsSessions) {
-            self.sessions = Sessions::new(DummyState { ..*self.sessions.inner() });
+            self.sessions = Sessions::new(self.sessions.inner().clone());
         }
     }
 }

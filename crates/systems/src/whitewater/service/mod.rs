@@ -4,14 +4,18 @@
 mod bugs;
 mod calls;
 mod machine;
+mod old_cluster;
 mod replay;
 mod server;
+mod short_sessions;
 mod storage;
+mod workers;
 
 use crate::whitewater::options::{MIB, Options};
 use crate::whitewater::service::bugs::Bug;
 use crate::whitewater::service::calls::Calls;
 use crate::whitewater::service::machine::{MAX_COMMAND_BYTES, RecordingStateMachine, TYPICAL_SNAPSHOT_BYTES};
+use crate::whitewater::service::old_cluster::OldLeader;
 use crate::whitewater::service::replay::Replay;
 use crate::whitewater::service::server::{ByteLimits, Server, node_clock};
 use crate::whitewater::service::storage::{RecordingStorage, recover_from_disk};
@@ -95,10 +99,14 @@ impl System for ServiceApiSystem {
         if is_bootstrap {
             raft.bootstrap(now).unwrap_or_else(|error| panic!("{error}"));
         }
+        // Only a node that is configured with its cluster ID can tell an old cluster from a wrong storage.
+        let old_leader = (self.has_identity && founders.len() > 1)
+            .then(|| OldLeader::of(raft.id()).unwrap_or_else(|error| panic!("{error}")));
         Server::start(
             raft,
             Replay::new(calls, start_state.snapshot),
             (options, limits),
+            old_leader,
             &start_state,
             effects,
         )

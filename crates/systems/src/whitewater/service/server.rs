@@ -3,8 +3,10 @@
 use crate::whitewater::members::{to_membership, to_node_set};
 use crate::whitewater::options::Options;
 use crate::whitewater::service::machine::{MAX_COMMAND_BYTES, RecordingStateMachine};
+use crate::whitewater::service::old_cluster::OldLeader;
 use crate::whitewater::service::replay::Replay;
 use crate::whitewater::service::storage::{RecordingStorage, to_sim_entry};
+use crate::whitewater::service::workers::Workers;
 use crate::whitewater::{observe_node, wire};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -45,9 +47,9 @@ pub(super) fn node_clock(effects: &Effects<'_, Server>) -> Duration {
 }
 
 /// A message of the service API. For InstallSnapshot, the second field is the ID of the state
-/// machine copy that the simulator holds for the snapshot.
+/// machine copy that the simulator holds for the snapshot. The third says whether a leader sent it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ServiceMessage(Option<Envelope<Command>>, Option<StateName>);
+pub(crate) struct ServiceMessage(Option<Envelope<Command>>, Option<StateName>, bool);
 
 #[derive(Clone, Copy, Debug)]
 enum PendingRequest {
@@ -68,6 +70,8 @@ pub(crate) struct Server {
     /// A background task takes up to a heartbeat interval.
     max_task_duration: Nanos,
     tasks: VecDeque<Task>,
+    workers: Workers,
+    old_leader: Option<OldLeader>,
     pending_requests: BTreeMap<RequestId, PendingRequest>,
     /// The deadline for which the interval timer is set.
     timer_deadline: Option<Duration>,
@@ -82,11 +86,18 @@ impl Replica for Server {
             Event::Timer(Timer::Election) => self.raft.campaign(now),
             Event::Timer(Timer::Interval) => {
                 self.timer_deadline = None;
+                if let Some(old_leader) = &self.old_leader {
+                    old_leader.contact(&mut self.raft, now);
+                }
                 self.raft.tick(now)
             }
-            Event::Message { message: ServiceMessage(Some(envelope), state_id), .. } => {
+            Event::Message { message: ServiceMessage(Some(envelope), state_id, is_from_leader), .. } => {
                 self.replay.received_state = *state_id;
-                self.raft.receive(now, envelope.clone())
+                self.raft.receive(now, envelope.clone()).inspect_err(|error| {
+                    // The simulator lets any empty node halt. The service promises more.
+                    let is_unconfirmed = matches!(error, Error::EmptyStorage { .. }) && !is_from_leader;
+                    assert!(!is_unconfirmed, "stopped without a leader's confirmation: {error}");
+                })
             }
             Event::Request { command, read_only } => return self.handle_request(command, read_only, effects),
             Event::DiskFailed => return effects.halt(),
@@ -103,9 +114,11 @@ impl Replica for Server {
     }
 
     fn timer(&mut self, timer_id: u8, effects: &mut Effects<'_, Self>) {
-        if let Some(task) = (timer_id == TASK_TIMER_ID).then(|| self.tasks.pop_front()).flatten() {
+        if timer_id == TASK_TIMER_ID {
+            if let Some((time, result)) = self.workers.run_next(&mut self.tasks, node_clock(effects)) {
+                self.raft.finish_task(time, result).unwrap_or_else(|error| panic!("{error}"));
+            }
             self.schedule_next_task(effects);
-            self.raft.finish_task(node_clock(effects), task.run()).unwrap_or_else(|error| panic!("{error}"));
         }
         self.run_until_idle(effects);
     }
@@ -148,11 +161,11 @@ impl Replica for Server {
         self.run_until_idle(effects);
     }
 
-    fn log_position(ServiceMessage(envelope, _): &ServiceMessage) -> Option<(Index, Term)> {
+    fn log_position(ServiceMessage(envelope, ..): &ServiceMessage) -> Option<(Index, Term)> {
         wire::log_position(&envelope.as_ref()?.message())
     }
 
-    fn describe(ServiceMessage(envelope, _): &ServiceMessage) -> MessageInfo {
+    fn describe(ServiceMessage(envelope, ..): &ServiceMessage) -> MessageInfo {
         envelope.as_ref().map(|envelope| wire::message_info(&envelope.message())).unwrap_or_default()
     }
 }
@@ -162,6 +175,7 @@ impl Server {
         raft: Raft<RecordingStateMachine, RecordingStorage>,
         replay: Replay,
         (options, limits): (Options, ByteLimits),
+        old_leader: Option<OldLeader>,
         start_state: &StartState<'_>,
         effects: &mut Effects<'_, Self>,
     ) -> Self {
@@ -173,6 +187,8 @@ impl Server {
             step_down_timeout: start_state.election_timeout.1 + 2 * start_state.heartbeat,
             max_task_duration: start_state.heartbeat.max(1),
             tasks: VecDeque::new(),
+            workers: Workers::default(),
+            old_leader,
             pending_requests: BTreeMap::new(),
             timer_deadline: None,
         };
@@ -280,7 +296,10 @@ impl Server {
         {
             effects.set_payload_size(sizes.state.div_ceil(pieces.into()));
         }
-        effects.send_with(to, &info, |buffer| *buffer = ServiceMessage(Some(envelope), state.copied()));
+        let is_leader = self.raft.node().role() == raft::Role::Leader;
+        effects.send_with(to, &info, |buffer| {
+            *buffer = ServiceMessage(Some(envelope), state.copied(), is_leader)
+        });
     }
 
     fn schedule_next_task(&mut self, effects: &mut Effects<'_, Self>) {

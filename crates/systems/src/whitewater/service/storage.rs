@@ -17,6 +17,9 @@ use whitewater_sim::replica::{Replica, StartState};
 /// the numbers of snapshot files.
 pub(super) const SNAPSHOT_IS_IN_FILE: &str = "snapshot is in a file";
 
+/// The disk has the room that the library asks for. Each file counts as a whole snapshot.
+const MAX_FILES: usize = 3;
+
 #[derive(Debug)]
 pub(super) struct RecordingStorage {
     calls: Calls,
@@ -80,7 +83,17 @@ impl Storage<Command> for RecordingStorage {
 
 impl SnapshotFiles for RecordingFiles {
     fn append(&mut self, file: u64, data: &[u8]) -> Result<(), BoxError> {
-        self.contents.get().entry(file).or_default().extend(data);
+        let mut contents = self.contents.get();
+        if !contents.contains_key(&file) {
+            if contents.len() >= MAX_FILES {
+                return Err(
+                    format!("the disk is full: it has the snapshot files {:?}", contents.keys()).into()
+                );
+            }
+            // The name becomes durable with the next write to the log, so a crash can leave the file without its data.
+            self.calls.get().push(Call::SetFile(file, Some(Vec::new())));
+        }
+        contents.entry(file).or_default().extend(data);
         Ok(())
     }
 
