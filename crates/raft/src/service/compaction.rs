@@ -107,7 +107,9 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         // The limits may be exceeded by one command, so that any command fits once the log has drained.
         let is_full = self.is_log_full()
             || self.driver.log_sizes.bytes_after(self.node.commit_index())
-                >= self.settings.max_uncommitted_bytes;
+                >= self.settings.max_uncommitted_bytes
+            || self.settings.rules.waits_for_transfers
+                && self.node.snapshot_transfers.in_flight().next().is_some();
         if is_full && self.node.role() == Role::Leader { Err(Error::Overloaded) } else { Ok(()) }
     }
 

@@ -13,6 +13,8 @@ use crate::types::{Index, NodeId, Term};
 pub struct ServiceRules {
     /// The rules of flow control. The other fields of this table are ignored.
     pub flow_control: FeatureRules<()>,
+    /// Whether a leader refuses proposals while it sends a snapshot.
+    pub waits_for_transfers: bool,
     /// Returns true if a leader with this committed configuration admits a node whose storage is empty.
     pub admits: fn(&Members, NodeId) -> bool,
     /// Returns true if a node may vote for a log that ends at the first position, given the position at which the
@@ -36,6 +38,7 @@ impl ServiceRules {
     /// The rules without a planted bug.
     pub const CORRECT: Self = Self {
         flow_control: FeatureRules::THESIS,
+        waits_for_transfers: false,
 
         // A learner has made no promise that the cluster relies on.
         admits: |members, node| members.learners.contains(node),

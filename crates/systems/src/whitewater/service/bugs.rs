@@ -5,6 +5,8 @@ use whitewater_sim::replica::Unsupported;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Bug {
+    /// A leader refuses writes while it sends a snapshot, as if its log were full.
+    RefusesWritesDuringTransfer,
     /// Every heartbeat repeats the current snapshot chunk.
     HeartbeatsRepeatChunks,
     /// Every heartbeat repeats the unacknowledged entries.
@@ -37,7 +39,8 @@ pub(super) enum Bug {
     TrustsOutdatedConfiguration,
 }
 
-const BUGS: [(&str, Bug); 15] = [
+const BUGS: [(&str, Bug); 16] = [
+    ("refuses-writes-during-transfer", Bug::RefusesWritesDuringTransfer),
     ("heartbeats-repeat-chunks", Bug::HeartbeatsRepeatChunks),
     ("heartbeats-repeat-entries", Bug::HeartbeatsRepeatEntries),
     ("compacts-during-restore", Bug::CompactsDuringRestore),
@@ -66,6 +69,7 @@ impl Bug {
     pub(super) fn rules(self) -> ServiceRules {
         let mut rules = ServiceRules::CORRECT;
         match self {
+            Self::RefusesWritesDuringTransfer => rules.waits_for_transfers = true,
             Self::HeartbeatsRepeatChunks => rules.flow_control.resends_chunk = |_, _| true,
             Self::HeartbeatsRepeatEntries => rules.flow_control.heartbeat_repeats_entries = true,
             Self::CompactsDuringRestore => {
