@@ -17,7 +17,11 @@ impl Explainer<'_> {
         to_time_point: Moment,
     ) -> bool {
         let states = &self.recording.history(node).frames;
-        let running_states = states.iter().filter(|(_, state)| state.up);
+        // A node whose start is blocked, as by a slow restore, has not reported a term yet.
+        let recording = self.recording;
+        let running_states = states.iter().filter(|(time_point, state)| {
+            state.up && (state.term > 0 || recording.step_event(node, *time_point).is_some())
+        });
         let consecutive_states: Vec<_> = running_states
             .clone()
             .zip(running_states.skip(1))

@@ -288,7 +288,7 @@ fn describe_node_conditions(node: &PausedNode, now: Nanos) -> Vec<String> {
     let mut add_note_if = |applies: bool, note: String| notes.extend(applies.then_some(note));
     add_note_if(!process.up, "on disk".to_owned());
     add_note_if(process.paused, "paused".to_owned());
-    add_note_if(process.blocked, format!("waiting for fsync in step {}", format_number(process.step)));
+    add_note_if(process.blocked, format!("blocked in step {}", format_number(process.step)));
     add_note_if(process.inbox > 0, format!("{} queued", pluralize(process.inbox as u64, "event")));
     add_note_if(*unreachable_nodes != 0, format!("cannot reach {}", node_names(*unreachable_nodes)));
     add_note_if(node.disk != DiskState::Works, describe_disk_state(node.disk).to_owned());
@@ -360,7 +360,7 @@ fn format_node_details(cluster: &PausedCluster, node: NodeId) -> StyledText {
     );
     let status_flags = [
         (process.paused, "paused".to_owned()),
-        (process.blocked, format!("waiting for fsync in step {}", format_number(process.step))),
+        (process.blocked, format!("blocked in step {}", format_number(process.step))),
         (node.cut_off != 0, format!("cannot reach {}", node_names(node.cut_off))),
     ];
     status_flags.into_iter().filter(|(applies, _)| *applies).for_each(|(_, flag)| add_row("", flag));

@@ -59,6 +59,10 @@ pub(crate) struct CapacityCheck {
     leader: Option<(NodeId, Term)>,
     leaders: u64,
     leader_change_count: u64,
+    /// Whether the nodes that are neither behind nor busy have been too few for a quorum since the last such change.
+    has_lacked_quorum: bool,
+    /// The number of changes before which that was so.
+    forced_change_count: u64,
     lags: Vec<Option<Lag>>,
     commit_lag: Option<Lag>,
     commit_count: u64,
@@ -97,6 +101,7 @@ impl<S: System> World<S> {
         let (current_leader, check) = (self.leader_and_term(), &mut self.capacity_check);
         if let Some((leader, _)) = current_leader.filter(|_| current_leader != check.leader) {
             check.leader_change_count += u64::from(check.leader.is_some());
+            check.forced_change_count += u64::from(std::mem::take(&mut check.has_lacked_quorum));
             (check.leader, check.leaders) = (current_leader, check.leaders | leader.bit());
         }
         if self.environment.counters.event_count - check.initial_event_count
@@ -114,6 +119,10 @@ impl<S: System> World<S> {
             return;
         };
         let members = self.required_followers(leader);
+        let idle_nodes =
+            self.nodes_where(|node| self.queued_time(node) < self.plan.timing.election_timeout_min);
+        self.capacity_check.has_lacked_quorum |=
+            !self.can_commit_with(leader, members & !behind_nodes & idle_nodes);
         let lagging_nodes = self.update_lags(members & behind_nodes, earlier_last_index);
         if lagging_nodes == 0 && self.capacity_check.commit_lag.is_none() {
             self.end_capacity_check(None);
@@ -219,7 +228,8 @@ impl<S: System> World<S> {
         };
         // A leader rightly steps down while its quorum receives or restores a snapshot, and each one starts over.
         let is_unstable = check.leader_change_count > 1
-            && !self.can_commit_with(leader, members & able_nodes & !lagging_nodes);
+            && (2 * check.forced_change_count > check.leader_change_count
+                || !self.can_commit_with(leader, members & able_nodes & !lagging_nodes));
         if is_unstable || self.leader().is_none() && check.leader_change_count <= 1 {
             self.end_capacity_check(Some(NO_QUORUM_REASON));
         } else {
