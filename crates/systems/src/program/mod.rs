@@ -26,7 +26,7 @@ use crate::program::interleave::MaxConcurrentRuns;
 use crate::program::link::{
     ProcessConnection, REGISTERED_PROGRAM, RegisteredProgram, begin_run, with_run_store,
 };
-use crate::program::protocol::{Hello, Line, OwnTimer, Start};
+use crate::program::protocol::{Hello, Line, OwnTimer, Sizes, Start};
 use crate::program::server::ProgramNode;
 use crate::program::stored::{EntryPlace, RunStore};
 use crate::program::time_scale::TimeScale;
@@ -123,6 +123,7 @@ impl ExternalProgram {
             (hello.transfer, Ability::Transfer),
             (hello.leases, Ability::Leases),
             (hello.hibernates, Ability::Hibernates),
+            (hello.flow_control, Ability::FlowControl),
             (has_dynamic_membership, Ability::Members),
             (hello.snapshots, Ability::Snapshots),
             (hello.detects_empty_disk, Ability::DetectsEmptyDisk),
@@ -180,6 +181,10 @@ impl ExternalProgram {
             // Other programs may reject a field that they do not know.
             replacement_disk: effects.has_replacement_disk()
                 && (self.hello.detects_empty_disk || self.hello.detects_outdated_disk),
+            sizes: effects
+                .sizes()
+                .filter(|_| self.hello.flow_control)
+                .map(|sizes| Sizes { entry: sizes.entry, state: sizes.state }),
         }
     }
 }

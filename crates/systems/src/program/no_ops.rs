@@ -63,7 +63,10 @@ impl NoOpTracker {
         if let Some(Effect::Restore(snapshot)) = &effect {
             (self.last_applied_by_program, self.last_applied) = (snapshot.last_index, snapshot.last_index);
         }
-        let reads_state_machine = matches!(effect, None | Some(Effect::Capture(_) | Effect::Answer(_)));
+        let reads_state_machine = matches!(
+            effect,
+            None | Some(Effect::Capture(_) | Effect::CaptureInBackground(_) | Effect::Answer(_))
+        );
         self.advance_over_no_ops(|index| reads_state_machine && index <= last_applied && log.is_no_op(index))
     }
 

@@ -58,6 +58,8 @@ impl IndexOffset {
             | Effect::Refuse(_)
             | Effect::Answer(_)
             | Effect::Capture(_)
+            | Effect::CaptureInBackground(_)
+            | Effect::SetPayloadSize(_)
             | Effect::Keep(_)
             | Effect::SetValue(_)
             | Effect::Halt

@@ -153,6 +153,16 @@ pub(super) struct Start<'a> {
     /// Whether the node's disk has been wiped. Sent only if true, and if `hello` declares a detection.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) replacement_disk: bool,
+    /// Sent only if the scenario has `capacity`, and if `hello` declares `flow_control`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) sizes: Option<Sizes>,
+}
+
+/// The simulated sizes of a log entry and of the state, in bytes.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct Sizes {
+    pub(super) entry: u64,
+    pub(super) state: u64,
 }
 
 /// A timer: "election", "interval" or a number from 0 to 255.
@@ -226,6 +236,9 @@ pub(super) struct Hello {
     /// Whether an idle leader may stop sending while a follower is behind.
     #[serde(default)]
     pub(super) hibernates: bool,
+    /// Whether followers must catch up over slow links. Otherwise, a failed capacity check is only a note.
+    #[serde(default)]
+    pub(super) flow_control: bool,
     /// Whether the program handles the `take_snapshot` event.
     #[serde(default)]
     pub(super) snapshots: bool,
@@ -320,6 +333,7 @@ pub(super) enum Effect<'a> {
     SyncAsync(u64),
     #[serde(borrow)]
     Send(Sent<'a>),
+    SetPayloadSize(u64),
     SetElectionTimer,
     SetIntervalTimer(Nanos),
     SetTimer((u8, Nanos)),
@@ -334,6 +348,7 @@ pub(super) enum Effect<'a> {
     Answer(Cow<'a, str>),
     #[serde(borrow)]
     Capture(Cow<'a, str>),
+    CaptureInBackground((String, u8)),
     #[serde(borrow)]
     Restore(Snapshot<'a>),
     #[serde(borrow)]
@@ -523,6 +538,7 @@ mod tests {
             retained: Vec::new(),
             index_offset: None,
             replacement_disk: false,
+            sizes: None,
         };
         let timer = Timer::Known(KnownTimer::Election);
         let lines = [

@@ -25,6 +25,9 @@ use whitewater_sim::effects::Effects;
 use whitewater_sim::explore::fingerprint;
 use whitewater_sim::replica::{Event, Replica, StartState};
 
+/// A larger payload is most likely a negative number that has wrapped around.
+const MAX_PAYLOAD_BYTES: u64 = 1 << 50;
+
 /// The simulator's view of one node: the state that it last reported, and the log that it has written.
 #[derive(Debug)]
 pub(super) struct ProgramNode {
@@ -242,6 +245,10 @@ impl ProgramNode {
             Effect::Sync => effects.sync(),
             Effect::SyncAsync(token) => effects.sync_async(token),
             Effect::Send(sent_message) => self.send(&sent_message, store, effects),
+            Effect::SetPayloadSize(bytes @ ..=MAX_PAYLOAD_BYTES) => effects.set_payload_size(bytes),
+            Effect::SetPayloadSize(bytes) => {
+                fail_step(format!("`set_payload_size` is {bytes}; use 0 to {MAX_PAYLOAD_BYTES} bytes"))
+            }
             Effect::SetElectionTimer => effects.set_election_timer(),
             Effect::SetIntervalTimer(delay) => {
                 effects.set_interval_timer(self.time_scale.to_simulator(delay))
@@ -264,19 +271,8 @@ impl ProgramNode {
                 effects.refuse(decode_command(&refusal.command), NotLeader { hint });
             }
             Effect::Answer(command_text) => effects.answer(decode_command(&command_text)),
-            Effect::Capture(name) => {
-                let state = if self.no_op_tracker.is_some() {
-                    effects.capture_ignoring_no_ops()
-                } else {
-                    effects.capture()
-                };
-                effects.attach(state, name.as_bytes());
-                if store.captured_states.insert(name.clone().into_owned(), state).is_some() {
-                    fail_step(format!(
-                        "duplicate `capture` name `{name}`; names must be unique within a run"
-                    ));
-                }
-            }
+            Effect::Capture(name) => self.capture(&name, None, store, effects),
+            Effect::CaptureInBackground((name, timer)) => self.capture(&name, Some(timer), store, effects),
             Effect::Restore(snapshot) => effects.restore(decode_snapshot(&snapshot, &store.captured_states)),
             Effect::Keep(text) => effects.keep(text.as_bytes()),
             Effect::SetValue((name, value)) => effects.set_value(&name, value.as_deref().map(str::as_bytes)),
@@ -296,6 +292,23 @@ impl ProgramNode {
             },
             Effect::MembersChanged(members) => effects.members_changed(decode_members(&members)),
             Effect::ChangeRefused => effects.change_refused(),
+        }
+    }
+
+    /// Saves the state machine's state as `name`. With a `timer`, that happens in the background, and ends when it fires.
+    fn capture(&self, name: &str, timer: Option<u8>, store: &mut RunStore, effects: &mut Effects<'_, Self>) {
+        let (state, duration) = match (&self.no_op_tracker, timer) {
+            // Only a blocking capture can ignore no-ops.
+            (Some(_), _) => (effects.capture_ignoring_no_ops(), 0),
+            (None, Some(_)) => effects.capture_in_background(),
+            (None, None) => (effects.capture(), 0),
+        };
+        effects.attach(state, name.as_bytes());
+        if store.captured_states.insert(name.to_owned(), state).is_some() {
+            fail_step(format!("duplicate `capture` name `{name}`; names must be unique within a run"));
+        }
+        if let Some(timer) = timer {
+            effects.set_timer(timer, duration);
         }
     }
 

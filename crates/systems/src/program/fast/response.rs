@@ -70,6 +70,8 @@ fn effect<'a>(json: &mut Scanner<'a>) -> Option<Effect<'a>> {
         Effect::Refuse(Refused { command: command.into(), leader })
     } else if json.skip(br#"{"sync_async":"#) {
         Effect::SyncAsync(json.number()?)
+    } else if json.skip(br#"{"set_payload_size":"#) {
+        Effect::SetPayloadSize(json.number()?)
     } else {
         return json.with_serde();
     };

@@ -4,8 +4,9 @@ use super::{parse_answer, write_event};
 use crate::program::protocol::{Answer, CommandName, KnownTimer, Line, RawJson, Timer};
 use whitewater_check::types::Command;
 
-const RESPONSES: [&str; 9] = [
+const RESPONSES: [&str; 10] = [
     "{}\n",
+    r#"{"effects":[{"set_payload_size":1048576},{"capture_in_background":["a",3]}]}"#,
     r#"{"effects":[],"state":{"role":"leader","term":2,"commit_index":20,"last_applied":19},"progress":[[20,21],null]}"#,
     r#"{"effects":[{"send":{"to":3,"kind":"append_entries_reply","term":2,"granted":true,"acknowledged":20,"message":"0400é"}}]}"#,
     r#"{"effects":[{"send":{"message":10,"kind":"A","to":255,"commit_index":1,"prev_log_index":2,"entries":3}},"halt"]}"#,
