@@ -165,11 +165,11 @@ static void hello_declares_only_what_is_set(void)
 {
     fputs("{\"hello\":{\"protocol\":1}}\n", events);
     expect("{\"name\":\"test\",\"version\":\"\"}");
-    ww.message_references = ww.change_steps = 1;
+    ww.flow_control = ww.message_references = ww.change_steps = 1;
     ww.unsupported_changes = (const char *const[]){"demote", "reuse_id", NULL};
     ww.time_scale = 20;
     fputs("{\"hello\":{\"protocol\":1}}\n", events);
-    expect("{\"name\":\"test\",\"version\":\"\",\"message_references\":true,\"change_steps\":true,"
+    expect("{\"name\":\"test\",\"version\":\"\",\"flow_control\":true,\"message_references\":true,\"change_steps\":true,"
            "\"unsupported_changes\":[\"demote\",\"reuse_id\"],\"time_scale\":20}");
     ww.unsupported_changes = NULL;
 }
@@ -230,6 +230,15 @@ static void chunks_of_different_snapshots_are_never_mixed(void)
     ww_discard_chunks(&assembly);
 }
 
+static void sizes_apply_to_one_start(void)
+{
+    const struct ww_start *start = &deliver(START(EMPTY_DISK ",\"sizes\":{\"entry\":1,\"state\":5000000001}"))->start;
+    ww_set_payload_size(&ww, start->state_size - start->entry_size);
+    ww_capture_in_background(&ww, 7, 3);
+    expect("{\"effects\":[{\"set_payload_size\":5000000000},{\"capture_in_background\":[\"7\",3]}]}");
+    assert(deliver(START(EMPTY_DISK))->start.entry_size == 0);
+}
+
 int main(void)
 {
     events = fopen("events", "w");
@@ -240,6 +249,7 @@ int main(void)
         only_changes_of_state_are_sent, only_an_empty_original_disk_is_a_first_start,
         snapshots_keep_their_attachments, steps_start_from_the_reported_configuration,
         tasks_run_in_order_of_deadline_then_of_scheduling, chunks_of_different_snapshots_are_never_mixed,
+        sizes_apply_to_one_start,
     };
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         tests[i]();

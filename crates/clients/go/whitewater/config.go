@@ -41,6 +41,8 @@ type Config struct {
 	TimeScale uint64
 	// Hibernates is true if an idle leader may stop sending while a follower is behind.
 	Hibernates bool
+	// FlowControl is true if followers must catch up over slow links. Otherwise, a failed capacity check is only a note.
+	FlowControl bool
 
 	_ struct{}
 }
@@ -84,6 +86,9 @@ func (c *Config) declare(hello *line) {
 	}
 	if c.Hibernates {
 		hello.truth("hibernates", true)
+	}
+	if c.FlowControl {
+		hello.truth("flow_control", true)
 	}
 	if c.DetectsEmptyDisk {
 		hello.truth("detects_empty_disk", true)

@@ -136,6 +136,9 @@ func (e *Effects) LogPosition(index, term uint64) {
 	e.position, e.hasPosition = [2]uint64{index, term}, true
 }
 
+// SetPayloadSize sets the simulated size of the entries or the snapshot data in the next message.
+func (e *Effects) SetPayloadSize(bytes uint64) { e.single(`{"set_payload_size":`, bytes) }
+
 // beginSend adds a message up to its body. The caller adds the body and two closing braces.
 func (e *Effects) beginSend(message *Message) *line {
 	out := e.next()
@@ -265,11 +268,29 @@ func (e *Effects) Answer(command string) { e.named("answer", command) }
 
 // Capture captures the state machine and returns a handle for Snapshot.State.
 func (e *Effects) Capture() string {
-	run := e.currentRun()
-	run.captured++
-	name := "state " + strconv.Itoa(run.captured)
+	name := e.newStateName()
 	e.named("capture", name)
 	return name
+}
+
+// CaptureInBackground is like Capture, but does not block the node. Write the snapshot when the numbered timer fires.
+func (e *Effects) CaptureInBackground(timer Timer) string {
+	if timer == Election || timer == Interval {
+		panic("CaptureInBackground cannot use the Election or Interval timer; pass a numbered one")
+	}
+	e.useTimer(timer)
+	name, out := e.newStateName(), e.begin("capture_in_background")
+	out.raw("[")
+	out.quoted(name)
+	out.field(",", uint64(timer))
+	out.raw("]}")
+	return name
+}
+
+func (e *Effects) newStateName() string {
+	run := e.currentRun()
+	run.captured++
+	return "state " + strconv.Itoa(run.captured)
 }
 
 // Restore restores the state machine from a snapshot captured on any node.

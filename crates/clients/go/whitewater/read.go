@@ -86,6 +86,8 @@ func (r *reader) field(event *event, name []byte) {
 		event.stored.values = r.values()
 	case "replacement_disk":
 		event.stored.isReplacement = r.skip()[0] == 't'
+	case "sizes":
+		r.sizes(&event.stored)
 	case "retained":
 		event.stored.retained = r.retained()
 	default:
@@ -172,6 +174,19 @@ func (r *reader) snapshot(stored *stored) *Snapshot {
 		}
 	}
 	return snapshot
+}
+
+func (r *reader) sizes(stored *stored) {
+	for r.open('{'); r.more('}'); {
+		switch string(r.word()) {
+		case "entry":
+			stored.entrySize = r.number()
+		case "state":
+			stored.stateSize = r.number()
+		default:
+			r.skip()
+		}
+	}
 }
 
 func (r *reader) changeStep() *ChangeStep {

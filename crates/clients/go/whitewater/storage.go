@@ -43,6 +43,8 @@ type stored struct {
 	snapshotMembers *Members
 	isReplacement   bool
 	isEmpty         bool
+	// These come from the scenario.
+	entrySize, stateSize uint64
 }
 
 // complete fills in what depends on several fields of the start event.
@@ -112,6 +114,10 @@ func (e *Effects) RetainWith(entries []IndexedEntry, payloads []string) {
 // HasReplacementDisk reports whether the node's disk has been wiped, so that an operator would not bootstrap
 // it. Call it during Program.Start, in a program that sets Config.DetectsEmptyDisk or DetectsOutdatedDisk.
 func (e *Effects) HasReplacementDisk() bool { return e.atStart().isReplacement }
+
+// Sizes returns the simulated sizes of an entry and of the state, in bytes. They are 0 unless the scenario has
+// capacity and Config.FlowControl is set. Call it during Program.Start.
+func (e *Effects) Sizes() (entry, state uint64) { return e.atStart().entrySize, e.atStart().stateSize }
 
 // StoredValues returns the durable named values, or nil if there are none. Call it during Program.Start.
 func (e *Effects) StoredValues() map[string][]byte { return e.atStart().values }

@@ -77,3 +77,20 @@ func TestFirstStartMeansNothingToRecover(t *testing.T) {
 		expect(t, fields+" "+got, fields+" "+want)
 	}
 }
+
+func TestSizesAndBackgroundCapture(t *testing.T) {
+	s := newSession(Config{FlowControl: true})
+	if hello := s.send(`{"hello":{"protocol":1}}`); !strings.Contains(hello, `"flow_control":true`) {
+		t.Errorf("hello %s", hello)
+	}
+	s.program.Start = func(_ Start, do *Effects) Node {
+		entry, state := do.Sizes()
+		do.SetPayloadSize(state - entry)
+		do.CaptureInBackground(3)
+		return &recorder{}
+	}
+	expect(t, s.send(`{"start":{"node":1,"sizes":{"entry":1,"state":5000000001}}}`),
+		`{"effects":[{"set_payload_size":5000000000},{"capture_in_background":["state 1",3]}]}`)
+	expect(t, s.send(`{"start":{"node":1}}`), `{"effects":[{"set_payload_size":0},{"capture_in_background":["state 2",3]}]}`)
+	expectPanic(t, newSession(Config{}).step(func(do *Effects) { do.CaptureInBackground(Interval) }), "numbered")
+}

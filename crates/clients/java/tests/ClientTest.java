@@ -77,6 +77,22 @@ final class ClientTest {
                 responses(program, null, "{'hello':{'protocol':1}}"));
     }
 
+    static void testSizesAndBackgroundCapture() {
+        List<String> responses = responses(new Program("p").flowControl(), () -> new Harness.Idle() {
+            @Override
+            protected void started(Start start) {
+                send(2, Metadata.installSnapshot(1, 4).payloadSize(start.stateSize() - start.entrySize()), 0);
+                captureInBackground(this::keep);
+            }
+        }, "{'hello':{'protocol':1}}", start(",'sizes':{'entry':1,'state':5000000001}"),
+                event("timer", ",'timer':0"), start(""));
+        assertContains(responses.get(0), "'flow_control':true");
+        assertContains(responses.get(1), "{'set_payload_size':5000000000},{'send':");
+        assertContains(responses.get(1), "{'capture_in_background':['state 1',0]}");
+        assertContains(responses.get(2), "{'keep':'state 1'}");
+        assertContains(responses.get(3), "{'set_payload_size':0}");
+    }
+
     static void testAdministrativeEventsAndTheirDefaults() {
         List<Object> seen = new ArrayList<>();
         List<String> responses = responses(new Program("p"), () -> new Harness.Idle() {

@@ -10,6 +10,7 @@ public final class Metadata {
     private Integer entries;
     private Long commitIndex;
     private long[] logPosition;
+    private Long payloadSize;
 
     private Metadata(String kind, Long term) {
         this.kind = kind;
@@ -81,6 +82,18 @@ public final class Metadata {
     public Metadata logPosition(long index, long entryTerm) {
         logPosition = new long[] {index, entryTerm};
         return this;
+    }
+
+    /** Sets the simulated size of the entries or the snapshot data, such as that of one chunk. */
+    public Metadata payloadSize(long bytes) {
+        payloadSize = bytes;
+        return this;
+    }
+
+    void writePayloadSize(Response response) {
+        if (payloadSize != null) {
+            response.effect("set_payload_size", json -> json.number(payloadSize));
+        }
     }
 
     void writeFields(JsonWriter json) {

@@ -183,6 +183,7 @@ public abstract class Node {
 
     /** Sends a JSON value or, with {@link Program#objectsByReference}, any object. Sync what it confirms first. */
     public final void send(int to, Metadata metadata, Object message) {
+        metadata.writePayloadSize(response());
         response().effect("send", json -> {
             metadata.writeFields(json.open('{').field("to", to));
             json.key("message").value(run.references().encodeMessage(message)).close('}');
@@ -240,6 +241,14 @@ public abstract class Node {
         String name = run.newStateName();
         response().effect("capture", json -> json.string(name));
         return name;
+    }
+
+    /** Like {@link #capture}, but does not block the node. A later step passes the name to {@code whenDone}. */
+    public final void captureInBackground(Consumer<String> whenDone) {
+        requireStep();
+        String name = run.newStateName();
+        int timer = scheduler.reserve(() -> whenDone.accept(name));
+        response().effect("capture_in_background", json -> json.value(List.of(name, timer)));
     }
 
     /** Loads a snapshot into the state machine. */

@@ -59,6 +59,11 @@ public final class Program {
         return declare("hibernates", true);
     }
 
+    /** Followers must catch up over slow links. Otherwise, a failed capacity check is only a note. */
+    public Program flowControl() {
+        return declare("flow_control", true);
+    }
+
     /** A voter whose disk was wiped stays out of Raft, and halts. */
     public Program detectsEmptyDisk() {
         return declare("detects_empty_disk", true);

@@ -24,14 +24,21 @@ final class Scheduler {
     Task schedule(long delay, Runnable action) {
         // Libraries use the largest delay to mean "never", and it must not overflow.
         Scheduled task = new Scheduled(node.now() + Math.min(Math.max(0, delay), Long.MAX_VALUE / 4), action);
-        if (armed.size() == TIMER_COUNT && task.compareTo(armed.last()) < 0) {
-            Scheduled latest = armed.last();
-            disarm(latest);
-            waiting.add(latest);
-        }
+        makeRoomFor(task);
         waiting.add(task);
         armNext();
         return task;
+    }
+
+    /** Returns a timer that runs the action, and that the simulator will set. No task can take it over. */
+    int reserve(Runnable action) {
+        Scheduled task = new Scheduled(Long.MIN_VALUE, action);
+        makeRoomFor(task);
+        if (armed.size() == TIMER_COUNT) {
+            throw new IllegalStateException(TIMER_COUNT + " background captures are pending; wait for one to end");
+        }
+        assignTimer(task);
+        return task.timer;
     }
 
     void fire(int timer) {
@@ -46,13 +53,25 @@ final class Scheduler {
     private void armNext() {
         if (armed.size() < TIMER_COUNT && !waiting.isEmpty()) {
             Scheduled task = waiting.pollFirst();
-            task.timer = usedTimers.nextClearBit(0);
-            usedTimers.set(task.timer);
-            byTimer[task.timer] = task;
-            armed.add(task);
+            assignTimer(task);
             long delay = Math.max(0, task.deadline - node.now());
             node.response().effect("set_timer", json -> json.open('[').number(task.timer).number(delay).close(']'));
         }
+    }
+
+    private void makeRoomFor(Scheduled task) {
+        if (armed.size() == TIMER_COUNT && task.compareTo(armed.last()) < 0) {
+            Scheduled latest = armed.last();
+            disarm(latest);
+            waiting.add(latest);
+        }
+    }
+
+    private void assignTimer(Scheduled task) {
+        task.timer = usedTimers.nextClearBit(0);
+        usedTimers.set(task.timer);
+        byTimer[task.timer] = task;
+        armed.add(task);
     }
 
     private void disarm(Scheduled task) {

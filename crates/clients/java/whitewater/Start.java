@@ -50,6 +50,16 @@ public final class Start {
         return (Long) event.list("election_timeout").get(1);
     }
 
+    /** The simulated bytes of an entry, or 0 without the scenario's capacity or {@link Program#flowControl}. */
+    public long entrySize() {
+        return event.object("sizes").number("entry");
+    }
+
+    /** Like {@link #entrySize}, for the state and so for a snapshot. */
+    public long stateSize() {
+        return event.object("sizes").number("state");
+    }
+
     /** The value of an option from {@link Program#options}, or the fallback if the scenario does not set it. */
     public int option(String name, int fallback) {
         return event.object("options").get(name) instanceof Long value
