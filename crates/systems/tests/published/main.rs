@@ -2,8 +2,10 @@
 //! reproduced by a simulator scenario, and also by calling the library directly.
 
 mod omnipaxos;
+mod openraft;
 mod raft_consensus;
 mod raft_io;
+mod raft_rs;
 mod raftlog;
 
 use std::collections::BTreeMap;
@@ -53,7 +55,7 @@ fn run_seed(runner: &mut dyn Runner, campaign: &str, system: &str, seed: u64) ->
     runner.run(plan, &Settings::default()).expect("it is asked for nothing special")
 }
 
-/// The simulator has found no bugs in openraft or sailing, so both libraries must pass every seed.
+/// These campaigns have found no bugs in openraft or sailing, so both libraries must pass every seed.
 #[test]
 fn openraft_and_sailing_pass_campaigns_deterministically() {
     let passing_systems = ["openraft", "sailing"];

@@ -30,7 +30,7 @@ use whitewater_check::types::{Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::contract_types::{HardState, NotLeader, Timer};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
+use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
 
 pub use io::Wire;
 
@@ -49,6 +49,10 @@ impl System for Openraft {
             Some(name) => Err(Unsupported(format!("openraft has no option or bug `{name}`"))),
             None => Ok(Self),
         }
+    }
+
+    fn abilities(&self) -> &[Ability] {
+        &[Ability::FlowControl]
     }
 
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {

@@ -11,7 +11,7 @@
 //! message contains only the ID of a state machine copy that the simulator holds. After sending a
 //! snapshot, a leader pauses replication to that follower until the application reports the
 //! outcome. So every few heartbeats the adapter reports pending snapshots as failed, as an
-//! application would after a timeout.
+//! application would after a timeout. In a scenario with `capacity`, `flow_control` refines both rules.
 //!
 //! `store` implements the crate's storage trait, `messages` summarizes messages, `members` handles
 //! membership changes, `requests` handles clients and leadership transfers, and `translate` converts
@@ -24,12 +24,14 @@
 //!
 //! A panic in the crate fails the run.
 
+mod flow_control;
 mod members;
 mod messages;
 mod requests;
 mod store;
 mod translate;
 
+use crate::adapters::raft_rs::flow_control::{FlowControl, MAX_CATCH_UP_ENTRIES, max_size_per_msg};
 use crate::adapters::raft_rs::members::{members_after_entry, to_membership};
 use crate::adapters::raft_rs::messages::send_messages;
 use crate::adapters::raft_rs::store::{Store, to_sim_snapshot};
@@ -155,8 +157,8 @@ impl System for RaftRs {
 
     fn abilities(&self) -> &'static [Ability] {
         match self.initial_voter_count {
-            0 => &[Ability::Snapshots, Ability::Transfer],
-            _ => &[Ability::Snapshots, Ability::Transfer, Ability::Members],
+            0 => &[Ability::FlowControl, Ability::Snapshots, Ability::Transfer],
+            _ => &[Ability::FlowControl, Ability::Snapshots, Ability::Transfer, Ability::Members],
         }
     }
 
@@ -165,6 +167,7 @@ impl System for RaftRs {
         let config = Config {
             pre_vote: self.pre_vote,
             check_quorum: self.check_quorum,
+            max_size_per_msg: effects.sizes().map_or(MAX_BYTES_PER_APPEND, max_size_per_msg),
             ..raft_config(&start_state, tick_interval)
         };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
@@ -204,6 +207,7 @@ impl System for RaftRs {
             uses_single_server_changes: self.uses_single_server_changes,
             steps_down_on_removal: self.steps_down_on_removal,
             pending_membership: None,
+            flow_control: effects.sizes().map(|_| FlowControl::default()),
         };
         if start_state.snapshot.last_index > 0 {
             effects.restore(start_state.snapshot);
@@ -234,7 +238,6 @@ fn raft_config(start_state: &StartState<'_>, tick_interval: Nanos) -> Config {
         heartbeat_tick,
         min_election_tick: election_tick,
         max_election_tick: ((max_timeout / tick_interval) as usize + 1).max(election_tick + 1),
-        max_size_per_msg: MAX_BYTES_PER_APPEND,
         applied: start_state.snapshot.last_index,
         ..Config::default()
     }
@@ -267,6 +270,7 @@ pub struct Server {
     steps_down_on_removal: bool,
     /// The target configuration of the membership change in progress, if there is one.
     pending_membership: Option<Membership>,
+    flow_control: Option<FlowControl>,
 }
 
 impl fmt::Debug for Server {
@@ -290,6 +294,9 @@ impl Replica for Server {
                 self.node.campaign().expect("raft-rs failed to start an election");
             }
             Event::Message { message, .. } => {
+                if let Some(flow_control) = &mut self.flow_control {
+                    flow_control.on_message(message, self.node.raft.prs().get(message.from), self.tick_count);
+                }
                 let step_result = self.node.step(message.clone());
                 // After a membership change, the crate rejects replies from removed nodes.
                 assert!(
@@ -385,14 +392,16 @@ impl Observe for Server {
 }
 
 impl Server {
-    /// Ticks the crate. Every `SNAPSHOT_TIMEOUT_TICKS` ticks, reports all pending snapshots as failed.
+    /// Ticks the crate. Every `SNAPSHOT_TIMEOUT_TICKS` ticks, reports pending snapshots as failed.
     fn tick(&mut self) {
         self.node.tick();
         self.tick_count += 1;
         if self.tick_count.is_multiple_of(SNAPSHOT_TIMEOUT_TICKS) {
             let peers = self.node.raft.prs().iter();
             let peers_receiving_snapshot =
-                peers.filter(|(_, progress)| progress.state == ProgressState::Snapshot);
+                peers.filter(|(_, progress)| progress.state == ProgressState::Snapshot).filter(
+                    |(peer, _)| self.flow_control.as_ref().is_none_or(|flow| flow.has_lost_snapshot(**peer)),
+                );
             let peers_receiving_snapshot: Vec<u64> =
                 peers_receiving_snapshot.map(|(&peer, _)| peer).collect();
             peers_receiving_snapshot
@@ -424,10 +433,26 @@ impl Server {
             self.node.advance_apply();
         }
         self.answer_reads(effects);
-        self.compact_log(if self.snapshot_lacks_member() { 1 } else { self.snapshot_every }, effects);
+        self.compact_log(self.compaction_threshold(), effects);
         self.report_transfer_outcome(effects);
         self.report_membership_change(effects);
         self.set_seeded_election_timeout();
+    }
+
+    fn compaction_threshold(&self) -> u64 {
+        let raft = &self.node.raft;
+        let is_log_needed = |flow: &FlowControl| {
+            raft.prs().iter().any(|(peer, progress)| {
+                flow.needs_entry(*peer, progress, raft.raft_log.applied, self.tick_count)
+            })
+        };
+        if self.snapshot_lacks_member() {
+            1
+        } else if raft.state == StateRole::Leader && self.flow_control.as_ref().is_some_and(is_log_needed) {
+            self.snapshot_every.saturating_add(MAX_CATCH_UP_ENTRIES)
+        } else {
+            self.snapshot_every
+        }
     }
 
     /// Takes a snapshot and compacts the log if it contains at least `min_entries` applied entries.
