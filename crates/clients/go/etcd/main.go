@@ -32,7 +32,7 @@ func main() {
 		},
 		Transfer: true,
 		Start:    start,
-	}, whitewater.Config{Snapshots: true, MessageReferences: true})
+	}, whitewater.Config{Snapshots: true, MessageReferences: true, FlowControl: true})
 }
 
 func start(start whitewater.Start, do *whitewater.Effects) whitewater.Node {
@@ -48,6 +48,8 @@ func start(start whitewater.Start, do *whitewater.Effects) whitewater.Node {
 		autoLeave:      start.Option("auto_leave", 0) == 1,
 		stepsDown:      start.Option("step_down", 1) == 1,
 	}
+	n.entrySize, _ = do.Sizes()
+	n.peers = make([]peer, start.Voters+1)
 	// A removed node may not know it, and must not disrupt the others.
 	n.checksQuorum = start.Option("check_quorum", 0) == 1 || n.changesMembers
 	// A timeout of n ticks ends between n - 1 and n ticks after its start. The library draws from n to 2n - 1.
@@ -72,7 +74,7 @@ func (n *node) open() {
 		HeartbeatTick:             ticksPerHeartbeat,
 		Storage:                   bootStorage{n.storage, n.active.confState(n.autoLeave)},
 		Applied:                   n.applied,
-		MaxSizePerMsg:             bytesPerAppend,
+		MaxSizePerMsg:             n.maxSizePerMsg(),
 		MaxInflightMsgs:           512,
 		CheckQuorum:               n.checksQuorum,
 		PreVote:                   n.hasPreVote,

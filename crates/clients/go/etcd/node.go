@@ -49,6 +49,10 @@ type node struct {
 	// rings counts active ticks. On a leader these are mostly heartbeats.
 	rings int
 
+	// For flow.go: the simulated size of an entry, which is 0 without capacity, and the peers by ID.
+	entrySize uint64
+	peers     []peer
+
 	// entries is a scratch buffer.
 	entries []whitewater.Entry
 }
@@ -69,6 +73,7 @@ func (n *node) Message(_ int, body []byte, do *whitewater.Effects) {
 	message := *do.Shared(string(body)).(*raftpb.Message)
 	// The library may append to this slice, which points into the sender's log.
 	message.Entries = append([]raftpb.Entry(nil), message.Entries...)
+	n.noteReply(&message, do.Now())
 	// The library rejects replies from nodes outside its configuration.
 	if err := n.raw.Step(message); err != raft.ErrStepPeerNotFound || !n.changesMembers {
 		must(err)
@@ -136,7 +141,7 @@ func (n *node) giveUpSnapshots() {
 	}
 	var waiting []uint64
 	n.raw.WithProgress(func(id uint64, _ raft.ProgressType, progress tracker.Progress) {
-		if progress.State == tracker.StateSnapshot {
+		if progress.State == tracker.StateSnapshot && n.hasLostSnapshot(id) {
 			waiting = append(waiting, id)
 		}
 	})
@@ -163,7 +168,7 @@ func (n *node) finish(do *whitewater.Effects) {
 		n.raw.Advance(ready)
 	}
 	n.answerReads(do)
-	n.takeSnapshot(n.snapshotEvery, do)
+	n.takeSnapshot(n.compactionThreshold(do.Now()), do)
 	n.reportChange(do)
 	n.stepDownIfRemoved()
 	n.reportTransfer(do)

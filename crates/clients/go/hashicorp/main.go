@@ -31,7 +31,9 @@ func main() {
 	goroutines.Run(goroutines.Config{
 		Program: ww.Program{Name: "hashicorp/raft", Version: version, Options: options},
 		// The first entry is the configuration that BootstrapCluster writes.
-		Client:             ww.Config{IndexOffset: bootstrapIndex, SkipsNoOps: true, InterleaveRuns: true, ChangeSteps: true},
+		Client: ww.Config{
+			IndexOffset: bootstrapIndex, SkipsNoOps: true, InterleaveRuns: true, ChangeSteps: true, FlowControl: true,
+		},
 		DropDuplicates:     true,
 		MaxElectionTimeout: maxElectionTimeout,
 	}, boot)

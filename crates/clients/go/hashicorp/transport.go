@@ -19,6 +19,10 @@ type transport struct {
 	timeout     time.Duration
 	consumer    chan raft.RPC
 	onHeartbeat func(raft.RPC)
+	// stateSize is the simulated size of a snapshot, or 0 in a scenario without capacity.
+	stateSize uint64
+	// answered has, by node, the time at which the last RPC that it has answered was sent.
+	answered []time.Time
 }
 
 // snapshotRequest is an InstallSnapshotRequest with the data that follows it on the connection.
@@ -31,7 +35,11 @@ var errTimeout = errors.New("i/o timeout")
 
 func newTransport(p *goroutines.Process, heartbeatTimeout time.Duration) *transport {
 	timeout := heartbeatTimeout * time.Duration(p.Option("rpc_timeout", 2))
-	return &transport{process: p, timeout: timeout, consumer: make(chan raft.RPC)}
+	_, stateSize := p.Do.Sizes()
+	return &transport{
+		process: p, timeout: timeout, consumer: make(chan raft.RPC),
+		stateSize: stateSize, answered: make([]time.Time, p.Start.Voters+1),
+	}
 }
 
 func (t *transport) Consumer() <-chan raft.RPC                  { return t.consumer }
@@ -61,8 +69,16 @@ func (t *transport) InstallSnapshot(
 	if err != nil {
 		return err
 	}
-	description := ww.Message{Kind: ww.InstallSnapshot, Term: request.Term, PrevLogIndex: request.LastLogIndex}
-	return call(t, to, description, snapshotRequest{*request, data}, response)
+	description := ww.Message{To: nodeOf(to), Kind: ww.InstallSnapshot, Term: request.Term, PrevLogIndex: request.LastLogIndex}
+	sent, transfer := time.Now(), t.process.Go(description, snapshotRequest{*request, data})
+	reply := transfer.Wait(t.timeout)
+	// NetworkTransport scales the timeout by the size, but notices a broken connection sooner. Here, later RPCs queue
+	// behind the snapshot, so a peer that answers one has either received or lost it.
+	for left, isOvertaken := t.stateSize/raft.DefaultTimeoutScale, false; reply == nil && left > 1 && !isOvertaken; left-- {
+		isOvertaken = t.answered[description.To].After(sent)
+		reply = transfer.Wait(t.timeout)
+	}
+	return decode(reply, response)
 }
 
 func (t *transport) TimeoutNow(
@@ -85,7 +101,12 @@ func lastIndex(request *raft.AppendEntriesRequest) uint64 {
 
 func call[Response any](t *transport, to raft.ServerID, description ww.Message, request any, response *Response) error {
 	description.To = nodeOf(to)
-	return decode(t.process.Call(description, request, t.timeout), response)
+	sent := time.Now()
+	reply := t.process.Call(description, request, t.timeout)
+	if reply != nil {
+		t.answered[description.To] = sent
+	}
+	return decode(reply, response)
 }
 
 func decode[Response any](reply any, response *Response) error {

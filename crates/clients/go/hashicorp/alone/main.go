@@ -33,6 +33,8 @@ var findings = []finding{
 	{"removes-itself", removesItself},
 	{"unknown-candidate", unknownCandidate},
 	{"nonvoter-campaigns", nonvoterCampaigns},
+	{"snapshot-loop", snapshotLoop},
+	{"batch-timeout", batchTimeout},
 }
 
 // attempts allows for a machine that is so busy that a step misses one of the library's timeouts.
