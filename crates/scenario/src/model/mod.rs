@@ -2,6 +2,7 @@
 
 pub(crate) mod action;
 pub(crate) mod annotations;
+mod bound;
 pub(crate) mod capacity;
 pub mod per_node;
 pub mod plan;

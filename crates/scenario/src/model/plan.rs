@@ -5,11 +5,11 @@
 
 pub use crate::model::action::{
     Action, AdminRequest, AnnotatedAction, Direction, Endpoint, Interference, LateMessagePlan, LossDetection,
-    MembershipChange, MessageFilter, MessageSelector, Nth, Quantifier, ScriptedRequest, Target,
+    MembershipChange, MessageFilter, MessageSelector, Nth, Quantifier, ScriptedRequest, Target, Throttle,
     TrafficAction,
 };
 
-pub use crate::model::capacity::Throttle;
+pub use crate::model::bound::Bound;
 
 use crate::measure::Measure;
 use crate::predicate::Predicate;
@@ -406,15 +406,6 @@ impl Expect {
         let Self::Sometimes(Predicate::Marker { name: marker_name, .. }) = self else { return false };
         coverage_markers.iter().any(|coverage_marker| coverage_marker.name() == *marker_name)
     }
-}
-
-/// A bound on a measured value, in the unit of its measure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Bound {
-    /// An inclusive upper bound.
-    AtMost(u64),
-    /// An inclusive lower bound.
-    AtLeast(u64),
 }
 
 #[cfg(test)]

@@ -6,11 +6,13 @@
 mod annotated;
 mod late_message;
 mod membership_change;
+mod throttle;
 mod traffic;
 
 pub use annotated::{AnnotatedAction, Quantifier};
 pub use late_message::{Endpoint, LateMessagePlan};
 pub use membership_change::MembershipChange;
+pub use throttle::Throttle;
 pub use traffic::{MessageSelector, Nth, TrafficAction};
 
 use crate::model::action::traffic::describe_message_fault;

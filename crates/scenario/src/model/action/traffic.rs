@@ -1,7 +1,6 @@
 //! Network actions whose targets are resolved by role or at random when the action runs.
 
-use crate::model::action::{Interference, LateMessagePlan, MessageFilter, Target, describe_target};
-use crate::model::capacity::Throttle;
+use crate::model::action::{Interference, LateMessagePlan, MessageFilter, Target, Throttle, describe_target};
 use crate::text::{format_duration, node_names};
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Term;
