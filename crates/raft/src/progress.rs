@@ -7,6 +7,7 @@
 //! message that arrives before an earlier one.
 
 use crate::effects::Effects;
+use crate::features::Features;
 use crate::types::{Index, Snapshot};
 
 #[doc(hidden)]
@@ -32,6 +33,11 @@ pub(crate) struct SendWindow {
 }
 
 impl SendWindow {
+    pub(crate) fn new(entries_per_append: usize, features: &Features) -> Self {
+        let Features { max_in_flight, max_bytes_in_flight, .. } = *features;
+        Self { entries_per_append, max_in_flight, max_bytes_in_flight }
+    }
+
     /// The max number of entries that the leader may send now to the follower with this `progress`.
     #[inline]
     pub(crate) fn sendable_entries<C>(self, progress: &Progress, out: &impl Effects<C>) -> usize {

@@ -130,7 +130,6 @@ impl<C: Clone> Node<C> {
             members_since: 0,
         };
         out.set_timer(Timer::Election, Reason::Started);
-        let disk = DiskState::new(hard_state, last_index);
         // Before a restart, this node may have acknowledged a leader's lease that is still valid, so it may
         // have to act as if it had just heard from that leader (thesis §6.4.1).
         let last_contact = LastContact {
@@ -143,13 +142,9 @@ impl<C: Clone> Node<C> {
             state,
             rules,
             feature_rules: FeatureRules::THESIS,
-            disk,
+            disk: DiskState::new(hard_state, last_index),
             own_member_slot,
-            send_window: SendWindow {
-                entries_per_append,
-                max_in_flight: features.max_in_flight,
-                max_bytes_in_flight: features.max_bytes_in_flight,
-            },
+            send_window: SendWindow::new(entries_per_append, &features),
             snapshot_every,
             features,
             now,
