@@ -326,12 +326,14 @@ impl Server {
 }
 
 /// Redirects the client if the request failed because this node is not the leader. If the
-/// request's outcome is unknown, or the leader is overloaded, the client gets no reply, and retries.
+/// request's outcome is unknown, the client gets no reply, and retries. An overloaded leader rejects the request.
 fn report_request_error(command: Command, error: &Error, effects: &mut Effects<'_, Server>) {
     if let Error::NotLeader { hint } = error {
         effects.refuse(command, NotLeader { hint: hint.map(|node| NodeId(node.0)) });
+    } else if matches!(error, Error::Overloaded) {
+        effects.refuse(command, NotLeader { hint: None });
     } else {
-        assert!(matches!(error, Error::OutcomeUnknown | Error::Overloaded), "{error}");
+        assert!(matches!(error, Error::OutcomeUnknown), "{error}");
     }
 }
 
