@@ -81,6 +81,11 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
         program_steps_per_run: 8_000,
         ..SuiteScenario::with_text("sustained-load", include_str!("sustained-load.json"))
     },
+    SuiteScenario {
+        steps_per_run: 3_000,
+        program_steps_per_run: 4_000,
+        ..SuiteScenario::with_text("long-catch-up", include_str!("long-catch-up.json"))
+    },
     scripted_scenario("election/first-leader", 1_200),
     scripted_scenario("election/split-vote", 950).forcing_timeout(),
     scripted_scenario("election/stale-log", 240).forcing_timeout(),

@@ -22,7 +22,7 @@ use crate::net::intercept::Interceptor;
 use crate::net::network::Network;
 use crate::net::payloads::SentSlots;
 use crate::node::clock::Clock;
-use crate::node::process::{DeferredEffect, Process};
+use crate::node::process::{DeferredEffect, DeferredWrite, Process};
 use crate::node::state_machines::{ApplyOutcome, StateMachines};
 use crate::queue::EventQueue;
 use crate::queue::event::ScheduledEvent;
@@ -95,6 +95,9 @@ pub(crate) struct Environment {
     pub network: Network,
     pub connections: Connections,
     pub capacity: Capacity,
+    /// Executed writes, whose memory the next deferred ones reuse.
+    #[expect(clippy::vec_box, reason = "the boxes are what is reused")]
+    pub spare_writes: Vec<Box<DeferredWrite>>,
     pub interceptor: Interceptor,
     /// Set when a node reads its clock, so that `explore` knows that time affects the system. Atomic
     /// because nodes read the clock through `&self`.
@@ -155,6 +158,7 @@ impl Environment {
             network: Network::default(),
             connections: Connections::default(),
             capacity: Capacity::default(),
+            spare_writes: Vec::new(),
             interceptor: Interceptor::default(),
             was_clock_read: AtomicBool::new(false),
             processes: Vec::new(),
@@ -298,9 +302,10 @@ impl Environment {
     pub(crate) fn execute_effect(&mut self, node: NodeId, effect: DeferredEffect) -> Option<SentSlots> {
         match effect {
             DeferredEffect::Write(pending_write) => {
-                let (hard_state, suffix) = *pending_write;
+                let (hard_state, suffix) = &*pending_write;
                 let suffix = suffix.as_ref().map(|(first_index, entries)| (*first_index, entries.as_slice()));
-                self.write(node, hard_state, suffix);
+                self.write(node, *hard_state, suffix);
+                self.spare_writes.push(pending_write);
             }
             DeferredEffect::CaptureState(state_handle, blocks) => {
                 self.capture_state(node, state_handle, blocks)

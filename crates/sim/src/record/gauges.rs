@@ -156,7 +156,7 @@ impl RunMetrics {
         }
     }
 
-    fn add_sample(&mut self, measure: Measure, value: u64) {
+    pub(crate) fn add_sample(&mut self, measure: Measure, value: u64) {
         if !self.is_stopped {
             self.histograms[measure as usize].add(value);
         }

@@ -78,10 +78,7 @@ impl<'w, R: Replica> Effects<'w, R> {
     pub fn write(&mut self, hard_state: Option<HardState>, suffix: Option<(Index, &[Entry])>) {
         match self.effect_handling() {
             EffectHandling::Execute => self.environment.write(self.node, hard_state, suffix),
-            EffectHandling::Defer => {
-                let suffix = suffix.map(|(from, entries)| (from, entries.to_vec()));
-                self.defer_effect(DeferredEffect::Write(Box::new((hard_state, suffix))));
-            }
+            EffectHandling::Defer => self.defer_write(hard_state, suffix),
             EffectHandling::Discard => {}
         }
     }
@@ -440,6 +437,15 @@ impl<'w, R: Replica> Effects<'w, R> {
         } else {
             EffectHandling::Discard
         }
+    }
+
+    #[inline(never)]
+    fn defer_write(&mut self, hard_state: Option<HardState>, suffix: Option<(Index, &[Entry])>) {
+        let mut write = self.environment.spare_writes.pop().unwrap_or_default();
+        let (_, mut copy) = write.1.take().unwrap_or_default();
+        suffix.inspect(|(_, entries)| (*entries).clone_into(&mut copy));
+        *write = (hard_state, suffix.map(|(from, _)| (from, copy)));
+        self.defer_effect(DeferredEffect::Write(write));
     }
 
     fn defer_effect(&mut self, effect: DeferredEffect) {

@@ -7,6 +7,7 @@ use crate::verdict::ExpectationResult;
 use crate::world::World;
 use whitewater_check::types::{Index, Nanos, NodeId};
 use whitewater_scenario::internal::{CapacityMeasure, format_bytes};
+use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Bound;
 use whitewater_scenario::text::format_duration;
 
@@ -20,7 +21,8 @@ pub(crate) struct CapacityMonitor {
     sample_count: usize,
     /// Since when each node has been behind.
     behind_since: Vec<Option<Nanos>>,
-    catch_up_times: Vec<(Nanos, NodeId)>,
+    /// The ended periods, each with whether the node caught up or was removed first.
+    catch_up_times: Vec<(Nanos, NodeId, bool)>,
     /// The measures and their bounds, once `run_for` has ended.
     pub results: Vec<ExpectationResult>,
 }
@@ -59,12 +61,13 @@ impl<S: System> World<S> {
         for (node, behind_since) in (0..).map(NodeId).zip(&mut monitor.behind_since) {
             if running_members & node.bit() == 0 {
                 // A crash only prolongs a catch-up, but a removal ends it.
-                behind_since.take_if(|_| members & node.bit() == 0);
+                let since = behind_since.take_if(|_| members & node.bit() == 0);
+                monitor.catch_up_times.extend(since.map(|since| (now - since, node, false)));
             } else if states[node.slot()].last_applied < earlier_applied_index {
                 behind_nodes |= node.bit();
                 behind_since.get_or_insert(now);
             } else if let Some(since) = behind_since.take() {
-                monitor.catch_up_times.push((now - since, node));
+                monitor.catch_up_times.push((now - since, node, true));
             }
         }
         if self.observer.is_some() {
@@ -78,6 +81,21 @@ impl<S: System> World<S> {
             self.poll_capacity_check(behind_nodes, earlier_last_index);
         }
         self.schedule_capacity_sample();
+    }
+
+    /// Counts how long the requests without a response have waited, so that an overload cannot meet a latency bound.
+    pub(crate) fn measure_unanswered_requests(&mut self) {
+        let environment = &mut self.environment;
+        // Only the checker's history has the responses.
+        if environment.capacity.is_limited && environment.checks_enabled {
+            for operation in
+                environment.checks.history().operations().filter(|operation| operation.answer.is_none())
+            {
+                environment
+                    .metrics
+                    .add_sample(Measure::CommitLatency, environment.now - operation.invoked.time);
+            }
+        }
     }
 
     /// Evaluates the measures that need `capacity`, and their bounds.
@@ -101,7 +119,9 @@ impl<S: System> World<S> {
         let mut measurements = self.measurements_of(measure);
         measurements.sort_by_key(|measurement| (!measurement.is_final, measurement.value));
         let rank = (measurements.len() * usize::from(percent)).div_ceil(100);
-        let found = measurements.get(rank.saturating_sub(1));
+        let unfinished =
+            measurements.last().filter(|last| !last.is_final && matches!(bound, Some(Bound::AtMost(_))));
+        let found = unfinished.or(measurements.get(rank.saturating_sub(1)));
         let is_time = measure == CapacityMeasure::CatchUpTime;
         let format = if is_time { format_duration } else { format_bytes };
         // Without a value the bound is not met, so that it cannot pass vacuously.
@@ -128,10 +148,17 @@ impl<S: System> World<S> {
     fn measurements_of(&self, measure: CapacityMeasure) -> Vec<Measurement> {
         let monitor = &self.capacity_monitor;
         if measure == CapacityMeasure::CatchUpTime {
-            let finished = monitor.catch_up_times.iter().map(|&(value, node)| Measurement {
-                value,
-                is_final: true,
-                text: format!("{} ({node})", format_duration(value)),
+            let finished = monitor.catch_up_times.iter().map(|&(value, node, is_final)| {
+                let (time, traffic) =
+                    (format_duration(value), &self.environment.capacity.hosts[node.slot()].inbound);
+                let text = match (is_final, traffic.install_count) {
+                    (false, _) => format!("over {time} ({node} was removed while it was behind)"),
+                    (true, 0) => {
+                        format!("{time} ({node}, from entries alone: the state was NOT transferred)")
+                    }
+                    (true, _) => format!("{time} ({node})"),
+                };
+                Measurement { value, is_final, text }
             });
             let unfinished = self.nodes().filter_map(|node| {
                 let value = self.environment.now - monitor.behind_since[node.slot()]?; let traffic = &self.environment.capacity.hosts[node.slot()].inbound; let (begun, installed) = (traffic.transfer_count, traffic.install_count);

@@ -43,6 +43,7 @@ fn campaign_plan(scenario: &Scenario, seed: u64, system: &str, bug: Option<&str>
 
 #[track_caller]
 fn assert_fully_passes(verdict: &Verdict) {
+    assert!(verdict.expected.iter().all(|result| result.held), "{:?}", verdict.expected);
     assert_eq!((verdict.outcome(), verdict.omitted_probe()), (Outcome::Held, None), "{:?}", verdict.expected);
 }
 
@@ -168,4 +169,22 @@ fn other_faults_stay_safe_with_sizes_and_observing_changes_nothing() {
         );
         assert_eq!((traced.outcome(), traced.digest), (Outcome::Held, run(plan).digest), "seed {seed}");
     }
+}
+
+#[test]
+fn requests_without_a_response_count_against_a_latency_bound() {
+    let outage = r#"{ at: "5s", do: { throttle: { node: "all", link_rate: "10B/s" } }, for: "15s" }"#;
+    let verdict = run(plan("", outage, &between("commit_latency", "0s", "20ms")));
+    assert!(verdict.expected.iter().any(|result| !result.held && result.what.contains("at most")));
+}
+
+#[test]
+fn a_catch_up_without_a_snapshot_says_so() {
+    let mut plan = plan(
+        r#"command_size: "10KB", state_size: "5GB", link_rate: "2MB/s""#,
+        "",
+        r#"measure: ["catch_up_time"]"#,
+    );
+    plan.system.options.insert("snapshot_every".to_owned(), 0);
+    assert!(run(plan).expected[0].measured.contains("the state was NOT transferred"));
 }

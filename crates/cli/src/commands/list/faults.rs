@@ -32,7 +32,7 @@ mod tests {
 
     fn scenario_with_timeline_entry(timeline_entry: &str) -> String {
         format!(
-            r#"{{ "version": 1, "name": "a", "about": "A.", "nodes": 3, "run_for": "8s", "beyond_raft": true, "timeline": [{timeline_entry}] }}"#
+            r#"{{ "version": 1, "name": "a", "about": "A.", "nodes": 3, "run_for": "8s", "beyond_raft": true, "capacity": {{}}, "timeline": [{timeline_entry}] }}"#
         )
     }
 

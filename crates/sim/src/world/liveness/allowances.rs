@@ -18,9 +18,24 @@ pub(super) const LOAD_SHEDDING_REASON: &str =
 
 pub(super) const NO_FLOW_CONTROL_REASON: &str =
     "the cluster did not keep up on slow links or nodes; declare flow control to make that a failure";
+pub(super) const NARROW_MARGIN_REASON: &str =
+    "a node stayed behind, but its links, disk or state machine had little capacity to spare";
+pub(super) const TOO_LONG_REASON: &str =
+    "a node was still catching up when the capacity check ended; lengthen run_for";
+pub(super) const NO_QUORUM_REASON: &str =
+    "the cluster did not catch up, and kept no leader while its quorum was slow or behind";
+pub(super) const STANDING_FAULT_REASON: &str =
+    "the cluster did not catch up, but a `standing` fault may explain that";
 /// The notes that come from the system's behaviour, and so show a bug unless that is its design.
-pub const DESIGN_REASONS: [&str; 4] =
-    [SILENT_LEADER_REASON, ELECTS_ON_DEMAND_REASON, LOAD_SHEDDING_REASON, NO_FLOW_CONTROL_REASON];
+pub const DESIGN_REASONS: [&str; 7] = [
+    SILENT_LEADER_REASON,
+    ELECTS_ON_DEMAND_REASON,
+    LOAD_SHEDDING_REASON,
+    NO_FLOW_CONTROL_REASON,
+    NARROW_MARGIN_REASON,
+    TOO_LONG_REASON,
+    NO_QUORUM_REASON,
+];
 
 /// A case in which a correct cluster may do less than the liveness check otherwise requires.
 #[derive(Clone, Copy, Debug)]

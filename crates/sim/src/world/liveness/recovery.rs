@@ -166,6 +166,7 @@ impl<S: System> World<S> {
 
     fn end_faults(&mut self) {
         // Capture metrics and evaluate the scenario's pre-recovery expectations before any fault is repaired.
+        self.measure_unanswered_requests();
         self.environment
             .metrics
             .stop(self.environment.now, self.environment.clients.completed_operation_count());

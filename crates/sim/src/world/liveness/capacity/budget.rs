@@ -81,10 +81,9 @@ impl<S: System> World<S> {
                 || capacity.hosts[node.slot()].inbound.overflow_count == 0)
     }
 
-    /// The number of entries that the load has needed in this check. Retries add to the log, and refused writes do not.
+    /// The number of requests in this check. Retries do not count, or a bug that delays commits would excuse itself.
     pub(super) fn load_entry_count(&self) -> u64 {
-        let log_growth = self.max_last_index().saturating_sub(self.capacity_check.initial_last_index);
-        log_growth.max(self.operation_count() - self.capacity_check.initial_operation_count)
+        self.operation_count() - self.capacity_check.initial_operation_count
     }
 
     pub(super) fn operation_count(&self) -> u64 {

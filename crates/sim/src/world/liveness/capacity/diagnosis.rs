@@ -158,7 +158,10 @@ impl<S: System> World<S> {
             (
                 Stall::EndlessSnapshots,
                 "log is compacted during each snapshot",
-                format!("{node} installed {count} snapshots; the log was compacted during each"),
+                format!(
+                    "{node} installed {count} snapshots; the log was compacted during each (a leader must keep the \
+                     entries written meanwhile: check limits such as max_log_bytes)"
+                ),
             )
         } else if traffic.transfer_count >= MIN_REPEATS {
             let (count, installed) = (traffic.transfer_count, traffic.install_count);

@@ -12,7 +12,10 @@ use crate::replica::System;
 use crate::world::World;
 use crate::world::capacity::SAMPLES_PER_TIMEOUT;
 use crate::world::faults::PermanentFaults;
-use crate::world::liveness::allowances::{Allowance, NO_FLOW_CONTROL_REASON};
+use crate::world::liveness::allowances::{
+    Allowance, NARROW_MARGIN_REASON, NO_FLOW_CONTROL_REASON, NO_QUORUM_REASON, STANDING_FAULT_REASON,
+    TOO_LONG_REASON,
+};
 use crate::world::liveness::probes::ProbeFailure;
 use crate::world::liveness::stage::RecoveryStage;
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
@@ -24,11 +27,6 @@ const MAX_PAUSE_TIMEOUTS: Nanos = 5;
 const MIN_WRITES_IN_PAUSE: u64 = 3;
 /// The check may take this many events, or as many as the run had before it.
 const MAX_EVENTS: u64 = 2_000_000;
-
-const NARROW_MARGIN_REASON: &str =
-    "a node stayed behind, but its links, disk or state machine had little capacity to spare";
-const TOO_LONG_REASON: &str = "a node was still catching up when the capacity check ended; lengthen run_for";
-const NO_QUORUM_REASON: &str = "the capacity check had no stable quorum, or a fault remained";
 
 /// A node or a leader's backlog that has not been up to date for a whole max election timeout.
 #[derive(Clone, Copy, Debug, Default)]
@@ -54,7 +52,6 @@ pub(crate) struct CapacityCheck {
     initial_event_count: u64,
     initial_action_count: u32,
     initial_operation_count: u64,
-    initial_last_index: Index,
     /// The latest leader, and a bitmask of all nodes that have led.
     leader: Option<(NodeId, Term)>,
     leaders: u64,
@@ -85,7 +82,6 @@ impl<S: System> World<S> {
             initial_event_count: self.environment.counters.event_count,
             initial_action_count: self.environment.counters.action_count,
             initial_operation_count: self.operation_count(),
-            initial_last_index: self.max_last_index(),
             lags: vec![None; usize::from(self.plan.nodes)],
             commit_lag: self.next_lag(None, Some(self.environment.counters.max_applied_index)),
             ..CapacityCheck::default()
@@ -245,7 +241,7 @@ impl<S: System> World<S> {
             || faults.drifting_clocks != 0;
         let is_asleep = self.leader().is_some_and(|leader| self.allows(Allowance::Hibernation(leader)));
         if has_lasting_fault || self.allows(Allowance::InjectedFault) {
-            self.end_capacity_check(Some(NO_QUORUM_REASON));
+            self.end_capacity_check(Some(STANDING_FAULT_REASON));
         } else if is_asleep {
             // The idle stage has the note for this.
             self.end_capacity_check(None);
