@@ -163,15 +163,7 @@ pub fn shrink_with(
         has_partial_writes: verdict.trace.iter().any(is_partial_write),
     };
     let failure_point = FailurePoint::new(violation, &verdict);
-    let fault_count = verdict.story.as_ref().map_or(0, |action_log| {
-        action_log
-            .acts
-            .iter()
-            .filter(|timeline_entry| {
-                is_fault(timeline_entry) && scheduled_time(timeline_entry) <= failure_point.time
-            })
-            .count()
-    });
+    let fault_count = count_injected_faults(&verdict, failure_point.time);
     let action_templates = random_plans::action_templates(verdict.story.as_deref());
     let original_size =
         FailingRunSize { steps: failure_point.step, faults: fault_count, nodes: failing_case.plan.nodes };
@@ -210,6 +202,17 @@ pub fn shrink_with(
         needs: needed_faults,
         spent: work_spent,
         plan: best.plan,
+    })
+}
+
+/// Counts the faults that the run injected up to `time`.
+fn count_injected_faults(verdict: &Verdict, time: Nanos) -> usize {
+    verdict.story.as_ref().map_or(0, |action_log| {
+        action_log
+            .acts
+            .iter()
+            .filter(|timeline_entry| is_fault(timeline_entry) && scheduled_time(timeline_entry) <= time)
+            .count()
     })
 }
 

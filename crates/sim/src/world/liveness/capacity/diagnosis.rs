@@ -103,6 +103,26 @@ impl<S: System> World<S> {
         )
     }
 
+    fn describe_resent_chunks(&self, node: NodeId) -> String {
+        let traffic = &self.environment.capacity.hosts[node.slot()].inbound;
+        let leaders = format_node_set(self.capacity_check.leaders);
+        let snapshot_bytes = format_bytes(traffic.snapshot_bytes);
+        let resent_bytes = format_bytes(traffic.resent_snapshot_bytes);
+        match traffic.most_repeats {
+            ChunkRepeats { count: ..MIN_REPEATS, .. } => {
+                format!(
+                    "{leaders} sent {node} {snapshot_bytes} of chunks, of which {resent_bytes} were repeats"
+                )
+            }
+            ChunkRepeats { count, chunk: 0 } => {
+                format!("{leaders} sent one snapshot to {node} {count} times")
+            }
+            ChunkRepeats { count, chunk } => {
+                format!("{leaders} sent chunk {chunk} to {node} {count} times")
+            }
+        }
+    }
+
     /// Returns why `node` is behind, and the figures that show it.
     fn find_cause(&self, node: NodeId) -> (Stall, &'static str, String) {
         let traffic = &self.environment.capacity.hosts[node.slot()].inbound;
@@ -120,21 +140,7 @@ impl<S: System> World<S> {
             && (is_link_busy || traffic.install_count < MIN_REPEATS)
             && traffic.resent_snapshot_bytes > traffic.snapshot_bytes / 2
         {
-            let resent_bytes = format_bytes(traffic.resent_snapshot_bytes);
-            let evidence = match traffic.most_repeats {
-                ChunkRepeats { count: ..MIN_REPEATS, .. } => {
-                    format!(
-                        "{leaders} sent {node} {snapshot_bytes} of chunks, of which {resent_bytes} were repeats"
-                    )
-                }
-                ChunkRepeats { count, chunk: 0 } => {
-                    format!("{leaders} sent one snapshot to {node} {count} times")
-                }
-                ChunkRepeats { count, chunk } => {
-                    format!("{leaders} sent chunk {chunk} to {node} {count} times")
-                }
-            };
-            (Stall::RepeatedData, "leader resends snapshot data", evidence)
+            (Stall::RepeatedData, "leader resends snapshot data", self.describe_resent_chunks(node))
         } else if is_mostly_entries && traffic.resent_entry_count > traffic.entry_count / 2 {
             let (count, repeats) = (traffic.entry_count, traffic.resent_entry_count);
             (
