@@ -10,6 +10,7 @@ pub(crate) mod traffic;
 use crate::capacity::pipe::{NANOS_PER_SECOND, Pipe, UNLIMITED};
 use crate::capacity::series::CapacitySeries;
 use crate::capacity::traffic::InboundTraffic;
+use crate::queue::event::Resource;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::internal::{CapacityPlan, capacity_of};
@@ -21,14 +22,6 @@ pub(crate) const HEADER_BYTES: u64 = 64;
 const ENTRY_OVERHEAD_BYTES: u64 = 16;
 /// The size of a chunk for as long as the number of chunks is unknown.
 const ASSUMED_CHUNK_BYTES: u64 = 1 << 20;
-
-/// A link, a disk or a state machine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Resource {
-    Link(NodeId, NodeId),
-    Disk(NodeId),
-    Machine(NodeId),
-}
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct QueuedMessage {

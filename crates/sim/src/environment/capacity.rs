@@ -4,10 +4,10 @@
 //! has its latency. Work blocks a node in the middle of a step, as a blocking fsync does.
 
 use crate::capacity::pipe::{NANOS_PER_SECOND, scale};
-use crate::capacity::{HEADER_BYTES, QueuedMessage, Resource};
+use crate::capacity::{HEADER_BYTES, QueuedMessage};
 use crate::environment::Environment;
 use crate::environment::node_messages::{DeliveryDecision, Envelope, message_trace_detail};
-use crate::queue::event::ScheduledEvent;
+use crate::queue::event::{Resource, ScheduledEvent};
 use crate::record::trace::RecordKind;
 use whitewater_check::observe::MessageInfo;
 use whitewater_check::types::{Index, Nanos, NodeId};

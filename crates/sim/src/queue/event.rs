@@ -1,8 +1,15 @@
 //! The events that the simulator schedules. Each event is packed into a `u32` for the event queue.
 
-use crate::capacity::Resource;
 use crate::contract_types::TimerId;
 use whitewater_check::types::NodeId;
+
+/// A link, a disk or a state machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Resource {
+    Link(NodeId, NodeId),
+    Disk(NodeId),
+    Machine(NodeId),
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ScheduledEvent {
