@@ -19,7 +19,14 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from service import FIRST_PORT, PUT_REQUEST, RESPONSE_OK, Cluster, wait_until, with_length
+from service import (
+    FIRST_PORT,
+    PUT_REQUEST,
+    RESPONSE_OK,
+    Cluster,
+    wait_until,
+    with_length,
+)
 
 MIB = 1 << 20
 RATES = (2 * MIB, 5 * MIB, 10 * MIB)
