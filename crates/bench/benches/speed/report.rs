@@ -28,7 +28,8 @@ pub(crate) fn headline_figures(throughput: &CampaignThroughput, detection_times:
 /// Builds a table of the checked-in baselines of the valgrind instruction-count benchmark.
 fn instructions_table() -> Table {
     let description = "Baselines counted with valgrind. `make bench-instructions` fails if a count differs from \
-                 its baseline by more than 10%. `quiet` has no faults, `faults` adds crashes and \
+                 its baseline by more than 10%. `quiet` has no faults, `capacity` adds sizes and \
+                 rates (and so many cheap events), `faults` adds crashes and \
                  partitions, and `campaign` is `crates/bench/benches/ten-seconds.json`. To record new \
                  baselines, run `cargo bench -p whitewater-bench --bench instructions -- --write`.";
     let mut table =
