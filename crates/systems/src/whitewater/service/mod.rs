@@ -3,6 +3,7 @@
 
 mod bugs;
 mod calls;
+mod forced_recovery;
 mod machine;
 mod old_cluster;
 mod replay;
@@ -14,6 +15,7 @@ mod workers;
 use crate::whitewater::options::{MIB, Options};
 use crate::whitewater::service::bugs::Bug;
 use crate::whitewater::service::calls::Calls;
+use crate::whitewater::service::forced_recovery::Survivor;
 use crate::whitewater::service::machine::{MAX_COMMAND_BYTES, RecordingStateMachine, TYPICAL_SNAPSHOT_BYTES};
 use crate::whitewater::service::old_cluster::OldLeader;
 use crate::whitewater::service::replay::Replay;
@@ -31,6 +33,8 @@ const NO_IDENTITY_OPTION: &str = "no_identity";
 
 /// The ID of a cluster with several founders, which the simulator creates ready-made.
 const CLUSTER_ID: u64 = 1;
+
+const STARTS_PER_FORCED_RECOVERY: u64 = 4;
 
 /// The built-in Raft behind its service API.
 #[derive(Clone, Debug)]
@@ -90,6 +94,9 @@ impl System for ServiceApiSystem {
         if self.has_identity && !mix(start_state.luck, 0).is_multiple_of(4) {
             storage = storage.with_files(effects, self.bug);
         }
+        let survivor = (self.has_identity && mix(random, 0).is_multiple_of(STARTS_PER_FORCED_RECOVERY))
+            .then(|| Survivor::recover(raft::NodeId(start_state.node.0), &mut storage, mix(random, 1)))
+            .and_then(|result| result.unwrap_or_else(|error| panic!("in a forced recovery: {error}")));
         let options = self.options.with_sizes(effects.sizes());
         let (limits, now) = (Self::byte_limits(&options), node_clock(effects));
         let machine = RecordingStateMachine::new(calls.clone(), random, self.bug);
@@ -106,7 +113,7 @@ impl System for ServiceApiSystem {
             raft,
             Replay::new(calls, start_state.snapshot),
             (options, limits),
-            old_leader,
+            (old_leader, survivor),
             &start_state,
             effects,
         )

@@ -2,6 +2,7 @@
 
 use crate::whitewater::members::{to_membership, to_node_set};
 use crate::whitewater::options::Options;
+use crate::whitewater::service::forced_recovery::Survivor;
 use crate::whitewater::service::machine::{MAX_COMMAND_BYTES, RecordingStateMachine};
 use crate::whitewater::service::old_cluster::OldLeader;
 use crate::whitewater::service::replay::Replay;
@@ -72,6 +73,7 @@ pub(crate) struct Server {
     tasks: VecDeque<Task>,
     workers: Workers,
     old_leader: Option<OldLeader>,
+    survivor: Option<Survivor>,
     pending_requests: BTreeMap<RequestId, PendingRequest>,
     /// The deadline for which the interval timer is set.
     timer_deadline: Option<Duration>,
@@ -93,6 +95,9 @@ impl Replica for Server {
             }
             Event::Message { message: ServiceMessage(Some(envelope), state_id, is_from_leader), .. } => {
                 self.replay.received_state = *state_id;
+                if let Some(survivor) = &mut self.survivor {
+                    survivor.receive(envelope.clone());
+                }
                 self.raft.receive(now, envelope.clone()).inspect_err(|error| {
                     // The simulator lets any empty node halt. The service promises more.
                     let is_unconfirmed = matches!(error, Error::EmptyStorage { .. }) && !is_from_leader;
@@ -175,7 +180,7 @@ impl Server {
         raft: Raft<RecordingStateMachine, RecordingStorage>,
         replay: Replay,
         (options, limits): (Options, ByteLimits),
-        old_leader: Option<OldLeader>,
+        (old_leader, survivor): (Option<OldLeader>, Option<Survivor>),
         start_state: &StartState<'_>,
         effects: &mut Effects<'_, Self>,
     ) -> Self {
@@ -189,6 +194,7 @@ impl Server {
             tasks: VecDeque::new(),
             workers: Workers::default(),
             old_leader,
+            survivor,
             pending_requests: BTreeMap::new(),
             timer_deadline: None,
         };

@@ -29,7 +29,7 @@ pub(super) struct RecordingStorage {
 }
 
 #[derive(Clone, Debug)]
-struct RecordingFiles {
+pub(super) struct RecordingFiles {
     calls: Calls,
     contents: Shared<BTreeMap<u64, Vec<u8>>>,
     bug: Option<Bug>,
@@ -47,6 +47,13 @@ impl RecordingStorage {
             effects.stored_values().filter_map(|(name, data)| Some((name.parse().ok()?, data.to_vec())));
         files.contents.get().extend(stored_files);
         Self { files: Some(files), ..self }
+    }
+
+    /// Returns a copy of the snapshot files, whose changes do not reach the simulated disk.
+    pub(super) fn copy_files(&self) -> Option<RecordingFiles> {
+        let copy = RecordingFiles { calls: Calls::default(), contents: Shared::default(), bug: None };
+        copy.contents.get().clone_from(&self.files.as_ref()?.contents.get());
+        Some(copy)
     }
 }
 
