@@ -9,7 +9,7 @@ pub(crate) mod traffic;
 
 use crate::capacity::pipe::{NANOS_PER_SECOND, Pipe, UNLIMITED};
 use crate::capacity::series::CapacitySeries;
-use crate::capacity::traffic::InboundTraffic;
+use crate::capacity::traffic::{InboundTraffic, InstallStreak};
 use crate::queue::event::Resource;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId};
@@ -52,6 +52,7 @@ pub(crate) struct Host {
     /// The adapter's own size for the data of the next message.
     pub next_payload_bytes: Option<u64>,
     pub inbound: InboundTraffic,
+    pub install_streak: InstallStreak,
 }
 
 /// A throttle whose nodes and peers have been chosen, as bitmasks.

@@ -1,7 +1,7 @@
 //! Counts what one node is sent and installs, to say why it does not catch up.
 
 use whitewater_check::observe::{Kind, MessageInfo};
-use whitewater_check::types::Index;
+use whitewater_check::types::{Index, Term};
 
 /// How often in a row one chunk has been sent. Chunk 0 is a whole snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,14 +34,33 @@ pub(crate) struct InboundTraffic {
     installed_index: Index,
     /// The messages that found a full buffer.
     pub overflow_count: u64,
+    /// The data that began where that of the same leader's previous message did. Elections cannot explain it.
+    pub duplicate_bytes: u64,
+    latest_start: (Term, Index, Option<u32>),
+}
+
+/// The snapshots that a node has installed with no action of the scenario in between.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct InstallStreak {
+    pub count: u64,
+    action_count: u32,
+}
+
+impl InstallStreak {
+    pub(crate) fn on_install(&mut self, action_count: u32) {
+        *self =
+            Self { count: if action_count == self.action_count { self.count + 1 } else { 1 }, action_count };
+    }
 }
 
 impl InboundTraffic {
     #[inline]
     pub(crate) fn on_send(&mut self, info: &MessageInfo, payload_bytes: u64) {
         if info.kind == Kind::InstallSnapshot {
+            self.count_duplicate((info.term, info.prev_log_index, Some(info.entries)), payload_bytes);
             self.on_chunk(info.prev_log_index, info.entries, payload_bytes);
         } else if info.kind == Kind::AppendEntries && info.entries > 0 {
+            self.count_duplicate((info.term, info.prev_log_index, None), payload_bytes);
             let first = info.prev_log_index.saturating_add(1);
             let (end, (sent_first, sent_end)) =
                 (first.saturating_add(info.entries.into()), self.sent_indexes);
@@ -52,6 +71,12 @@ impl InboundTraffic {
                 if is_adjacent { (first.min(sent_first), end.max(sent_end)) } else { (first, end) };
             self.entry_count += u64::from(info.entries);
             self.entry_bytes = self.entry_bytes.saturating_add(payload_bytes);
+        }
+    }
+
+    fn count_duplicate(&mut self, start: (Term, Index, Option<u32>), bytes: u64) {
+        if std::mem::replace(&mut self.latest_start, start) == start {
+            self.duplicate_bytes = self.duplicate_bytes.saturating_add(bytes);
         }
     }
 

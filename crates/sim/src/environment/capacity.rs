@@ -150,6 +150,7 @@ impl Environment {
         let host = &mut self.capacity.hosts[node.slot()];
         if !self.processes[node.slot()].is_starting {
             host.inbound.on_install(last_index);
+            host.install_streak.on_install(self.counters.action_count);
             // A system that reports no chunks has now shown how many it sends.
             let sent_count = Some(host.inbound.highest_chunk.into()).filter(|count| *count > 0);
             self.capacity.chunk_count = self.capacity.chunk_count.or(sent_count);

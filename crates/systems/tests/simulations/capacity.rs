@@ -130,6 +130,29 @@ fn a_leader_keeps_no_more_entries_than_its_limit() {
 }
 
 #[test]
+fn snapshots_that_keep_a_follower_up_to_date_get_a_note() {
+    let mut plan = plan(r#"command_size: "10KB", restore_time: "120ms""#, "", "");
+    plan.system.options.insert("snapshot_every".to_owned(), 1);
+    assert_fully_passes(&run(plan.clone()));
+    plan.system.options.insert("max_log_bytes".to_owned(), 1);
+    let verdict = run(plan);
+    let note = verdict.omitted_probe();
+    assert!(note.is_some_and(|note| note.contains("one snapshot after another")), "{note:?}");
+}
+
+#[test]
+fn a_leader_that_floods_its_own_quorum_is_not_excused() {
+    let lost_node = r#"{ at: "2s", do: { crash: { node: "n2" } }, standing: true }"#;
+    let mut plan = plan(r#"state_size: "50MiB", link_rate: "5MiB/s", link_buffer: "16MiB""#, lost_node, "");
+    "whitewater-service".clone_into(&mut plan.system.name);
+    plan.system.options.insert("check_quorum".to_owned(), 1);
+    assert_fully_passes(&run(plan.clone()));
+    plan.system.bug = Some("heartbeats-repeat-chunks".to_owned());
+    let verdict = run(plan);
+    assert!(verdict.stalled.is_some(), "{:?}", verdict.omitted_probe());
+}
+
+#[test]
 fn campaign_finds_each_planted_bug_and_names_its_cause() {
     let scenario = load_scenario("campaign/capacity.json");
     for (bug, cause) in [

@@ -24,10 +24,11 @@ pub(super) const TOO_LONG_REASON: &str =
     "a node was still catching up when the capacity check ended; lengthen run_for";
 pub(super) const NO_QUORUM_REASON: &str =
     "the cluster did not catch up, and kept no leader while its quorum was slow or behind";
+pub(super) const MANY_SNAPSHOTS_REASON: &str = "a node caught up, but installed one snapshot after another with no new fault; keep more entries after a snapshot";
 pub(super) const STANDING_FAULT_REASON: &str =
     "the cluster did not catch up, but a `standing` fault may explain that";
 /// The notes that come from the system's behaviour, and so show a bug unless that is its design.
-pub const DESIGN_REASONS: [&str; 7] = [
+pub const DESIGN_REASONS: [&str; 8] = [
     SILENT_LEADER_REASON,
     ELECTS_ON_DEMAND_REASON,
     LOAD_SHEDDING_REASON,
@@ -35,6 +36,7 @@ pub const DESIGN_REASONS: [&str; 7] = [
     NARROW_MARGIN_REASON,
     TOO_LONG_REASON,
     NO_QUORUM_REASON,
+    MANY_SNAPSHOTS_REASON,
 ];
 
 /// A case in which a correct cluster may do less than the liveness check otherwise requires.

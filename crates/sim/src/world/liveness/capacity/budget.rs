@@ -81,6 +81,16 @@ impl<S: System> World<S> {
                 || capacity.hosts[node.slot()].inbound.overflow_count == 0)
     }
 
+    /// Returns true if duplicates are most of what the node was sent, and enough to keep its link busy half of the time.
+    pub(super) fn is_flooded(&self, node: NodeId) -> bool {
+        let traffic = &self.environment.capacity.hosts[node.slot()].inbound;
+        let useful_bytes =
+            traffic.entry_bytes.saturating_add(traffic.snapshot_bytes) - traffic.duplicate_bytes;
+        let elapsed = self.environment.now - self.capacity_check.started_at;
+        traffic.duplicate_bytes / MARGIN > useful_bytes
+            && self.exchange_time(node, traffic.duplicate_bytes) > elapsed / 2
+    }
+
     /// The number of requests in this check. Retries do not count, or a bug that delays commits would excuse itself.
     pub(super) fn load_entry_count(&self) -> u64 {
         self.operation_count() - self.capacity_check.initial_operation_count

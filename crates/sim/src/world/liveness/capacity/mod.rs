@@ -13,8 +13,8 @@ use crate::world::World;
 use crate::world::capacity::SAMPLES_PER_TIMEOUT;
 use crate::world::faults::PermanentFaults;
 use crate::world::liveness::allowances::{
-    Allowance, NARROW_MARGIN_REASON, NO_FLOW_CONTROL_REASON, NO_QUORUM_REASON, STANDING_FAULT_REASON,
-    TOO_LONG_REASON,
+    Allowance, MANY_SNAPSHOTS_REASON, NARROW_MARGIN_REASON, NO_FLOW_CONTROL_REASON, NO_QUORUM_REASON,
+    STANDING_FAULT_REASON, TOO_LONG_REASON,
 };
 use crate::world::liveness::probes::ProbeFailure;
 use crate::world::liveness::stage::RecoveryStage;
@@ -25,6 +25,8 @@ use whitewater_scenario::text::nodes_in_mask;
 const MAX_PAUSE_TIMEOUTS: Nanos = 5;
 /// A pause counts only if the leader got this many writes, because one might be a retry that needs no commit.
 const MIN_WRITES_IN_PAUSE: u64 = 3;
+/// A node that installs this many snapshots after one fault is kept up to date by snapshots instead of entries.
+const MIN_INSTALLS_IN_LOOP: u64 = 5;
 /// The check may take this many events, or as many as the run had before it.
 const MAX_EVENTS: u64 = 2_000_000;
 
@@ -121,6 +123,12 @@ impl<S: System> World<S> {
             !self.can_commit_with(leader, members & !behind_nodes & idle_nodes);
         let lagging_nodes = self.update_lags(members & behind_nodes, earlier_last_index);
         if lagging_nodes == 0 && self.capacity_check.commit_lag.is_none() {
+            let hosts = &self.environment.capacity.hosts;
+            let has_loop = hosts.iter().any(|host| host.install_streak.count >= MIN_INSTALLS_IN_LOOP);
+            // Unlike the other notes, this one leaves no full buffers to discard.
+            if has_loop {
+                self.probes.first_skipped_check = Some(MANY_SNAPSHOTS_REASON);
+            }
             self.end_capacity_check(None);
         } else if let Some(failure) = self.check_pause(leader, members, behind_nodes, earlier_last_index) {
             self.fail_capacity_check(failure);
@@ -226,7 +234,9 @@ impl<S: System> World<S> {
         let is_unstable = check.leader_change_count > 1
             && (2 * check.forced_change_count > check.leader_change_count
                 || !self.can_commit_with(leader, members & able_nodes & !lagging_nodes));
-        if is_unstable || self.leader().is_none() && check.leader_change_count <= 1 {
+        let lacks_leader = is_unstable || self.leader().is_none() && check.leader_change_count <= 1;
+        // Leaders that fill a link with duplicates have slowed their quorum down themselves.
+        if lacks_leader && !nodes_in_mask(members & able_nodes).any(|node| self.is_flooded(node)) {
             self.end_capacity_check(Some(NO_QUORUM_REASON));
         } else {
             self.fail_capacity_check(failure);
