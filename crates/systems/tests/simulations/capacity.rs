@@ -143,7 +143,7 @@ fn snapshots_that_keep_a_follower_up_to_date_get_a_note() {
 #[test]
 fn a_leader_that_floods_its_own_quorum_is_not_excused() {
     let lost_node = r#"{ at: "2s", do: { crash: { node: "n2" } }, standing: true }"#;
-    let mut plan = plan(r#"state_size: "50MiB", link_rate: "5MiB/s", link_buffer: "16MiB""#, lost_node, "");
+    let mut plan = plan(r#"state_size: "50MiB", link_rate: "3MiB/s", link_buffer: "16MiB""#, lost_node, "");
     "whitewater-service".clone_into(&mut plan.system.name);
     plan.system.options.insert("check_quorum".to_owned(), 1);
     assert_fully_passes(&run(plan.clone()));
