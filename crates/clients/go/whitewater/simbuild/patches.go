@@ -103,6 +103,14 @@ var commonPatches = []patch{
 	{"crypto/internal/sysrand/rand.go", "", "\npackage sysrand", "\npackage sysrand; import sim \"runtime\""},
 	{"crypto/internal/sysrand/rand.go", "func Read(", "", "if sim.InSim() { sim.SimRead(b); return }"},
 
+	// The runtime's own source is fixed for a whole step, but these need a new number each time.
+	{"os/tempfile.go", "", "runtime_rand runtime.rand", "runtime_rand runtime.SimUnique"},
+	{"runtime/rand.go", "func legacy_fastrand(", "(rand())", "(SimUnique())"},
+	{"runtime/rand.go", "func legacy_fastrandn(", "return randn(n)", "return uint32(SimUnique() >> 32 * uint64(n) >> 32)"},
+	{"runtime/rand.go", "func legacy_fastrand64(", "return rand()", "return SimUnique()"},
+	{"hash/maphash/maphash.go", "", "\npackage maphash", "\npackage maphash; import sim \"runtime\""},
+	{"hash/maphash/maphash.go", "func MakeSeed(", "", "if sim.InSim() { return Seed{s: sim.SimUnique() | 1} }"},
+
 	// A pool would pass objects between nodes and runs, at the whim of the garbage collector.
 	{"sync/pool.go", "func (p *Pool) Put(", "", "if runtime.InSim() { return }"},
 	{"sync/pool.go", "func (p *Pool) Get(", "",
@@ -132,7 +140,7 @@ func (r release) mapPatches() []patch {
 		{fast64, "func runtime_mapassign_fast64ptr(", "", "m.simBeforeAssignPointer(typ, key)"},
 		{table, "type table struct", "", "sim *simIndex"},
 		{maps, "func (m *Map) replaceTable(", "", "if nt.index == 0 { nt.sim = m.directoryAt(0).sim }"},
-		{table, "func (t *table) split(", "", "simCheckSplit(t)"},
+		{table, "func (t *table) split(", "", "if t.simAvoidSplit(typ, m) { return }"},
 	}
 }
 
