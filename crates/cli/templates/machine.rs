@@ -24,10 +24,10 @@ impl Machine for Tickets {
         Self::default()
     }
 
-    /// Use few distinct values, so that commands interact.
+    /// `text` draws awkward strings: a few in each run, so that commands interact.
     fn command(&self, random: &mut Random) -> Vec<u8> {
         let command = match random.pick(&["open", "close"]) {
-            "open" => Command::Open(random.pick(&["a", "b", "c"]).to_owned()),
+            "open" => Command::Open(random.text()),
             _ => Command::Close(random.below(self.last_id + 1)),
         };
         serde_json::to_vec(&command).expect("a command is JSON")

@@ -38,7 +38,9 @@
 //! ```
 
 mod adapters;
+mod awkward;
 mod client;
+mod declarations;
 mod engine;
 mod folder;
 #[doc(hidden)]
@@ -52,5 +54,6 @@ pub use crate::adapters::service::{Service, ServiceSpec};
 pub use crate::client::env::Env;
 pub use crate::client::machine::{BoxError, Machine, Snapshot};
 pub use crate::client::serve::serve;
+pub use crate::declarations::Exclusion;
 pub use crate::protocol::Entry;
 pub use crate::random::Random;

@@ -99,26 +99,6 @@ impl Entry {
     }
 }
 
-/// What a program says about its machine in the response to `hello`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-#[expect(missing_docs, reason = "the protocol's reference describes each field")]
-pub struct Declarations {
-    pub name: String,
-    pub durable: bool,
-    pub closes: bool,
-    pub deduplicates: bool,
-    pub no_snapshots: bool,
-    pub configurations: bool,
-    pub consecutive_indexes: bool,
-    pub simulated_clock: bool,
-    pub hash_seeds: bool,
-    pub isolated: bool,
-    /// The fingerprint of the engine inside a Rust program, which can run a whole seed by itself.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub engine: Option<String>,
-}
-
 /// A request to a replica.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Request<'a> {
@@ -131,6 +111,12 @@ pub struct Request<'a> {
     pub seed: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) crash: Option<Crash>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) interrupt_at: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) stream_error_at: Option<u64>,
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(crate) skip_state: bool,
 }
 
 /// Tells a replica to copy its files to `dir` at crash point number `at`.
@@ -154,6 +140,10 @@ pub enum Call<'a> {
         client: u64,
         serial: u64,
         run_seed: u64,
+        #[serde(default, skip_serializing_if = "Not::not")]
+        upgrading: bool,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        value_size: Option<u32>,
     },
     Apply {
         entries: Cow<'a, [Entry]>,
@@ -164,6 +154,11 @@ pub enum Call<'a> {
         index: u64,
         term: u64,
         data: Cow<'a, Bytes>,
+        #[serde(default, skip_serializing_if = "Not::not")]
+        again: bool,
+    },
+    Lead {
+        leader: bool,
     },
     Stop,
 }
@@ -178,6 +173,7 @@ pub enum CallKind {
     Snapshot,
     Persist,
     Restore,
+    Lead,
     Stop,
 }
 
@@ -192,6 +188,7 @@ impl Call<'_> {
             Self::Snapshot => CallKind::Snapshot,
             Self::Persist => CallKind::Persist,
             Self::Restore { .. } => CallKind::Restore,
+            Self::Lead { .. } => CallKind::Lead,
             Self::Stop => CallKind::Stop,
         }
     }
@@ -208,6 +205,7 @@ impl CallKind {
             Self::Snapshot => "snapshot",
             Self::Persist => "persist",
             Self::Restore => "restore",
+            Self::Lead => "lead",
             Self::Stop => "stop",
         }
     }
@@ -244,6 +242,10 @@ pub struct Response {
     pub(crate) omitted: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Not::not")]
     pub(crate) crashed: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    pub(crate) interrupted: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    pub(crate) stream_failed: bool,
     #[serde(skip_serializing_if = "Not::not")]
     pub(crate) state_too_large: bool,
 }

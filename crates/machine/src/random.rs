@@ -30,6 +30,9 @@ pub struct Random {
     pub(crate) client: u64,
     pub(crate) serial: u64,
     pub(crate) now_ms: u64,
+    pub(crate) is_upgrading: bool,
+    /// The size of the next text or bytes, if the run asks for a large value.
+    pub(crate) value_size: Option<u32>,
 }
 
 impl Random {
@@ -103,6 +106,13 @@ impl Random {
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.now_ms
+    }
+
+    /// The version gate: returns true while some node still runs the old build. Draw only commands that your
+    /// service logs at such a time. See [`Machine::ROLLING_UPGRADES`](crate::Machine::ROLLING_UPGRADES).
+    #[must_use]
+    pub fn is_upgrading(&self) -> bool {
+        self.is_upgrading
     }
 }
 

@@ -17,3 +17,4 @@ pub use crate::engine::host::{
 pub use crate::engine::script::{Scenario, Script};
 pub use crate::engine::shrink::{is_reproducible, shrink};
 pub use crate::protocol::{Declarations, PROGRAM_ENV_VAR, PROTOCOL_VERSION, Request, Response};
+pub use crate::recorded_folder::RecordedFolder;

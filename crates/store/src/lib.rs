@@ -15,6 +15,7 @@ mod engine;
 #[doc(hidden)]
 pub mod internal;
 mod protocol;
+mod recorded_folder;
 
 #[cfg(feature = "openraft")]
 pub use crate::adapters::openraft::{Openraft, OpenraftSpec};

@@ -3,7 +3,7 @@
 use crate::kind::capsule::{ComponentCapsule, capsule_text, to_json};
 use crate::machine::MACHINE;
 use serde::{Deserialize, Serialize};
-use whitewater_machine::internal::{Script, ScriptKind, Step, decimal};
+use whitewater_machine::internal::{Action, Script, ScriptKind, Step, decimal};
 
 /// A saved failing run of a state machine.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -63,6 +63,11 @@ impl MachineCapsule {
     /// Returns false if the run failed before it had its commands.
     fn has_commands(&self) -> bool {
         let mut commits = self.script.steps.iter().filter_map(Step::commit).peekable();
-        commits.peek().is_some() && commits.all(|commit| commit.command.is_some() || commit.voters.is_some())
+        // A machine that does not survive the end of its first process needs no command to show that.
+        let ends_process = |step: &Step| {
+            step.action.needs_recorder() || matches!(step.action, Action::CrashInFirstStart { .. })
+        };
+        (commits.peek().is_some() || self.script.steps.iter().any(ends_process))
+            && commits.all(|commit| commit.command.is_some() || commit.voters.is_some())
     }
 }

@@ -21,9 +21,15 @@ pub(super) fn property_of(failure: &Failure) -> Property {
         Symptom::State { .. }
         | Symptom::Result { .. }
         | Symptom::Invariant(_)
+        | Symptom::IgnoredStreamError
         | Symptom::AppliedIndex { .. } => Property::StateMachineSafety,
+
         Symptom::Retry { .. } => Property::ExactlyOnce,
-        Symptom::Error(_) | Symptom::Hang(_) | Symptom::Exit(_) | Symptom::Protocol(_) => Property::Panicked,
+        Symptom::Error(_)
+        | Symptom::Hang(_)
+        | Symptom::Exit(_)
+        | Symptom::Protocol(_)
+        | Symptom::Declines(_) => Property::Panicked,
     }
 }
 
@@ -36,11 +42,16 @@ pub(super) fn symptom_name(failure: &Failure) -> String {
         Symptom::Retry { .. } => "retry changes the state".to_owned(),
         Symptom::Invariant(_) => "invariant is violated".to_owned(),
         Symptom::AppliedIndex { .. } => "applied index is too high".to_owned(),
+        Symptom::IgnoredStreamError => "persist ignores a failed write".to_owned(),
+        Symptom::Declines(_) => "snapshots fail for good".to_owned(),
         Symptom::Error(_) => format!("{call} fails"),
         Symptom::Hang(_) => format!("{call} hangs"),
         Symptom::Exit(_) => format!("program exits in {call}"),
         Symptom::Protocol(_) => format!("invalid response to {call}"),
     };
+    if let Some(hazard) = failure.hazard {
+        return format!("{}: {name}", hazard.name());
+    }
     // A failure of the generator has nothing to do with the old build's state.
     if failure.follows_upgrade && failure.call != CallKind::Generate {
         format!("upgrade: {name}")
@@ -73,13 +84,14 @@ pub(super) fn causes_of(failure: &Failure) -> Vec<Cause> {
         Symptom::State { .. } | Symptom::Retry { .. } => {
             differences_of(failure).into_iter().map(|difference| difference.field).collect()
         }
-        Symptom::Invariant(message) | Symptom::Error(message) => {
+        Symptom::Invariant(message) | Symptom::Error(message) | Symptom::Declines(message) => {
             [Cause::from_panic(message.lines().next().unwrap_or_default()).text().to_owned()].into()
         }
         Symptom::Result { .. }
         | Symptom::AppliedIndex { .. }
         | Symptom::Hang(_)
         | Symptom::Exit(_)
+        | Symptom::IgnoredStreamError
         | Symptom::Protocol(_) => [String::new()].into(),
     };
     let (property, name) = (property_of(failure), symptom_name(failure));
@@ -114,6 +126,8 @@ pub(super) fn differences_of(failure: &Failure) -> Vec<Difference> {
         | Symptom::Error(_)
         | Symptom::Hang(_)
         | Symptom::Exit(_)
+        | Symptom::IgnoredStreamError
+        | Symptom::Declines(_)
         | Symptom::Protocol(_) => Vec::new(),
     }
 }

@@ -3,16 +3,18 @@
 use crate::kind::ComponentKind;
 use crate::kind::results::{ComponentResults, Details};
 use crate::machine::MACHINE;
+use crate::machine::gaps::coverage_gaps;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::any::Any;
+use std::collections::BTreeMap;
 use whitewater_campaign::internal::{format_number, pluralize, printable};
 use whitewater_machine::internal::{Declarations, Evidence, ScriptKind};
 
 /// The max number of unchanged fields that are named.
 const MAX_LISTED_FIELDS: usize = 8;
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct MachineDetails {
     /// What the machine declares, including its name.
     pub(super) declared: Declarations,
@@ -21,6 +23,12 @@ pub(super) struct MachineDetails {
     pub(super) evidence: Evidence,
     /// How the old build failed in a run that was skipped for that reason.
     pub(super) old_build_failure: Option<String>,
+    /// The first seed and the symptom of a rolling upgrade that failed, for a machine without a version gate.
+    #[serde(default)]
+    pub(super) ungated_failure: Option<(u64, String)>,
+    /// For each scenario, what one of its runs could not test.
+    #[serde(default)]
+    pub(super) skip_reasons: BTreeMap<ScriptKind, String>,
 }
 
 impl Details for MachineDetails {
@@ -41,10 +49,17 @@ impl Details for MachineDetails {
         self.evidence.merge(other.evidence);
         self.old_build_failure =
             self.old_build_failure.take().into_iter().chain(other.old_build_failure).min();
+        self.ungated_failure = self.ungated_failure.take().into_iter().chain(other.ungated_failure).min();
+        for (scenario, reason) in other.skip_reasons {
+            if self.skip_reasons.get(&scenario).is_none_or(|kept| reason < *kept) {
+                self.skip_reasons.insert(scenario, reason);
+            }
+        }
     }
 
-    fn coverage_lines(&self, _: &ComponentResults, is_whole: bool) -> Vec<(&'static str, String)> {
-        let mut lines = Vec::new();
+    fn coverage_lines(&self, results: &ComponentResults, is_whole: bool) -> Vec<(&'static str, String)> {
+        let mut lines =
+            Vec::from_iter((self.evidence.longest_log > 0).then(|| ("tested", self.describe_sizes())));
         let fields = self.evidence.unchanged_fields.iter().flatten();
         let names = Vec::from_iter(fields.clone().take(MAX_LISTED_FIELDS).map(|field| printable(field)));
         if !names.is_empty() && is_whole {
@@ -58,21 +73,29 @@ impl Details for MachineDetails {
             lines
                 .push(("not tested", format!("fields that are not compared: {}", omitted_fields.join(", "))));
         }
-        lines.extend(coverage_gaps(self).into_iter().map(|gap| ("not tested", gap.to_owned())));
+        let has_disk_runs = results.runs_of(MACHINE.scenario(ScriptKind::Disk as usize)).is_some();
+        let gaps = coverage_gaps(&self.declared, &self.evidence, self.has_old_build, has_disk_runs);
+        lines.extend(
+            gaps.into_iter()
+                .chain(self.skip_reasons.values().map(|reason| printable(reason)))
+                .map(|gap| ("not tested", gap)),
+        );
+        lines.extend(self.warnings(results).map(|warning| ("warning", warning)));
         lines
     }
 
     fn notes(&self, results: &ComponentResults) -> Vec<String> {
         let skipped_note = self.old_build_failure.as_ref().map(|failure| {
-            let runs = pluralize(results.total_runs().skipped, "upgrade run");
-            format!("skipped {runs} in which the old build fails on its own: {}", printable(failure))
+            format!(
+                "skipped the upgrade runs in which the old build fails on its own: {}",
+                printable(failure)
+            )
         });
-        let ahead_note = (self.evidence.runs_ahead > 0
-            && !self.declared.durable
-            && results.failures.is_empty())
-        .then(|| {
-            let runs = pluralize(self.evidence.runs_ahead, "run");
-            format!("in {runs} a snapshot contained later entries than its index; the replicas still agreed")
+        let reworded_note = self.evidence.reworded_result.as_ref().map(|example| {
+            format!(
+                "the new build rewords an error or adds to a result, which clients see: {}",
+                printable(example)
+            )
         });
         let declined_note =
             self.evidence.declined_reason.as_ref().filter(|_| results.failures.is_empty()).map(|reason| {
@@ -84,7 +107,7 @@ impl Details for MachineDetails {
                     printable(reason)
                 )
             });
-        skipped_note.into_iter().chain(declined_note).chain(ahead_note).collect()
+        skipped_note.into_iter().chain(declined_note).chain(reworded_note).collect()
     }
 
     fn missing_evidence(&self, results: &ComponentResults) -> Option<String> {
@@ -93,6 +116,8 @@ impl Details for MachineDetails {
         let upgrade_runs = results.runs_of(MACHINE.scenario(ScriptKind::Upgrade as usize));
         let reason = if upgrade_runs.is_some_and(|runs| runs.passed == 0 && runs.skipped > 0) {
             "the old build fails in every upgrade run"
+        } else if let (Some(gap), 0) = (self.skip_reasons.values().next(), results.total_runs().passed) {
+            return Some(format!("not tested: {}", printable(gap)));
         } else if results.total_runs().passed == 0 {
             "a known failure ended every run of the state machine"
         } else if evidence.commands > 0 && evidence.rejected_commands == evidence.commands {
@@ -131,6 +156,12 @@ impl Details for MachineDetails {
             (crashes, "crash point"),
             (retries, "retried command"),
             (upgrades, "upgrade"),
+            (self.evidence.rollbacks, "rollback"),
+            (self.evidence.power_failures, "power failure"),
+            (self.evidence.full_disks, "full disk"),
+            (self.evidence.stream_errors, "stream error"),
+            (self.evidence.interrupts, "interrupted call"),
+            (self.evidence.leadership_changes, "leadership change"),
         ] {
             parts.extend((count > 0).then(|| pluralize(count, noun)));
         }
@@ -138,23 +169,33 @@ impl Details for MachineDetails {
     }
 }
 
-fn coverage_gaps(machine: &MachineDetails) -> Vec<&'static str> {
-    let declared = &machine.declared;
-    let gaps = [
-        (
-            declared.durable && machine.evidence.restarts_with_state == 0,
-            "durable state; the compared state was empty after every restart, so add what is in the files",
-        ),
-        (declared.no_snapshots, "snapshots; the state machine declares that it has none"),
-        (
-            declared.durable && machine.evidence.crashes == 0,
-            "crashes inside apply and restore; mark crash points between writes",
-        ),
-        (
-            !declared.deduplicates,
-            "retried commands; if they must take effect once, declare `deduplicates` in your test",
-        ),
-        (!machine.has_old_build, "upgrades of the state machine; set `old_machine` in whitewater.toml"),
-    ];
-    gaps.into_iter().filter_map(|(is_gap, text)| is_gap.then_some(text)).collect()
+impl MachineDetails {
+    fn describe_sizes(&self) -> String {
+        let Evidence { longest_log, highest_index, largest_command, largest_snapshot, .. } = self.evidence;
+        let [entries, index] = [longest_log, highest_index].map(format_number);
+        let [command, snapshot] = [largest_command, largest_snapshot].map(|size| pluralize(size, "byte"));
+        let snapshot =
+            if largest_snapshot > 0 { format!(", largest snapshot {snapshot}") } else { String::new() };
+        format!("longest log {entries} entries, highest index {index}, largest command {command}{snapshot}")
+    }
+
+    fn warnings(&self, results: &ComponentResults) -> impl Iterator<Item = String> {
+        let is_ahead = self.evidence.runs_ahead > 0 && !self.declared.durable && results.failures.is_empty();
+        let live_snapshot = is_ahead.then(|| {
+            format!(
+                "in {} a snapshot contained later entries than its index, so persist reads what apply changes; \
+                 without a lock that is a data race, which this test cannot see",
+                pluralize(self.evidence.runs_ahead, "run")
+            )
+        });
+        let ungated = self.ungated_failure.as_ref().map(|(seed, symptom)| {
+            format!(
+                "the old build fails under a leader with the new one ({symptom}), unless your service has a version \
+                 gate; see `{} why {} --seed {seed}`",
+                results.command,
+                ScriptKind::Rolling.name()
+            )
+        });
+        live_snapshot.into_iter().chain(ungated)
+    }
 }

@@ -4,9 +4,10 @@
 //! ordinary, experiments remove the remaining differences between replicas one at a time.
 
 use crate::machine::cause::differences_of;
-use crate::machine::shrink::{reproduce, vary};
+use crate::machine::shrink::{affordable_runs, reproduce, vary};
 use whitewater_machine::internal::{
-    CallKind, Conditions, EventKind, Failure, Hosts, Outcome, REFERENCE_NODE, Symptom, differences, run,
+    CallKind, Conditions, DEADLOCK_TEXT, EventKind, Failure, Hazard, Hosts, Outcome, REFERENCE_NODE, Step,
+    Symptom, differences, is_rejection, run,
 };
 
 /// An experiment has as many runs as it takes to see this many failures under normal conditions. It is
@@ -15,6 +16,9 @@ const BASELINE_FAILURES: u32 = 10;
 
 /// A failure that needs more runs than this is too rare for experiments.
 const MAX_EXPERIMENT_RUNS: u32 = 400;
+
+/// A shrunk script with this many entries, or with such an index or term, probably needs them.
+const MIN_LARGE_NUMBER: u64 = 64;
 
 /// A likely cause, and a remedy that is empty if the cause implies it. Each fits one line of a report.
 pub(super) type Diagnosis = (&'static str, &'static str);
@@ -33,11 +37,10 @@ pub(super) fn diagnose(
     if failure.follows_upgrade {
         return Some(from_upgrade(outcome, failure, hosts));
     }
-    Some(
-        from_crash(outcome, failure)
-            .or_else(|| from_steps(outcome, failure))
-            .unwrap_or_else(|| from_experiments(outcome, failure, hosts)),
-    )
+    let (cause, remedy) = from_crash(outcome, failure)
+        .or_else(|| from_steps(outcome, failure))
+        .unwrap_or_else(|| from_experiments(outcome, failure, hosts));
+    Some((cause, scale_hint(outcome).unwrap_or(remedy)))
 }
 
 fn has_event(outcome: &Outcome, is_wanted: fn(&EventKind) -> bool) -> bool {
@@ -53,9 +56,18 @@ fn from_symptom(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
             ("the program breaks the protocol", "`whitewater schema machine` describes it.")
         }
         (_, CallKind::Generate) => ("the command generator fails", ""),
-        // A client that schedules the machine's threads sees a deadlock at once, and reports it as an error.
-        (Symptom::Error(message), _) if message.contains("blocks forever") => ("a deadlock", ""),
+        (Symptom::IgnoredStreamError, _) => (
+            "an error from the snapshot's sink is dropped",
+            "Return the error of every write, flush and close.",
+        ),
+        (Symptom::Declines(_), _) => {
+            ("a command leads to a state that cannot be saved", "The log then grows without limit.")
+        }
+        (Symptom::Error(message), _) if message.contains(DEADLOCK_TEXT) => ("a deadlock", ""),
         (Symptom::Hang(_), _) => ("an endless loop or a deadlock", ""),
+        _ if failure.hazard.is_some() => {
+            return failure.hazard.map(|hazard| from_hazard(hazard, outcome, failure));
+        }
         (Symptom::Retry { .. }, _) if has_waited => ("a retry takes effect again after some time", ""),
         (Symptom::Retry { .. }, _) => (
             "a retry takes effect again",
@@ -73,14 +85,70 @@ fn from_symptom(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
         ),
         (_, CallKind::Snapshot | CallKind::Persist) => ("a snapshot cannot be written", ""),
         (_, CallKind::Stop) => ("the machine cannot shut down", ""),
-        (_, CallKind::Start | CallKind::Apply | CallKind::Restore) => return None,
+        (_, CallKind::Start | CallKind::Apply | CallKind::Restore | CallKind::Lead) => return None,
     })
+}
+
+fn from_hazard(hazard: Hazard, outcome: &Outcome, failure: &Failure) -> Diagnosis {
+    match hazard {
+        Hazard::Rollback => (
+            "the old build cannot use what the new build has stored",
+            "Keep the old format until the upgrade is complete.",
+        ),
+        Hazard::RollingUpgrade if failure.call == CallKind::Restore && failure.is_on_old_build => (
+            "the old build misreads the new build's snapshot",
+            "Write the old format until a command says that all nodes are upgraded.",
+        ),
+        Hazard::RollingUpgrade => (
+            "the builds disagree about an entry of the new leader",
+            "Hold such commands back until all nodes are upgraded.",
+        ),
+        Hazard::PowerFailure => (
+            "an fsync is missing, or recovery trusts unsynced data",
+            "Sync data before whatever refers to it: a rename, an index or a snapshot.",
+        ),
+        Hazard::FullDisk if has_event(outcome, |kind| *kind == EventKind::Halted) => {
+            ("a failed write leaves damaged or outdated files", "")
+        }
+        Hazard::FullDisk => (
+            "the replica continues after a failed write",
+            "Stop the process, or retry: the other replicas have applied the entry.",
+        ),
+        Hazard::StreamError => ("an error in a snapshot's stream is ignored, or does damage", ""),
+        Hazard::Interrupt => ("a shutdown inside a call leaves its work half done", ""),
+    }
+}
+
+/// Names a size or a number that shrinking could not reduce.
+fn scale_hint(outcome: &Outcome) -> Option<&'static str> {
+    let commits = Vec::from_iter(outcome.script.steps.iter().filter_map(Step::commit));
+    let (count, last) = (commits.len() as u64, commits.last()?);
+    let has_large_value = commits.iter().any(|commit| {
+        commit
+            .value_size
+            .zip(commit.command.as_ref())
+            .is_some_and(|(size, command)| command.0.len() >= size as usize)
+    });
+    if count >= MIN_LARGE_NUMBER {
+        Some("It needs a long log: look for limits, eviction and chunking.")
+    } else if last.index >= MIN_LARGE_NUMBER || last.term >= MIN_LARGE_NUMBER {
+        Some("It passes with small indexes and terms: look at how they are encoded.")
+    } else {
+        has_large_value.then_some("A value is large: look for length fields and fixed buffers.")
+    }
 }
 
 fn from_upgrade(outcome: &Outcome, failure: &Failure, hosts: &mut Hosts<'_>) -> Diagnosis {
     let is_error = matches!(failure.symptom, Symptom::Error(_) | Symptom::Exit(_));
     if failure.node == REFERENCE_NODE && is_error {
         ("the new build fails on an old entry", "")
+    } else if failure.node == REFERENCE_NODE
+        && matches!(&failure.symptom, Symptom::Result { expected, found } if is_rejection(expected) == is_rejection(found))
+    {
+        (
+            "the new build applies an old entry differently",
+            "If only the form of the result has changed, select the part that must not.",
+        )
     } else if failure.node == REFERENCE_NODE || has_old_builds_values(outcome, failure, hosts) {
         (
             "the new build applies an old entry differently",
@@ -111,8 +179,13 @@ fn has_old_builds_values(outcome: &Outcome, failure: &Failure, hosts: &mut Hosts
 }
 
 fn from_crash(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
-    let crashed_call =
-        |kind: &EventKind| if let EventKind::Crashed { call, .. } = kind { Some(*call) } else { None };
+    let crashed_call = |kind: &EventKind| {
+        if let EventKind::Crashed { call, .. } | EventKind::Cut { call: Some(call), .. } = kind {
+            Some(*call)
+        } else {
+            None
+        }
+    };
     let call = outcome.events.iter().rev().find_map(|event| crashed_call(&event.kind))?;
     let cannot_start =
         failure.call == CallKind::Start && matches!(failure.symptom, Symptom::Error(_) | Symptom::Exit(_));
@@ -124,7 +197,9 @@ fn from_crash(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
     } else if call == CallKind::Restore {
         ("a crash inside restore leaves a partial state", "")
     } else if call == CallKind::Start {
-        ("a crash during recovery damages the stored state", "")
+        ("a crash during a start damages the stored state", "")
+    } else if matches!(call, CallKind::Snapshot | CallKind::Persist) {
+        ("a crash during a snapshot damages the stored state", "")
     } else {
         ("the state and its applied index are not stored atomically", "")
     })
@@ -140,6 +215,15 @@ fn from_steps(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
             "the snapshot changes while later entries are applied",
             "Copy the state, including nested values, when the snapshot begins.",
         )
+    } else if has(|kind| *kind == EventKind::MovedZone) {
+        ("the state or a result depends on the local time zone", "Use UTC, or put the zone in the command.")
+    } else if has(|kind| matches!(kind, EventKind::ChangedLeadership { .. })) {
+        (
+            "the state or a result depends on which node leads",
+            "Let a leader change the state only through the log.",
+        )
+    } else if has(|kind| matches!(kind, EventKind::SkippedRestore { .. })) {
+        ("a restart loses state that the latest snapshot covers", "")
     } else if has(|kind| matches!(kind, EventKind::Waited { .. } | EventKind::Slept)) {
         ("the state or a result depends on the local clock", "Let the leader put the time in the command.")
     } else if is_error && failure.call == CallKind::Restore {
@@ -183,7 +267,7 @@ fn from_experiments(outcome: &Outcome, failure: &Failure, hosts: &mut Hosts<'_>)
         run(hosts, vary(&outcome.script, attempt), conditions).failure().is_some()
     };
     let normal = Conditions::default();
-    let last_attempt = (0..MAX_EXPERIMENT_RUNS)
+    let last_attempt = (0..affordable_runs(&outcome.script, MAX_EXPERIMENT_RUNS))
         .filter(|attempt| fails(*attempt, normal))
         .nth(BASELINE_FAILURES as usize - 1);
     let mut passes =

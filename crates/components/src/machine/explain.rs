@@ -3,9 +3,9 @@
 use crate::kind::results::ComponentExplanation;
 use crate::machine::cause::{differences_of, symptom_name};
 use crate::machine::diagnose::diagnose;
+use crate::machine::steps::{describe_event, node_label, shorten, step_lines};
 use whitewater_machine::internal::{
-    CallKind, Commit, Difference, Event, EventKind, Failure, Hosts, Outcome, REFERENCE_NODE, Symptom,
-    canonical_text, differences,
+    Difference, EventKind, Failure, Hosts, Outcome, REFERENCE_NODE, Symptom, canonical_text, differences,
 };
 
 /// The max number of differences in an explanation.
@@ -13,9 +13,6 @@ const MAX_DIFFERENCES: usize = 20;
 
 /// The max number of lines of a machine's message in an explanation.
 const MAX_MESSAGE_LINES: usize = 20;
-
-/// The max number of characters of a command or a value. The capsule has the whole command.
-const MAX_VALUE_CHARS: usize = 400;
 
 /// Where two long values differ only after this many characters, their common start is shortened.
 const MAX_COMMON_PREFIX_CHARS: usize = 24;
@@ -46,7 +43,11 @@ fn heading(failure: &Failure) -> String {
         | Symptom::Error(_)
         | Symptom::Hang(_)
         | Symptom::Exit(_)
-        | Symptom::Protocol(_) => symptom_name(&Failure { follows_upgrade: false, ..failure.clone() }),
+        | Symptom::IgnoredStreamError
+        | Symptom::Declines(_)
+        | Symptom::Protocol(_) => {
+            symptom_name(&Failure { follows_upgrade: false, hazard: None, ..failure.clone() })
+        }
     }
 }
 
@@ -67,7 +68,13 @@ fn fact_lines(failure: &Failure) -> Vec<String> {
                 "n{node} reports index {reported} as applied, but was given entries only up to {last_given}."
             )];
         }
+        Symptom::IgnoredStreamError => {
+            return vec![format!(
+                "n{node} reports success, so Raft discards the log without a whole snapshot."
+            )];
+        }
         Symptom::Invariant(message)
+        | Symptom::Declines(message)
         | Symptom::Error(message)
         | Symptom::Hang(message)
         | Symptom::Exit(message)
@@ -100,129 +107,6 @@ fn difference_lines(differences: &[Difference], root_label: &str) -> Vec<String>
     let omitted_count = differences.len().saturating_sub(MAX_DIFFERENCES);
     lines.extend((omitted_count > 0).then(|| format!("… and {omitted_count} or more other paths")));
     lines
-}
-
-fn shorten(text: &str) -> String {
-    text.char_indices()
-        .nth(MAX_VALUE_CHARS)
-        .map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
-}
-
-/// The number of steps that an explanation of the run lists.
-pub(super) fn step_count(outcome: &Outcome) -> usize {
-    step_lines(outcome).len()
-}
-
-/// One line for each event. Events that read as one step share a line.
-fn step_lines(outcome: &Outcome) -> Vec<String> {
-    let old_step_count =
-        outcome.script.steps.iter().rposition(|step| step.commit().is_some_and(|commit| commit.old));
-    // The new build's reference repeats entries that the old build's has already shown.
-    let single_entry = |event: &Event| match event.kind {
-        EventKind::Applied { last, count: 1, .. } => Some(last),
-        EventKind::Committed { step, index, .. } if !event.is_old && Some(step) <= old_step_count => {
-            Some(index)
-        }
-        EventKind::Applied { .. }
-        | EventKind::Committed { .. }
-        | EventKind::Started
-        | EventKind::BeganSnapshot { .. }
-        | EventKind::Persisted { .. }
-        | EventKind::Restored { .. }
-        | EventKind::Crashed { .. }
-        | EventKind::Restarted { .. }
-        | EventKind::Waited { .. }
-        | EventKind::Slept => None,
-    };
-    let is_one_step = |a: &Event, b: &Event| {
-        single_entry(a).and(single_entry(b)).is_some()
-            || matches!((a.kind, b.kind), (EventKind::BeganSnapshot { .. }, EventKind::Persisted { .. }))
-    };
-    let mut groups: Vec<&[Event]> = outcome.events.chunk_by(is_one_step).collect();
-    // A first start matters only if the run fails in it.
-    let last_group = groups.pop();
-    groups.retain(|group| group[0].kind != EventKind::Started);
-    let line = |group: &[Event]| {
-        let (first, last) = (&group[0], &group[group.len() - 1]);
-        let text = match (single_entry(first).zip(single_entry(last)), last.kind) {
-            (Some((first, last)), _) if first == last => format!("applies entry {last}"),
-            (Some((first, last)), _) => format!("applies entries {first} to {last}"),
-            (None, EventKind::Persisted { index, .. }) if group.len() > 1 => {
-                format!("takes a snapshot at index {index}")
-            }
-            (None, _) => describe_event(outcome, last),
-        };
-        format!("{}  {text}", node_label(outcome, first))
-    };
-    groups.into_iter().chain(last_group).map(line).collect()
-}
-
-fn node_label(outcome: &Outcome, event: &Event) -> String {
-    match (outcome.script.needs_old_build(), event.is_old) {
-        (false, _) => format!("n{}", event.node),
-        (true, true) => format!("n{} old", event.node),
-        (true, false) => format!("n{} new", event.node),
-    }
-}
-
-fn describe_event(outcome: &Outcome, event: &Event) -> String {
-    match event.kind {
-        EventKind::Started => "starts".to_owned(),
-        EventKind::Committed { index, retry_of: Some(original), .. } => {
-            format!("applies entry {index}, a retry of entry {original}")
-        }
-        EventKind::Committed { step, index, .. } => {
-            let commit = outcome.script.steps.get(step).and_then(|step| step.commit());
-            let term =
-                commit.filter(|commit| commit.term > 1).map(|commit| format!(" (term {})", commit.term));
-            format!(
-                "applies entry {index}{}: {}",
-                term.unwrap_or_default(),
-                commit.map(describe_commit).unwrap_or_default()
-            )
-        }
-        EventKind::Applied { last, count: 1, .. } => format!("applies entry {last}"),
-        EventKind::Applied { first, last, .. } => format!("applies entries {first} to {last} in one batch"),
-        EventKind::BeganSnapshot { index } => format!("begins a snapshot at index {index}"),
-        EventKind::Persisted { index, .. } => format!("persists the snapshot of index {index}"),
-        EventKind::Restored { index, source, .. } if source == event.node => {
-            format!("restores its snapshot of index {index}")
-        }
-        EventKind::Restored { index, source, .. } => {
-            format!("installs n{source}'s snapshot of index {index}")
-        }
-        EventKind::Crashed { call: CallKind::Apply, index, point } => {
-            format!("crashes before it finishes entry {index}, at crash point {point}")
-        }
-        EventKind::Crashed { call, point, .. } => {
-            format!("crashes inside that {}, at crash point {point}", call.name())
-        }
-        EventKind::Restarted { is_clean, is_upgrade, applied } => {
-            let shutdown = if is_clean { "shuts down and " } else { "" };
-            let build = if is_upgrade { " with the new build" } else { "" };
-            let report = applied.map(|index| format!(", and reports index {index} as applied"));
-            format!("{shutdown}restarts{build}{}", report.unwrap_or_default())
-        }
-        EventKind::Waited { ms } => format!("waits for {} of simulated time", describe_wait(ms)),
-        EventKind::Slept => "waits for one real second".to_owned(),
-    }
-}
-
-fn describe_commit(commit: &Commit) -> String {
-    let bytes = commit.command.as_ref().map_or(&[][..], |command| &command.0);
-    let as_text = || str::from_utf8(bytes).ok().filter(|text| !text.trim_end().contains(char::is_control));
-    shorten(&match (&commit.voters, commit.text.as_deref().or_else(as_text)) {
-        (Some(voters), _) => format!("a membership change to {voters:?}"),
-        (None, Some(text)) => text.trim_end().to_owned(),
-        (None, None) => format!("b\"{}\"", bytes.escape_ascii()),
-    })
-}
-
-fn describe_wait(ms: u64) -> String {
-    let units = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "min"), (1_000, "s")];
-    let (unit_ms, unit) =
-        units.into_iter().find(|(unit_ms, _)| ms.is_multiple_of(*unit_ms)).unwrap_or((1, "ms"));
-    format!("{} {unit}", ms / unit_ms)
 }
 
 /// Lists every event of a traced run, with its results, its changes to the state and the machine's output.

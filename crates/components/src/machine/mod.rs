@@ -3,10 +3,10 @@
 //! | module | job |
 //! |---|---|
 //! | `target` | the running machine |
-//! | `details` | what its runs have shown |
+//! | `details`, `gaps` | what its runs have shown, and what they have not |
 //! | `cause` | the signature of a failure, for grouping and for known failures |
-//! | `shrink` | reproducing a failure, and shrinking its script |
-//! | `diagnose`, `explain` | the likely cause, and the text of the steps and of the difference |
+//! | `shrink`, `simplify` | reproducing a failure, and shrinking its script |
+//! | `diagnose`, `steps`, `explain` | the likely cause, and the text of the steps and of the difference |
 //! | `capsule` | the file of a failing script |
 
 mod capsule;
@@ -14,7 +14,10 @@ mod cause;
 mod details;
 mod diagnose;
 mod explain;
+mod gaps;
 mod shrink;
+mod simplify;
+mod steps;
 #[cfg(not(target_family = "wasm"))]
 mod target;
 
@@ -41,6 +44,21 @@ pub static MACHINE: Descriptor = Descriptor {
             name: "machine/clock",
             about: "A replica applies the log one real second later. Needs a machine without a simulated clock.",
             waits: true,
+        },
+        ScenarioInfo {
+            name: "machine/long",
+            about: "Replicas apply a log of up to 11,000 entries.",
+            waits: false,
+        },
+        ScenarioInfo {
+            name: "machine/disk",
+            about: "Replicas get power failures and full disks. Needs a durable machine, and Linux.",
+            waits: false,
+        },
+        ScenarioInfo {
+            name: "machine/rolling",
+            about: "Replicas with the old build follow a leader with the new one. Needs `old_machine`.",
+            waits: false,
         },
     ],
     default_runs: 2_000,

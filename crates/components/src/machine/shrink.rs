@@ -4,6 +4,7 @@
 //! failure needs it. The diagnosis relies on that.
 
 use crate::machine::cause::{causes_of, differences_of, property_of};
+use crate::machine::simplify::{kills_instead_of_disk_faults, renumbered, simplifications};
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,8 +12,8 @@ use whitewater_campaign::internal::ddmin;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_machine::internal::{
-    Action, CallKind, Conditions, Failure, Hosts, Outcome, REFERENCE_NODE, Script, Step, Symptom, Verdict,
-    run,
+    Action, CallKind, Conditions, Failure, Hazard, Hosts, Outcome, REFERENCE_NODE, Script, Step, Symptom,
+    Verdict, run,
 };
 
 /// How often a script runs before its failure counts as gone. One that depends on the order of two
@@ -22,17 +23,27 @@ const MAX_REPRODUCTION_ATTEMPTS: u32 = 64;
 /// A script with more steps than this is worth another attempt at shrinking.
 const MAX_READABLE_STEPS: usize = 12;
 
+/// A longer script is first shrunk in a cheaper way.
+const MAX_SHORT_SCRIPT: usize = 100;
+
 /// The work that shrinking may do. A run costs one unit for each step, and the slow events below cost
 /// more. Unlike a time limit, this gives the same result on every machine.
 const BUDGET: usize = 100_000;
 const EXIT_COST: usize = 1_000;
 const SLEEP_COST: usize = 16_000;
 const HANG_COST: usize = 50_000;
+const BYTES_PER_UNIT: usize = 8 << 10;
+
+/// A step of a replica whose files are recorded costs this many units.
+const RECORDED_STEP_COST: usize = 10;
+
+/// However long a script is, the budget pays for this many runs of it.
+const MIN_RUNS: usize = 60;
 
 /// Runs a script until it does not pass: first as it is, then with other random numbers and map orders.
 /// Returns the last outcome and the number of runs.
 pub(super) fn reproduce(hosts: &mut Hosts<'_>, script: &Script, conditions: Conditions) -> (Outcome, u32) {
-    let max_attempts = if has_sleep(script) { 1 } else { MAX_REPRODUCTION_ATTEMPTS };
+    let max_attempts = if has_sleep(script) { 1 } else { affordable_runs(script, MAX_REPRODUCTION_ATTEMPTS) };
     let mut attempt = 0;
     loop {
         let outcome = run(hosts, vary(script, attempt), conditions);
@@ -43,6 +54,20 @@ pub(super) fn reproduce(hosts: &mut Hosts<'_>, script: &Script, conditions: Cond
     }
 }
 
+/// The cost of one run. Every later state may contain a large command.
+fn cost_of(script: &Script) -> usize {
+    let commands = script.steps.iter().filter_map(|step| step.commit()?.command.as_ref());
+    let largest_command = commands.map(|command| command.0.len()).max().unwrap_or(0);
+
+    1 + script.steps.len()
+        * (if is_recorded(script) { RECORDED_STEP_COST } else { 1 } + largest_command / BYTES_PER_UNIT)
+}
+
+/// Lowers a number of runs for a long or large script.
+pub(super) fn affordable_runs(script: &Script, wanted: u32) -> u32 {
+    wanted.min(2 + (BUDGET / 4 / cost_of(script)) as u32)
+}
+
 /// Returns true if a failure that did not occur again does so when its commands are generated again. The
 /// generator then changes the reference, which the saved commands cannot repeat.
 pub(super) fn depends_on_generator(hosts: &mut Hosts<'_>, script: &Script) -> bool {
@@ -50,16 +75,16 @@ pub(super) fn depends_on_generator(hosts: &mut Hosts<'_>, script: &Script) -> bo
 }
 
 fn without_commands(mut script: Script) -> Script {
-    for step in &mut script.steps {
-        if let Action::Commit(commit) = &mut step.action {
-            (commit.command, commit.text) = (None, None);
-        }
-    }
+    script.forget_commands();
     script
 }
 
 pub(super) fn vary(script: &Script, attempt: u32) -> Script {
     Script { variation: script.variation.wrapping_add(attempt), ..script.clone() }
+}
+
+fn is_recorded(script: &Script) -> bool {
+    script.steps.iter().any(|step| step.action.needs_recorder())
 }
 
 fn has_sleep(script: &Script) -> bool {
@@ -75,22 +100,45 @@ pub(super) fn shrink_script(
     stop_flag: &AtomicBool,
 ) -> Option<Outcome> {
     let original = outcome.failure()?;
-    let (best, remaining_budget) = (outcome.clone(), BUDGET);
-    let mut shrinker = Shrinker { hosts, original, exemptions, stop_flag, best, remaining_budget };
+    let (best, remaining_budget) = (outcome.clone(), BUDGET.max(MIN_RUNS * cost_of(&outcome.script)));
+    let conditions = Conditions { assumed_hazard: original.hazard, ..Conditions::default() };
+    let mut shrinker =
+        Shrinker { hosts, conditions, original, exemptions, stop_flag, best, remaining_budget };
     let is_confirmed = shrinker.confirm();
     if is_confirmed {
         shrinker.minimise();
     }
     // A run may fail only because the real clock happens to tick between two replicas. The shorter it gets,
     // the rarer that is, so such a run shrinks only with a real wait in it.
-    let is_stuck =
-        !is_confirmed || (shrinker.best.script.steps.len() > MAX_READABLE_STEPS && !shrinker.always_fails());
+    shrinker.refill_budget();
+    let is_stuck = !is_confirmed
+        || (shrinker.best.script.steps.len() > MAX_READABLE_STEPS
+            && !shrinker.best.script.is_long()
+            && !shrinker.always_fails());
     if is_stuck && shrinker.try_with_sleep() {
         shrinker.minimise();
     } else if !is_confirmed {
         return None;
     }
-    shrinker.try_script(&renumbered(&shrinker.best.script), MAX_REPRODUCTION_ATTEMPTS / 2);
+    let has_disk_fault = shrinker
+        .best
+        .failure()
+        .is_some_and(|failure| matches!(failure.hazard, Some(Hazard::PowerFailure | Hazard::FullDisk)));
+    let script = shrinker.best.script.clone();
+    if has_disk_fault
+        && kills_instead_of_disk_faults(&script).any(|candidate| shrinker.try_script(&candidate, 1))
+    {
+        shrinker.minimise();
+    }
+    // These last runs also check that the failure still needs its hazard.
+    shrinker.conditions = Conditions::default();
+    for (indexes, terms) in [(true, true), (true, false), (false, true)] {
+        let candidate = renumbered(&shrinker.best.script, indexes, terms);
+        shrinker.refill_budget();
+        if shrinker.try_script(&candidate, affordable_runs(&candidate, MAX_REPRODUCTION_ATTEMPTS / 2)) {
+            break;
+        }
+    }
     Some(shrinker.best)
 }
 
@@ -99,6 +147,7 @@ struct Shrinker<'a, 'h> {
     original: &'a Failure,
     exemptions: &'a Exemptions,
     stop_flag: &'a AtomicBool,
+    conditions: Conditions,
     best: Outcome,
     remaining_budget: usize,
 }
@@ -113,13 +162,51 @@ impl Shrinker<'_, '_> {
             || self.try_script(&script, MAX_REPRODUCTION_ATTEMPTS)
     }
 
+    /// Pays for a few more quick runs. A failure that needs many entries uses up the budget on trying to remove each.
+    fn refill_budget(&mut self) {
+        if !matches!(self.original.symptom, Symptom::Hang(_)) {
+            self.remaining_budget = self.remaining_budget.max(MIN_RUNS / 2 * cost_of(&self.best.script));
+        }
+    }
+
+    /// Shrinks what takes few runs: the ends of the log, and the steps of the other replicas.
+    fn shrink_long_log(&mut self) {
+        self.cut_log(false);
+        let is_path = |step: &Step| step.commit().is_none();
+        while self.remove_steps(1, is_path) | self.simplify_steps(1) {}
+        self.cut_log(false);
+        self.cut_log(true);
+        // Little is gained by removing single entries from a log that stays too long to read.
+        if self.best.script.is_long() {
+            self.remaining_budget = self.remaining_budget.min(BUDGET / 4);
+        }
+    }
+
+    /// Removes as many entries as it can from one end of the log, by bisection.
+    fn cut_log(&mut self, is_at_start: bool) {
+        let log_end = |script: &Script| script.steps.partition_point(|step| step.node == REFERENCE_NODE);
+        let mut count = log_end(&self.best.script).next_power_of_two() / 2;
+        while count > 0 {
+            let (mut candidate, end) = (self.best.script.clone(), log_end(&self.best.script));
+            if count < end {
+                candidate.steps.drain(if is_at_start { 0..count } else { end - count..end });
+                self.try_script(&candidate, 1);
+            }
+            count /= 2;
+        }
+    }
+
     fn minimise(&mut self) {
         self.try_last_commits();
+        if self.best.script.steps.len() > MAX_SHORT_SCRIPT && !has_sleep(&self.best.script) {
+            self.shrink_long_log();
+        }
         // Few attempts for each candidate are enough to remove most steps. More then catch the rest of a
         // failure that shows only with some map orders.
         for attempts in [1, 3, 24] {
-            while self.remove_steps(attempts) | self.simplify_steps(attempts) {}
-            if attempts > 1 && (has_sleep(&self.best.script) || self.always_fails()) {
+            while self.remove_steps(attempts, |_| true) | self.simplify_steps(attempts) {}
+            let is_slow = is_recorded(&self.best.script);
+            if (attempts > 1 || is_slow) && (has_sleep(&self.best.script) || self.always_fails()) {
                 break;
             }
         }
@@ -162,12 +249,21 @@ impl Shrinker<'_, '_> {
         }
     }
 
-    fn remove_steps(&mut self, attempts: u32) -> bool {
+    fn remove_steps(&mut self, attempts: u32, is_removable: fn(&Step) -> bool) -> bool {
         let steps = self.best.script.steps.clone();
-        ddmin(steps.len(), 1, &mut |kept, ranges| {
+        let (removable, fixed): (Vec<usize>, Vec<usize>) =
+            (0..steps.len()).partition(|position| is_removable(&steps[*position]));
+        ddmin(removable.len(), 1, &mut |kept, ranges| {
             ranges.iter().position(|range| {
-                let remaining_positions = kept[..range.start].iter().chain(&kept[range.end..]);
-                let steps = remaining_positions.map(|position| steps[*position].clone()).collect::<Vec<_>>();
+                // Building a candidate that cannot be paid for would take long for a long script.
+                if self.remaining_budget <= fixed.len() + kept.len() - range.len() {
+                    return false;
+                }
+                let remaining =
+                    kept[..range.start].iter().chain(&kept[range.end..]).map(|number| &removable[*number]);
+                let positions = BTreeSet::from_iter(remaining.chain(&fixed));
+                let steps =
+                    positions.into_iter().map(|position| steps[*position].clone()).collect::<Vec<_>>();
                 // A failure may come earlier than before, which has already cut off the later steps.
                 steps.len() < self.best.script.steps.len()
                     && self.try_script(&Script { steps, ..self.best.script }, attempts)
@@ -194,7 +290,7 @@ impl Shrinker<'_, '_> {
     }
 
     fn run_candidate(&mut self, mut candidate: Script) -> Option<Outcome> {
-        let cost = 1 + candidate.steps.len() + if has_sleep(&candidate) { SLEEP_COST } else { 0 };
+        let cost = cost_of(&candidate) + if has_sleep(&candidate) { SLEEP_COST } else { 0 };
         self.remaining_budget =
             self.remaining_budget.checked_sub(cost).filter(|_| !self.stop_flag.load(Ordering::Relaxed))?;
         // Without the commands before it, a command may be one that the service would never log, and
@@ -202,7 +298,7 @@ impl Shrinker<'_, '_> {
         if self.original.node == REFERENCE_NODE && fails_alone(self.original) {
             candidate = without_commands(candidate);
         }
-        let outcome = run(self.hosts, candidate, Conditions::default());
+        let outcome = run(self.hosts, candidate, self.conditions);
         if let Verdict::Failed(failure) | Verdict::OldBuildFailed(failure) = &outcome.verdict {
             let (has_hung, has_exited) =
                 (matches!(failure.symptom, Symptom::Hang(_)), matches!(failure.symptom, Symptom::Exit(_)));
@@ -216,8 +312,9 @@ impl Shrinker<'_, '_> {
         let original = self.original;
         let is_same_kind = match fails_alone(original) || fails_alone(failure) {
             true => {
-                let message_of =
-                    |failure: &Failure| causes_of(&Failure { follows_upgrade: false, ..failure.clone() });
+                let message_of = |failure: &Failure| {
+                    causes_of(&Failure { follows_upgrade: false, hazard: None, ..failure.clone() })
+                };
                 discriminant(&failure.symptom) == discriminant(&original.symptom)
                     && (failure.node == REFERENCE_NODE) == (original.node == REFERENCE_NODE)
                     && message_of(failure) == message_of(original)
@@ -225,7 +322,15 @@ impl Shrinker<'_, '_> {
             // A wrong result is usually the late effect of a wrong state, which is the better example.
             false => property_of(failure) == property_of(original) && keeps_field(original, failure),
         };
-        is_same_kind && !causes_of(failure).iter().all(|cause| self.exemptions.is_listed(cause))
+        // Between builds, a different result is the lesser failure.
+        let loses_state =
+            matches!((&original.symptom, &failure.symptom), (Symptom::State { .. }, Symptom::Result { .. }))
+                && failure.node == REFERENCE_NODE;
+        let is_same_hazard = failure.hazard.is_none() || failure.hazard == original.hazard;
+        is_same_kind
+            && is_same_hazard
+            && !loses_state
+            && !causes_of(failure).iter().all(|cause| self.exemptions.is_listed(cause))
     }
 }
 
@@ -243,138 +348,6 @@ fn keeps_field(original: &Failure, failure: &Failure) -> bool {
 
 /// Returns true if one replica shows the failure by itself, without a comparison.
 fn fails_alone(failure: &Failure) -> bool {
-    property_of(failure) == Property::Panicked || matches!(failure.symptom, Symptom::Invariant(_))
-}
-
-/// Variants of a script in which something is replaced by a more ordinary thing.
-fn simplifications(script: &Script, is_durable: bool) -> Vec<Script> {
-    let mut candidates = Vec::from_iter(script.needs_old_build().then(|| without_upgrade(script)));
-    let last_index = script.steps.iter().rev().find_map(Step::commit).map_or(0, |commit| commit.index);
-    for (position, step) in script.steps.iter().enumerate() {
-        for actions in simpler_actions(&step.action, last_index) {
-            let mut candidate = script.clone();
-            candidate.steps.splice(
-                position..=position,
-                actions.into_iter().map(|action| Step { node: step.node, action }),
-            );
-            candidates.push(candidate);
-        }
-    }
-    candidates.extend(persisted_at_once(script));
-    candidates.extend(is_durable.then(|| install_instead_of_restart(script)).flatten());
-    candidates
-}
-
-/// Lists replacements for a step, simplest first.
-fn simpler_actions(action: &Action, last_index: u64) -> Vec<Vec<Action>> {
-    let kill = Action::Restart { clean: false, upgrade: false, crash_at: 0 };
-    let apply = |up_to, batch, crash_at| Action::Apply { up_to, batch, crash_at };
-    // A crash inside a call becomes no crash, a kill after the call, or a crash at an earlier point.
-    let milder_crashes = |crash_at: u32, with_crash_at: &dyn Fn(u32) -> Action| {
-        let earlier_crashes = (1..crash_at.min(4)).map(|point| vec![with_crash_at(point)]);
-        [vec![with_crash_at(0)], vec![with_crash_at(0), kill.clone()]]
-            .into_iter()
-            .chain(earlier_crashes)
-            .collect()
-    };
-    match *action {
-        Action::Apply { up_to, batch, crash_at: crash_at @ 1.. } => {
-            let mut actions: Vec<_> = milder_crashes(crash_at, &|point| apply(up_to, batch, point));
-            // A crash before the first write is a kill before the call.
-            actions.push(vec![apply(up_to.min(last_index).saturating_sub(1), batch, 0), kill.clone()]);
-            actions.extend(batch.then(|| vec![apply(up_to, false, crash_at)]));
-            actions
-        }
-        Action::Apply { up_to, batch, .. } => {
-            let singly = batch.then(|| vec![apply(up_to, false, 0)]);
-            // Applying more lets one entry do the work of two.
-            singly
-                .into_iter()
-                .chain((up_to < last_index).then(|| vec![apply(last_index, batch, 0)]))
-                .collect()
-        }
-        Action::Install { snapshot, crash_at: crash_at @ 1.. } => {
-            milder_crashes(crash_at, &|crash_at| Action::Install { snapshot, crash_at })
-        }
-        Action::Install { .. } => vec![vec![apply(last_index, false, 0)]],
-        Action::Restart { clean, upgrade, crash_at: crash_at @ 1.. } => {
-            milder_crashes(crash_at, &|crash_at| Action::Restart { clean, upgrade, crash_at })
-        }
-        Action::Restart { clean: true, upgrade, .. } => {
-            vec![vec![Action::Restart { clean: false, upgrade, crash_at: 0 }]]
-        }
-        Action::Wait { ms } => {
-            [1_000, 60_000].iter().filter(|&&less| less < ms).map(|&ms| vec![Action::Wait { ms }]).collect()
-        }
-        Action::Restart { .. }
-        | Action::Commit(_)
-        | Action::Sleep
-        | Action::RunOldBuild
-        | Action::Snapshot
-        | Action::Persist { .. } => Vec::new(),
-    }
-}
-
-fn without_upgrade(script: &Script) -> Script {
-    let mut script = script.clone();
-    script.steps.retain(|step| step.action != Action::RunOldBuild);
-    for step in &mut script.steps {
-        if let Action::Commit(commit) = &mut step.action {
-            commit.old = false;
-        } else if let Action::Restart { upgrade, .. } = &mut step.action {
-            *upgrade = false;
-        }
-    }
-    script
-}
-
-/// Variants in which one snapshot is persisted before anything else happens.
-fn persisted_at_once(script: &Script) -> impl Iterator<Item = Script> {
-    (0..script.steps.len()).filter_map(|end| {
-        let start = script.steps[..end].iter().rposition(|step| step.action == Action::Snapshot)? + 1;
-        let is_late = matches!(script.steps[end].action, Action::Persist { .. })
-            && script.steps[start - 1].node == script.steps[end].node
-            && script.steps[start..end].iter().all(|step| !matches!(step.action, Action::Persist { .. }));
-        (is_late && start < end).then(|| {
-            let mut candidate = script.clone();
-            candidate.steps[start..=end].rotate_right(1);
-            candidate
-        })
-    })
-}
-
-/// Lets a new replica install the snapshot that a restart would restore. If that fails too, the files of
-/// the restarted replica are not to blame.
-fn install_instead_of_restart(script: &Script) -> Option<Script> {
-    let mut script = script.clone();
-    let node = script.steps.iter().map(|step| step.node).find(|node| *node != REFERENCE_NODE)?;
-    let restart = script.steps.iter().rposition(|step| matches!(step.action, Action::Restart { .. }))?;
-    let snapshot_of =
-        |step: &Step| if let Action::Persist { snapshot } = step.action { Some(snapshot) } else { None };
-    let snapshot = script.steps[..restart].iter().rev().find_map(snapshot_of)?;
-    script.steps.last().filter(|step| step.node == node)?;
-    script.steps[restart].action = Action::Install { snapshot, crash_at: 0 };
-    for (position, step) in script.steps.iter_mut().enumerate().filter(|(_, step)| step.node == node) {
-        step.node = REFERENCE_NODE + 1 + u8::from(position >= restart);
-    }
-    Some(script)
-}
-
-/// Numbers the entries from 1 and the replicas from 2, which is easier to read.
-fn renumbered(script: &Script) -> Script {
-    let mut script = script.clone();
-    let indexes = Vec::from_iter(script.steps.iter().filter_map(|step| Some(step.commit()?.index)));
-    let position_of = |index: u64| indexes.partition_point(|other| *other <= index) as u64;
-    let second_node = script.steps.iter().map(|step| step.node).find(|node| *node != REFERENCE_NODE);
-    for step in &mut script.steps {
-        if Some(step.node) == second_node {
-            step.node = REFERENCE_NODE + 1;
-        }
-        if let Action::Commit(commit) = &mut step.action {
-            (commit.index, commit.term) = (position_of(commit.index), 1);
-        } else if let Action::Apply { up_to, .. } = &mut step.action {
-            *up_to = position_of(*up_to);
-        }
-    }
-    script
+    property_of(failure) == Property::Panicked
+        || matches!(failure.symptom, Symptom::Invariant(_) | Symptom::IgnoredStreamError)
 }

@@ -23,6 +23,15 @@ pub struct Launcher {
 }
 
 impl Launcher {
+    /// The same program below a shell, as the recorder needs it. A process cannot wait for its own child while another
+    /// of its threads traces that child, because each would take the other's events.
+    #[must_use]
+    pub fn below_shell(&self) -> Self {
+        let mut launcher = self.clone();
+        launcher.argv.splice(..0, ["sh", "-c", r#""$@"; exit $?"#, "sh"].map(str::to_owned));
+        launcher
+    }
+
     pub fn new(command: &str, working_dir: Option<&Path>, timeouts: Timeouts) -> Result<Self, String> {
         let argv = command_line::split(command).filter(|argv| !argv.is_empty());
         let argv = argv.ok_or("the command is empty or has an unclosed quote")?;

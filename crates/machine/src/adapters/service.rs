@@ -2,6 +2,7 @@
 
 use crate::client::env::Env;
 use crate::client::machine::{BoxError, Machine, Snapshot, short_type_name};
+use crate::declarations::Exclusion;
 use crate::protocol::Entry;
 use crate::random::Random;
 use serde::Serialize;
@@ -19,6 +20,12 @@ pub trait ServiceSpec {
 
     /// See [`Machine::DEDUPLICATES`].
     const DEDUPLICATES: bool = false;
+    /// See [`Machine::ROLLING_UPGRADES`].
+    const ROLLING_UPGRADES: bool = false;
+    /// See [`Machine::ROLLBACKS`].
+    const ROLLBACKS: bool = false;
+    /// See [`Machine::EXCLUDES`].
+    const EXCLUDES: &'static [Exclusion] = &[];
 
     /// Creates an empty state machine.
     fn start(env: &Env) -> Self::StateMachine;
@@ -76,6 +83,9 @@ impl<S: ServiceSpec> Debug for Service<S> {
 
 impl<S: ServiceSpec> Machine for Service<S> {
     const DEDUPLICATES: bool = S::DEDUPLICATES;
+    const ROLLING_UPGRADES: bool = S::ROLLING_UPGRADES;
+    const ROLLBACKS: bool = S::ROLLBACKS;
+    const EXCLUDES: &'static [Exclusion] = S::EXCLUDES;
 
     fn name() -> String {
         short_type_name::<S::StateMachine>()

@@ -20,6 +20,10 @@ struct CurrentCall {
     /// The requested crash, whose `at` counts down to it.
     crash: Option<Crash>,
     has_crashed: bool,
+    /// The number of crash points until a clean shutdown begins.
+    points_until_stop: Option<u32>,
+    #[cfg(feature = "openraft")]
+    restores_again: bool,
 }
 
 impl Env {
@@ -58,6 +62,7 @@ impl Env {
     /// If the replica's files cannot be copied.
     pub fn crash_point(&self) {
         let mut call = self.lock();
+        call.points_until_stop = call.points_until_stop.map(|count| count.saturating_sub(1));
         let is_due = |crash: &mut Crash| {
             crash.at = crash.at.saturating_sub(1);
             crash.at == 0
@@ -68,9 +73,29 @@ impl Env {
         }
     }
 
+    /// Returns true once a clean shutdown has begun, which happens just before a call or at one of its crash points.
+    /// The call may then end early or fail, and the machine is dropped after it. Needs
+    /// [`INTERRUPTIBLE`](crate::Machine::INTERRUPTIBLE).
+    #[must_use]
+    pub fn is_stopping(&self) -> bool {
+        self.lock().points_until_stop == Some(0)
+    }
+
+    /// Returns true if the call restores a snapshot that the replica took or installed before it restarted.
+    #[cfg(feature = "openraft")]
+    pub(crate) fn restores_again(&self) -> bool {
+        self.lock().restores_again
+    }
+
     pub(crate) fn begin_call(&self, request: &Request<'_>) {
-        *self.lock() =
-            CurrentCall { now_ms: request.now_ms, crash: request.crash.clone(), has_crashed: false };
+        *self.lock() = CurrentCall {
+            now_ms: request.now_ms,
+            crash: request.crash.clone(),
+            has_crashed: false,
+            points_until_stop: request.interrupt_at.map(|point| point.saturating_sub(1)),
+            #[cfg(feature = "openraft")]
+            restores_again: matches!(request.call, crate::protocol::Call::Restore { again: true, .. }),
+        };
     }
 
     /// Returns true if the call reached its crash point.

@@ -3,8 +3,9 @@
 use crate::client::env::Env;
 use crate::client::machine::{Machine, PersistFn, SnapshotContent};
 use crate::client::panics;
+use crate::declarations::{CURRENT_REVISION, Declarations, Exclusion};
 use crate::engine::host::{Host, HostError};
-use crate::protocol::{Bytes, Call, Declarations, MAX_STATE_BYTES, Request, Response};
+use crate::protocol::{Bytes, Call, MAX_STATE_BYTES, Request, Response};
 use crate::random::Random;
 use std::fmt::{self, Write};
 
@@ -29,6 +30,16 @@ impl<M: Machine> Default for LocalHost<M> {
             name: M::name(),
             durable: M::DURABLE,
             closes: true,
+            revision: Some(CURRENT_REVISION),
+            leadership: M::LEADERSHIP,
+            interruptible: M::INTERRUPTIBLE,
+            rolling_upgrades: M::ROLLING_UPGRADES,
+            rollbacks: M::ROLLBACKS,
+            excludes: M::EXCLUDES
+                .iter()
+                .copied()
+                .chain(M::FILLS_GAPS.then_some(Exclusion::LargeIndexes))
+                .collect(),
             deduplicates: M::DEDUPLICATES,
             no_snapshots: !M::SNAPSHOTS,
             configurations: M::CONFIGURATIONS,
@@ -58,9 +69,9 @@ impl<M: Machine> Host for LocalHost<M> {
 impl<M: Machine> LocalHost<M> {
     pub(super) fn respond(&mut self, request: &Request<'_>) -> Response {
         let mut response = Response { reply: request.call.kind().name().into(), ..Response::default() };
-        if let Err(message) =
-            panics::catch_panic(|| self.handle(request, &mut response)).and_then(|result| result)
-        {
+        let result = panics::catch_panic(|| self.handle(request, &mut response)).and_then(|result| result);
+        response.interrupted = self.replica.as_ref().is_some_and(|replica| replica.env.is_stopping());
+        if let Err(message) = result {
             response.error = Some(message);
             // A broken machine may panic again when it is dropped, which must not be blamed on the next run.
             _ = panics::catch_panic(|| self.replica = None);
@@ -86,7 +97,11 @@ impl<M: Machine> LocalHost<M> {
         let replica = self.replica.as_mut().ok_or("no replica is running")?;
         replica.perform(request, response)?;
         response.crashed = replica.env.end_call();
-        if matches!(request.call, Call::Start { .. } | Call::Apply { .. } | Call::Restore { .. }) {
+        let has_state = matches!(
+            request.call,
+            Call::Start { .. } | Call::Apply { .. } | Call::Restore { .. } | Call::Lead { .. }
+        );
+        if has_state && !request.skip_state && !replica.env.is_stopping() {
             let mut text = LimitedText(String::with_capacity(self.state_len + self.state_len / 4));
             response.state_too_large = write!(text, "{:?}", replica.machine.state()).is_err();
             self.state_len = text.0.len();
@@ -101,10 +116,11 @@ impl<M: Machine> Replica<M> {
     fn perform(&mut self, request: &Request<'_>, response: &mut Response) -> Result<(), String> {
         match request.call {
             Call::Start { .. } => response.applied = self.machine.applied(),
-            Call::Generate { client, serial, run_seed } => {
+            Call::Generate { client, serial, run_seed, upgrading, value_size } => {
                 let mut random = Random::new(request.seed);
                 (random.client, random.serial) = (client, serial);
                 (random.run_seed, random.now_ms) = (run_seed, request.now_ms);
+                (random.is_upgrading, random.value_size) = (upgrading, value_size);
                 let command = self.machine.command(&mut random);
                 response.text = M::describe(&command);
                 response.command = Some(Bytes(command));
@@ -122,6 +138,7 @@ impl<M: Machine> Replica<M> {
             Call::Restore { ref data, .. } => {
                 self.machine.restore(&data.0).map_err(|error| error.to_string())?
             }
+            Call::Lead { leader } => self.machine.lead(leader),
             Call::Stop => {}
         }
         Ok(())

@@ -1,6 +1,7 @@
 //! The trait for a state machine in Rust.
 
 use crate::client::env::Env;
+use crate::declarations::Exclusion;
 use crate::protocol::Entry;
 use crate::random::Random;
 use std::any::type_name;
@@ -25,6 +26,19 @@ pub trait Machine: Sized {
     const CONFIGURATIONS: bool = false;
     /// Whether the machine needs every index. Otherwise indexes skip Raft's own entries.
     const CONSECUTIVE_INDEXES: bool = false;
+    /// Whether the machine is told when its node leads, through [`Machine::lead`].
+    const LEADERSHIP: bool = false;
+    /// Whether a call watches for a shutdown, through [`Env::is_stopping`].
+    const INTERRUPTIBLE: bool = false;
+    /// Whether the old build must work under a leader with this one. [`Random::is_upgrading`] is the version gate.
+    const ROLLING_UPGRADES: bool = false;
+    /// Whether a node may also return to the old build until the upgrade is complete.
+    const ROLLBACKS: bool = false;
+    /// What your library or your deployment never does.
+    const EXCLUDES: &'static [Exclusion] = &[];
+    /// Whether an adapter applies a blank entry for each index that the log skips.
+    #[doc(hidden)]
+    const FILLS_GAPS: bool = false;
 
     /// The name in reports and in saved regression tests.
     #[must_use]
@@ -63,6 +77,9 @@ pub trait Machine: Sized {
     ///
     /// If the snapshot cannot be read, which fails the run.
     fn restore(&mut self, data: &[u8]) -> Result<(), BoxError>;
+
+    /// The node has gained or lost the leadership, which must not change the state. Needs [`Machine::LEADERSHIP`].
+    fn lead(&mut self, _is_leader: bool) {}
 
     /// The replicated state, without anything that is local to a node. Do not derive it from
     /// [`Machine::snapshot`], because it would then share that method's bugs.

@@ -5,10 +5,11 @@
 
 use crate::client::local_host::LocalHost;
 use crate::client::machine::Machine;
+use crate::declarations::Declarations;
 use crate::engine::generate::{ScriptKind, engine_fingerprint};
 use crate::engine::host::{Host, Hosts, NoSandbox};
 use crate::engine::run_seed;
-use crate::protocol::{Declarations, PROGRAM_ENV_VAR, Request, Response};
+use crate::protocol::{PROGRAM_ENV_VAR, Request, Response};
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
 
@@ -18,6 +19,7 @@ struct RequestHeader<'a> {
     call: &'a str,
     #[serde(default)]
     seed: u64,
+    kind: Option<ScriptKind>,
 }
 
 #[derive(Serialize)]
@@ -63,7 +65,7 @@ fn respond<M: Machine>(host: &mut LocalHost<M>, line: &str) -> serde_json::Resul
         }
         "run" => {
             let mut hosts = Hosts { new: host, old: None, sandbox: &mut NoSandbox };
-            let content = run_seed(&mut hosts, ScriptKind::Replicas, header.seed);
+            let content = run_seed(&mut hosts, header.kind.unwrap_or(ScriptKind::Replicas), header.seed);
             serde_json::to_vec(&Reply { reply: "run", content })
         }
         _ => {

@@ -35,6 +35,35 @@ pub struct Evidence {
     pub restarts_with_state: u64,
     /// The runs in which a replica's state was ahead of its index until it applied the entries again.
     pub runs_ahead: u64,
+    /// The replicas that returned to the old build.
+    pub rollbacks: u64,
+    /// The new build's commands that the old build applied.
+    pub mixed_commands: u64,
+    /// The power failures.
+    pub power_failures: u64,
+    /// The processes in which a write met a full disk.
+    pub full_disks: u64,
+    /// The snapshot streams that failed.
+    pub stream_errors: u64,
+    /// The clean shutdowns that began inside a call.
+    pub interrupts: u64,
+    /// The times that a replica gained or lost the leadership.
+    pub leadership_changes: u64,
+    /// The replicas in another time zone.
+    pub other_zones: u64,
+    /// The replicas for which the host had no other time zone.
+    pub missing_zones: u64,
+    /// The max number of entries in a log.
+    pub longest_log: u64,
+    /// The highest index.
+    pub highest_index: u64,
+    /// The max size of a command, in bytes.
+    pub largest_command: u64,
+    /// The max size of a snapshot, in bytes.
+    pub largest_snapshot: u64,
+    /// An example of a result that differs between the builds only in its error text or in new fields.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reworded_result: Option<String>,
     /// A reason that the machine gave for declining a snapshot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub declined_reason: Option<String>,
@@ -64,9 +93,23 @@ impl Evidence {
             (&mut self.upgrades, other.upgrades),
             (&mut self.restarts_with_files, other.restarts_with_files),
             (&mut self.runs_ahead, other.runs_ahead),
+            (&mut self.rollbacks, other.rollbacks),
+            (&mut self.mixed_commands, other.mixed_commands),
+            (&mut self.power_failures, other.power_failures),
+            (&mut self.full_disks, other.full_disks),
+            (&mut self.stream_errors, other.stream_errors),
+            (&mut self.interrupts, other.interrupts),
+            (&mut self.leadership_changes, other.leadership_changes),
+            (&mut self.other_zones, other.other_zones),
+            (&mut self.missing_zones, other.missing_zones),
         ] {
             *count = count.saturating_add(other_count);
         }
+        self.longest_log = self.longest_log.max(other.longest_log);
+        self.highest_index = self.highest_index.max(other.highest_index);
+        self.largest_command = self.largest_command.max(other.largest_command);
+        self.largest_snapshot = self.largest_snapshot.max(other.largest_snapshot);
+        self.reworded_result = self.reworded_result.take().into_iter().chain(other.reworded_result).min();
         self.omitted_fields.extend(other.omitted_fields);
         self.declined_reason = self.declined_reason.take().into_iter().chain(other.declined_reason).min();
         self.unchanged_fields =

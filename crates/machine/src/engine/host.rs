@@ -1,9 +1,15 @@
 //! What the engine needs from outside. The engine itself uses no process, file or clock.
 
-use crate::protocol::{Declarations, Request, Response};
+use crate::declarations::Declarations;
+use crate::protocol::{Request, Response};
 use std::fmt;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+/// This zone is behind UTC, so its date differs when a run starts. It also has summer time and a half hour.
+pub const OTHER_TIME_ZONE: &str = "America/St_Johns";
+
+const NO_RECORDER: &str = "the machine does not run in a process of its own";
 
 /// Runs the replicas of one build of a machine, one at a time.
 pub trait Host {
@@ -24,6 +30,72 @@ pub trait Host {
     fn take_output(&mut self) -> String {
         String::new()
     }
+
+    /// Returns true if a replica can run in [`OTHER_TIME_ZONE`].
+    fn has_other_zone(&self) -> bool {
+        false
+    }
+
+    /// Chooses the process for the next start.
+    ///
+    /// # Errors
+    ///
+    /// Says why the replica cannot be recorded.
+    fn place(&mut self, placement: Placement<'_>) -> Result<(), String> {
+        if matches!(placement, Placement::Recorded { .. }) { Err(NO_RECORDER.to_owned()) } else { Ok(()) }
+    }
+
+    /// Replaces the files of a recorded replica with what its next process finds.
+    ///
+    /// # Errors
+    ///
+    /// Says why the recording cannot be trusted.
+    fn end_recording(&mut self, _ending: Ending) -> Result<DiskReport, String> {
+        Err(NO_RECORDER.to_owned())
+    }
+
+    /// Kills the current replica's process, which may hold locks after an error.
+    fn end_process(&mut self) {}
+}
+
+/// The kind of process in which a replica starts.
+#[derive(Clone, Copy, Debug)]
+#[expect(missing_docs, reason = "each variant describes its fields")]
+pub enum Placement<'a> {
+    /// Like the reference's.
+    Plain,
+    /// One in [`OTHER_TIME_ZONE`].
+    OtherZone,
+    /// One whose operations on `dir` are recorded. The disk may be full from a write on, which is counted from 1.
+    Recorded { dir: &'a Path, is_first_start: bool, full_disk_at: Option<u32> },
+}
+
+/// How the process of a recorded replica ends.
+#[derive(Clone, Copy, Debug)]
+pub enum Ending {
+    /// All its file operations have happened.
+    Exit,
+    /// It never got the call `stop`.
+    Crash {
+        /// Selects the last file operation of the call before that. With 0, that call has returned.
+        point: u32,
+        /// Selects the unsynced changes that are lost: 0 for none, 1 for all, 2 for the data but not the names, and
+        /// other numbers at random.
+        loss: u32,
+    },
+}
+
+/// What has happened to the files of a recorded replica.
+#[derive(Clone, Debug, Default)]
+pub struct DiskReport {
+    /// Whether the crash came before the last call returned.
+    pub is_inside_call: bool,
+    /// If so, the file operation that it followed.
+    pub last_operation: String,
+    /// Some of the operations whose changes are lost.
+    pub lost_operations: Vec<String>,
+    /// The first write that met a full disk, and the next few operations that changed something.
+    pub from_failed_write: Vec<String>,
 }
 
 /// Why a call got no response.

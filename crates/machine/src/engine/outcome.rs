@@ -1,6 +1,7 @@
 //! The result of one run.
 
 use crate::engine::evidence::Evidence;
+use crate::engine::hazards::Hazard;
 use crate::engine::script::Script;
 use crate::protocol::CallKind;
 use serde::{Deserialize, Serialize};
@@ -35,6 +36,8 @@ pub enum Verdict {
     Failed(Failure),
     /// The old build failed on its own, so the run says nothing about the new one.
     OldBuildFailed(Failure),
+    /// This kind of run is not possible with this machine, or on this host. The text says what is not tested, and why.
+    Skipped(String),
     /// The run could not be completed, for this reason.
     Aborted(String),
 }
@@ -50,8 +53,12 @@ pub struct Failure {
     pub index: u64,
     /// The replica's last call.
     pub call: CallKind,
-    /// Whether the replica has state from the old build, or was compared with the old build.
+    /// Whether the replica has state from the other build, or was compared with it.
     pub follows_upgrade: bool,
+    /// Whether the replica runs the old build.
+    pub is_on_old_build: bool,
+    /// The kind of event without which the run passes.
+    pub hazard: Option<Hazard>,
     /// The reference's state before its first entry. It tells the fields of a state from its data.
     pub initial_state: String,
 }
@@ -70,6 +77,10 @@ pub enum Symptom {
     Invariant(String),
     /// After a restart, the machine reports an applied index above the last that it was given.
     AppliedIndex { reported: u64, last_given: u64 },
+    /// The machine reports a snapshot as persisted, although a write to its stream has failed.
+    IgnoredStreamError,
+    /// The machine has taken a snapshot, but now declines every one, with this reason.
+    Declines(String),
     /// The call panicked or returned an error.
     Error(String),
     /// The call did not return.
@@ -87,8 +98,12 @@ pub struct Event {
     pub node: u8,
     /// Whether it ran the old build.
     pub is_old: bool,
+    /// The position in the script of the step that caused it.
+    pub step: usize,
     /// What it did.
     pub kind: EventKind,
+    /// A message or a file operation, for the kinds that have one.
+    pub detail: String,
     /// When tracing: the state afterwards, if the machine reported it.
     pub state: Option<String>,
     /// When tracing: the results of the entries.
@@ -103,8 +118,8 @@ pub struct Event {
 pub enum EventKind {
     /// The first start.
     Started,
-    /// The reference applies the entry of script step number `step`, counted from 0.
-    Committed { step: usize, index: u64, retry_of: Option<u64> },
+    /// The reference applies an entry. It is a repeat if the other build's reference has applied it.
+    Committed { index: u64, retry_of: Option<u64>, is_repeat: bool },
     /// Applies `count` entries in one call.
     Applied { first: u64, last: u64, count: usize },
     /// Begins a snapshot.
@@ -116,7 +131,29 @@ pub enum EventKind {
     /// The previous call, which would have reached `index`, was cut short at this crash point.
     Crashed { call: CallKind, index: u64, point: u32 },
     /// Starts again, and perhaps reports the index from which it continues.
-    Restarted { is_clean: bool, is_upgrade: bool, applied: Option<u64> },
+    Restarted { is_clean: bool, changes_build: bool, applied: Option<u64> },
+    /// Continues after its snapshot of this index, without restoring it.
+    SkippedRestore { index: u64 },
+    /// A clean shutdown began at this point of the previous call.
+    Interrupted { call: CallKind, point: u32 },
+    /// The snapshot stream of the previous call failed after this many bytes.
+    StreamFailed { offset: u64 },
+    /// After the next start, the disk is full from the write with this number.
+    DiskFills { write: u32 },
+    /// A file operation of the process that has ended: the one that met the full disk, or a later one.
+    MetFullDisk { has_failed: bool },
+    /// The previous call failed after an injected error, which ends the process.
+    Halted,
+    /// A recorded replica is killed or loses power, perhaps inside the previous call.
+    Cut { call: Option<CallKind>, loses_power: bool },
+    /// The power failure has undone a file operation.
+    Lost,
+    /// Applies `count` entries, and declines a snapshot after each.
+    KeptDeclining { count: usize },
+    /// Gains or loses the leadership.
+    ChangedLeadership { is_leader: bool },
+    /// The replica runs in another time zone.
+    MovedZone,
     /// The simulated clock advances.
     Waited { ms: u64 },
     /// A real second passes.

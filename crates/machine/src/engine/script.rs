@@ -11,6 +11,15 @@ pub const REFERENCE_NODE: u8 = 1;
 /// The highest node ID.
 pub(super) const LAST_NODE: u8 = 3;
 
+/// In a log of up to this many entries, the reference reports its state after each.
+pub(super) const MAX_DENSE_LOG: u64 = 200;
+
+/// The largest value that a generator is asked for. It is just above a common limit.
+pub(super) const MAX_VALUE_SIZE: u32 = (1 << 20) + 1;
+
+/// Libraries limit their batches too, and a longer one might not finish within the time limit of a call.
+pub const MAX_BATCH: usize = 256;
+
 /// The longest single wait: about 30 years.
 const MAX_WAIT_MS: u64 = 1_000_000_000_000;
 
@@ -52,8 +61,26 @@ pub enum Action {
     Wait { ms: u64 },
     /// A real second passes.
     Sleep,
-    /// As a replica's first step: it runs the old build until it is upgraded.
+    /// Among a replica's first steps: it runs the old build until it is upgraded.
     RunOldBuild,
+    /// Among a replica's first steps: its time zone is not the reference's.
+    OtherTimeZone,
+    /// Among a replica's first steps: it is killed at this crash point of its first start.
+    CrashInFirstStart { at: u32 },
+    /// The replica is killed at this crash point of the next step, if that begins or persists a snapshot.
+    Crash { at: u32 },
+    /// A clean shutdown begins at this point of the next step. Point 1 is just before the call.
+    Interrupt { at: u32 },
+    /// If the next step persists or installs a snapshot, its stream fails after this many bytes.
+    StreamError { at: u64 },
+    /// After the next start, the disk is full for a few writes, from the one with this number.
+    FullDisk { at: u32 },
+    /// The replica loses power and restarts. `Ending::Crash` explains the numbers.
+    PowerFailure { point: u32, loss: u32 },
+    /// The replica becomes the leader, or stops being it.
+    ChangeLeadership,
+    /// Restarts with the old build, unless the upgrade is complete.
+    Rollback { clean: bool },
     /// Applies the entries up to an index, either in one call or in one call each.
     Apply {
         up_to: u64,
@@ -96,6 +123,12 @@ pub struct Commit {
     /// Whether the old build committed the entry. Such entries come first.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub old: bool,
+    /// Whether the new build committed the entry while some node still ran the old one. Such entries come next.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub mixed: bool,
+    /// The size in bytes that the generator is asked to give a value of the command.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value_size: Option<u32>,
     /// The new voters, if the entry is a membership change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub voters: Option<Vec<u64>>,
@@ -111,6 +144,41 @@ fn is_zero(number: &u32) -> bool {
     *number == 0
 }
 
+impl Commit {
+    /// Returns why the entry cannot follow `previous`, or an empty text.
+    fn problem_after(&self, previous: &Self) -> &'static str {
+        if self.index <= previous.index {
+            "indexes must increase from 1"
+        } else if self.index.max(self.term) > MAX_INDEX {
+            "the index or term exceeds 2^53"
+        } else if self.old && !previous.old {
+            "the old build's entries must come first"
+        } else if self.mixed && (self.old || !previous.old && !previous.mixed) {
+            "mixed entries must directly follow the old build's"
+        } else if self.value_size > Some(MAX_VALUE_SIZE) {
+            "value_size is over 1 MiB"
+        } else {
+            ""
+        }
+    }
+}
+
+impl Action {
+    /// Returns true if the action takes effect before the first start, when it is among a replica's first steps.
+    pub(super) fn is_setup(&self) -> bool {
+        matches!(
+            self,
+            Self::RunOldBuild | Self::OtherTimeZone | Self::CrashInFirstStart { .. } | Self::FullDisk { .. }
+        )
+    }
+
+    /// Returns true if the replica's file operations must be recorded for this action.
+    #[must_use]
+    pub fn needs_recorder(&self) -> bool {
+        matches!(self, Self::PowerFailure { .. } | Self::FullDisk { .. })
+    }
+}
+
 impl Step {
     /// The entry that this step commits, if any.
     #[must_use]
@@ -124,9 +192,25 @@ impl Script {
     #[must_use]
     pub fn needs_old_build(&self) -> bool {
         let uses_old_build = |step: &Step| {
-            step.action == Action::RunOldBuild || step.commit().is_some_and(|commit| commit.old)
+            step.action == Action::RunOldBuild
+                || step.commit().is_some_and(|commit| commit.old || commit.mixed)
         };
         self.steps.iter().any(uses_old_build)
+    }
+
+    /// Returns true if the log is so long that states are compared only at some of its indexes.
+    #[must_use]
+    pub fn is_long(&self) -> bool {
+        self.steps.iter().filter_map(Step::commit).nth(MAX_DENSE_LOG as usize).is_some()
+    }
+
+    /// Removes the commands, so that the next run generates them again.
+    pub fn forget_commands(&mut self) {
+        for step in &mut self.steps {
+            if let Action::Commit(commit) = &mut step.action {
+                (commit.command, commit.text) = (None, None);
+            }
+        }
     }
 
     /// Checks a script that was read from a file.
@@ -136,28 +220,20 @@ impl Script {
     /// Names the first step that a generated script could not contain.
     pub fn validate(&self) -> Result<(), String> {
         let (mut last_node, mut last_commit) = (REFERENCE_NODE, &Commit { old: true, ..Commit::default() });
+        let needs_old_build = self.needs_old_build();
         for (number, step) in (1..).zip(&self.steps) {
-            let problem = match &step.action {
+            let problem = match (&step.action, step.node == REFERENCE_NODE) {
                 _ if !(last_node..=LAST_NODE).contains(&step.node) => {
                     "steps must be ordered by node, from 1 to 3"
                 }
-                Action::Wait { ms } if *ms > MAX_WAIT_MS => "the wait is longer than 30 years",
-                Action::Commit(_) if step.node != REFERENCE_NODE => "only node 1 commits entries",
-                Action::Commit(commit) if commit.index <= last_commit.index => "indexes must increase from 1",
-                Action::Commit(commit) if commit.index.max(commit.term) > MAX_INDEX => {
-                    "the index or term exceeds 2^53"
+                (Action::Wait { ms }, _) if *ms > MAX_WAIT_MS => "the wait is longer than 30 years",
+                (Action::Commit(_), false) => "only node 1 commits entries",
+                (Action::Commit(commit), true) => commit.problem_after(last_commit),
+                (action, false) if action.needs_recorder() && needs_old_build => {
+                    "an upgrade cannot have disk faults"
                 }
-                Action::Commit(commit) if commit.old && !last_commit.old => {
-                    "the old build's entries must come first"
-                }
-                Action::Commit(_) | Action::Wait { .. } | Action::Sleep => "",
-                _ if step.node == REFERENCE_NODE => "node 1 can only commit and wait",
-                Action::RunOldBuild
-                | Action::Apply { .. }
-                | Action::Snapshot
-                | Action::Persist { .. }
-                | Action::Install { .. }
-                | Action::Restart { .. } => "",
+                (Action::Wait { .. } | Action::Sleep, true) | (_, false) => "",
+                (_, true) => "node 1 can only commit and wait",
             };
             if !problem.is_empty() {
                 return Err(format!("step {number}: {problem}"));

@@ -2,8 +2,10 @@
 
 mod detection;
 pub(crate) mod kv;
+mod production;
 mod protocol;
 mod queue;
+mod registry;
 mod workflow;
 
 use crate::component::{ComponentProject, assert_contains};
@@ -22,8 +24,8 @@ impl Project {
 
     /// Rewrites the project file. `extra` goes below the line `machine`.
     fn set_machine(&self, variants: &str, extra: &str) {
-        // The run that waits for the real clock has a test of its own.
-        let profile = "[profile.default]\nmachine_runs = 150\nskip = [\"machine/clock\"]";
+        // These scenarios have tests of their own.
+        let profile = "[profile.default]\nmachine_runs = 150\nskip = ['machine/clock', 'machine/long', 'machine/disk', 'machine/rolling']";
         self.write(
             "whitewater.toml",
             &format!("machine = '{}'\n{extra}\n{profile}\n", queue::program(variants)),

@@ -25,15 +25,20 @@ static VARIANTS: LazyLock<Vec<String>> = LazyLock::new(|| {
 
 static GLOBAL_NEXT_ID: AtomicU64 = AtomicU64::new(0);
 
-fn is(variant: &str) -> bool {
+pub(super) fn is(variant: &str) -> bool {
     VARIANTS.iter().any(|name| name == variant)
 }
 
 /// The command that starts the queue with these variants, separated by `+`.
 pub(super) fn program(variants: &str) -> String {
+    program_of("queue", variants)
+}
+
+/// Likewise for the machine in any module that has a test `host`.
+pub(super) fn program_of(module: &str, variants: &str) -> String {
     let executable = env::current_exe().unwrap();
     format!(
-        "\"{}\" machine::queue::host --exact --ignored --nocapture variant={variants}",
+        "\"{}\" machine::{module}::host --exact --ignored --nocapture variant={variants}",
         executable.display()
     )
 }

@@ -3,6 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | `program` | speaking the state machine protocol with a process |
+//! | `recorded` | the process whose files are recorded, for power failures and full disks |
 //! | `sandbox` | the folders of durable replicas |
 //! | `runs` | running the seeds of a campaign |
 //! | `check`, `replay` | checking the protocol, and running one seed or capsule |
@@ -12,6 +13,7 @@
 mod check;
 mod example;
 mod program;
+mod recorded;
 mod regression;
 mod replay;
 mod runs;
@@ -68,7 +70,8 @@ impl Worker<'_> {
     }
 
     pub(crate) fn run_seed(&mut self, scenario: ScriptKind, seed: u64) -> Outcome {
-        let remote_outcome = (scenario == ScriptKind::Replicas).then(|| self.new.run_remotely(seed));
+        let remote_outcome = matches!(scenario, ScriptKind::Replicas | ScriptKind::Long)
+            .then(|| self.new.run_remotely(scenario, seed));
         remote_outcome.flatten().unwrap_or_else(|| run_seed(&mut self.hosts(), scenario, seed))
     }
 }

@@ -3,12 +3,17 @@
 use crate::kind::component::ComponentError;
 use crate::kind::start::ComponentCommand;
 use crate::machine::MACHINE;
+use crate::machine::target::recorded::RecordedReplica;
 use serde_json::json;
+use std::path::Path;
 use whitewater_host::internal::{Connection, Launcher, Timeouts};
 use whitewater_machine::internal::{
-    Call, Declarations, Host, HostError, Outcome, PROGRAM_ENV_VAR, PROTOCOL_VERSION, Request, Response,
-    engine_fingerprint,
+    Call, Declarations, DiskReport, Ending, Host, HostError, OTHER_TIME_ZONE, Outcome, PROGRAM_ENV_VAR,
+    PROTOCOL_VERSION, Placement, Request, Response, ScriptKind, engine_fingerprint,
 };
+
+/// Without a zone's file in this folder, a program silently uses UTC.
+const TIME_ZONE_FOLDER: &str = "/usr/share/zoneinfo";
 
 /// The number of processes for a machine whose hash order is fixed for the life of a process.
 const HASH_SEED_COUNT: usize = 4;
@@ -32,17 +37,33 @@ impl MachineProgram {
         Ok(Self { declarations, can_run_seeds, ..program })
     }
 
-    fn spawn(&self, hash_seed: usize) -> Result<(Connection, Declarations), String> {
-        let env = vec![(PROGRAM_ENV_VAR, "1".to_owned()), ("PYTHONHASHSEED", hash_seed.to_string())];
-        self.launcher.greet(env, PROTOCOL_VERSION)
+    /// Starts the process for a position in [`ProgramHost::connections`].
+    fn spawn(&self, position: usize) -> Result<(Connection, Declarations), String> {
+        self.launcher.greet(environment(position), PROTOCOL_VERSION)
     }
+
+    fn spawn_for_recorder(&self) -> Result<Connection, String> {
+        self.launcher
+            .below_shell()
+            .greet::<Declarations>(environment(0), PROTOCOL_VERSION)
+            .map(|(connection, _)| connection)
+    }
+}
+
+fn environment(position: usize) -> Vec<(&'static str, String)> {
+    let mut env =
+        vec![(PROGRAM_ENV_VAR, "1".to_owned()), ("PYTHONHASHSEED", (position % HASH_SEED_COUNT).to_string())];
+    env.extend((position >= HASH_SEED_COUNT).then(|| ("TZ", OTHER_TIME_ZONE.to_owned())));
+    env
 }
 
 /// Runs the replicas of one build for one thread.
 pub(super) struct ProgramHost<'a> {
     program: &'a MachineProgram,
-    /// One for each hash seed. A process that has failed is replaced when it is next needed.
-    connections: [Option<Connection>; HASH_SEED_COUNT],
+    /// One for each hash seed, and as many again in the other time zone. A process that has failed is replaced when it
+    /// is next needed.
+    connections: [Option<Connection>; 2 * HASH_SEED_COUNT],
+    recorded: RecordedReplica,
     /// The position of the process that hosts the current replica.
     current: usize,
     is_isolated: bool,
@@ -57,6 +78,7 @@ impl<'a> ProgramHost<'a> {
         Self {
             program,
             connections,
+            recorded: RecordedReplica::default(),
             current: 0,
             is_isolated: false,
             keeps_output: false,
@@ -67,16 +89,32 @@ impl<'a> ProgramHost<'a> {
 
     /// Lets a Rust program run a whole seed. Returns `None` if it cannot, or if it hung or exited: running
     /// the seed call by call then shows in which.
-    pub(super) fn run_remotely(&mut self, seed: u64) -> Option<Outcome> {
+    pub(super) fn run_remotely(&mut self, kind: ScriptKind, seed: u64) -> Option<Outcome> {
+        self.current = 0;
         let mut connection = self.program.can_run_seeds.then(|| self.take_connection().ok())??;
-        let outcome = connection.ask_json(&json!({ "call": "run", "seed": seed })).ok()?;
-        self.connections[self.current] = Some(connection);
-        Some(outcome)
+        let outcome: Outcome =
+            connection.ask_json(&json!({ "call": "run", "kind": kind, "seed": seed })).ok()?;
+        *self.connection() = Some(connection);
+        // The program cannot change its own time zone.
+        Some(outcome).filter(|outcome| outcome.evidence.missing_zones == 0)
+    }
+
+    fn connection(&mut self) -> &mut Option<Connection> {
+        if self.recorded.is_recording() {
+            &mut self.recorded.connection
+        } else {
+            &mut self.connections[self.current]
+        }
+    }
+
+    fn is_isolated(&self) -> bool {
+        self.is_isolated || self.declarations().isolated
     }
 
     fn take_connection(&mut self) -> Result<Connection, HostError> {
-        let spawn = || self.program.spawn(self.current).map(|(connection, _)| connection);
-        let connection = self.connections[self.current].take().map_or_else(spawn, Ok);
+        let (program, position) = (self.program, self.current);
+        let spawn = || program.spawn(position).map(|(connection, _)| connection);
+        let connection = self.connection().take().map_or_else(spawn, Ok);
         connection
             .map_err(|reason| HostError::Aborted(format!("the state machine no longer starts: {reason}")))
     }
@@ -90,9 +128,9 @@ impl Host for ProgramHost<'_> {
     fn call(&mut self, request: &Request<'_>) -> Result<Response, HostError> {
         let is_start = matches!(request.call, Call::Start { .. });
         if is_start && self.declarations().hash_seeds {
-            self.current = (request.seed % HASH_SEED_COUNT as u64) as usize;
+            self.current += (request.seed % HASH_SEED_COUNT as u64) as usize;
         }
-        if is_start && (self.is_isolated || self.declarations().isolated) {
+        if is_start && self.is_isolated() {
             self.connections[self.current] = None;
         }
         let mut connection = self.take_connection()?;
@@ -111,8 +149,37 @@ impl Host for ProgramHost<'_> {
         if self.keeps_output {
             self.output = connection.output.clone() + &connection.process.log();
         }
-        self.connections[self.current] = result.is_ok().then_some(connection);
+        *self.connection() = result.is_ok().then_some(connection);
+        if self.recorded.is_recording() && result.is_ok() {
+            if !matches!(request.call, Call::Stop) {
+                self.recorded.note_response();
+            } else if self.declarations().closes {
+                self.recorded.note_close();
+            }
+        }
         result
+    }
+
+    fn has_other_zone(&self) -> bool {
+        Path::new(TIME_ZONE_FOLDER).join(OTHER_TIME_ZONE).exists()
+    }
+
+    fn place(&mut self, placement: Placement<'_>) -> Result<(), String> {
+        // A run that is aborted leaves its recording unfinished.
+        if self.recorded.is_recording() || self.is_isolated() {
+            self.recorded.end_process();
+        }
+        self.current = if matches!(placement, Placement::OtherZone) { HASH_SEED_COUNT } else { 0 };
+        let Placement::Recorded { dir, is_first_start, full_disk_at } = placement else { return Ok(()) };
+        self.recorded.begin((dir, is_first_start), full_disk_at, || self.program.spawn_for_recorder())
+    }
+
+    fn end_recording(&mut self, ending: Ending) -> Result<DiskReport, String> {
+        self.recorded.end(ending)
+    }
+
+    fn end_process(&mut self) {
+        *self.connection() = None;
     }
 
     fn configure(&mut self, is_isolated: bool, keeps_output: bool) {

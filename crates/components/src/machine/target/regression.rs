@@ -37,6 +37,7 @@ pub(super) fn retest(
         Verdict::Passed => {
             RetestVerdict::Passed(format!("the saved steps pass in {}", pluralize(runs, "run")))
         }
+        Verdict::Skipped(gap) => RetestVerdict::Skipped(format!("not tested: {gap}")),
         Verdict::Aborted(reason) => RetestVerdict::Aborted(reason.clone()),
         Verdict::OldBuildFailed(failure) => {
             RetestVerdict::Inconclusive(format!("the old build fails on its own: {}", symptom_name(failure)))

@@ -23,9 +23,7 @@ pub(super) fn replay(
         Some(capsule) => capsule.script.clone(),
         None => generate(scenario, seed, target.declarations(), target.old_declarations()),
     };
-    if (script.needs_old_build() || capsule.is_none() && scenario == ScriptKind::Upgrade)
-        && !target.has_old_build()
-    {
+    if (script.needs_old_build() || capsule.is_none() && scenario.is_upgrade()) && !target.has_old_build() {
         return Err(ComponentError::usage("this run tests an upgrade, but no old build is given")
             .with_help("set `old_machine` in whitewater.toml, or pass --old-machine"));
     }
@@ -38,6 +36,7 @@ pub(super) fn replay(
             let reason = format!("the old build fails on its own: {}", symptom_name(failure));
             return Err(ComponentError::unfinished(&reason));
         }
+        Verdict::Skipped(gap) => return Err(ComponentError::unfinished(&format!("not tested: {gap}"))),
         Verdict::Aborted(reason) => return Err(ComponentError::unfinished(reason)),
     }
     let trace = if options.is_traced { trace_lines(&outcome) } else { Vec::new() };

@@ -8,7 +8,7 @@ use crate::kind::component::{
 use crate::kind::results::{ComponentFailure, Details};
 use crate::machine::MACHINE;
 use crate::machine::capsule::MachineCapsule;
-use crate::machine::cause::{causes_of, group_name};
+use crate::machine::cause::{causes_of, group_name, symptom_name};
 use crate::machine::details::MachineDetails;
 use crate::machine::target::example::Example;
 use crate::machine::target::program::ProgramHost;
@@ -16,16 +16,27 @@ use crate::machine::target::sandbox::TempSandbox;
 use crate::machine::target::{MachineTarget, Worker, check, regression, replay};
 use std::sync::atomic::AtomicBool;
 use whitewater_check::exemptions::Exemptions;
-use whitewater_machine::internal::{CallKind, Evidence, REFERENCE_NODE, ScriptKind, Symptom, Verdict};
+use whitewater_host::internal::CAN_RECORD;
+use whitewater_machine::internal::{
+    CallKind, Evidence, Exclusion, Hazard, REFERENCE_NODE, ScriptKind, Symptom, Verdict,
+};
 
 /// There is one run that waits for the real clock for this many others, up to [`MAX_CLOCK_RUNS`].
 const RUNS_PER_CLOCK_RUN: u64 = 2_000;
 const MAX_CLOCK_RUNS: u64 = 8;
 
+/// For this many runs of `machine/replicas`, there is one with a long log, and one with disk faults.
+const RUNS_PER_LONG_RUN: u64 = 200;
+const RUNS_PER_DISK_RUN: u64 = 8;
+
+/// Likewise for rolling upgrades. Without a version gate they can only warn, so there are fewer.
+const RUNS_PER_ROLLING_RUN: u64 = 4;
+const RUNS_PER_UNGATED_RUN: u64 = 20;
+
 impl MachineTarget {
-    fn details_with(&self, evidence: Evidence, old_build_failure: Option<String>) -> Box<dyn Details> {
+    fn details_with(&self, evidence: Evidence) -> MachineDetails {
         let (declared, has_old_build) = (self.declarations().clone(), self.has_old_build());
-        Box::new(MachineDetails { declared, has_old_build, evidence, old_build_failure })
+        MachineDetails { declared, has_old_build, evidence, ..MachineDetails::default() }
     }
 }
 
@@ -35,14 +46,26 @@ impl Component for MachineTarget {
     type Capsule = MachineCapsule;
 
     fn details(&self) -> Box<dyn Details> {
-        self.details_with(Evidence::default(), None)
+        Box::new(self.details_with(Evidence::default()))
     }
 
     fn scenarios(&self, runs: u64) -> Vec<(ComponentScenario, u64)> {
+        let declared = self.declarations();
+        let has_disk_faults = declared.durable
+            && (declared.allows(Exclusion::PowerFailures) || declared.allows(Exclusion::FullDisk));
         let run_count = |scenario| match scenario {
+            ScriptKind::Long => Some(runs.div_ceil(RUNS_PER_LONG_RUN)),
+            ScriptKind::Disk => (has_disk_faults && CAN_RECORD).then(|| runs.div_ceil(RUNS_PER_DISK_RUN)),
+            ScriptKind::Rolling => self.has_old_build().then(|| {
+                runs.div_ceil(if declared.has_version_gate() {
+                    RUNS_PER_ROLLING_RUN
+                } else {
+                    RUNS_PER_UNGATED_RUN
+                })
+            }),
             ScriptKind::Replicas => Some(runs),
             ScriptKind::Upgrade => self.has_old_build().then(|| runs.div_ceil(2)),
-            ScriptKind::Clock => (!self.declarations().simulated_clock)
+            ScriptKind::Clock => (!declared.simulated_clock && declared.allows(Exclusion::ClockSkew))
                 .then(|| runs.div_ceil(RUNS_PER_CLOCK_RUN).min(MAX_CLOCK_RUNS)),
         };
         let with_runs = |scenario| Some((MACHINE.scenario(scenario as usize), run_count(scenario)?));
@@ -65,15 +88,26 @@ impl Component for MachineTarget {
     ) -> RunOutcome<Example> {
         let scenario = ScriptKind::ALL[scenario.position];
         let outcome = worker.run_seed(scenario, seed);
-        let (failure, old_build_failure, aborted) = match &outcome.verdict {
-            Verdict::Passed => (None, None, None),
-            Verdict::Failed(failure) => (Some(failure), None, None),
-            Verdict::OldBuildFailed(failure) => (None, Some(failure), None),
-            Verdict::Aborted(reason) => (None, None, Some(reason.clone())),
-        };
-        let symptom = failure.or(old_build_failure).map(|failure| &failure.symptom);
-        let old_cause =
-            old_build_failure.and_then(|failure| Some(causes_of(failure).first()?.text().to_owned()));
+        let mut details = self.details_with(outcome.evidence.clone());
+        let (mut failure, mut symptom, mut aborted) = (None, None, None);
+        match &outcome.verdict {
+            Verdict::Passed => {}
+            // Without a gate, the generator may draw commands that the service holds back during an upgrade.
+            Verdict::Failed(found)
+                if found.hazard == Some(Hazard::RollingUpgrade)
+                    && !self.declarations().has_version_gate() =>
+            {
+                details.ungated_failure = Some((seed, symptom_name(found)));
+            }
+            Verdict::Failed(found) => (failure, symptom) = (Some(found), Some(&found.symptom)),
+            Verdict::OldBuildFailed(found) => {
+                symptom = Some(&found.symptom);
+                details.old_build_failure = causes_of(found).first().map(|cause| cause.text().to_owned());
+            }
+            Verdict::Skipped(gap) => _ = details.skip_reasons.insert(scenario, gap.clone()),
+            Verdict::Aborted(reason) => aborted = Some(reason.clone()),
+        }
+        let has_failed = failure.is_some();
         let to_run_failure = |example: Example| RunFailure {
             causes: causes_of(example.failure()),
             group: group_name(example.failure(), exemptions),
@@ -81,14 +115,18 @@ impl Component for MachineTarget {
             example,
         };
         RunOutcome {
-            details: self.details_with(outcome.evidence.clone(), old_cause),
-            is_skipped: old_build_failure.is_some(),
+            details: Box::new(details),
+            is_skipped: !has_failed && !matches!(outcome.verdict, Verdict::Passed | Verdict::Aborted(_)),
             aborted,
             has_hung: matches!(symptom, Some(Symptom::Hang(_))),
             has_lost_process: matches!(symptom, Some(Symptom::Exit(_) | Symptom::Protocol(_))),
             fails_for_any_seed: failure
                 .is_some_and(|failure| failure.node == REFERENCE_NODE && failure.call == CallKind::Start),
-            failures: Example::new(outcome, scenario, seed, None).map(to_run_failure).into_iter().collect(),
+            failures: Example::new(outcome, scenario, seed, None)
+                .filter(|_| has_failed)
+                .map(to_run_failure)
+                .into_iter()
+                .collect(),
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use std::{fs, thread};
 use whitewater_host::internal::ScratchFolder;
 use whitewater_machine::internal::{Sandbox, copy_folder};
+use whitewater_store::internal::DATA_FOLDER;
 
 /// The folders of one thread. They are created on first use, and deleted on drop.
 #[derive(Default)]
@@ -19,7 +20,8 @@ impl TempSandbox {
 
 impl Sandbox for TempSandbox {
     fn replica_dir(&self) -> PathBuf {
-        self.path("replica")
+        // The recorder watches the folder above, so that it sees a machine replace its own.
+        self.path("replica").join(DATA_FOLDER)
     }
 
     fn image_dir(&self) -> PathBuf {
@@ -31,8 +33,8 @@ impl Sandbox for TempSandbox {
             self.0 = Some(ScratchFolder::new()?);
         }
         remove_folder(&self.image_dir())?;
-        remove_folder(&self.replica_dir())?;
-        fs::create_dir(self.replica_dir())
+        remove_folder(&self.path("replica"))?;
+        fs::create_dir_all(self.replica_dir())
     }
 
     fn save_image(&mut self) -> io::Result<()> {

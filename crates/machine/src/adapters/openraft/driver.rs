@@ -20,7 +20,7 @@ pub(super) struct Driver<S: OpenraftSpec> {
     pub(super) build: Build<S>,
     pub(super) machine: S::StateMachine,
     pub(super) spec: S,
-    node: u64,
+    env: Env,
     /// What `applied_state` must return.
     pub(super) applied: Option<LogIdOf<S>>,
     pub(super) membership: MembershipOf<S>,
@@ -37,7 +37,7 @@ impl<S: OpenraftSpec> Driver<S> {
             build: Build::Idle,
             machine,
             spec,
-            node: env.node(),
+            env: env.clone(),
             applied,
             membership,
             snapshot_floor: None,
@@ -110,8 +110,8 @@ impl<S: OpenraftSpec> Driver<S> {
         if meta.last_log_id <= self.applied {
             return Ok(());
         }
-        // Whitewater offers a replica its own snapshot only if it restarted at an earlier index.
-        if S::DURABLE && source == self.node {
+        // Whitewater offers a replica a snapshot again only if it restarted at an earlier index. openraft never does.
+        if S::DURABLE && (source == self.env.node() || self.env.restores_again()) {
             return Err(format!(
                 "restarts at {}, behind its snapshot at {}, which purges the log; \
                  store the state in `apply`, or load the snapshot at start",
@@ -178,7 +178,7 @@ impl<S: OpenraftSpec> Driver<S> {
         let mut data = Vec::new();
         current.snapshot.rewind().await.map_err(failed("SnapshotData::seek"))?;
         current.snapshot.read_to_end(&mut data).await.map_err(failed("SnapshotData::read"))?;
-        Ok(Transfer { source: self.node, meta: current.meta, data })
+        Ok(Transfer { source: self.env.node(), meta: current.meta, data })
     }
 }
 

@@ -10,6 +10,7 @@ pub use self::spec::OpenraftSpec;
 use self::driver::Driver;
 use crate::client::env::Env;
 use crate::client::machine::{BoxError, Machine, Snapshot, short_type_name};
+use crate::declarations::Exclusion;
 use crate::protocol::Entry;
 use crate::random::Random;
 use std::cell::RefCell;
@@ -54,7 +55,11 @@ impl<S: OpenraftSpec> Debug for Openraft<S> {
 impl<S: OpenraftSpec> Machine for Openraft<S> {
     const DURABLE: bool = S::DURABLE;
     const DEDUPLICATES: bool = S::DEDUPLICATES;
+    const ROLLING_UPGRADES: bool = S::ROLLING_UPGRADES;
+    const ROLLBACKS: bool = S::ROLLBACKS;
+    const EXCLUDES: &'static [Exclusion] = S::EXCLUDES;
     const CONFIGURATIONS: bool = true;
+    const FILLS_GAPS: bool = true;
 
     fn name() -> String {
         short_type_name::<S::StateMachine>()

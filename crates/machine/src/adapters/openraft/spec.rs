@@ -2,6 +2,7 @@
 
 use crate::client::env::Env;
 use crate::client::machine::BoxError;
+use crate::declarations::Exclusion;
 use crate::random::Random;
 use openraft::RaftTypeConfig;
 use openraft::storage::RaftStateMachine;
@@ -34,6 +35,12 @@ pub trait OpenraftSpec: Sized + 'static {
     const DURABLE: bool = false;
     /// See [`Machine::DEDUPLICATES`](crate::Machine::DEDUPLICATES).
     const DEDUPLICATES: bool = false;
+    /// See [`Machine::ROLLING_UPGRADES`](crate::Machine::ROLLING_UPGRADES).
+    const ROLLING_UPGRADES: bool = false;
+    /// See [`Machine::ROLLBACKS`](crate::Machine::ROLLBACKS).
+    const ROLLBACKS: bool = false;
+    /// See [`Machine::EXCLUDES`](crate::Machine::EXCLUDES).
+    const EXCLUDES: &'static [Exclusion] = &[];
 
     /// Opens the state machine, as your service does before it calls `Raft::new`.
     fn start(env: &Env) -> impl Future<Output = (Self, Self::StateMachine)>;

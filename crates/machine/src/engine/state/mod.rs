@@ -31,7 +31,8 @@ impl ExpectedText {
 }
 
 /// Returns true if a result is a Rust `Err`, or has a field `error` or `err` that is set.
-pub(super) fn is_rejection(result: &str) -> bool {
+#[must_use]
+pub fn is_rejection(result: &str) -> bool {
     if result.starts_with("Err(") {
         return true;
     }

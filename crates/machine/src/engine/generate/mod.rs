@@ -3,19 +3,33 @@
 //! Each seed enables a random subset of the kinds of step (swarm testing), so that a bug in one kind
 //! does not end every run before the others are reached.
 
-use crate::engine::script::{Action, Commit, LAST_NODE, REFERENCE_NODE, Script, Step};
-use crate::protocol::Declarations;
+mod surroundings;
+
+use crate::declarations::{Declarations, Exclusion};
+use crate::engine::script::{
+    Action, Commit, LAST_NODE, MAX_DENSE_LOG, MAX_VALUE_SIZE, REFERENCE_NODE, Script, Step,
+};
 use crate::random::{Random, mix};
 use serde::{Deserialize, Serialize};
 
 /// The max number of entries in most logs.
 const MAX_SHORT_LOG: u64 = 28;
 
-/// The max number of entries in the few logs that look for bugs at size thresholds.
-const MAX_LONG_LOG: u64 = 200;
+/// One log in this many is longer, up to [`MAX_DENSE_LOG`]. With disk faults, four times as many are, to age the files.
+const MEDIUM_LOG_ODDS: u64 = 32;
 
-/// One log in this many is long.
-const LONG_LOG_ODDS: u64 = 32;
+/// The lengths of long logs, by seed. Each is well above a number at which caches evict and batches split.
+const LONG_LOGS: [u64; 10] = [400, 1_300, 600, 400, 2_500, 600, 400, 1_300, 11_000, 400];
+
+/// One seed in this many asks for large values. Its log is tiny, because every later state may contain them.
+const LARGE_VALUE_PERIOD: u64 = 20;
+const MAX_LOG_WITH_LARGE_VALUES: u64 = 5;
+
+/// The sizes of those values, by seed. Each is just above what a length field or a usual buffer holds.
+const VALUE_SIZES: [u32; 5] = [65_537, 129, 4_097, 257, 8_193];
+
+/// One seed in this many asks for [`MAX_VALUE_SIZE`] instead.
+const HUGE_VALUE_PERIOD: u64 = 1_000;
 
 /// A retry repeats one of this many latest requests, so it may follow a later request of its client.
 const RETRY_WINDOW: u64 = 6;
@@ -33,11 +47,24 @@ pub enum ScriptKind {
     Upgrade,
     /// A replica applies a long log one real second after the reference.
     Clock,
+    /// Like `Replicas`, with hundreds or thousands of entries.
+    Long,
+    /// Durable replicas get power failures and full disks.
+    Disk,
+    /// Like `Upgrade`, but the new build leads while the old one still follows.
+    Rolling,
 }
 
 impl ScriptKind {
     /// Every kind.
-    pub const ALL: [Self; 3] = [Self::Replicas, Self::Upgrade, Self::Clock];
+    pub const ALL: [Self; 6] =
+        [Self::Replicas, Self::Upgrade, Self::Clock, Self::Long, Self::Disk, Self::Rolling];
+
+    /// Returns true if its scripts need an old build.
+    #[must_use]
+    pub fn is_upgrade(self) -> bool {
+        matches!(self, Self::Upgrade | Self::Rolling)
+    }
 
     /// The name under which commands accept the kind in place of a scenario.
     #[must_use]
@@ -46,6 +73,9 @@ impl ScriptKind {
             Self::Replicas => "machine/replicas",
             Self::Upgrade => "machine/upgrade",
             Self::Clock => "machine/clock",
+            Self::Long => "machine/long",
+            Self::Disk => "machine/disk",
+            Self::Rolling => "machine/rolling",
         }
     }
 }
@@ -64,7 +94,7 @@ pub fn engine_fingerprint() -> String {
 #[must_use]
 pub fn generate(kind: ScriptKind, seed: u64, new: &Declarations, old: Option<&Declarations>) -> Script {
     let mut random = Random::new(mix(seed, kind as u64));
-    let old = old.filter(|_| kind == ScriptKind::Upgrade);
+    let old = old.filter(|_| kind.is_upgrade());
     let declared = |has: fn(&Declarations) -> bool| has(new) && old.is_none_or(has);
     let mut enabled = |is_possible: bool| !random.one_in(3) && is_possible;
     let mut features = Features {
@@ -75,12 +105,38 @@ pub fn generate(kind: ScriptKind, seed: u64, new: &Declarations, old: Option<&De
         late_snapshots: enabled(true),
         restarts: enabled(true),
         crashes: enabled(new.durable),
+        rollbacks: kind == ScriptKind::Rolling && enabled(new.rollbacks),
     };
     // After a crash, restoring a snapshot would overwrite the damage before it shows.
     features.snapshots &= !features.crashes || random.one_in(2);
-    let mut generator = Generator { random, features, ..Generator::default() };
-    generator.draw_script(kind, old.is_some());
-    Script { seed: mix(seed, kind as u64), variation: 0, steps: generator.steps }
+    // The recorder has crash points of its own.
+    features.crashes &= kind != ScriptKind::Disk;
+    let value_size = (kind == ScriptKind::Replicas).then(|| value_size_of(seed)).flatten();
+    // These runs are few, and most bugs that depend on a size are in snapshots.
+    features.snapshots |=
+        !new.no_snapshots && (value_size.is_some() || kind == ScriptKind::Long && !features.crashes);
+    let mut generator = Generator { random, features, value_size, ..Generator::default() };
+    let entry_count = generator.draw_entry_count(kind, seed);
+    generator.draw_script(kind, entry_count, old.is_some());
+    let Generator { mut random, mut steps, .. } = generator;
+    // An adapter of the first revision may fill every gap with entries.
+    let has_large_indexes = declared(|build| build.is_current() && build.allows(Exclusion::LargeIndexes));
+    surroundings::shift_numbers(&mut steps, &mut random, has_large_indexes);
+    let steps = match kind {
+        ScriptKind::Replicas | ScriptKind::Long => {
+            surroundings::add_events(steps, &mut random, new, features.crashes)
+        }
+        ScriptKind::Disk => surroundings::add_disk_faults(steps, &mut random, new),
+        ScriptKind::Upgrade | ScriptKind::Rolling | ScriptKind::Clock => steps,
+    };
+    Script { seed: mix(seed, kind as u64), variation: 0, steps }
+}
+
+fn value_size_of(seed: u64) -> Option<u32> {
+    let turn =
+        (seed / LARGE_VALUE_PERIOD).checked_sub(1).filter(|_| seed.is_multiple_of(LARGE_VALUE_PERIOD))?;
+    let size = VALUE_SIZES[(turn % VALUE_SIZES.len() as u64) as usize];
+    Some(if seed.is_multiple_of(HUGE_VALUE_PERIOD) { MAX_VALUE_SIZE } else { size })
 }
 
 /// The kinds of step that one script may contain.
@@ -93,6 +149,7 @@ struct Features {
     late_snapshots: bool,
     restarts: bool,
     crashes: bool,
+    rollbacks: bool,
 }
 
 /// A position is a number of entries from the start of the log.
@@ -105,6 +162,9 @@ struct Generator {
     indexes: Vec<u64>,
     /// The position at which the old build's entries end.
     old_log_end: u64,
+    /// The position up to which some node runs the old build.
+    upgrade_end: u64,
+    value_size: Option<u32>,
     /// The position of each snapshot, by its number.
     snapshots: Vec<u64>,
     node: u8,
@@ -114,14 +174,27 @@ struct Generator {
 }
 
 impl Generator {
-    fn draw_script(&mut self, kind: ScriptKind, has_old_build: bool) {
-        let entry_count = match kind {
-            ScriptKind::Clock => MAX_LONG_LOG,
-            _ if self.random.one_in(LONG_LOG_ODDS) => self.between(MAX_SHORT_LOG, MAX_LONG_LOG),
-            ScriptKind::Replicas | ScriptKind::Upgrade => self.between(2, MAX_SHORT_LOG),
-        };
-        if has_old_build {
+    fn draw_entry_count(&mut self, kind: ScriptKind, seed: u64) -> u64 {
+        if kind == ScriptKind::Clock {
+            MAX_DENSE_LOG
+        } else if kind == ScriptKind::Long {
+            LONG_LOGS[(seed % LONG_LOGS.len() as u64) as usize]
+        } else if self.value_size.is_some() {
+            self.between(3, MAX_LOG_WITH_LARGE_VALUES)
+        } else if self.random.one_in(MEDIUM_LOG_ODDS / if kind == ScriptKind::Disk { 4 } else { 1 }) {
+            self.between(MAX_SHORT_LOG, MAX_DENSE_LOG)
+        } else {
+            self.between(2, MAX_SHORT_LOG)
+        }
+    }
+
+    fn draw_script(&mut self, kind: ScriptKind, entry_count: u64, has_old_build: bool) {
+        if has_old_build && kind == ScriptKind::Rolling {
+            self.upgrade_end = self.between(entry_count.div_ceil(2), entry_count);
+            self.old_log_end = self.between(0, self.upgrade_end / 2);
+        } else if has_old_build {
             self.old_log_end = self.between(entry_count.div_ceil(2), entry_count);
+            self.upgrade_end = self.old_log_end;
         }
         self.node = REFERENCE_NODE;
         self.draw_log(entry_count);
@@ -131,10 +204,42 @@ impl Generator {
             return self.push(Action::Apply { up_to: self.index_at(entry_count), batch: false, crash_at: 0 });
         }
         for node in REFERENCE_NODE + 1..=LAST_NODE {
-            // The last replica sometimes joins with the new build, and installs an old snapshot.
-            let is_old = has_old_build && (node < LAST_NODE || self.random.one_in(2));
+            // The last replica installs the other's snapshots. Those of the new build can reach the old one only in a
+            // rolling upgrade.
+            let is_always_old = (node == LAST_NODE) == (kind == ScriptKind::Rolling);
+            let is_old = has_old_build && (is_always_old || self.random.one_in(2));
             (self.node, self.position, self.is_old) = (node, 0, is_old);
-            self.draw_path();
+            let foreign_snapshot_count = self.snapshots.len();
+            if is_old {
+                self.push(Action::RunOldBuild);
+            }
+            // A snapshot that succeeds shows that later ones should.
+            if kind == ScriptKind::Long && node < LAST_NODE && self.features.snapshots {
+                self.take_snapshot_at(1);
+                self.take_snapshot_at(entry_count / 4);
+            }
+            if self.upgrade_end > self.old_log_end && !is_old {
+                let position = self.between(1, self.upgrade_end);
+                self.take_snapshot_at(position);
+            } else if self.upgrade_end > self.old_log_end && self.random.one_in(2) {
+                self.draw_install(foreign_snapshot_count);
+            }
+            self.draw_path(foreign_snapshot_count);
+            // The state is largest at the end, where a random path rarely saves it.
+            if (kind == ScriptKind::Long || self.value_size.is_some()) && node < LAST_NODE {
+                self.take_snapshot_at(entry_count);
+                self.push(Action::Restart { clean: false, upgrade: false, crash_at: 0 });
+                self.apply_up_to(entry_count);
+            }
+        }
+    }
+
+    fn take_snapshot_at(&mut self, position: u64) {
+        if self.features.snapshots {
+            self.apply_up_to(position);
+            self.push(Action::Snapshot);
+            self.push(Action::Persist { snapshot: self.snapshots.len() as u32 });
+            self.snapshots.push(position);
         }
     }
 
@@ -142,12 +247,15 @@ impl Generator {
         // Index 1 holds the first leader's no-op.
         let (mut index, mut term, mut request_count) = (1, 1, 0);
         for position in 0..entry_count {
-            if self.random.one_in(5) {
+            // Frequent waits would let expiry keep the state of a long log small.
+            if self.random.one_in(if entry_count > MAX_DENSE_LOG { entry_count / 4 } else { 5 }) {
                 self.draw_wait();
             }
             let has_new_leader = u64::from(self.random.one_in(8));
             (index, term) = (index + 1 + has_new_leader, term + has_new_leader);
             let mut commit = Commit { index, term, old: position < self.old_log_end, ..Commit::default() };
+            commit.mixed = !commit.old && position < self.upgrade_end;
+            commit.value_size = self.value_size;
             if self.features.configurations && self.random.one_in(10) {
                 commit.voters = Some((1..=5).filter(|voter| *voter == 1 || !self.random.one_in(3)).collect());
             } else if self.features.retries && request_count > 0 && self.random.one_in(5) {
@@ -162,15 +270,14 @@ impl Generator {
     }
 
     /// Draws the steps that take the current replica to the end of the log.
-    fn draw_path(&mut self) {
-        let foreign_snapshot_count = self.snapshots.len();
-        if self.is_old {
-            self.push(Action::RunOldBuild);
-        }
+    fn draw_path(&mut self, foreign_snapshot_count: usize) {
         for _ in 0..self.between(2, 9) {
             match self.random.below(8) {
                 0..=2 if self.node == LAST_NODE && self.draw_install(foreign_snapshot_count) => {}
                 0..=3 if self.features.snapshots => self.draw_snapshot(foreign_snapshot_count),
+                4..=6 if self.features.rollbacks && !self.is_old && self.position <= self.upgrade_end => {
+                    self.draw_rollback()
+                }
                 4 | 5 if self.features.restarts || self.is_old => {
                     let upgrade = self.is_old && self.random.one_in(2);
                     self.draw_restart(upgrade);
@@ -183,6 +290,14 @@ impl Generator {
             self.draw_restart(true);
         }
         self.apply_up_to(self.indexes.len() as u64);
+    }
+
+    fn draw_rollback(&mut self) {
+        let (position, clean) = (self.between(self.position, self.upgrade_end), self.random.one_in(2));
+        self.apply_up_to(position);
+        self.is_old = true;
+        self.push(Action::Rollback { clean });
+        self.apply_up_to(position);
     }
 
     fn draw_wait(&mut self) {
@@ -209,7 +324,7 @@ impl Generator {
 
     fn apply_up_to(&mut self, target: u64) {
         // A batch is compared once, and so is much cheaper than its entries one by one.
-        let batch = !self.random.one_in(4);
+        let batch = !self.random.one_in(4) || self.indexes.len() as u64 > MAX_DENSE_LOG;
         self.position = self.position.max(target);
         if target > 0 {
             self.push(Action::Apply { up_to: self.index_at(target), batch, crash_at: 0 });
@@ -247,7 +362,7 @@ impl Generator {
     /// Installs one of the first `snapshot_count` snapshots. Returns false if none is ahead of the replica.
     fn draw_install(&mut self, snapshot_count: usize) -> bool {
         let is_usable =
-            |position: u64| position > self.position && (!self.is_old || position <= self.old_log_end);
+            |position: u64| position > self.position && (!self.is_old || position <= self.upgrade_end);
         let usable: Vec<usize> =
             (0..snapshot_count).filter(|number| is_usable(self.snapshots[*number])).collect();
         if usable.is_empty() {
@@ -284,7 +399,7 @@ impl Generator {
 
     /// The last position that the current replica can reach with its build.
     fn log_end(&self) -> u64 {
-        if self.is_old { self.old_log_end } else { self.indexes.len() as u64 }
+        if self.is_old { self.upgrade_end } else { self.indexes.len() as u64 }
     }
 
     fn index_at(&self, position: u64) -> u64 {
@@ -306,14 +421,23 @@ mod tests {
 
     #[test]
     fn generated_scripts_are_valid_and_survive_json() {
-        let machine =
-            Declarations { durable: true, deduplicates: true, configurations: true, ..Default::default() };
-        for (kind, seed) in
-            ScriptKind::ALL.into_iter().flat_map(|kind| (1..200).map(move |seed| (kind, seed)))
-        {
+        let machine = Declarations {
+            durable: true,
+            deduplicates: true,
+            configurations: true,
+            streams: true,
+            leadership: true,
+            interruptible: true,
+            rollbacks: true,
+            ..Default::default()
+        };
+        for (kind, seed) in ScriptKind::ALL.into_iter().flat_map(|kind| {
+            (1..if kind == ScriptKind::Long { 4 } else { 200 }).map(move |seed| (kind, seed))
+        }) {
             let script = generate(kind, seed, &machine, Some(&machine));
             assert_eq!(script.validate(), Ok(()), "{kind:?} {seed}");
-            assert_eq!(script.needs_old_build(), kind == ScriptKind::Upgrade);
+            assert_eq!(script.needs_old_build(), kind.is_upgrade());
+
             assert_eq!(
                 serde_json::from_str::<Script>(&serde_json::to_string(&script).unwrap()).unwrap(),
                 script
@@ -328,7 +452,9 @@ mod tests {
             let script = generate(ScriptKind::Replicas, seed, &machine, None);
             let text = serde_json::to_string(&script).unwrap();
             assert!(
-                ["snapshot", "crash_at", "voters", "old"].iter().all(|word| !text.contains(word)),
+                ["snapshot", "crash", "voters", "old", "stream", "interrupt", "leader"]
+                    .iter()
+                    .all(|word| !text.contains(word)),
                 "{text}"
             );
             let requests: Vec<u32> =

@@ -1,0 +1,113 @@
+//! Bugs that need a long log, a large value, a failing disk or a mixed cluster are found, and their fixes pass.
+
+use super::{Project, assert_contains, queue};
+
+fn project(variants: &str, old_variants: Option<&str>) -> Project {
+    let project = Project::new(&format!("registry-{variants}-{}", old_variants.is_some()), "");
+    set_builds(&project, variants, old_variants);
+    project
+}
+
+fn set_builds(project: &Project, variants: &str, old_variants: Option<&str>) {
+    let line = |key, variants| format!("{key} = '{}'\n", queue::program_of("registry", variants));
+    let builds =
+        line("machine", variants) + &old_variants.map(|old| line("old_machine", old)).unwrap_or_default();
+    project.write(
+        "whitewater.toml",
+        &format!("{builds}[profile.default]\nmachine_runs = 200\nskip = ['machine/clock']\n"),
+    );
+}
+
+/// Checks that a scenario fails with a short report that has this text, and that the saved regression fails too.
+#[track_caller]
+fn assert_found(project: &Project, scenario: &str, expected: &str) {
+    let text = project.run(&["test", "--only", scenario], 1);
+    assert_contains(&text, expected);
+    assert!(text.rsplit_once("\nFAIL ").unwrap().1.lines().count() < 24, "{text}");
+    project.run(&["test", "--regressions"], 1);
+}
+
+#[test]
+#[ignore = "slow"]
+fn bugs_at_large_sizes_and_numbers_are_found() {
+    for (variants, scenario, expected) in [
+        ("10-bit-count", "machine/long", "applies 1,020 more entries"),
+        ("outgrows-snapshots", "machine/long", "snapshots fail for good"),
+        ("16-bit-index", "replicas", "It passes with small indexes"),
+        ("16-bit-length", "replicas", "A value is large"),
+        ("ascii", "replicas", "do not preserve the state"),
+    ] {
+        assert_found(&project(variants, None), scenario, expected);
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn bugs_in_the_rest_of_a_replicas_life_are_found() {
+    for (variants, expected) in [
+        ("disk+marks-first", "crashes inside that start"),
+        ("disk+rewrites", "crashes inside that snapshot"),
+        ("disk+skips-at-shutdown", "a shutdown inside a call"),
+        ("clears-on-step-down", "depends on which node leads"),
+    ] {
+        assert_found(&project(variants, None), "replicas", expected);
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+#[cfg(target_os = "linux")]
+fn missing_fsyncs_ignored_write_errors_and_local_time_are_found() {
+    for (variants, expected) in [
+        ("disk+no-fsync", "not synced, and lost: write new"),
+        ("no-restore+no-folder-fsync", "not synced, and lost: rename"),
+        ("disk+returns-io-error", "continues after a failed write"),
+    ] {
+        assert_found(&project(variants, None), "machine/disk", expected);
+    }
+    assert_found(&project("zone", None), "replicas", "depends on the local time zone");
+    // A replica that restores its snapshot can lose a rename.
+    for variants in ["disk+no-folder-fsync", "no-restore"] {
+        let text = project(variants, None).run(&["test"], 0);
+        for evidence in ["power failures", "full disks", "interrupted calls", "longest log 1,300 entries"] {
+            assert_contains(&text, evidence);
+        }
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn excluded_events_do_not_happen_and_are_named() {
+    assert_found(&project("exclusive", None), "replicas", "a snapshot is open");
+    assert_found(&project("clock", None), "replicas", "local clock");
+    for variants in ["sheltered+exclusive+clock", "sheltered+zone"] {
+        let text = project(variants, None).run(&["test"], 0);
+        assert_contains(&text, "excludes: restore_during_snapshot, clock_skew, time_zones");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn rolling_upgrade_fails_only_a_machine_with_a_version_gate() {
+    assert_contains(&project("gated+clears", Some("")).run(&["test"], 0), " rollbacks");
+    assert_found(&project("gated+clears+ignores-gate", Some("")), "rolling", "Hold such commands back");
+    let new_format = project("gated+new-format", Some(""));
+    assert_found(&new_format, "rolling", "the old build misreads the new build's snapshot");
+    assert_found(&new_format, "rolling", "the old build cannot use what the new build has stored");
+    let text = project("clears+ignores-gate", Some("")).run(&["test"], 0);
+    assert_contains(&text, "not tested: rolling upgrades");
+    assert_contains(&text, "warning: the old build fails under a leader with the new one");
+}
+
+#[test]
+#[ignore = "slow"]
+fn reworded_error_is_a_note_and_a_known_result_hides_no_divergence() {
+    let project = project("reworded", Some(""));
+    assert_contains(&project.run(&["test"], 0), r#"Err("missing") is now Err("no such key")"#);
+    set_builds(&project, "reworded+refuses", Some(""));
+    project.run(&["test", "--only", "upgrade", "--no-shrink"], 1);
+    let summary = project.summary();
+    let symptoms = summary["machine"]["failures"].to_string();
+    assert_contains(&symptoms, "upgrade: result differs");
+    assert_contains(&symptoms, "upgrade: state differs");
+}

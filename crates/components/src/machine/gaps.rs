@@ -1,0 +1,67 @@
+//! What a passing test of a state machine has not tested, each with its remedy.
+
+use whitewater_machine::internal::{Declarations, Evidence, Exclusion};
+
+/// A common limit for lines and buffers. A generator that stays below it has not tested large values.
+const LARGE_COMMAND_BYTES: u64 = 64 << 10;
+
+pub(super) fn coverage_gaps(
+    declared: &Declarations,
+    evidence: &Evidence,
+    has_old_build: bool,
+    has_disk_runs: bool,
+) -> Vec<String> {
+    let gaps = [
+        (
+            declared.durable && evidence.restarts_with_state == 0,
+            "durable state; the compared state was empty after every restart, so add what is in the files",
+        ),
+        (declared.no_snapshots, "snapshots; the state machine declares that it has none"),
+        (
+            declared.durable && evidence.crashes == 0,
+            "crashes inside apply and restore; mark crash points between writes",
+        ),
+        (
+            declared.durable && declared.allows(Exclusion::PowerFailures) && !has_disk_runs,
+            "missing fsyncs and full disks; run machine/disk, which needs Linux",
+        ),
+        (
+            declared.closes && declared.durable && !declared.interruptible && declared.is_current(),
+            "shutdowns inside a call; if yours cancels running calls, see \"Shutdowns\" in state-machines.md",
+        ),
+        (
+            declared.is_current() && evidence.largest_command < LARGE_COMMAND_BYTES,
+            "large values; draw them with the random source's `text` or `bytes`",
+        ),
+        (
+            !declared.is_current(),
+            "large values and indexes, stream errors, entries that hashicorp/raft repeats; update the client (`whitewater refresh`)",
+        ),
+        (evidence.missing_zones > 0, "time zones; install tzdata"),
+        // The Python client, which declares `hash_seeds`, simulates every clock but that of C code.
+        (
+            !declared.simulated_clock && !declared.hash_seeds,
+            "uses of the real clock that take over a second to show; read the simulated clock",
+        ),
+        (
+            !declared.deduplicates,
+            "retried commands; if they must take effect once, declare `deduplicates` in your test",
+        ),
+        (!has_old_build, "upgrades of the state machine; set `old_machine` in whitewater.toml"),
+        (
+            has_old_build && !declared.has_version_gate(),
+            "rolling upgrades; declare `rolling_upgrades` in your test, and draw no new command while `upgrading`",
+        ),
+        (
+            has_old_build && declared.has_version_gate() && !declared.rollbacks,
+            "rollbacks; if a node may return to the old build, declare `rollbacks` in your test",
+        ),
+    ];
+    let mut gaps =
+        Vec::from_iter(gaps.into_iter().filter(|(is_gap, _)| *is_gap).map(|(_, text)| text.to_owned()));
+    if !declared.excludes.is_empty() {
+        let names = declared.excludes.iter().map(|name| serde_json::json!(name).to_string().replace('"', ""));
+        gaps.push(format!("what the machine or its adapter excludes: {}", Vec::from_iter(names).join(", ")));
+    }
+    gaps
+}
