@@ -143,6 +143,7 @@ pub const GO_MACHINE_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/internal/program/stack.go",
     "whitewater/internal/program/stdout_other.go",
     "whitewater/internal/program/stdout_unix.go",
+    "whitewater/machine/awkward.go",
     "whitewater/machine/copy.go",
     "whitewater/machine/crash.go",
     "whitewater/machine/internal/dump/codec.go",
@@ -162,6 +163,7 @@ pub const GO_MACHINE_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/machine/scheduler_sim.go",
     "whitewater/machine/server.go",
     "whitewater/machine/stack.go",
+    "whitewater/machine/streams.go",
 };
 
 /// The adapter for the state machines of hashicorp/raft. Its source is outside the Go module, which must
@@ -200,6 +202,7 @@ pub const PYTHON_MACHINE_CLIENT: &[(&str, &str)] = embed! { "python/":
     "whitewater_machine/server.py",
     "whitewater_machine/shapes.py",
     "whitewater_machine/snapshots.py",
+    "whitewater_machine/sqlite_clock.py",
     "whitewater_machine/syncobj.py",
     "whitewater_machine/tables.py",
 };

@@ -1,7 +1,7 @@
 """Makes `time` and `datetime` show the clock of the current request.
 
-The clock stands still during a call, unless the machine sleeps. C code, such as SQLite's `CURRENT_TIMESTAMP`,
-still reads the real clock, so the client does not declare `simulated_clock`.
+The clock stands still during a call, unless the machine sleeps. C code other than SQLite still reads the real
+clock, so the client does not declare `simulated_clock`.
 """
 
 from __future__ import annotations
@@ -22,12 +22,26 @@ _REAL_TIME_PACKAGES = frozenset(
     "asyncio concurrent multiprocessing queue selectors socket ssl subprocess threading".split()
 )
 
+# SQLite keeps a pointer to its callback for the life of the process.
+_SQLITE_CALLBACKS: list[object] = []
+
 
 class Clock:
     def __init__(self) -> None:
         self._now = time.time_ns()
         self._asleep_until = 0
         self._counter_reads = 0
+
+    def cover_sqlite(self) -> bool:
+        """Extends the clock to SQLite, once that is loaded. Returns False if this build of Python prevents that."""
+        if "_sqlite3" in sys.modules and not _SQLITE_CALLBACKS:
+            try:
+                from . import sqlite_clock
+
+                _SQLITE_CALLBACKS.append(sqlite_clock.install(sys.modules["_sqlite3"], self._nanoseconds))
+            except (ImportError, AttributeError, OSError):
+                return False
+        return True
 
     def set(self, now_ms: int) -> None:
         self._now = now_ms * 1_000_000

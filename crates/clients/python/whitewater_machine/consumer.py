@@ -25,6 +25,9 @@ def serve_consumer(
     invariant: Callable[[M], object] | None = None,
     deduplicates: bool = False,
     isolated: bool = False,
+    rolling_upgrades: bool = False,
+    rollbacks: bool = False,
+    excludes: Iterable[str] = (),
 ) -> None:
     """Like `serve`, for an unmodified `SyncObjConsumer` or `SyncObj` subclass of PySyncObj 0.3.17.
 
@@ -42,7 +45,13 @@ def serve_consumer(
     build = constructor(new)
     definition = Definition(
         name=name or default_name(new),
-        declarations={"deduplicates": deduplicates, "isolated": isolated},
+        declarations={
+            "deduplicates": deduplicates,
+            "isolated": isolated,
+            "rolling_upgrades": rolling_upgrades,
+            "rollbacks": rollbacks,
+            "excludes": sorted(names(excludes)),
+        },
         omit=names(omit),
         library_attributes=syncobj.library_attributes(),
         new=lambda env: syncobj.Replica(build(env)),

@@ -11,7 +11,7 @@ import shutil
 import sys
 import zlib
 from collections import OrderedDict, defaultdict, deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from types import FrameType, ModuleType
 from typing import Any
@@ -22,11 +22,11 @@ _PURE_MODULES = frozenset({"builtins", "math", "sys", "_abc", "_heapq", "_json",
 
 
 class CrashPoints:
-    """Counts the crash points of one call, and copies the folder at the chosen one."""
+    """Counts the crash points of one call. At the chosen one, copies the folder to `target`, or calls `target`."""
 
-    def __init__(self, folder: str, at: int, copy: str) -> None:
+    def __init__(self, folder: str, at: int, target: str | Callable[[], None]) -> None:
         self.crashed = False
-        self._folder, self._remaining, self._copy = folder, at, copy
+        self._folder, self._remaining, self._target = folder, at, target
         self._seen = _fingerprint(folder)
         self._checking = False
 
@@ -50,7 +50,10 @@ class CrashPoints:
             if even_if_unchanged or current != self._seen:
                 self._seen = current
                 self._remaining -= 1
-                self.crashed = self._remaining <= 0 and self._copy_folder()
+                if isinstance(self._target, str):
+                    self.crashed = self._remaining <= 0 and self._copy_folder(self._target)
+                elif self._remaining == 0:
+                    self._target()
         finally:
             self._checking = False
 
@@ -64,16 +67,16 @@ class CrashPoints:
             connection = getattr(function.__self__, "connection", function.__self__)
             connection.set_trace_callback((lambda _: self.check()) if event == "c_call" else None)
 
-    def _copy_folder(self) -> bool:
+    def _copy_folder(self, copy: str) -> bool:
         try:
-            shutil.copytree(self._folder, self._copy, symlinks=True, copy_function=_copy_file, dirs_exist_ok=True)
+            shutil.copytree(self._folder, copy, symlinks=True, copy_function=_copy_file, dirs_exist_ok=True)
         except shutil.Error:
             if _fingerprint(self._folder) == self._seen:
                 raise
         if _fingerprint(self._folder) == self._seen:
             return True
         # Another thread wrote meanwhile, so no crash could have left this copy. The next point is used instead.
-        shutil.rmtree(self._copy)
+        shutil.rmtree(copy)
         return False
 
 

@@ -22,6 +22,7 @@ from .shapes import CLASS, attributes, is_left_out, layout_of, remember_class_co
 
 Message = dict[str, Any]
 PROTOCOL = 1
+_REVISION = 2
 _MAX_OMITTED = 10
 
 
@@ -30,7 +31,7 @@ class Definition:
     """How to build and call a machine. Each function may be async."""
 
     name: str
-    declarations: dict[str, bool]
+    declarations: dict[str, object]
     omit: frozenset[str]
     new: Callable[[Env], Any]
     generate: Callable[[randomness.Random, Any], Any]
@@ -42,6 +43,8 @@ class Definition:
     invariant: Callable[[Any], Any] | None = None
     close: Callable[[Any], Any] | None = None
     applied: Callable[[Any], Any] | None = None
+    lead: Callable[[Any, bool], Any] | None = None
+    interrupt: Callable[[Any], Any] | None = None
     validate: Callable[[Any], None] | None = None
     text: Callable[[Any], str] | None = None
     library_attributes: frozenset[str] = frozenset()
@@ -58,6 +61,7 @@ class Host:
         self._own_ids: dict[str, NodeId] = {}
         self._persist_later: Callable[[], Any] | None = None
         self._crash_points: CrashPoints | None = None
+        self._interrupted = False
         self._first_class_state: dict[str, Any] = {}
         remember_class_containers()
 
@@ -66,19 +70,23 @@ class Host:
         if "now_ms" in request:
             self._clock.set(request["now_ms"])
             randomness.seed_globals(request["seed"])
-        self._crash_points = None
+        self._crash_points, self._interrupted = None, False
+        self._clock.cover_sqlite()
         try:
             response = self._dispatch(call, request)
-        except KeyboardInterrupt:
-            raise
-        except BaseException as error:  # noqa: BLE001 (`sys.exit` and a cancelled task also fail the run)
+        except BaseException as error:
+            # `sys.exit` and a cancelled task also fail the run. A machine may shut down with a KeyboardInterrupt.
+            if isinstance(error, KeyboardInterrupt) and not self._interrupted:
+                raise
             response = {"error": describe(error)}
         if self._crash_points and self._crash_points.crashed:
             response["crashed"] = True
+        if self._interrupted:
+            response["interrupted"] = True
         return {"reply": call, **response}
 
     def _dispatch(self, call: str, request: Message) -> Message:
-        if call not in ("hello", "start", "generate", "apply", "snapshot", "persist", "restore", "stop"):
+        if call not in ("hello", "start", "generate", "apply", "snapshot", "persist", "restore", "lead", "stop"):
             raise UsageError(f"unknown call `{call}`; update the whitewater_machine package")
         response: Message = getattr(self, f"_{call}")(request)
         return response
@@ -86,8 +94,8 @@ class Host:
     def _hello(self, request: Message) -> Message:
         if request["protocol"] != PROTOCOL:
             raise UsageError(f"protocol {request['protocol']} is unknown; update the whitewater_machine package")
-        declared = {name: True for name, value in self._definition.declarations.items() if value}
-        return {"name": self._definition.name, "hash_seeds": True, **declared}
+        declared = {name: value for name, value in self._definition.declarations.items() if value}
+        return {"name": self._definition.name, "revision": _REVISION, "hash_seeds": True, **declared}
 
     def _start(self, request: Message) -> Message:
         self._stop(request)
@@ -125,6 +133,7 @@ class Host:
         # This is no error, because the attribute may appear later.
         unmatched = sorted(self._definition.omit & self._dumper.unmatched)
         omitted += [f"{name} (in omit=, but a new machine has no such attribute)" for name in unmatched]
+        omitted += [] if self._clock.cover_sqlite() else ["dates from SQLite (this Python hides its clock)"]
         return {"omitted": omitted[:_MAX_OMITTED]} if omitted else {}
 
     def _select(self) -> Any:
@@ -140,7 +149,10 @@ class Host:
         return {"applied": index or 0}
 
     def _generate(self, request: Message) -> Message:
-        random = randomness.for_request(request["seed"], request["run_seed"], request["client"], request["serial"])
+        random = randomness.for_request(
+            request["seed"], request["run_seed"], request["client"], request["serial"], request.get("value_size", 0)
+        )
+        random.upgrading = request.get("upgrading", False)
         command = self._finish(self._definition.generate(random, self._machine))
         if command is None:
             raise UsageError("command: it returned None; return a command in every state")
@@ -155,7 +167,12 @@ class Host:
                 command = commands.decode(b64decode(entry["command"]))
                 # A result may alias the state, so it is dumped before the next entry.
                 results.append(self._result(self._finish(self._definition.apply(self._machine, command, entry))))
-        return {"results": results, **self._observe()}
+        return {"results": results, **({} if request.get("skip_state") else self._observe())}
+
+    def _lead(self, request: Message) -> Message:
+        if self._definition.lead:
+            self._finish(self._definition.lead(self._machine, request["leader"]))
+        return self._observe()
 
     def _result(self, result: Any) -> Any:
         if self._definition.result and not isinstance(result, BaseException):
@@ -167,7 +184,8 @@ class Host:
 
     def _snapshot(self, request: Message) -> Message:
         self._persist_later = None
-        snapshot = self._finish(self._definition.snapshot(self._machine))
+        with self._crashing(request):
+            snapshot = self._finish(self._definition.snapshot(self._machine))
         if inspect.isroutine(snapshot) or isinstance(snapshot, functools.partial):
             self._persist_later = snapshot
             return {}
@@ -178,7 +196,9 @@ class Host:
         persist, self._persist_later = self._persist_later, None
         if persist is None:
             raise UsageError("persist: no snapshot is pending; send `snapshot` first")
-        return _snapshot_response(self._finish(persist()))
+        with self._crashing(request):
+            snapshot = self._finish(persist())
+        return _snapshot_response(snapshot)
 
     def _restore(self, request: Message) -> Message:
         data = snapshots.decode(b64decode(request["data"]))
@@ -204,19 +224,32 @@ class Host:
 
     @contextmanager
     def _crashing(self, request: Message) -> Iterator[None]:
-        crash = request.get("crash")
+        crash, interrupt_at = request.get("crash"), request.get("interrupt_at")
         if crash and self._folder:
             self._crash_points = CrashPoints(self._folder, crash["at"], crash["dir"])
+        elif interrupt_at == 1:
+            self._interrupt()
+        elif interrupt_at and self._folder:
+            self._crash_points = CrashPoints(self._folder, interrupt_at - 1, self._interrupt)
+        if self._crash_points:
             with self._crash_points.watching():
                 yield
         else:
             yield
+
+    def _interrupt(self) -> None:
+        self._interrupted = True
+        if self._definition.interrupt:
+            self._definition.interrupt(self._machine)
 
     def _crash_point(self) -> None:
         if self._crash_points:
             self._crash_points.check(even_if_unchanged=True)
 
     def _observe(self) -> Message:
+        # A machine that is shutting down may no longer be readable.
+        if self._interrupted:
+            return {}
         select = self._definition.state
         try:
             state = self._dumper.dump(self._select())

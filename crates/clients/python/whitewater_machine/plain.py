@@ -34,12 +34,17 @@ def serve(
     restore: Callable[..., object] | None = None,
     close: Callable[[M], object] | None = None,
     applied: Callable[[M], object] | None = None,
+    lead: Callable[[M, bool], object] | None = None,
+    interrupt: Callable[[M], object] | None = None,
     snapshots: bool = True,
     durable: bool = False,
     deduplicates: bool = False,
     isolated: bool = False,
+    rolling_upgrades: bool = False,
+    rollbacks: bool = False,
+    excludes: Iterable[str] = (),
 ) -> None:
-    """Answers Whitewater's calls until it is done. Every function may be async.
+    """Answers Whitewater's calls until it is done. Every function but `interrupt` may be async.
 
     new: builds a replica. It takes no argument, or an `Env`.
     command: returns a command that is valid in the machine's current state, as bytes, str or plain data.
@@ -59,10 +64,16 @@ def serve(
     close: shuts the machine down cleanly. The default applies only if `new` is a class.
 
     applied: returns the index of the last entry that a durable machine has stored.
+    lead: tells the machine whether its node now leads, which must not change the state.
+    interrupt: begins a clean shutdown, as a signal handler does, just before a call or at one of its crash points.
+        It may set a flag or raise. The call may then fail, and `close` follows.
     snapshots: False if the machine has none.
     durable: the machine keeps files in `env.dir`. It is crashed at each change to them.
     deduplicates: a command that is in the log twice takes effect once. See `Random.client` and `Random.serial`.
     isolated: the state is in global variables, so each replica needs a new process.
+    rolling_upgrades: the old build must work under a leader with this one. `Random.upgrading` is the version gate.
+    rollbacks: a node may also return to the old build until the upgrade is complete.
+    excludes: what your library or your deployment never does. `whitewater schema machine` lists the names.
     """
     check_functions(new=new, command=command)
     if applied and not durable:
@@ -79,7 +90,12 @@ def serve(
             "closes": durable and close is not None,
             "deduplicates": deduplicates,
             "no_snapshots": not snapshots,
+            "leadership": lead is not None,
+            "interruptible": interrupt is not None,
             "isolated": isolated,
+            "rolling_upgrades": rolling_upgrades,
+            "rollbacks": rollbacks,
+            "excludes": sorted(names(excludes)),
         },
         omit=names(omit),
         new=constructor(new, in_event_loop=inspect.iscoroutinefunction(apply or getattr(new, "apply", None))),
@@ -92,6 +108,8 @@ def serve(
         invariant=invariant,
         close=close,
         applied=applied,
+        lead=lead,
+        interrupt=interrupt,
         validate=lambda machine: _require_methods(machine, [method for method, hook in hooks.items() if not hook]),
     )
     if durable and not required_parameters(new):

@@ -1,4 +1,4 @@
-"""Reads the rows of an SQLite database. Page layout and row order depend on history, and are left out."""
+"""Reads the rows and the schema of an SQLite database. Page layout and row order depend on history, and are left out."""
 
 from __future__ import annotations
 
@@ -21,7 +21,17 @@ def read_tables(connection: Any) -> dict[str, object] | None:
     # A virtual table keeps its index in shadow tables, whose layout depends on how writes were batched.
     shadows = [f"{name}_" for name, sql in tables.items() if sql.upper().startswith("CREATE VIRTUAL")]
     internal = ("sqlite_stat", *shadows)
-    return {name: _read_rows(cursor, name) for name in tables if not name.startswith(internal)}
+    content = {name: _read_rows(cursor, name) for name in tables if not name.startswith(internal)}
+    other_objects = _read_schema(cursor)
+    return {**content, "sqlite_schema": other_objects} if other_objects else content
+
+
+def _read_schema(cursor: Any) -> dict[str, object]:
+    """Returns the indexes, views and triggers, and the numbers that a service keeps in the header."""
+    rows = cursor.execute("SELECT type, name, sql FROM sqlite_master WHERE type != 'table' AND sql NOT NULL").fetchall()
+    definitions = {f"{_text(kind)} {_text(name)}": " ".join(_text(sql).split()) for kind, name, sql in rows}
+    numbers = {name: cursor.execute(f"PRAGMA {name}").fetchall()[0][0] for name in ("user_version", "application_id")}
+    return {**definitions, **{name: number for name, number in numbers.items() if number}}
 
 
 def _read_rows(cursor: Any, table: str) -> object:

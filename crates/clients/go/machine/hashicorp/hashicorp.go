@@ -18,6 +18,8 @@ import (
 // Serve answers Whitewater's requests until standard input ends. Under a plain `go test` it skips the test.
 // In a main package, pass nil for t.
 //
+// If your raft.Config sets NoSnapshotRestoreOnStart, add "restore_at_start" to spec.Excludes.
+//
 // Each adjust function edits the raft.Log of a command before the FSM receives it, for example to move a part of Data
 // to Extensions. It must give the same result on every replica.
 func Serve[M raft.FSM](t machine.T, spec machine.Spec[M], adjust ...func(*raft.Log)) {
@@ -35,6 +37,7 @@ func Serve[M raft.FSM](t machine.T, spec machine.Spec[M], adjust ...func(*raft.L
 		Snapshot:       func(fsm M) (machine.Snapshot, error) { return snapshot(fsm) },
 		Restore:        func(fsm M, _, _ uint64, data io.Reader) error { return fsm.Restore(&source{data: data}) },
 		Configurations: mayReceiveConfigurations[M](),
+		Replays:        true,
 	})
 }
 

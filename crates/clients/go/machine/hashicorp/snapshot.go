@@ -17,12 +17,15 @@ func snapshot(fsm raft.FSM) (machine.Snapshot, error) {
 		return machine.Snapshot{}, err
 	}
 	persist := func(data io.Writer) error {
-		s := &sink{id: fmt.Sprintf("%016x", rand.Uint64()), data: data}
-		err := captured.Persist(s)
-		if err == nil && s.canceled {
+		s := &sink{id: fmt.Sprintf("%016x", rand.Uint64()), data: data, buffers: rand.Intn(2) == 0}
+		if err := captured.Persist(s); err != nil {
+			return err
+		}
+		// After a failed write, Cancel alone is not enough: the library sees only what Persist and Close return.
+		if s.canceled && s.err == nil {
 			return machine.ErrDeclined
 		}
-		return err
+		return s.Close()
 	}
 	return machine.Snapshot{Persist: persist, Release: captured.Release}, nil
 }
@@ -32,6 +35,9 @@ type sink struct {
 	id               string
 	data             io.Writer
 	closed, canceled bool
+	// err is that of the first failed write. If the sink buffers, only Close reports it, as for the end of a real snapshot.
+	err     error
+	buffers bool
 }
 
 func (s *sink) ID() string { return s.id }
@@ -40,19 +46,27 @@ func (s *sink) Write(p []byte) (int, error) {
 	if s.closed {
 		return 0, fmt.Errorf("write to the snapshot sink: %w", fs.ErrClosed)
 	}
-	return s.data.Write(p)
+	count := 0
+	if s.err == nil {
+		count, s.err = s.data.Write(p)
+	}
+	if s.buffers {
+		return len(p), nil
+	}
+	return count, s.err
 }
 
 func (s *sink) Close() error {
+	if s.closed {
+		return nil
+	}
 	s.closed = true
-	return nil
+	return s.err
 }
 
 func (s *sink) Cancel() error {
-	if !s.closed {
-		s.closed, s.canceled = true, true
-	}
-	return nil
+	s.canceled = s.canceled || !s.closed
+	return s.Close()
 }
 
 // source is a snapshot that is being restored.

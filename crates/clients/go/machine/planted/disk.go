@@ -24,9 +24,13 @@ func (q *queue) save() {
 
 // replaceFile is atomic.
 func replaceFile(dir string, s stored) {
-	data, err := json.Marshal(s)
+	file, err := os.Create(filepath.Join(dir, "db.new"))
 	must(err)
-	must(os.WriteFile(filepath.Join(dir, "db.new"), data, 0o600))
+	must(json.NewEncoder(file).Encode(s))
+	if variant != "disk-no-fsync" {
+		must(file.Sync())
+	}
+	must(file.Close())
 	must(os.Rename(filepath.Join(dir, "db.new"), filepath.Join(dir, "db")))
 }
 

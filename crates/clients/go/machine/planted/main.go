@@ -24,24 +24,30 @@ var variants = map[string]string{
 	"ahead-ok":     "correct: persists the live state, and skips the entries that it then contains",
 	"worker-ok":    "correct: executes commands on a goroutine that sleeps",
 
-	"map-order":        "takes the first free job in map order",
-	"clock":            "uses the replica's clock for leases",
-	"node-id":          "records the replica's ID as a job's owner",
-	"omits-field":      "the snapshot lacks the next ID",
-	"omits-sessions":   "the snapshot lacks the sessions",
-	"merges":           "Restore keeps jobs that the snapshot lacks",
-	"shallow-copy":     "the snapshot shares jobs with the live state",
-	"no-sessions":      "executes a retried command again",
-	"disk-no-index":    "executes stored entries again after a restart",
-	"disk-index-first": "stores the applied index before the state",
-	"disk-index-last":  "stores the applied index after the state",
-	"new-rule":         "unlike the variant none, replaces an existing job",
-	"new-format":       "cannot read the jobs in a snapshot of the variant none",
-	"batch-time":       "uses the latest time in a batch for all its commands",
-	"batch-responses":  "does not respond to configuration entries",
-	"hang":             "keeps its lock after a rejection",
-	"panic":            "dereferences a missing job",
-	"worker-panic":     "dereferences a missing job on its own goroutine",
+	"map-order":         "takes the first free job in map order",
+	"clock":             "uses the replica's clock for leases",
+	"node-id":           "records the replica's ID as a job's owner",
+	"omits-field":       "the snapshot lacks the next ID",
+	"omits-sessions":    "the snapshot lacks the sessions",
+	"merges":            "Restore keeps jobs that the snapshot lacks",
+	"shallow-copy":      "the snapshot shares jobs with the live state",
+	"no-sessions":       "executes a retried command again",
+	"disk-no-index":     "executes stored entries again after a restart",
+	"disk-index-first":  "stores the applied index before the state",
+	"disk-index-last":   "stores the applied index after the state",
+	"disk-trusts-index": "reports its applied index, and relies on the library to skip entries",
+	"disk-no-fsync":     "renames a file that it has not synced",
+	"disk-cancels":      "skips a command during a shutdown, but stores its index",
+	"drops-close-error": "Persist ignores the error of the sink's Close",
+	"drops-read-error":  "Restore takes a failed read for an empty snapshot",
+	"leader-resets":     "a new leader resets the next ID",
+	"new-rule":          "unlike the variant none, replaces an existing job",
+	"new-format":        "cannot read the jobs in a snapshot of the variant none",
+	"batch-time":        "uses the latest time in a batch for all its commands",
+	"batch-responses":   "does not respond to configuration entries",
+	"hang":              "keeps its lock after a rejection",
+	"panic":             "dereferences a missing job",
+	"worker-panic":      "dereferences a missing job on its own goroutine",
 }
 
 var variant string
@@ -66,6 +72,8 @@ func main() {
 type fsm interface {
 	raft.FSM
 	read() stored
+	lead(isLeader bool)
+	interrupt()
 }
 
 func serve[M fsm](wrap func(*queue) M) {
@@ -75,11 +83,13 @@ func serve[M fsm](wrap func(*queue) M) {
 		Command:   func(r *machine.Random, _ M) []byte { return drawCommand(r) },
 		State:     func(m M) any { return m.read().State },
 		Invariant: func(m M) error { return checkIDs(m.read().State) },
+		Lead:      func(m M, isLeader bool) { m.lead(isLeader) },
+		Interrupt: func(m M) { m.interrupt() },
 		Durable:   inFamily("disk"),
 		// Sessions would mask the bugs in storing the applied index.
 		Deduplicates: !inFamily("disk"),
 	}
-	if variant == "disk-applied" {
+	if variant == "disk-applied" || variant == "disk-trusts-index" {
 		spec.Applied = func(m M) uint64 { return m.read().Applied }
 	}
 	hashicorp.Serve(nil, spec)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -49,13 +50,22 @@ func emptyStored() stored {
 type queue struct {
 	mutex sync.RWMutex
 	stored
-	env *machine.Env
+	env      *machine.Env
+	stopping atomic.Bool
 }
 
 func newQueue(env *machine.Env) *queue { return &queue{stored: load(env.Dir), env: env} }
 
 // read takes no lock, so that it is Apply that blocks in the variants that hold one.
 func (q *queue) read() stored { return q.stored }
+
+func (q *queue) interrupt() { q.stopping.Store(true) }
+
+func (q *queue) lead(isLeader bool) {
+	if isLeader && variant == "leader-resets" {
+		q.State.NextID = 0
+	}
+}
 
 func decode(log *raft.Log) (c command) {
 	must(json.Unmarshal(log.Data, &c))
@@ -81,11 +91,13 @@ func (q *queue) apply(index uint64, c command) (result any) {
 			q.mutex.Unlock()
 		}
 	}()
-	// The variant disk-applied relies on never receiving an old entry.
-	if index <= q.Applied && variant != "disk-no-index" && variant != "disk-applied" {
+	// The variant disk-trusts-index relies on never receiving an old entry.
+	if index <= q.Applied && variant != "disk-no-index" && variant != "disk-trusts-index" {
 		return nil
 	}
-	if c.Serial > q.State.Sessions[c.Client] || variant == "no-sessions" || inFamily("disk") {
+	if variant == "disk-cancels" && q.stopping.Load() {
+		result = errors.New("canceled")
+	} else if c.Serial > q.State.Sessions[c.Client] || variant == "no-sessions" || inFamily("disk") {
 		q.State.Sessions[c.Client] = c.Serial
 		result = q.execute(c)
 	}

@@ -20,6 +20,9 @@ type newFormat struct {
 }
 
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
+	if variant == "drops-close-error" {
+		defer sink.Close()
+	}
 	content := s.content()
 	if variant == "new-format" {
 		jobs := content.State.Jobs
@@ -73,7 +76,7 @@ func (q *queue) Restore(source io.ReadCloser) error {
 	if variant == "merges" {
 		s.stored = q.stored
 	}
-	if err := json.NewDecoder(source).Decode(&s); err != nil {
+	if err := json.NewDecoder(source).Decode(&s); err != nil && variant != "drops-read-error" {
 		return err
 	}
 	if variant == "new-format" {

@@ -27,7 +27,11 @@ func openDatabase(env *machine.Env) *database {
 }
 
 func (db *database) commit() {
-	must(os.WriteFile(db.path+".new", machine.JSON(db), 0o600))
+	file, err := os.Create(db.path + ".new")
+	must(err)
+	must(json.NewEncoder(file).Encode(db))
+	must(file.Sync())
+	must(file.Close())
 	must(os.Rename(db.path+".new", db.path))
 }
 

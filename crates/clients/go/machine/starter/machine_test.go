@@ -11,11 +11,11 @@ import (
 func TestMachine(t *testing.T) {
 	hashicorp.Serve(t, machine.Spec[*fsm]{
 		New: func(*machine.Env) *fsm { return newFSM() },
-		// Use few keys, so that commands interact.
+		// Text draws awkward strings: a few in each run, so that commands interact.
 		Command: func(r *machine.Random, _ *fsm) []byte {
-			c := command{Op: r.Pick("set", "append", "delete"), Key: r.Pick("a", "b", "c")}
+			c := command{Op: r.Pick("set", "append", "delete"), Key: r.Text()}
 			if c.Op != "delete" {
-				c.Value = r.Pick("x", "y", "z")
+				c.Value = r.Text()
 			}
 			return machine.JSON(c)
 		},

@@ -7,34 +7,32 @@ import (
 	"sync/atomic"
 )
 
-// crashPoints counts the crash points of one call, and copies the replica's folder at the requested one.
+// crashPoints counts the crash points of one call, and acts at the requested one.
 type crashPoints struct {
-	mutex   sync.Mutex
-	dir     string
-	request crashRequest
-	count   int
+	mutex sync.Mutex
+	dir   string
+	// remaining counts down to the action.
+	remaining int
+	action    func()
 	// changed is true once the call has changed a file. A crash before that equals one between calls.
 	changed bool
-	err     error
 }
 
-// armed is set during a call that is to crash, until it does.
+// armed is set during a call that has an action, until that begins.
 var armed atomic.Pointer[crashPoints]
 
-func (c *crashPoints) arm(dir string, request crashRequest) {
+func (c *crashPoints) arm(dir string, at int, action func()) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	c.dir, c.request, c.count, c.changed, c.err = dir, request, 0, false, nil
-	if request.At > 0 {
-		armed.Store(c)
-	}
+	c.dir, c.remaining, c.action, c.changed = dir, at, action, false
+	armed.Store(c)
 }
 
-func (c *crashPoints) disarm() (crashed bool, err error) {
+// disarm waits for an action that is running.
+func (c *crashPoints) disarm() {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	armed.Store(nil)
-	return c.request.At > 0 && c.count == c.request.At, c.err
 }
 
 func (c *crashPoints) mark() {
@@ -43,10 +41,10 @@ func (c *crashPoints) mark() {
 	if armed.Load() != c {
 		return
 	}
-	if c.count++; c.count == c.request.At {
-		// The copy's own file changes are not crash points.
+	if c.remaining--; c.remaining == 0 {
+		// The action's own file changes are not crash points.
 		armed.Store(nil)
-		c.err = copyFolder(c.dir, c.request.Dir)
+		c.action()
 	}
 }
 

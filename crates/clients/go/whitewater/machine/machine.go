@@ -38,8 +38,14 @@ type Spec[M any] struct {
 	Describe func(command []byte) string
 	// Close shuts a replica down cleanly.
 	Close func(M)
-	// Applied returns the index that a Durable machine has stored. After a restart it receives only later entries.
+	// Applied returns the index that a Durable machine has stored. After a restart it receives only later entries,
+	// unless its library never asks for that index, as hashicorp/raft does not.
 	Applied func(M) uint64
+	// Interrupt begins a clean shutdown while a call is running, for example by canceling a context. It runs on its own
+	// goroutine, just before the call or at one of its crash points. The call may then return an error, and Close follows.
+	Interrupt func(M)
+	// Lead tells the machine that its node has gained or lost the leadership, which must not change the state.
+	Lead func(m M, isLeader bool)
 
 	// Durable machines keep files in Env.Dir.
 	Durable bool
@@ -51,6 +57,13 @@ type Spec[M any] struct {
 	Isolated bool
 	// ConsecutiveIndexes is true if the machine needs every index. Otherwise indexes skip Raft's own entries.
 	ConsecutiveIndexes bool
+	// RollingUpgrades is true if the old build must work under a leader with this one. Random.Upgrading is the version gate.
+	RollingUpgrades bool
+	// Rollbacks is true if a node may also return to the old build until the upgrade is complete.
+	Rollbacks bool
+	// Excludes names what your library or your deployment never does, such as "restore_during_snapshot".
+	// `whitewater schema machine` lists the names.
+	Excludes []string
 }
 
 // Env describes one replica.
@@ -74,10 +87,13 @@ type Calls[M any] struct {
 	Apply func(m M, entries []Entry, respond func(result any))
 	// Snapshot captures the state. An error declines the snapshot, and does not fail the run.
 	Snapshot func(M) (Snapshot, error)
-	// Restore replaces the state with the snapshot of the given index and term. In some calls, reads are short.
+	// Restore replaces the state with the snapshot of the given index and term. In some calls, reads are short or fail.
 	Restore func(m M, index, term uint64, data io.Reader) error
 	// Configurations is true if Apply also receives membership changes.
 	Configurations bool
+	// Replays is true if, after a restart, the library applies all entries after the latest snapshot, whatever
+	// Spec.Applied says.
+	Replays bool
 }
 
 // Entry is a committed log entry.
@@ -92,7 +108,8 @@ type Entry struct {
 
 // Snapshot is a captured state. More entries may be applied before it is persisted.
 type Snapshot struct {
-	// Persist is called at most once. An error fails the run, unless it wraps ErrDeclined.
+	// Persist is called at most once. An error fails the run, unless it wraps ErrDeclined. In some calls a write
+	// fails, and Persist must then return an error.
 	Persist func(io.Writer) error
 	// Release, unless it is nil, is called last, even if Persist was not called.
 	Release func()

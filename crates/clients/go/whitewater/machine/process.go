@@ -1,8 +1,6 @@
 package machine
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -75,13 +73,13 @@ type pendingSnapshot struct {
 	Snapshot
 	// early is set if persisting had to start before that request.
 	early *task
-	data  bytes.Buffer
+	sink  snapshotWriter
 	err   error
 }
 
 func (s *pendingSnapshot) persist() {
 	defer s.release()
-	s.err = s.Persist(&s.data)
+	s.err = s.Persist(&s.sink)
 }
 
 func (s *pendingSnapshot) release() {
@@ -126,12 +124,12 @@ func (p *process) finish(name string, t *task) error {
 }
 
 // persistSnapshot persists and releases the pending snapshot.
-func (p *process) persistSnapshot() (*pendingSnapshot, error) {
-	s := p.pending
-	if s == nil {
-		return nil, errors.New(`received "persist" without a pending snapshot`)
+func (p *process) persistSnapshot(failAt *int) error {
+	// A snapshot that had to start early is already writing.
+	if p.pending.early == nil {
+		p.pending.sink.failAt = failAt
 	}
-	return s, p.endSnapshot("Persist", s.persist)
+	return p.endSnapshot("Persist", p.pending.persist)
 }
 
 // releaseSnapshot discards the pending snapshot, if there is one.

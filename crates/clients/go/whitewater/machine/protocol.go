@@ -8,8 +8,8 @@ import (
 	"whitewater/machine/internal/dump"
 )
 
-// protocolVersion is that of `whitewater schema machine`.
-const protocolVersion = 1
+// These are defined by `whitewater schema machine`.
+const protocolVersion, protocolRevision = 1, 2
 
 // request has the fields of all calls.
 type request struct {
@@ -25,6 +25,12 @@ type request struct {
 	Index, Term    uint64
 	Data           []byte
 	Crash          crashRequest
+	InterruptAt    int  `json:"interrupt_at"`
+	StreamErrorAt  *int `json:"stream_error_at"`
+	SkipState      bool `json:"skip_state"`
+	ValueSize      int  `json:"value_size"`
+	Upgrading      bool
+	Leader         bool
 }
 
 type wireEntry struct {

@@ -11,12 +11,17 @@ type Random struct {
 	*rand.Rand
 	// Client and Serial identify the request, for machines that deduplicate.
 	Client, Serial int
+	// Upgrading is the version gate. It is true while some node still runs the old build: draw only commands that your
+	// service logs at such a time.
+	Upgrading bool
 
 	runSeed uint64
+	// valueSize is that of the next Text or Bytes, if the run asks for a large value.
+	valueSize int
 }
 
 func newRandom(seed, runSeed uint64, client, serial int) *Random {
-	return &Random{rand.New(&splitMix{seed}), client, serial, runSeed}
+	return &Random{Rand: rand.New(&splitMix{seed}), Client: client, Serial: serial, runSeed: runSeed}
 }
 
 // Pick is the function Pick for strings.

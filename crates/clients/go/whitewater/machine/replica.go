@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
+	"time"
 
 	"whitewater/machine/internal/dump"
 )
@@ -19,9 +19,16 @@ type replica[M any] struct {
 	machine M
 	dumper  *dump.Dumper
 	results []byte
-	// crashed is true if the current call reached its crash point.
-	crashed bool
+	faults  reachedFaults
+	// shutdown is closed when Spec.Interrupt has returned. It is nil until that is called.
+	shutdown chan struct{}
 }
+
+// reachedFaults says which of the requested faults the current call has met.
+type reachedFaults struct{ crashed, interrupted, streamFailed bool }
+
+// interruptLead is how long a call waits for Spec.Interrupt, which may in turn wait for the call.
+const interruptLead = time.Millisecond
 
 func newReplica[M any](s *server[M], r *request) *replica[M] {
 	return &replica[M]{
@@ -57,7 +64,9 @@ func (p *replica[M]) generate(r *request, out *response) error {
 	var command []byte
 	var text string
 	err := p.run("Command", func() {
-		command = p.spec.Command(newRandom(r.Seed, r.RunSeed, r.Client, r.Serial), p.machine)
+		random := newRandom(r.Seed, r.RunSeed, r.Client, r.Serial)
+		random.Upgrading, random.valueSize = r.Upgrading, r.ValueSize
+		command = p.spec.Command(random, p.machine)
 		if p.spec.Describe != nil {
 			text = p.spec.Describe(command)
 		}
@@ -108,13 +117,14 @@ func (p *replica[M]) addResult(entry Entry, result any) error {
 	return nil
 }
 
-func (p *replica[M]) snapshot(out *response) error {
+func (p *replica[M]) snapshot(r *request, out *response) error {
 	if err := p.releaseSnapshot(); err != nil {
 		return err
 	}
 	var snapshot Snapshot
 	var declined error
-	if err := p.run("Snapshot", func() { snapshot, declined = p.calls.Snapshot(p.machine) }); err != nil {
+	capture := func() { snapshot, declined = p.calls.Snapshot(p.machine) }
+	if err := p.withFaults(r, func() error { return p.run("Snapshot", capture) }); err != nil {
 		return err
 	}
 	switch {
@@ -128,23 +138,28 @@ func (p *replica[M]) snapshot(out *response) error {
 	return nil
 }
 
-func (p *replica[M]) persist(out *response) error {
-	snapshot, err := p.persistSnapshot()
+func (p *replica[M]) persist(r *request, out *response) error {
+	snapshot := p.pending
+	if snapshot == nil {
+		return errors.New(`received "persist" without a pending snapshot`)
+	}
+	err := p.withFaults(r, func() error { return p.persistSnapshot(r.StreamErrorAt) })
+	p.faults.streamFailed = snapshot.sink.failed
 	switch {
 	case err != nil:
 		return err
-	case errors.Is(snapshot.err, ErrDeclined):
+	case errors.Is(snapshot.err, ErrDeclined), snapshot.err != nil && snapshot.sink.failed:
 		out.message("declined", snapshot.err.Error())
 	case snapshot.err != nil:
 		return fmt.Errorf("Persist failed: %w", snapshot.err)
 	default:
-		out.bytes("data", snapshot.data.Bytes())
+		out.bytes("data", snapshot.sink.data.Bytes())
 	}
 	return nil
 }
 
 func (p *replica[M]) restore(r *request, out *response) error {
-	data := &snapshotReader{rest: r.Data, short: mix(r.Seed)&1 == 0}
+	data := newSnapshotReader(r)
 	restored := false
 	err := p.change("Restore", r, out, func() error {
 		if err := p.calls.Restore(p.machine, r.Index, r.Term, data); err != nil {
@@ -153,6 +168,12 @@ func (p *replica[M]) restore(r *request, out *response) error {
 		restored = true
 		return nil
 	})
+	p.faults.streamFailed = data.failed
+	// A library keeps running after a failed restore, and is sent the snapshot again.
+	if data.failed && !restored && p.failure == nil {
+		out.message("declined", err.Error())
+		return nil
+	}
 	if err != nil && !restored && data.short {
 		return fmt.Errorf("%w\n  the reads were short, as a file's or a connection's may be; "+
 			"if Restore calls Read, use io.ReadFull or io.ReadAll", err)
@@ -160,25 +181,11 @@ func (p *replica[M]) restore(r *request, out *response) error {
 	return err
 }
 
-// snapshotReader returns only half of what it could from each Read if short is true, as io.Reader allows.
-type snapshotReader struct {
-	rest  []byte
-	short bool
-}
-
-func (r *snapshotReader) Read(buffer []byte) (int, error) {
-	if len(r.rest) == 0 {
-		return 0, io.EOF
-	}
-	if len(buffer) > len(r.rest) {
-		buffer = buffer[:len(r.rest)]
-	}
-	if r.short {
-		buffer = buffer[:(len(buffer)+1)/2]
-	}
-	count := copy(buffer, r.rest)
-	r.rest = r.rest[count:]
-	return count, nil
+func (p *replica[M]) lead(r *request, out *response) error {
+	return p.change("Lead", r, out, func() error {
+		p.spec.Lead(p.machine, r.Leader)
+		return nil
+	})
 }
 
 func (p *replica[M]) close() error {
@@ -189,24 +196,59 @@ func (p *replica[M]) close() error {
 	if err := p.releaseSnapshot(); err != nil || p.spec.Close == nil {
 		return err
 	}
-	return p.run("Close", func() { p.spec.Close(p.machine) })
+	return p.run("Close", func() {
+		if p.shutdown != nil {
+			<-p.shutdown
+		}
+		p.spec.Close(p.machine)
+	})
 }
 
 // change runs a call that may crash, and adds the resulting state to the response.
 func (p *replica[M]) change(name string, r *request, out *response, call func() error) error {
-	var callErr, copyErr error
-	p.env.crash.arm(p.env.Dir, r.Crash)
-	err := p.run(name, func() { callErr = call() })
-	p.crashed, copyErr = p.env.crash.disarm()
+	var callErr error
+	err := p.withFaults(r, func() error { return p.run(name, func() { callErr = call() }) })
 	switch {
 	case err != nil:
 		return err
-	case callErr != nil:
+	case callErr != nil || r.SkipState || p.faults.interrupted:
 		return callErr
-	case copyErr != nil:
-		return fmt.Errorf("cannot copy the replica's folder at a crash point: %w", copyErr)
 	}
 	return p.observe(out)
+}
+
+// withFaults makes a call with the crash or the shutdown that the request asks for.
+func (p *replica[M]) withFaults(r *request, call func() error) error {
+	var copyErr error
+	switch {
+	case r.Crash.At > 0:
+		p.env.crash.arm(p.env.Dir, r.Crash.At, func() { p.faults.crashed, copyErr = true, copyFolder(p.env.Dir, r.Crash.Dir) })
+	case r.InterruptAt == 1:
+		// The call returns any failure again.
+		_ = p.run("Interrupt", p.interrupt)
+	case r.InterruptAt > 1:
+		p.env.crash.arm(p.env.Dir, r.InterruptAt-1, p.interrupt)
+	}
+	err := call()
+	p.env.crash.disarm()
+	// A shutdown excuses an error, but no panic.
+	p.faults.interrupted = p.shutdown != nil && err == nil
+	if err == nil && copyErr != nil {
+		return fmt.Errorf("cannot copy the replica's folder at a crash point: %w", copyErr)
+	}
+	return err
+}
+
+func (p *replica[M]) interrupt() {
+	p.shutdown = make(chan struct{})
+	go func() {
+		defer close(p.shutdown)
+		p.spec.Interrupt(p.machine)
+	}()
+	select {
+	case <-p.shutdown:
+	case <-time.After(interruptLead):
+	}
 }
 
 // observe is a separate call, so that goroutines to which the last call passed work have finished it.

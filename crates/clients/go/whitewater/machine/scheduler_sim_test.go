@@ -5,6 +5,7 @@ package machine
 import (
 	cryptorand "crypto/rand"
 	"fmt"
+	"hash/maphash"
 	"math/rand"
 	"os"
 	"path/filepath"
@@ -77,14 +78,16 @@ func TestFileChangesAreCrashPoints(t *testing.T) {
 	for point, want := range map[int]string{1: "new=", 2: "new=x", 3: "db=x", 4: ""} {
 		dir, copied, elsewhere := t.TempDir(), t.TempDir(), t.TempDir()
 		var points crashPoints
-		points.arm(dir, crashRequest{point, copied})
+		var crashed bool
+		var err error
+		points.arm(dir, point, func() { crashed, err = true, copyFolder(dir, copied) })
 		runOnce(s, 1, func() {
 			os.WriteFile(filepath.Join(dir, "new"), []byte("x"), 0o600)
 			os.WriteFile(filepath.Join(elsewhere, "log"), []byte("x"), 0o600)
 			os.Rename(filepath.Join(dir, "new"), filepath.Join(dir, "db"))
 			os.Remove(filepath.Join(dir, "db"))
 		})
-		crashed, err := points.disarm()
+		points.disarm()
 		got := ""
 		for _, name := range []string{"new", "db"} {
 			if text, err := os.ReadFile(filepath.Join(copied, name)); err == nil {
@@ -94,5 +97,36 @@ func TestFileChangesAreCrashPoints(t *testing.T) {
 		if got != want || crashed != (want != "") || err != nil {
 			t.Errorf("point %d: got %q, %v, %v; want %q", point, got, crashed, err, want)
 		}
+	}
+}
+
+func TestOneCallGetsDistinctTemporaryNamesAndHashSeeds(t *testing.T) {
+	dir := t.TempDir()
+	runOnce(newScheduler(), 1, func() {
+		for i := 0; i < 3; i++ {
+			if _, err := os.MkdirTemp(dir, ""); err != nil {
+				t.Error(err)
+			}
+		}
+		if a, b := maphash.MakeSeed(), maphash.MakeSeed(); a == b {
+			t.Errorf("two seeds are both %v", a)
+		}
+	})
+}
+
+func TestMapWithPointerKeysCanBeRefilledForever(t *testing.T) {
+	s, handles := newScheduler(), map[*int]bool{}
+	for seed := uint64(0); seed < 10_000; seed++ {
+		runOnce(s, seed, func() {
+			for len(handles) < 20 {
+				handles[new(int)] = true
+			}
+			for handle := range handles {
+				delete(handles, handle)
+			}
+		})
+	}
+	if len(handles) != 0 {
+		t.Errorf("%d keys are left", len(handles))
 	}
 }

@@ -52,8 +52,10 @@ func (s *server[M]) answer(r *request) []byte {
 		s.response.message("error", err.Error())
 	}
 	if s.replica != nil {
-		s.response.flag("crashed", s.replica.crashed)
-		s.replica.crashed = false
+		s.response.flag("crashed", s.replica.faults.crashed)
+		s.response.flag("interrupted", s.replica.faults.interrupted)
+		s.response.flag("stream_failed", s.replica.faults.streamFailed)
+		s.replica.faults = reachedFaults{}
 	}
 	return s.response.end()
 }
@@ -79,11 +81,13 @@ func (s *server[M]) dispatch(r *request) error {
 	case "apply":
 		return s.replica.apply(r, &s.response)
 	case "snapshot":
-		return s.replica.snapshot(&s.response)
+		return s.replica.snapshot(r, &s.response)
 	case "persist":
-		return s.replica.persist(&s.response)
+		return s.replica.persist(r, &s.response)
 	case "restore":
 		return s.replica.restore(r, &s.response)
+	case "lead":
+		return s.replica.lead(r, &s.response)
 	case "stop":
 		return s.stop()
 	}
@@ -111,6 +115,14 @@ func (s *server[M]) hello(r *request) error {
 	s.response.flag("consecutive_indexes", s.spec.ConsecutiveIndexes)
 	s.response.flag("simulated_clock", s.scheduler.simulated())
 	s.response.flag("isolated", s.spec.Isolated)
+	s.response.flag("streams", true)
+	s.response.flag("replays", s.calls.Replays)
+	s.response.flag("leadership", s.spec.Lead != nil)
+	s.response.flag("interruptible", s.spec.Interrupt != nil)
+	s.response.flag("rolling_upgrades", s.spec.RollingUpgrades)
+	s.response.flag("rollbacks", s.spec.Rollbacks)
+	s.response.messages("excludes", s.spec.Excludes)
+	s.response.number("revision", protocolRevision)
 	return nil
 }
 

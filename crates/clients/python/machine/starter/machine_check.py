@@ -4,15 +4,14 @@ from whitewater_machine import Random, serve
 
 from bank import Bank
 
-ACCOUNTS = ["alice", "bob", "carol"]
-
 
 def command(random: Random, bank: Bank) -> dict[str, object]:
     """Returns a command that a client could send in the bank's current state."""
-    account, amount = random.choice(ACCOUNTS), random.randint(1, 100)
+    # These draw awkward values: a few in each run, so that commands interact.
+    account, amount = random.text(), abs(random.integer())
     if random.choice(["deposit", "pay"]) == "deposit":
         return {"op": "deposit", "account": account, "amount": amount}
-    return {"op": "pay", "account": account, "to": random.choice(ACCOUNTS), "amount": amount}
+    return {"op": "pay", "account": account, "to": random.text(), "amount": amount}
 
 
 serve(Bank, command, invariant=lambda bank: sum(bank.balances.values()) == bank.deposited)

@@ -124,6 +124,8 @@ class Files:
     def write(self, name: str, value: object) -> None:
         with open(self.folder / "new", "w") as file:
             json.dump(value, file)
+            file.flush()
+            os.fsync(file.fileno())
         os.replace(self.folder / "new", self.folder / name)
 
     def load(self) -> Any:
@@ -156,7 +158,6 @@ class Database:
     def __init__(self, env: Env) -> None:
         self.db = sqlite3.connect(env.dir / "state.db")
         self.db.executescript("""
-            PRAGMA synchronous = OFF;
             BEGIN;
             CREATE TABLE IF NOT EXISTS counts (key TEXT PRIMARY KEY, count INTEGER);
             CREATE TABLE IF NOT EXISTS applied (entry INTEGER);
@@ -193,6 +194,43 @@ class TwoTransactions(Database):
         super().commit(index)
 
 
+class UnsyncedDatabase(Database):
+    def __init__(self, env: Env) -> None:
+        super().__init__(env)
+        self.db.execute("PRAGMA synchronous = OFF")
+
+
+class DatedDatabase(Database):
+    def apply(self, command: Command, index: int) -> None:
+        super().apply({"key": self.db.execute("SELECT date('now')").fetchone()[0]}, index)
+
+
+class LostIndex(Database):
+    def apply(self, command: Command, index: int) -> None:
+        self.db.execute("CREATE INDEX IF NOT EXISTS by_count ON counts (count)")
+        super().apply(command, index)
+
+
+class CommitsOnClose(Database):
+    stopping = False
+
+    def stop(self) -> None:
+        self.stopping = True
+
+    def commit(self, index: int) -> None:
+        if self.stopping:
+            raise KeyboardInterrupt
+        super().commit(index)
+
+    def close(self) -> None:
+        self.db.commit()
+        super().close()
+
+
+def serve_database(kind: type[Database], **options: Any) -> None:
+    serve(kind, command, durable=True, applied=Database.applied, **options)
+
+
 def serve_files(kind: type[Files], applied: Callable[[Any], int] | None) -> None:
     serve(lambda env: kind(env.dir), command, durable=True, applied=applied, omit=["index"])
 
@@ -203,8 +241,13 @@ SPECIAL: dict[str, Callable[[], None]] = {
     "Files": lambda: serve_files(Files, lambda files: int(files.index)),
     "NoIndex": lambda: serve_files(Files, None),
     "TwoFiles": lambda: serve_files(TwoFiles, lambda files: int(files.index)),
-    "Database": lambda: serve(Database, command, durable=True, applied=Database.applied),
-    "TwoTransactions": lambda: serve(TwoTransactions, command, durable=True, applied=Database.applied),
+    "Database": lambda: serve_database(Database, interrupt=lambda _: sys.exit()),
+    "TwoTransactions": lambda: serve_database(TwoTransactions),
+    "UnsyncedDatabase": lambda: serve_database(UnsyncedDatabase, excludes=["restore_at_start", "full_disk"]),
+    "DatedDatabase": lambda: serve_database(DatedDatabase),
+    "LostIndex": lambda: serve_database(LostIndex),
+    "CommitsOnClose": lambda: serve_database(CommitsOnClose, interrupt=CommitsOnClose.stop),
+    "LeaderClears": lambda: serve(Shelf, command, lead=lambda shelf, _: shelf.items.clear()),
 }
 
 if __name__ == "__main__":

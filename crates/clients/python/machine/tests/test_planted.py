@@ -66,6 +66,15 @@ class PlainTest(CommandCase):
         self.check("TwoFiles", NOT_ATOMIC)
         self.check("TwoTransactions", NOT_ATOMIC)
 
+    def test_bugs_in_sqlite_machines_are_found(self) -> None:
+        self.check("UnsyncedDatabase", "fsync is missing")
+        self.check("DatedDatabase", CLOCK)
+        self.check("LostIndex", NOT_PRESERVED)
+
+    def test_shutdowns_and_leadership_are_checked(self) -> None:
+        self.check("CommitsOnClose", "a shutdown inside a call")
+        self.check("LeaderClears", "which node leads")
+
     def test_retry_and_invariant_are_checked(self) -> None:
         self.check("Retry", "a retry takes effect again")
         self.check("Invariant", "breaks the invariant")
