@@ -7,6 +7,7 @@ This needs root, loop devices, mkfs.ext4 and mkfs.xfs.
 import ctypes
 import fcntl
 import itertools
+import mmap
 import os
 import platform
 import shutil
@@ -22,7 +23,7 @@ LOOP_SET_STATUS, LOOP_GET_STATUS = 0x4C04, 0x4C05
 LOOP_STATUS_BYTES, LOOP_SIZE_LIMIT_OFFSET = 232, 32
 PAGE_BYTES = 4096
 IMAGE_BYTES = 320 << 20
-REPETITIONS = 3
+REPETITIONS = 5
 FILE_SYSTEMS = {"ext4": ["mkfs.ext4", "-q", "-b", "4096"], "XFS": ["mkfs.xfs", "-q"]}
 SETUP = "create f; write f 0 1000 a; create g; write g 0 8192 a; sync"
 
@@ -43,7 +44,24 @@ EXPERIMENTS = [
     ("syncing an append commits earlier names", "rename f h; write g 8192 1000; fdatasync g"),
     ("syncing a file commits its rename", "rename f h; fsync h"),
     ("syncing a folder commits its names", "remove f; create h; fsync ."),
+    ("syncing a folder commits earlier sizes", "truncate g 1000; create h; fsync ."),
+    ("syncing a folder commits earlier names elsewhere", "rename f h; commit-folder"),
+    ("syncing an overwrite makes it durable", "write f 0 1000; fdatasync f"),
+    ("syncing an overwrite does not commit earlier names", "write g 0 1000; fsync g; rename f h; write g 0 1000 c; fsync g"),
+    ("syncing an append within a page commits earlier names", "rename g h; write f 1000 10; fdatasync f"),
+    ("syncing a filled hole commits earlier names", "truncate g 12288; sync; rename f h; write g 8192 4096; fdatasync g"),
+    ("syncing reserved space commits earlier names", "allocate g 12288; sync; rename f h; write g 8192 4096; fdatasync g"),
+    ("syncing a truncation commits it and earlier names", "rename f h; truncate g 1000; fdatasync g"),
+    ("syncing an extension commits it and earlier names", "rename f h; truncate g 12288; fdatasync g"),
+    ("syncing an allocation commits it and earlier names", "rename f h; allocate g 12288; fdatasync g"),
+    ("syncing an empty file commits it and earlier names", "remove f; create h; fsync h"),
+    ("syncing a file commits its link", "link f h; fsync h"),
+    ("a synchronous append commits earlier names", "rename f h; dsync-write g 8192 1000"),
+    ("msync makes its pages durable", "msync-write g 0 1000"),
+    ("syncfs makes everything durable", "rename f h; write g 0 1000; sync"),
     ("a second fsync does not write failed pages", "write f 0 1000; failed-fsync f; fsync f"),
+    ("a failed page is synced if it is written again", "write f 0 1000; failed-fsync f; write f 0 1000; fsync f"),
+    ("a failed page is synced if it is written again", "write f 0 1000; failed-fsync f; msync-write f 0 1000"),
 ]
 
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -87,6 +105,19 @@ def run_call(folder: Path, call: str, descriptors: list[int]) -> None:
             os.ftruncate(opened(name), int(size))
         case ["rename", old, new]:
             os.rename(folder / old, folder / new)
+        case ["link", old, new]:
+            os.link(folder / old, folder / new)
+        case ["allocate", name, size]:
+            os.posix_fallocate(opened(name), 0, int(size))
+        case ["dsync-write", name, offset, length]:
+            os.pwrite(opened(name, os.O_RDWR | os.O_DSYNC), b"b" * int(length), int(offset))
+        case ["msync-write", name, offset, length]:
+            with mmap.mmap(opened(name), int(length), offset=int(offset)) as view:
+                view[:] = b"b" * int(length)
+                view.flush()
+        case ["commit-folder"]:
+            opened("../other", os.O_RDWR | os.O_CREAT)
+            os.fsync(opened("..", os.O_RDONLY))
         case ["remove", name]:
             os.unlink(folder / name)
         case ["fsync", name]:
@@ -138,15 +169,17 @@ def main() -> None:
     print(f"""# What ext4 and XFS leave after a power failure
 
 This is the evidence for the [crash models](../crates/whitewater/docs/reference/store-checks.md#crash-models). `make bench-file-systems`
-ran each experiment {REPETITIONS} times on Linux {version}, on a loop device with default mount options, and then shut the file system down without flushing
+ran each experiment {REPETITIONS} times on Linux {version}, on a loop device in memory with default mount options, and then shut the file system down without flushing
 its journal. A test checks that the model allows every state below.
 
 At the start, `f` has 1,000 bytes `a` and `g` has 8,192. `write FILE OFFSET LENGTH` writes bytes `b`, and `z` is a zero byte. Two steps stand for what
 the kernel can do at any time: `writeback` writes one page, and `commit` commits the journal, by an fsync in another folder. During `failed-fsync`, the device rejects all writes.
+`commit-folder` creates a file in another folder and syncs that folder. `dsync-write` uses `O_DSYNC`, and `msync-write` writes through a mapping and calls `msync`.
 
 | rule | calls | {" | ".join(FILE_SYSTEMS)} |
 |---|---|---|---|""")
-    with tempfile.TemporaryDirectory() as name:
+    # On a fast device, two writes can get the same file time. The second then leaves nothing for the journal.
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as name:
         scratch = Path(name)
         (scratch / "mount").mkdir()
         for file_system, mkfs in FILE_SYSTEMS.items():

@@ -43,7 +43,19 @@ impl Folder {
             )])),
             "rename" => self.change(Change::Names(vec![(name(1), None), (name(2), Some(inode))])),
             "remove" => self.change(Change::Names(vec![(name(1), None)])),
-            "truncate" => self.change(Change::Resize(inode, number(2))),
+            "link" => self.change(Change::Names(vec![(name(2), Some(inode))])),
+            "dsync-write" | "msync-write" => {
+                self.write(inode, number(2), number(3), b'b');
+                let pages = number(2) / PAGE_BYTES..(number(2) + number(3)).div_ceil(PAGE_BYTES);
+                self.timeline.flush(&Flush::One { inode, pages, is_data_only: true }, self.event_count);
+            }
+            "commit-folder" => {
+                let inode = Inode::Folder(1);
+                self.change(Change::Names(vec![((inode, "other".to_owned()), None)]));
+                self.timeline
+                    .flush(&Flush::One { inode, pages: 0..0, is_data_only: false }, self.event_count);
+            }
+            "truncate" | "allocate" => self.change(Change::Resize(inode, number(2))),
             "write" => {
                 self.write(inode, number(2), number(3), words.get(4).map_or(b'b', |fill| fill.as_bytes()[0]))
             }
@@ -142,9 +154,9 @@ fn model_allows_only_what_its_rules_say() {
         // Syncing a new file commits its name.
         ("create h; write h 0 5; fdatasync h", Model::Pages, &["f=1000a g=8192a h=5b"]),
         ("create h; write h 0 5; fdatasync h", Model::Posix, &["f=1000a g=8192a", "f=1000a g=8192a h=5b"]),
-        // Only a full fsync of an overwrite commits earlier names.
+        // No sync of an overwrite commits earlier names.
         ("remove f; write g 0 8192; fdatasync g", Model::Pages, &["f=1000a g=8192b", "g=8192b"]),
-        ("remove f; write g 0 8192; fsync g", Model::Pages, &["g=8192b"]),
+        ("remove f; write g 0 8192; fsync g", Model::Pages, &["f=1000a g=8192b", "g=8192b"]),
         // A second fsync does not write what the first one failed to, unless it is written again.
         ("write f 0 1000; failed-fsync f; fsync f", Model::Pages, &["f=1000a g=8192a", "f=1000b g=8192a"]),
         ("write f 0 1000; failed-fsync f; write f 0 1000; fsync f", Model::Pages, &["f=1000b g=8192a"]),

@@ -81,10 +81,11 @@ impl TimedChange {
             (Flush::One { inode, .. }, Change::Resize(file, _) | Change::Grow(file, _)) => {
                 (file == inode, file == inode)
             }
-            (Flush::One { inode, pages, is_data_only }, Change::Data(file, number, _)) => {
+            (Flush::One { inode, pages, .. }, Change::Data(file, number, _)) => {
                 let is_covered = file == inode && pages.contains(number);
-                // An overwrite changes only the file's times, which fdatasync does not wait for.
-                (is_covered, is_covered && (self.needs_block || !is_data_only))
+                // An overwrite changes at most the file's times. Within one tick of the kernel's clock it does not even
+                // change those, so a full fsync need not commit the journal either.
+                (is_covered, is_covered && self.needs_block)
             }
         }
     }
