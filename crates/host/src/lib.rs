@@ -24,5 +24,5 @@ pub mod internal {
     pub use crate::process::scratch::{ScratchFolder, remove_scratch_folders};
     pub use crate::process::stderr::has_written_to_stderr;
     pub use crate::process::timeouts::Timeouts;
-    pub use crate::recorder::{CAN_RECORD, Recorder};
+    pub use crate::recorder::{CAN_RECORD, OpenWatcher, Recorder, without_reservations};
 }

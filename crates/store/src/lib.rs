@@ -21,4 +21,4 @@ pub use crate::adapters::openraft::{Openraft, OpenraftSpec};
 pub use crate::adapters::service::{Service, ServiceSpec};
 pub use crate::client::serve::serve;
 pub use crate::client::store::{BoxError, Store};
-pub use crate::protocol::{Entry, Loaded, Part};
+pub use crate::protocol::{Entry, Limits, Loaded, Part};

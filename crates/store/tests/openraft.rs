@@ -251,6 +251,20 @@ fn purge_past_the_end_is_checked_but_not_repeated_after_a_restart() -> Result<()
 }
 
 #[test]
+fn conflicting_snapshot_deletes_the_log_before_its_purge() -> Result<(), BoxError> {
+    let dir = tempfile::tempdir()?;
+    let (mut store, _) = Correct::open(dir.path())?;
+    store.append(&entries())?;
+    assert_eq!(store.read_back(2, 3)?, entries()[1..3]);
+    store.compact(3, 5)?;
+    assert!(Contents::read(dir.path())?.log.is_empty());
+    store.truncate(4)?;
+    store.append(&[Entry::new(4, 5, "c")])?;
+    assert_eq!(store.read_back(4, 4)?, [Entry::new(4, 5, "c")]);
+    Ok(())
+}
+
+#[test]
 fn purge_is_repeated_if_the_empty_log_has_no_last_id() -> Result<(), BoxError> {
     let dir = tempfile::tempdir()?;
     for _ in 0..2 {

@@ -6,9 +6,9 @@ use crate::store::STORE;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::any::Any;
-use whitewater_campaign::internal::{pluralize, printable};
+use whitewater_campaign::internal::{format_number, pluralize, printable};
 use whitewater_store::Part;
-use whitewater_store::internal::{Declarations, Evidence, Scenario, Warning};
+use whitewater_store::internal::{Declarations, Evidence, Scenario, Warning, untested_lines};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct StoreDetails {
@@ -51,6 +51,7 @@ impl Details for StoreDetails {
             (evidence.second_crashes, "restart"),
             (evidence.failed_fsyncs, "failed fsync"),
             (evidence.full_disks, "full disk"),
+            (evidence.failed_renames, "failed rename"),
             (evidence.flipped_bits, "flipped bit"),
         ] {
             parts.extend((count > 0).then(|| pluralize(count, noun)));
@@ -65,7 +66,7 @@ impl Details for StoreDetails {
             return Vec::new();
         }
         let has_run = |scenario| results.runs_of(STORE.scenario(scenario as usize)).is_some();
-        let mut lines = Vec::new();
+        let mut lines = Vec::from_iter(size_text(evidence).map(|text| ("tested", text)));
         for (scenario, count, text) in [
             (Scenario::SecondCrash, evidence.second_crashes, "a second crash"),
             (Scenario::FailedFsync, evidence.failed_fsyncs, "a failed fsync; the store syncs no single file"),
@@ -88,6 +89,19 @@ impl Details for StoreDetails {
                 "flipped bits; if the store must notice them, declare `detects_corruption`".to_owned(),
             ));
         }
+        lines.extend(untested_lines(declared).iter().map(|text| ("not tested", printable(text).to_string())));
+        lines.extend(evidence.denied.iter().map(|name| {
+            (
+                "not tested",
+                format!("{}; the store asked for it, and was told that it is unsupported", printable(name)),
+            )
+        }));
+        if evidence.mapped_writes > 0 {
+            lines.push((
+                "not tested",
+                "a kill between two writes through mmap, except in a few requests".to_owned(),
+            ));
+        }
         lines.extend(disk_mode_lines(self, is_whole));
         lines.extend(evidence.warnings.iter().map(|(text, Warning { scenario, seed, .. })| {
             (
@@ -101,6 +115,14 @@ impl Details for StoreDetails {
             )
         }));
         lines
+    }
+}
+
+fn size_text(Evidence { longest_log, largest_value, .. }: &Evidence) -> Option<String> {
+    let values = format!("values of up to {}", pluralize(*largest_value, "byte"));
+    match longest_log {
+        0 => (*largest_value > 0).then_some(values),
+        _ => Some(format!("logs of up to {} entries, and {values}", format_number(*longest_log))),
     }
 }
 

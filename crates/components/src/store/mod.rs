@@ -33,12 +33,32 @@ pub static STORE: Descriptor = Descriptor {
         ScenarioInfo { name: "store/failed-fsync", about: "One fsync returns an I/O error.", waits: false },
         ScenarioInfo {
             name: "store/full-disk",
-            about: "From one call on, there is no space for new data.",
+            about: "From one call on, there is no space for new data or a new name.",
             waits: false,
         },
         ScenarioInfo {
             name: "store/flipped-bit",
             about: "One bit of a file is flipped. Needs a store that declares `detects_corruption`.",
+            waits: false,
+        },
+        ScenarioInfo {
+            name: "store/aged",
+            about: "Crashes after clean restarts, many snapshots and conflicting ones.",
+            waits: false,
+        },
+        ScenarioInfo {
+            name: "store/segments",
+            about: "Truncations and compactions at and across the ends of segments.",
+            waits: false,
+        },
+        ScenarioInfo {
+            name: "store/values",
+            about: "Values of up to 1 MiB, and large batches.",
+            waits: false,
+        },
+        ScenarioInfo {
+            name: "store/long",
+            about: "Thousands of entries, and many compactions.",
             waits: false,
         },
     ],

@@ -13,4 +13,4 @@ mod platform;
 #[path = "unsupported.rs"]
 mod platform;
 
-pub use platform::{CAN_RECORD, Recorder};
+pub use platform::{CAN_RECORD, OpenWatcher, Recorder, without_reservations};

@@ -1,7 +1,7 @@
 //! The recorder's interface on platforms that have none.
 
 use std::path::Path;
-use whitewater_store::internal::{Fault, Image, Recording};
+use whitewater_store::internal::{Fault, Image, Inode, Recording};
 
 pub const CAN_RECORD: bool = false;
 
@@ -17,6 +17,14 @@ impl Recorder {
         match *self {}
     }
 
+    pub fn watch(&self, _: &[(Inode, u64)]) {
+        match *self {}
+    }
+
+    pub fn delay_syncs(&self, _: bool) {
+        match *self {}
+    }
+
     pub fn note_response(&self) {
         match *self {}
     }
@@ -24,4 +32,20 @@ impl Recorder {
     pub fn finish(&self, _: bool) -> Result<Recording, String> {
         match *self {}
     }
+}
+
+/// It can watch nothing, so every file counts as opened.
+#[derive(Default)]
+pub struct OpenWatcher(());
+
+impl OpenWatcher {
+    pub fn watch(&mut self, _: &Path, _: &[String]) {}
+
+    pub fn take_unopened(&mut self) -> Vec<String> {
+        Vec::new()
+    }
+}
+
+pub fn without_reservations<T: Send>(start: impl FnOnce() -> T + Send) -> T {
+    start()
 }

@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use whitewater_store::{BoxError, Entry, Loaded, Store};
+use whitewater_store::{BoxError, Entry, Limits, Loaded, Store};
 
 pub(crate) struct Wal {
     dir: PathBuf,
@@ -88,6 +88,7 @@ impl Wal {
 
 impl Store for Wal {
     const DETECTS_CORRUPTION: bool = true;
+    const LIMITS: Limits = Limits::UNLIMITED;
 
     fn open(dir: &Path) -> Result<(Self, Loaded), BoxError> {
         let mut loaded = Loaded::default();

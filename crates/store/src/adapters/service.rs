@@ -1,7 +1,7 @@
 //! The adapter for the `Storage` of `whitewater_raft::service`.
 
 use crate::client::store::{BoxError, Store};
-use crate::protocol::{Entry, Loaded};
+use crate::protocol::{Entry, Limits, Loaded};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use whitewater_raft::service::{LogEntry, Payload, Saved, SavedSnapshot, Storage, Update};
@@ -23,6 +23,9 @@ pub trait ServiceSpec {
 
     /// Whether the storage must refuse to load, or load correctly, after a bit of its files is flipped.
     const DETECTS_CORRUPTION: bool = false;
+
+    /// What the store accepts. By default, the text of a command can have any characters up to U+00FF.
+    const LIMITS: Limits = Limits::UNKNOWN.binary(true).conflicts(true).max_term(u64::MAX);
 
     /// Creates the storage in the existing folder `dir`, or opens it.
     ///
@@ -47,6 +50,8 @@ pub struct Service<S: ServiceSpec> {
     metadata: Metadata,
     /// Whether a snapshot has been written since the last sync.
     has_replaced_file: bool,
+    /// The term of the last entry.
+    last_term: u64,
 }
 
 /// What each update stores as its metadata. It describes the rest of the state, so it shows whether the two were
@@ -143,6 +148,8 @@ fn members() -> Members {
 impl<S: ServiceSpec> Store for Service<S> {
     const ATOMIC: bool = true;
     const DETECTS_CORRUPTION: bool = S::DETECTS_CORRUPTION;
+    const LIMITS: Limits = S::LIMITS;
+    const DISCARDS_CONFLICTS: bool = true;
 
     fn name() -> String {
         whitewater_machine::internal::short_type_name::<S>()
@@ -153,7 +160,8 @@ impl<S: ServiceSpec> Store for Service<S> {
         let saved = storage.load()?;
         saved.validate(NODE)?;
         let metadata = Metadata::of(&saved)?;
-        let mut store = Self { storage, hard_state: None, metadata, has_replaced_file: false };
+        let last_term = saved.entries.last().map_or(0, |(_, entry)| entry.term);
+        let mut store = Self { storage, last_term, hard_state: None, metadata, has_replaced_file: false };
         if saved.snapshot.is_none() {
             // At its first start, a node stores its voters as a snapshot at index 0.
             store.write(Some(SavedSnapshot::new(NODE, (0, 0), members(), Vec::new())), None)?;
@@ -169,7 +177,7 @@ impl<S: ServiceSpec> Store for Service<S> {
             term: saved.hard_state.current_term,
             vote: saved.hard_state.voted_for.map_or(0, |node| u64::from(node.0) + 1),
             snapshot: snapshot
-                .map(|snapshot| Entry::new(snapshot.last_index, snapshot.last_term, snapshot.data)),
+                .map(|snapshot| Entry::from_bytes(snapshot.last_index, snapshot.last_term, &snapshot.data)),
             log: saved.entries.iter().map(Self::to_entry).collect(),
         };
         Ok((store, loaded))
@@ -183,6 +191,7 @@ impl<S: ServiceSpec> Store for Service<S> {
     }
 
     fn append(&mut self, entries: &[Entry]) -> Result<(), BoxError> {
+        self.last_term = entries.last().map_or(self.last_term, |entry| entry.term);
         let first_index = entries.first().map(|entry| entry.index);
         let to_log_entry =
             |entry: &Entry| LogEntry { term: entry.term, command: Self::payload(entry.index, &entry.data) };
@@ -196,7 +205,7 @@ impl<S: ServiceSpec> Store for Service<S> {
     }
 
     fn snapshot(&mut self, snapshot: &Entry) -> Result<(), BoxError> {
-        let mut data = snapshot.data.clone().into_bytes();
+        let mut data = snapshot.bytes();
         self.metadata.snapshot_file = None;
         if let Some(mut files) = self.storage.snapshot_files() {
             let number = files.list()?.into_iter().max().unwrap_or(0) + 1;
@@ -206,7 +215,10 @@ impl<S: ServiceSpec> Store for Service<S> {
             (self.metadata.snapshot_file, self.has_replaced_file) = (Some((number, data.len())), true);
             data.clear();
         }
-        self.write(Some(SavedSnapshot::new(NODE, (snapshot.index, snapshot.term), members(), data)), None)
+        // Unless the log has the snapshot's last entry, a node discards it in the same update (§7).
+        let has_entry = snapshot.index <= self.metadata.last_index && snapshot.term <= self.last_term;
+        let suffix = (!has_entry).then_some((snapshot.index + 1, &[][..]));
+        self.write(Some(SavedSnapshot::new(NODE, (snapshot.index, snapshot.term), members(), data)), suffix)
     }
 
     fn sync(&mut self) -> Result<(), BoxError> {

@@ -1,7 +1,7 @@
 //! Speaks the log store protocol on the standard streams.
 
 use crate::client::store::{BoxError, Store};
-use crate::protocol::{Declarations, Loaded, PROGRAM_ENV_VAR, Request, Response};
+use crate::protocol::{Declarations, Loaded, PROGRAM_ENV_VAR, REVISION, Request, Response};
 use std::io::{self, Write};
 use whitewater_machine::internal::catch_panic;
 
@@ -37,6 +37,13 @@ fn respond<S: Store>(store: &mut Option<S>, request: Request) -> serde_json::Res
             atomic: S::ATOMIC,
             detects_corruption: S::DETECTS_CORRUPTION,
             retries: S::RETRIES,
+            revision: REVISION,
+            reads: S::READS,
+            discards_conflicts: S::DISCARDS_CONFLICTS,
+            compacts_after_open: S::COMPACTS_AFTER_OPEN,
+            // A store that does not call `Entry::bytes` would get only valid UTF-8, so probing would prove nothing.
+            limits: S::LIMITS.binary(S::LIMITS.binary == Some(true)),
+            ..Declarations::default()
         })?;
         // Whitewater finds a response behind a test harness's output by its first field.
         return Ok(format!("{{\"reply\":\"hello\",{}", &fields[1..]).into_bytes());
@@ -65,6 +72,9 @@ fn execute<S: Store>(slot: &mut Option<S>, request: &Request) -> Result<Option<L
         (Request::Truncate { index }, Some(store)) => store.truncate(*index),
         (Request::Snapshot { snapshot }, Some(store)) => store.snapshot(snapshot),
         (Request::Compact { index, term }, Some(store)) => store.compact(*index, *term),
+        (Request::Read { first, last, .. }, Some(store)) => {
+            return Ok(Some(Loaded { log: store.read_back(*first, *last)?, ..Loaded::default() }));
+        }
         (Request::Sync, Some(store)) => store.sync(),
     };
     result.map(|()| None)

@@ -1,6 +1,6 @@
 //! The trait for a log store.
 
-use crate::protocol::{Entry, Loaded, Part};
+use crate::protocol::{Entry, Limits, Loaded, Part};
 use std::path::Path;
 
 /// Any error.
@@ -25,6 +25,20 @@ pub trait Store: Sized {
     /// Whether your node continues after an error. A request that fails is then repeated a few times, and if that succeeds,
     /// the workload continues.
     const RETRIES: bool = false;
+
+    /// What the store accepts.
+    const LIMITS: Limits = Limits::UNKNOWN;
+
+    /// Whether the store implements [`read_back`](Self::read_back).
+    const READS: bool = false;
+
+    /// Whether the store itself deletes the entries behind a snapshot that conflicts with the log. Otherwise
+    /// [`truncate`](Self::truncate) follows the compaction.
+    const DISCARDS_CONFLICTS: bool = false;
+
+    /// Whether your node compacts at startup if no entry follows its snapshot. With `None`, it does so only if that
+    /// compaction was not synced.
+    const COMPACTS_AFTER_OPEN: Option<bool> = None;
 
     /// The store's name in reports. The default is the name of the type.
     #[must_use]
@@ -59,6 +73,11 @@ pub trait Store: Sized {
     /// of the log, or be repeated after a restart.
     fn compact(&mut self, _index: u64, _term: u64) -> Result<(), BoxError> {
         Ok(())
+    }
+
+    /// Returns the entries from `first` to `last`, as the running node reads them. They are synced, and not compacted.
+    fn read_back(&mut self, _first: u64, _last: u64) -> Result<Vec<Entry>, BoxError> {
+        Err("implement `Store::read_back`, or remove `Store::READS`".into())
     }
 
     /// Returns once everything that was loaded or written is durable.

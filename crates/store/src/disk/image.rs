@@ -182,6 +182,8 @@ pub struct Image {
     /// The highest number of any inode so far. After a kill, the removal of one can still be undone, so its number
     /// must not be reused.
     pub last_inode_number: u32,
+    /// For each file, the offset up to which `fallocate` has reserved space, so that a full disk does not affect it.
+    pub reserved_ends: BTreeMap<Inode, u64>,
 }
 
 impl Image {
@@ -259,11 +261,24 @@ impl Image {
 
     /// A hash of the paths and the content of a normalized image.
     pub(crate) fn fingerprint(&self) -> u64 {
+        self.fingerprint_without(|_| false)
+    }
+
+    /// The same, but of the files with an ignored path, only the name counts.
+    pub(crate) fn fingerprint_without(&self, is_ignored: impl Fn(&str) -> bool) -> u64 {
         self.paths().into_iter().fold(0, |hash, (path, inode)| {
             let hash = mix(mix(hash, hash_bytes(path.as_bytes())), matches!(inode, Inode::File(_)).into());
+            if is_ignored(&path) {
+                return !hash;
+            }
             let Some(file) = self.files.get(&inode).filter(|file| file.size > 0) else { return hash };
             file.data().fold(mix(hash, file.size), |hash, (offset, page)| mix(mix(hash, offset), page.hash))
         })
+    }
+
+    /// The bytes that a copy must write.
+    pub(crate) fn data_bytes(&self) -> u64 {
+        self.files.values().flat_map(File::data).map(|(_, page)| page.bytes.len() as u64).sum()
     }
 
     /// Creates the image's files in the empty folder `root`.

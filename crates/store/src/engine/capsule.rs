@@ -56,7 +56,7 @@ impl CrashedFolder {
     pub fn new(failure: &Failure, explanation: Explanation) -> Option<Self> {
         (!failure.violation.symptom.needs_no_folder()).then(|| Self {
             explanation,
-            allowed: failure.expectation.clone(),
+            allowed: failure.expectation.abridged(),
             follow_up: failure.follow_up,
             files: saved_folder::save(&failure.image),
         })
@@ -117,13 +117,16 @@ impl Script {
     /// Formats the field `script` of a capsule, with one step on each line.
     #[must_use]
     pub fn to_json(&self) -> String {
-        let Self { scenario, seed, steps, restarts, model, later_steps } = self;
+        let Self { scenario, seed, steps, restarts, model, later_steps, binary, watches_mappings } = self;
+        // A file's name has a hash of its text, so a script without these keeps the name under which it was saved.
+        let flags = [(binary, " \"binary\": true,"), (watches_mappings, " \"watches_mappings\": true,")];
+        let flags = flags.map(|(is_set, text)| if *is_set { text } else { "" }).concat();
         let step_lines = |steps: &[Step]| {
             Vec::from_iter(steps.iter().map(|step| format!("\n    {}", to_json(step)))).join(",")
         };
         format!(
             "{{ \"scenario\": {}, \"model\": {}, \"seed\": \"{seed}\", \"steps\": [{}\n  ], \
-             \"restarts\": {restarts}, \"later_steps\": [{}\n  ] }}",
+             \"restarts\": {restarts},{flags} \"later_steps\": [{}\n  ] }}",
             to_json(scenario),
             to_json(model),
             step_lines(steps),

@@ -7,7 +7,7 @@ use crate::engine::failure::Failure;
 use crate::engine::host::Fault;
 use crate::engine::session::{Crash, Session};
 use crate::engine::violation::Symptom;
-use crate::protocol::Request;
+use crate::protocol::{ORDINARY_BYTES, Request};
 
 /// A cause, and how to fix it.
 type Diagnosis = (&'static str, &'static str);
@@ -20,6 +20,8 @@ const IGNORED_SYNC_ERROR: Diagnosis =
     ("a failed fsync is ignored or retried", "Return the error: no later fsync makes up for it.");
 const IGNORED_WRITE_ERROR: Diagnosis =
     ("a failed or short write is ignored", "Check the result of every write, flush and close.");
+const IGNORED_RENAME_ERROR: Diagnosis =
+    ("a failed rename is ignored", "Check the result of every rename and link.");
 const UNSAFE_RETRY: Diagnosis = (
     "the store continues after an error, without repairing its files",
     "Undo the failed write, or fail every later request.",
@@ -32,6 +34,12 @@ const UNSYNCED_LOAD: Diagnosis =
     ("what is loaded after a kill is not synced", "Fsync the files and the folder when the store opens.");
 const WRONG_RECOVERY: Diagnosis =
     ("the store does not read back what it wrote", "It fails even after a clean close.");
+const DAMAGED_BINARY: Diagnosis =
+    ("the store does not read back binary data", "If it is only for text, declare that in its `limits`.");
+const DAMAGED_LARGE_VALUE: Diagnosis = (
+    "the store accepts a large value, but does not read it back",
+    "Check its lengths and buffers, or declare its `limits`.",
+);
 const BUFFERED_WRITE: Diagnosis =
     ("the data is not yet in the files", "Flush every buffer before `sync` returns.");
 const INCOMPLETE_UPDATE: Diagnosis = (
@@ -80,10 +88,15 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
         _ if failure.loses_only_loaded_data => UNSYNCED_LOAD,
         (Some(_), _) | (None, None) if violation.symptom == Symptom::RequestFails => return None,
         (None, _) if violation.symptom == Symptom::WrongOpen => return None,
+        _ if failure.needs_no_fault() && failure.script.binary => DAMAGED_BINARY,
+        _ if failure.needs_no_fault() && session.history.largest_value() > ORDINARY_BYTES => {
+            DAMAGED_LARGE_VALUE
+        }
         _ if failure.needs_no_fault() => WRONG_RECOVERY,
         (Some(_), _) if !session.recording.retried.is_empty() => UNSAFE_RETRY,
         (Some((Fault::FailedSync(_), event)), _) if has_continued(event) => IGNORED_SYNC_ERROR,
         (Some((Fault::FullDisk(_), event)), _) if has_continued(event) => IGNORED_WRITE_ERROR,
+        (Some((Fault::FailedRename(_), event)), _) if has_continued(event) => IGNORED_RENAME_ERROR,
         (Some(_), _) => PARTIAL_WRITE,
         (None, _) if failure.is_during_creation() => INCOMPLETE_CREATION,
         (None, Some(_)) if session.answered(crash.point) == 0 => INTERRUPTED_RECOVERY,

@@ -2,11 +2,12 @@
 
 use crate::engine::script::Scenario;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use whitewater_machine::internal::decimal;
 
 /// Counts over runs. The result of merging does not depend on the order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Evidence {
     /// The recorded writes, syncs and changes of names.
     pub file_operations: u64,
@@ -18,6 +19,16 @@ pub struct Evidence {
     pub failed_fsyncs: u64,
     /// The sessions in which the disk was full.
     pub full_disks: u64,
+    /// The sessions in which a rename failed.
+    pub failed_renames: u64,
+    /// The max number of entries after the snapshot.
+    pub longest_log: u64,
+    /// The size in bytes of the largest entry or snapshot.
+    pub largest_value: u64,
+    /// The times that the recorder found changes that were made through a mapping.
+    pub mapped_writes: u64,
+    /// The features that the store asked for, and had to do without.
+    pub denied: BTreeSet<String>,
     /// The folders with a flipped bit.
     pub flipped_bits: u64,
     /// The allowed states in which part of a write survived.
@@ -49,12 +60,17 @@ impl Evidence {
             (&mut self.second_crashes, other.second_crashes),
             (&mut self.failed_fsyncs, other.failed_fsyncs),
             (&mut self.full_disks, other.full_disks),
+            (&mut self.failed_renames, other.failed_renames),
+            (&mut self.mapped_writes, other.mapped_writes),
             (&mut self.flipped_bits, other.flipped_bits),
             (&mut self.partial_states, other.partial_states),
             (&mut self.reordered_states, other.reordered_states),
         ] {
             *count = count.saturating_add(other_count);
         }
+        self.longest_log = self.longest_log.max(other.longest_log);
+        self.largest_value = self.largest_value.max(other.largest_value);
+        self.denied.extend(other.denied);
         for (text, other) in other.warnings {
             let warning = self.warnings.entry(text).or_insert(Warning { runs: 0, ..other });
             (warning.scenario, warning.seed) =

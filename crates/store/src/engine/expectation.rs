@@ -4,33 +4,10 @@
 //! each have a value that they had at or after the last answered `sync`. A batch counts entry by entry, and so
 //! does a truncation.
 
-use crate::disk::image::hash_bytes;
 use crate::engine::violation::{Symptom, Violation};
-use crate::protocol::{Declarations, Entry, Loaded, Part};
+use crate::protocol::{Declarations, EntryId, Loaded, Part, log_text};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
-
-/// An entry or a snapshot: its index, its term, and the length and a hash of its data.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct EntryId(u64, u64, u32, u32);
-
-impl EntryId {
-    pub(crate) fn of(entry: &Entry) -> Self {
-        Self(entry.index, entry.term, entry.data.len() as u32, hash_bytes(entry.data.as_bytes()) as u32)
-    }
-
-    pub(crate) fn index(self) -> u64 {
-        self.0
-    }
-
-    pub(crate) fn len(self) -> u32 {
-        self.2
-    }
-
-    pub(crate) fn term(self) -> u64 {
-        self.1
-    }
-}
 
 /// The persistent state of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +22,12 @@ pub(crate) struct State {
     pub(crate) compacted: u64,
     /// True in the middle of a write that a simulated cluster's disk keeps or loses as a whole.
     pub(crate) is_partial: bool,
+    /// The index of the last `compact` request that a crash cannot have undone, once this state is durable.
+    #[serde(default)]
+    pub(crate) finished_compaction: u64,
+    /// During a truncation: its index. The state stands for every log on the way there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) truncating_from: Option<u64>,
 }
 
 impl State {
@@ -57,7 +40,29 @@ impl State {
         }
     }
 
-    fn log_after(&self, index: u64) -> &[EntryId] {
+    pub(crate) fn entry_at(&self, index: u64) -> Option<EntryId> {
+        self.log.binary_search_by_key(&index, |entry| entry.index()).ok().map(|position| self.log[position])
+    }
+
+    /// Returns true if the log reaches the snapshot's index, but with the entries of an earlier leader (§7).
+    pub(crate) fn has_conflict(&self) -> bool {
+        self.log
+            .last()
+            .is_some_and(|last| last.index() >= self.snapshot.index() && last.term() < self.snapshot.term())
+    }
+
+    /// Returns true if a store in this state may already have deleted the log from this entry on.
+    fn is_optional(&self, entry: EntryId) -> bool {
+        let first = self.has_conflict().then(|| self.snapshot.index()).or(self.truncating_from);
+        first.is_some_and(|first| entry.index() >= first)
+    }
+
+    fn allows_log(&self, loaded: &Self, floor: u64) -> bool {
+        let missing = self.log_after(floor).strip_prefix(loaded.log_after(floor));
+        missing.is_some_and(|missing| missing.first().is_none_or(|entry| self.is_optional(*entry)))
+    }
+
+    pub(crate) fn log_after(&self, index: u64) -> &[EntryId] {
         &self.log[self.log.iter().take_while(|entry| entry.index() <= index).count()..]
     }
 }
@@ -85,6 +90,25 @@ impl Expectation<'_> {
         Expectation { states: Cow::Owned(self.states.into_owned()), oldest: self.oldest }
     }
 
+    /// A copy for a capsule. Of a state that is no longer allowed, only the entries that the next one lacks matter.
+    pub(crate) fn abridged(&self) -> Expectation<'static> {
+        let mut states = self.states.to_vec();
+        let outdated_count = self.oldest.into_iter().min().unwrap_or(0);
+        for (state, next) in states[..outdated_count].iter_mut().zip(&self.states[1..]) {
+            state.log.retain(|entry| next.log.binary_search(entry).is_err());
+        }
+        Expectation { states: states.into(), oldest: self.oldest }
+    }
+
+    /// Returns true if a synced compaction has left no entry, and the node does not repeat it. The store must then
+    /// know by itself where the log continues.
+    pub(crate) fn relies_on_compaction(&self, declared: &Declarations) -> bool {
+        let synced = &self.allowed(Part::Log)[0];
+        let is_emptied =
+            synced.finished_compaction > 0 && synced.log_after(synced.finished_compaction).is_empty();
+        is_emptied && declared.keeps(Part::Log) && !declared.repeats_compaction(true)
+    }
+
     pub(crate) fn newest(&self) -> &State {
         &self.states[self.states.len() - 1]
     }
@@ -109,14 +133,28 @@ impl Expectation<'_> {
             _ if !declared.keeps(part) => true,
             Part::Vote => state.vote == loaded.vote,
             Part::Snapshot => state.snapshot == loaded.snapshot,
-            Part::Log => state.log_after(floor) == loaded.log_after(floor),
+            Part::Log => state.allows_log(loaded, floor),
         };
         // The snapshot comes before the log, because it decides which entries are needed.
         for part in [Part::Vote, Part::Snapshot, Part::Log] {
             if !self.allowed(part).iter().any(|state| matches(part, state)) {
                 let was_written = self.states.iter().any(|state| matches(part, state));
+                // A torn vote can be completed by the sectors of a later write. It breaks no promise if the node
+                // could also cast it now.
+                if part == Part::Vote && was_written && loaded.vote > self.allowed(part)[0].vote {
+                    continue;
+                }
                 return Err(self.violation(part, loaded, floor, was_written));
             }
+        }
+        // The node relies on such a store, and would take the old entries for the successors of the snapshot.
+        if declared.discards_conflicts && loaded.has_conflict() && !loaded.log_after(floor).is_empty() {
+            let facts = vec![format!(
+                "loaded   {}, and the conflicting {}",
+                snapshot_text(loaded),
+                log_text(loaded.log_after(floor))
+            )];
+            return Err(Violation { symptom: Symptom::DeletedEntriesReturn, facts, error: None });
         }
         // A leader may still send compacted entries to a follower, so they must be intact too.
         let compacted_entries = &loaded.log[..loaded.log.len() - loaded.log_after(floor).len()];
@@ -166,7 +204,9 @@ impl Expectation<'_> {
     fn log_symptom(&self, loaded: &State, floor: u64) -> Symptom {
         let (allowed, log) = (self.allowed(Part::Log), loaded.log_after(floor));
         // An entry that is in every allowed state was synced, and not truncated since.
-        let is_required = |entry: &&EntryId| allowed.iter().all(|state| state.log.contains(entry));
+        let is_required = |entry: &&EntryId| {
+            allowed.iter().all(|state| state.log.binary_search(entry).is_ok() && !state.is_optional(**entry))
+        };
         if allowed[0].log_after(floor).iter().filter(is_required).any(|entry| !log.contains(entry)) {
             Symptom::EntriesLost
         } else if log.iter().zip(floor + 1..).any(|(entry, index)| entry.index() != index) {
@@ -199,7 +239,15 @@ impl Expectation<'_> {
         // Compacted entries may be stored in any order.
         log.sort_unstable();
         let compacted = self.newest().compacted.min(floor);
-        State { vote: source(Part::Vote).vote, snapshot, log, compacted, is_partial: false }
+        let finished_compaction = self.allowed(Part::Log)[0].finished_compaction;
+        State {
+            vote: source(Part::Vote).vote,
+            snapshot,
+            log,
+            compacted,
+            finished_compaction,
+            ..State::default()
+        }
     }
 }
 
@@ -215,14 +263,4 @@ fn snapshot_text(state: &State) -> String {
         true => "no snapshot".to_owned(),
         false => format!("snapshot {}", log_text(&[state.snapshot])),
     }
-}
-
-/// Formats entries as `index:term`, and consecutive ones of a term as `first-last:term`.
-pub(crate) fn log_text(entries: &[EntryId]) -> String {
-    let runs = entries.chunk_by(|a, b| a.term() == b.term() && a.index().checked_add(1) == Some(b.index()));
-    let run_text = |run: &[EntryId]| match run {
-        [first, .., last] => format!("{}-{}:{}", first.index(), last.index(), first.term()),
-        _ => format!("{}:{}", run[0].index(), run[0].term()),
-    };
-    if entries.is_empty() { "no entries".to_owned() } else { Vec::from_iter(runs.map(run_text)).join(" ") }
 }

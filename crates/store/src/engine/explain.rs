@@ -8,6 +8,7 @@ use crate::engine::failure::{Failure, Flip};
 use crate::engine::history::request_text;
 use crate::engine::host::{Event, Operation, WRITEBACK_CALL};
 use crate::engine::session::{Crash, Session};
+use crate::protocol::{EntryId, Request, log_text};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -92,9 +93,9 @@ pub(super) fn fact_lines(facts: &[String], follows_restart: bool) -> Vec<String>
 }
 
 fn crash_text(session: &Session, crash: &Crash) -> &'static str {
-    match (crash.model, session.request_at(crash.point)) {
-        (Model::Kill, None) => "the store has closed",
-        (Model::Kill, Some(_)) => "the process is killed",
+    match (crash.model, session.is_closed(crash.point)) {
+        (Model::Kill, true) => "the store has closed",
+        (Model::Kill, false) => "the process is killed",
         (Model::InOrder | Model::Pages | Model::Sectors | Model::Posix, _) => "the power fails",
     }
 }
@@ -161,7 +162,11 @@ impl Block {
         let (hidden, shown) = runs.split_at(if hidden_runs > 1 { hidden_runs } else { 0 });
         let hidden_line =
             (!hidden.is_empty()).then(|| format!("  … {} earlier operations", hidden.concat().len()));
-        hidden_line.into_iter().chain(shown.iter().copied().map(run_text)).collect()
+        // A request that removes or writes many segments can go on long after that loss.
+        let (shown, later) = shown.split_at(shown.len().min(MAX_ROWS));
+        let later_line =
+            (!later.is_empty()).then(|| format!("  … {} later operations", later.concat().len()));
+        hidden_line.into_iter().chain(shown.iter().copied().map(run_text)).chain(later_line).collect()
     }
 }
 
@@ -203,7 +208,36 @@ fn abridge(blocks: &[Block]) -> Vec<String> {
         }
         lines
     };
-    (0..blocks.len()).map(lines).find(|lines| lines.len() <= MAX_ROWS).unwrap_or_else(|| lines(blocks.len()))
+    let fitting = (blocks.len().saturating_sub(MAX_ROWS)..blocks.len())
+        .map(lines)
+        .find(|lines| lines.len() <= MAX_ROWS);
+    let mut lines = fitting.unwrap_or_else(|| lines(blocks.len()));
+    // Of a long workload, the start and the requests before the failure say the most.
+    let bare_count = lines.iter().take_while(|line| !line.starts_with([' ', '-'])).count();
+    let hidden_count = (lines.len() + 1).saturating_sub(MAX_ROWS).min(bare_count.saturating_sub(4));
+    if hidden_count > 1 {
+        lines.splice(1..=hidden_count, [format!("… {hidden_count} lines of requests, which `replay` lists")]);
+    }
+    lines
+}
+
+/// Joins the answered requests of each fill into one block.
+fn join_fills(session: &Session, answered: usize, blocks: &mut Vec<Block>) {
+    for fill in session
+        .history
+        .fills
+        .iter()
+        .rev()
+        .map(|fill| fill.start..fill.end.min(answered))
+        .filter(|fill| fill.len() > 2)
+    {
+        let entries = Vec::from_iter(
+            session.history.requests[fill.clone()].iter().flat_map(Request::values).map(EntryId::of),
+        );
+        let title = format!("append {} in {} synced batches", log_text(&entries), fill.len().div_ceil(2));
+        let operations = blocks.drain(fill.clone()).flat_map(|block| block.operations).collect();
+        blocks.insert(fill.start, Block { title, operations, is_marker: false });
+    }
 }
 
 /// The requests of a session up to `point`. `marks` is the crash that decides what is lost.
@@ -235,6 +269,7 @@ fn request_blocks(session: &Session, point: usize, marks: (&Session, &Crash)) ->
             (false, false) => block.title += " (no response yet)",
         }
     }
+    join_fills(session, answered, &mut blocks);
     blocks
 }
 
@@ -243,7 +278,9 @@ fn operation_line(
     event: usize,
     (session, crash): (&Session, &Crash),
 ) -> OperationLine {
-    let changes = session.timeline.changes.iter().enumerate().filter(|(_, timed)| timed.event == event);
+    let start = session.timeline.changes.partition_point(|timed| timed.event < event);
+    let changes =
+        (start..).zip(&session.timeline.changes[start..]).take_while(|(_, timed)| timed.event == event);
     let lost = Vec::from_iter(
         changes.clone().filter_map(|(position, timed)| Some((&timed.change, *crash.loss.get(&position)?))),
     );

@@ -1,12 +1,14 @@
 //! Runs a script, and tries its crash states.
 
 use crate::disk::Model;
-use crate::disk::crash_point::{CrashPoint, Loss};
+use crate::disk::crash_point::CrashPoint;
 use crate::disk::image::Image;
-use crate::engine::evidence::{Evidence, Warning};
+use crate::engine::effort::Effort;
+use crate::engine::evidence::Evidence;
 use crate::engine::expectation::{Expectation, State};
 use crate::engine::failure::{Failure, Flip};
 use crate::engine::host::{Aborted, ErrorKind, Fault, Host};
+use crate::engine::recoveries::Recoveries;
 use crate::engine::recovery::{FollowUp, Recovery};
 use crate::engine::script::{Scenario, Script, Step};
 use crate::engine::session::{Crash, Restart, Session};
@@ -19,106 +21,10 @@ use whitewater_machine::internal::{mix, seeded_random};
 /// A run ends after the store's process has died this often, because each death costs a restart.
 const MAX_LOST_PROCESSES: u32 = 20;
 
-/// The number of times that a saved script runs if its recordings differ, as they do with threads.
-const MAX_ATTEMPTS: u32 = 4;
-
-/// It does not run again once this many crash states have passed.
-const ENOUGH_STATES: u64 = 300;
-
-/// How much of a script's crash states to try.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Effort {
-    /// The max number of losses of each kind at one point.
-    pub(crate) losses: usize,
-    /// About how many points of one session get a power failure. Every point gets a kill.
-    pub(crate) points: u64,
-    /// The max number of first crashes that a second session follows.
-    pub(crate) restarts: usize,
-    /// The max number of calls that fail, each in a session of its own.
-    pub(crate) faults: usize,
-    pub(crate) flips: usize,
-    pub(crate) strongest_model: Model,
-    /// Whether the first of two crashes is known to be in the last step before it.
-    pub(crate) is_script_cut: bool,
-    /// If set, only crashes in this many last steps are tried, and the latest come first.
-    pub(crate) last_steps: Option<usize>,
-}
-
-impl Effort {
-    /// For a seed. Many workloads find more than many states of one.
-    const SAMPLE: Self = Self {
-        losses: 3,
-        points: 100,
-        restarts: 4,
-        faults: 6,
-        flips: 100,
-        strongest_model: Model::Posix,
-        is_script_cut: false,
-        last_steps: None,
-    };
-
-    /// For a saved script, which is short.
-    pub(crate) const THOROUGH: Self = Self {
-        losses: 16,
-        points: u64::MAX,
-        restarts: 32,
-        faults: 64,
-        flips: 600,
-        strongest_model: Model::Sectors,
-        is_script_cut: true,
-        last_steps: None,
-    };
-}
-
-/// The result of one run.
-#[derive(Debug)]
-pub struct Outcome {
-    /// One failure for each cause, under the weakest model that shows it.
-    pub failures: Vec<Failure>,
-    /// The same for the weaknesses that do not fail the test.
-    pub warnings: Vec<Failure>,
-    /// What the run exercised.
-    pub evidence: Evidence,
-    /// Why the run could not finish.
-    pub aborted: Option<String>,
-}
-
-/// Runs the script of a seed on a sample of its crash states.
-pub fn run_seed(host: &mut dyn Host, scenario: Scenario, seed: u64) -> Outcome {
-    let script = Script::generate(scenario, seed, host.declarations());
-    let mut explorer = Explorer::new(host, script, Effort::SAMPLE);
-    let result = explorer.run();
-    explorer.into_outcome(result)
-}
-
-/// Runs the workload of a seed, and opens the store once after it has closed.
-pub fn run_without_faults(host: &mut dyn Host, seed: u64) -> Outcome {
-    let script = Script::generate(Scenario::Crash, seed, host.declarations());
-    let mut explorer = Explorer::new(host, script.clone(), Effort::SAMPLE);
-    let result = explorer.record(&script.steps, None, None).and_then(|session| explorer.check_end(&session));
-    explorer.into_outcome(result.map(|_| ()))
-}
-
-/// Runs a saved script on most of its crash states, until one fails with `heading`. Also returns how often it ran.
-pub fn run_script(host: &mut dyn Host, script: &Script, heading: &str) -> (Outcome, u32) {
-    let effort = match script.model.filter(|_| script.restarts) {
-        Some(model) => Effort { strongest_model: model, losses: Effort::SAMPLE.losses, ..Effort::THOROUGH },
-        None => Effort::THOROUGH,
-    };
-    let mut explorer = Explorer::new(host, script.clone(), effort);
-    explorer.final_heading = Some(heading);
-    for attempt in 1.. {
-        let known_states = explorer.evidence.crash_states;
-        let result = explorer.run();
-        let crash_states = explorer.evidence.crash_states;
-        let has_seen_all = crash_states == known_states || crash_states >= ENOUGH_STATES;
-        let has_failed = explorer.failures.values().any(|failure| !failure.is_warning());
-        if result.is_err() || has_failed || has_seen_all || attempt == MAX_ATTEMPTS {
-            return (explorer.into_outcome(result), attempt);
-        }
-    }
-    unreachable!("the attempts are limited")
-}
+/// Each of these costs about as much as one recovery of a small folder.
+const OPERATIONS_PER_RECOVERY: u64 = 8;
+const BYTES_PER_RECOVERY: u64 = 64 << 10;
+const ENTRIES_PER_RECOVERY: u64 = 300;
 
 /// Why a run ends before it has tried all of its states.
 #[derive(Debug)]
@@ -141,13 +47,14 @@ pub(crate) struct Explorer<'a> {
     /// If set, only a failure that it accepts is kept, and the first one ends the run.
     pub(crate) goal: Option<&'a dyn Fn(&Failure) -> bool>,
     /// A failure with this heading ends the run.
-    final_heading: Option<&'a str>,
+    pub(crate) final_heading: Option<&'a str>,
     /// By cause.
     pub(crate) failures: BTreeMap<String, Failure>,
     pub(crate) evidence: Evidence,
     pub(crate) random: Random,
-    /// By the fingerprint of the folder.
-    recoveries: BTreeMap<u64, Arc<Recovery>>,
+    recoveries: Recoveries,
+    /// The cost so far, in recoveries of a small folder. It is not a time, so that results are the same everywhere.
+    pub(crate) work: u64,
     /// The signatures of failures that need no injected error, so that those are not blamed on one.
     pub(crate) ordinary_signatures: BTreeSet<(Symptom, Option<String>)>,
     lost_processes: u32,
@@ -177,21 +84,13 @@ impl<'a> Explorer<'a> {
             recoveries,
             ordinary_signatures,
             lost_processes: 0,
+            work: 0,
         }
     }
 
     /// Prepares for another script. Known folders are not opened again.
     pub(crate) fn begin(&mut self, script: Script, strongest_model: Model) {
         (self.script, self.effort.strongest_model, self.lost_processes) = (script, strongest_model, 0);
-    }
-
-    fn into_outcome(mut self, result: Result<(), Stop>) -> Outcome {
-        let (warnings, failures): (Vec<_>, Vec<_>) =
-            self.failures.into_values().partition(Failure::is_warning);
-        let warning = Warning { runs: 1, scenario: self.script.scenario, seed: self.script.seed };
-        self.evidence.warnings = warnings.iter().map(|failure| (failure.heading(), warning)).collect();
-        let aborted = if let Err(Stop::Aborted(reason)) = result { Some(reason) } else { None };
-        Outcome { failures, warnings, evidence: self.evidence, aborted }
     }
 
     pub(crate) fn run(&mut self) -> Result<(), Stop> {
@@ -203,18 +102,36 @@ impl<'a> Explorer<'a> {
         if !self.check_end(&session)? {
             return Ok(());
         }
-        match self.script.restarts {
-            true => self.restart_after_crashes(&session),
-            false => self.apply_faults(&session, self.effort.strongest_model),
+        if self.script.restarts {
+            return self.restart_after_crashes(&session);
         }
+        self.apply_faults(&session, self.effort.strongest_model)?;
+        if self.script.watches_mappings { self.kill_between_mapped_writes(&session) } else { Ok(()) }
     }
 
     pub(crate) fn apply_faults(&mut self, session: &Arc<Session>, strongest: Model) -> Result<(), Stop> {
-        match self.script.scenario {
-            Scenario::Crash | Scenario::SecondCrash | Scenario::FlippedBit => {
-                self.crash_everywhere(session, strongest)
+        match self.effort.budget {
+            _ if matches!(self.script.scenario, Scenario::FailedFsync | Scenario::FullDisk) => {
+                self.inject_errors(session)
             }
-            Scenario::FailedFsync | Scenario::FullDisk => self.inject_errors(session),
+            Some(budget) => self.crash_within(budget, session, strongest),
+            None => self.crash_everywhere(session, strongest),
+        }
+    }
+
+    fn note_evidence(&mut self, session: &Session) {
+        let (evidence, operations) = (&mut self.evidence, || session.operations(session.end()));
+        let largest_value = u64::from(session.history.largest_value());
+        self.work +=
+            operations().count() as u64 / OPERATIONS_PER_RECOVERY + largest_value / BYTES_PER_RECOVERY;
+        evidence.file_operations += operations().count() as u64;
+        evidence.mapped_writes +=
+            operations().filter(|(_, operation)| operation.is_mapped_write()).count() as u64;
+        evidence.denied.extend(session.recording.denied.iter().map(ToString::to_string));
+        // After an error, the remaining requests were not sent.
+        if session.recording.error.is_none() {
+            evidence.longest_log = evidence.longest_log.max(session.history.longest_log());
+            evidence.largest_value = evidence.largest_value.max(largest_value);
         }
     }
 
@@ -225,18 +142,28 @@ impl<'a> Explorer<'a> {
         restart: Option<Restart>,
         fault: Option<Fault>,
     ) -> Result<Arc<Session>, Stop> {
-        let session = Arc::new(Session::record(self.host, (self.script.seed, steps), restart, fault)?);
-        self.evidence.file_operations += session.operations(session.end()).count() as u64;
+        let session =
+            Arc::new(Session::record(self.host, (self.script.content(), steps), restart, fault, &[])?);
+        self.note_evidence(&session);
         if session.restart.is_none() && fault.is_none() && session.lacks_writes() {
             let reason = "the store wrote no data to the folder that `open` gave it; keep its files there";
             return Err(Stop::Aborted(reason.to_owned()));
+        }
+        // Some stores release their lock in the background, so one process cannot open their folder twice.
+        if session.restart.is_none() && fault.is_none() && !self.check_reopens(&session)? {
+            self.script.steps.retain(|step| *step != Step::Reopen);
+            return self.record(
+                &Vec::from_iter(steps.iter().filter(|step| **step != Step::Reopen).cloned()),
+                None,
+                None,
+            );
         }
         // The folder was recovered correctly before, so this is due to an injected error or to timing.
         if let Some(loaded) = session.recording.loaded.as_ref().filter(|_| session.restart.is_some()) {
             let point = session.points().find(|point| session.answered(*point) > 0).unwrap_or(session.end());
             let expectation = session.expectation(session.first_event);
             if let Err(violation) = expectation.judge(&State::of(loaded), self.host.declarations()) {
-                let crash = Crash { point, model: Model::Kill, loss: Loss::new() };
+                let crash = Crash::kill(point);
                 let state = CrashState { image: session.image(&crash), crash, flip: None, expectation };
                 self.add_failure(
                     &session,
@@ -255,7 +182,7 @@ impl<'a> Explorer<'a> {
             .as_ref()
             .filter(|error| !is_excused(error.kind) && session.has_expected_start())
         {
-            let crash = Crash { point: session.end(), model: Model::Kill, loss: Loss::new() };
+            let crash = session.kill_at_end();
             let call = session.request_at(crash.point).map_or("close", |request| request.name());
             let violation = Violation::from_error(Symptom::RequestFails, call, error);
             let (image, expectation) = (session.image(&crash), session.expectation(crash.point));
@@ -276,17 +203,23 @@ impl<'a> Explorer<'a> {
 
     /// Has the store recover from the files at the end of a session. Returns true if that is no failure.
     pub(crate) fn check_end(&mut self, session: &Arc<Session>) -> Result<bool, Stop> {
-        let crash = Crash { point: session.end(), model: Model::Kill, loss: Loss::new() };
+        Ok(session.recording.error.is_none() && self.check_crash(session, session.kill_at_end())?)
+    }
+
+    /// Returns true if the store recovers from this crash.
+    pub(crate) fn check_crash(&mut self, session: &Arc<Session>, crash: Crash) -> Result<bool, Stop> {
         let (image, expectation) = (session.image(&crash), session.expectation(crash.point));
         let state = CrashState { crash, image, flip: None, expectation };
-        Ok(session.recording.error.is_none() && self.check(session, state)?.is_some())
+        Ok(self.check(session, state)?.is_some())
     }
 
     /// The points to crash at, in the order in which to try them.
     pub(crate) fn crash_points(&self, session: &Session) -> Vec<usize> {
         // Before an injected error, the session is like any other.
-        let points =
-            session.points().filter(|point| session.fault_event().is_none_or(|event| event < *point));
+        let fault_event = session.fault_event();
+        let points = session
+            .points()
+            .filter(|point| fault_event.is_none_or(|event| event < *point) && !session.is_filling(*point));
         let Some(step_count) = self.effort.last_steps else { return points.collect() };
         let last_step = session.steps_at(session.end());
         points.rev().take_while(|point| session.steps_at(*point) + step_count > last_step).collect()
@@ -331,16 +264,43 @@ impl<'a> Explorer<'a> {
         session: &Arc<Session>,
         state: CrashState<'_>,
     ) -> Result<Option<State>, Stop> {
-        let fingerprint = state.image.fingerprint();
-        let (recovery, is_new) = match self.recoveries.get(&fingerprint) {
-            Some(recovery) => (Arc::clone(recovery), false),
-            None => {
-                let follow_up = self.follow_up(session, &state);
-                (Arc::new(Recovery::run(self.host, &state.image, &state.expectation, follow_up)?), true)
-            }
-        };
-        self.recoveries.insert(fingerprint, Arc::clone(&recovery));
-        self.evidence.crash_states += u64::from(is_new);
+        let (recovery, is_new) = self.recover(session, &state)?;
+        self.judge(session, state, &recovery, is_new)
+    }
+
+    /// Returns what the store does with a state, and whether it had to run for that.
+    pub(crate) fn recover(
+        &mut self,
+        session: &Session,
+        state: &CrashState<'_>,
+    ) -> Result<(Arc<Recovery>, bool), Stop> {
+        let follow_up = self.follow_up(session, state);
+        let (recovery, is_new) = self.recoveries.get(
+            self.host,
+            (&state.image, &session.unsynced_files),
+            &state.expectation,
+            follow_up,
+        )?;
+        if is_new {
+            // What the workload has written counts, so that a store with large files does not get fewer states.
+            let newest = state.expectation.newest();
+            let bytes: u64 =
+                newest.log.iter().chain([&newest.snapshot]).map(|entry| u64::from(entry.len())).sum();
+            self.work += 1
+                + bytes.min(state.image.data_bytes()) / BYTES_PER_RECOVERY
+                + newest.log.len() as u64 / ENTRIES_PER_RECOVERY;
+            self.evidence.crash_states += 1;
+        }
+        Ok((recovery, is_new))
+    }
+
+    pub(crate) fn judge(
+        &mut self,
+        session: &Arc<Session>,
+        state: CrashState<'_>,
+        recovery: &Recovery,
+        is_new: bool,
+    ) -> Result<Option<State>, Stop> {
         let (is_flipped, model) = (state.flip.is_some(), state.crash.model);
         let result = match recovery.judge(&state.expectation, self.host.declarations()) {
             Ok(irregularity) if model != Model::Posix && !is_flipped => {
@@ -406,6 +366,7 @@ impl<'a> Explorer<'a> {
         }
         // The failure may have come before the scenario's own fault.
         script.restarts = session.restart.is_some();
+        script.watches_mappings = session.recording.stepped_instructions > 0;
         if session.fault.is_none() && flip.is_none() {
             script.scenario = if script.restarts { Scenario::SecondCrash } else { Scenario::Crash };
         }

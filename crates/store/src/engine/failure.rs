@@ -90,6 +90,7 @@ impl Failure {
             _ if self.loses_only_loaded_data => "after a kill and a power failure",
             (Some(Fault::FailedSync(_)), _) => "after a failed fsync",
             (Some(Fault::FullDisk(_)), _) => "after a full disk",
+            (Some(Fault::FailedRename(_)), _) => "after a failed rename",
             (None, _) if self.needs_no_fault() => "without any fault",
             (None, Model::Kill) => "after a kill",
             (None, Model::InOrder | Model::Pages | Model::Sectors) => "after a power failure",
@@ -129,8 +130,7 @@ impl Failure {
 
     /// Returns true if a request fails, or the store fails after it has closed, with no fault before that.
     pub(crate) fn needs_no_fault(&self) -> bool {
-        let has_closed =
-            self.crash.model == Model::Kill && self.session.request_at(self.crash.point).is_none();
+        let has_closed = self.crash.model == Model::Kill && self.session.is_closed(self.crash.point);
         let has_fault = self.session.restart.is_some() || self.session.fault.is_some() || self.flip.is_some();
         !has_fault && (has_closed || self.violation.symptom == Symptom::RequestFails)
     }

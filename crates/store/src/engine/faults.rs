@@ -1,7 +1,7 @@
 //! The scenarios in which the disk misbehaves: failed system calls and flipped bits.
 
 use crate::disk::Model;
-use crate::disk::crash_point::Loss;
+
 use crate::disk::image::{Change, Image, Inode, PAGE_BYTES, PageData, display_path};
 use crate::engine::explore::{CrashState, Explorer, Stop};
 use crate::engine::failure::Flip;
@@ -19,15 +19,36 @@ impl Explorer<'_> {
         // Torn writes are left to the other scenarios.
         let strongest = self.effort.strongest_model.min(Model::InOrder);
         self.crash_everywhere(plain_session, strongest)?;
-        let (call_count, fault_at): (_, fn(usize) -> Fault) =
-            match self.script.scenario == Scenario::FailedFsync {
-                true => (plain_session.recording.sync_count, Fault::FailedSync),
-                false => (plain_session.recording.allocation_count, Fault::FullDisk),
-            };
+        let (recording, max_calls) = (&plain_session.recording, self.effort.faults);
+        if self.script.scenario == Scenario::FailedFsync {
+            return self.fail_calls(
+                plain_session,
+                Fault::FailedSync,
+                (recording.sync_count, max_calls),
+                strongest,
+            );
+        }
+        self.fail_calls(plain_session, Fault::FullDisk, (recording.allocation_count, max_calls), strongest)?;
+        // A store has far fewer kinds of renames than of writes.
+        self.fail_calls(
+            plain_session,
+            Fault::FailedRename,
+            (recording.rename_count, max_calls / 3),
+            strongest,
+        )
+    }
+
+    fn fail_calls(
+        &mut self,
+        plain_session: &Session,
+        fault_at: fn(usize) -> Fault,
+        (call_count, max_calls): (usize, usize),
+        strongest: Model,
+    ) -> Result<(), Stop> {
         let mut calls = Vec::from_iter((0..call_count).rev());
         let (steps, max_calls) = match plain_session.restart {
-            Some(_) => (self.script.later_steps.clone(), self.effort.faults.div_ceil(2)),
-            None => (self.script.steps.clone(), self.effort.faults),
+            Some(_) => (self.script.later_steps.clone(), max_calls.div_ceil(2)),
+            None => (self.script.steps.clone(), max_calls),
         };
         while calls.len() > max_calls {
             // A script that is being shrunk ends soon after its fault, so the last calls are kept.
@@ -42,6 +63,7 @@ impl Explorer<'_> {
                 *match fault {
                     Fault::FailedSync(_) => &mut self.evidence.failed_fsyncs,
                     Fault::FullDisk(_) => &mut self.evidence.full_disks,
+                    Fault::FailedRename(_) => &mut self.evidence.failed_renames,
                 } += 1;
                 self.crash_everywhere(&session, strongest)?;
             }
@@ -59,9 +81,8 @@ impl Explorer<'_> {
         let session = self.record(&[&self.script.steps[..], &last_write].concat(), None, None)?;
         let synced_steps = self.script.steps.len() + 1;
         let before_last_write = session.points().rfind(|point| session.steps_at(*point) <= synced_steps);
-        let kill_at = |point| Crash { point, model: Model::Kill, loss: Loss::new() };
         let (crash, earlier_crash) =
-            (kill_at(session.end()), kill_at(before_last_write.unwrap_or(session.end())));
+            (Crash::kill(session.end()), Crash::kill(before_last_write.unwrap_or(session.end())));
         let (image, earlier_image) = (session.image(&crash), session.image(&earlier_crash));
         if !self.check_end(&session)? {
             return Ok(());

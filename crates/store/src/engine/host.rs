@@ -3,12 +3,15 @@
 use crate::disk::image::{Change, Image, Inode};
 use crate::disk::timeline::Flush;
 use crate::protocol::{Declarations, Loaded, Request};
+use std::collections::BTreeSet;
 
 /// The call that only starts writeback. It is recorded because stores mistake it for a sync.
 pub const WRITEBACK_CALL: &str = "sync_file_range";
 
 /// The second half of a write to a descriptor with `O_DSYNC` or `O_SYNC`.
 pub const SYNCHRONOUS_WRITE_CALL: &str = "O_DSYNC";
+
+const MAPPED_DETAILS: &str = " through mmap";
 
 /// Runs the store under test.
 #[allow(clippy::missing_errors_doc, reason = "see `Aborted`")]
@@ -22,6 +25,7 @@ pub trait Host {
         start: &Image,
         requests: &[Request],
         fault: Option<Fault>,
+        watches: &[Watch],
     ) -> Result<Recording, Aborted>;
 
     /// Copies `image` to a new folder, and has the store open it.
@@ -31,8 +35,23 @@ pub trait Host {
     /// position of the first request that failed.
     fn send(&mut self, requests: &[Request]) -> Result<Result<Loaded, (usize, StoreError)>, Aborted>;
 
+    /// Makes the next `open` watch these files of its image.
+    fn watch_files(&mut self, paths: Vec<String>);
+
+    /// Those of the watched files that the store has not opened.
+    fn unopened_files(&mut self) -> Vec<String>;
+
     /// Makes the next `open` use a new process.
     fn restart(&mut self);
+}
+
+/// Mapped pages that the recorder compares after every instruction of one request.
+#[derive(Clone, Debug)]
+pub struct Watch {
+    /// The position of the request.
+    pub request: usize,
+    /// The files and the page numbers.
+    pub pages: Vec<(Inode, u64)>,
 }
 
 /// Why a run can have no result, such as a store that the recorder cannot observe.
@@ -59,6 +78,8 @@ pub enum ErrorKind {
     Hang,
     /// The response was invalid.
     Protocol,
+    /// The response to `read` had other entries than were written.
+    WrongRead,
 }
 
 /// A failure of one system call.
@@ -69,6 +90,8 @@ pub enum Fault {
     /// From the call with this number among those that need space, they return `ENOSPC`. If the first is a
     /// write that crosses a page boundary, it is cut short there.
     FullDisk(usize),
+    /// The rename or link with this number returns `ENOSPC`, as it does if its folder cannot grow.
+    FailedRename(usize),
 }
 
 /// What happened in one life of the store.
@@ -78,6 +101,8 @@ pub struct Recording {
     pub events: Vec<Event>,
     /// What `open` has loaded.
     pub loaded: Option<Loaded>,
+    /// What each later `open` has loaded.
+    pub reloaded: Vec<Loaded>,
     /// The positions of the requests that were repeated after an injected error.
     pub retried: Vec<usize>,
     /// How the request after the last response failed.
@@ -86,6 +111,14 @@ pub struct Recording {
     pub sync_count: usize,
     /// The number of calls that [`Fault::FullDisk`] can hit.
     pub allocation_count: usize,
+    /// The number of calls that [`Fault::FailedRename`] can hit.
+    pub rename_count: usize,
+    /// Each change of the offset up to which a file has reserved space, after the number of events before it.
+    pub reservations: Vec<(usize, Inode, u64)>,
+    /// The features that the store asked for, and that the recorder reported as unsupported.
+    pub denied: BTreeSet<&'static str>,
+    /// The number of instructions that ran under a [`Watch`].
+    pub stepped_instructions: u64,
 }
 
 /// One entry of a recording.
@@ -121,5 +154,15 @@ impl Operation {
     #[must_use]
     pub fn new(call: &'static str, inode: Option<Inode>, path: String) -> Self {
         Self { call, inode, path, details: String::new(), changes: Vec::new(), flush: None, injected: None }
+    }
+
+    /// The changes that a store has made through a mapping.
+    #[must_use]
+    pub fn mapped_write(inode: Inode, path: String, changes: Vec<Change>) -> Self {
+        Self { details: MAPPED_DETAILS.to_owned(), changes, ..Self::new("write", Some(inode), path) }
+    }
+
+    pub(crate) fn is_mapped_write(&self) -> bool {
+        self.details == MAPPED_DETAILS
     }
 }

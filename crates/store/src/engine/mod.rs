@@ -3,30 +3,41 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `script` | the steps of a workload, drawn from a seed |
+//! | `probe` | the limits of the store |
+//! | `script`, `workloads`, `content` | the steps of a workload, drawn from a seed, and their data |
 //! | `history` | the requests for those steps, and the states that they lead through |
 //! | `expectation` | which of those states a store may load after a crash |
 //! | `host`, `session` | recording the file operations of one life of the store |
-//! | `recovery` | opening one crashed folder, and writing to it again |
-//! | `explore`, `faults`, `restarts` | choosing the crash states, failed calls and flipped bits of a run |
+//! | `recovery`, `recoveries` | opening one crashed folder, and writing to it again |
+//! | `run`, `effort` | running a seed or a saved script, and how thoroughly |
+//! | `explore`, `faults`, `restarts`, `large_runs`, `mapped` | choosing the crash states, failed calls and flipped bits of a run |
 //! | `violation`, `failure`, `evidence` | the failures of a run, and what it exercised |
-//! | `shrink`, `diagnose`, `explain` | making a failure small and readable |
+//! | `shrink`, `simplify`, `diagnose`, `explain` | making a failure small and readable |
 //! | `capsule`, `saved_folder` | the file of a failure |
 
 pub(crate) mod capsule;
+mod content;
 mod diagnose;
+mod effort;
 pub(crate) mod evidence;
 mod expectation;
 pub(crate) mod explain;
-pub(crate) mod explore;
+mod explore;
 pub(crate) mod failure;
 mod faults;
 mod history;
 pub(crate) mod host;
+mod large_runs;
+mod mapped;
+pub(crate) mod probe;
+mod recoveries;
 mod recovery;
 mod restarts;
+pub(crate) mod run;
 mod saved_folder;
 pub(crate) mod script;
 mod session;
 pub(crate) mod shrink;
+mod simplify;
 mod violation;
+mod workloads;

@@ -1,12 +1,13 @@
 //! Has the store open one crashed folder, and checks that it can then be used.
 
 use crate::disk::image::Image;
-use crate::engine::expectation::{EntryId, Expectation, Irregularity, State};
+use crate::engine::content::Content;
+use crate::engine::expectation::{Expectation, Irregularity, State};
 use crate::engine::history::{History, request_text};
 use crate::engine::host::{Aborted, ErrorKind, Host, StoreError};
-use crate::engine::script::{MAX_SIZE, Step};
+use crate::engine::script::Step;
 use crate::engine::violation::{Symptom, Violation};
-use crate::protocol::{Declarations, Entry, Loaded, Part, Request};
+use crate::protocol::{Declarations, Entry, EntryId, Loaded, Part, Request};
 use serde::{Deserialize, Serialize};
 
 /// The size of the entry and of the snapshot that are written after a recovery.
@@ -116,8 +117,8 @@ fn describe_corruption(loaded: &Loaded, state: &State, expectation: &Expectation
     let start = data.chars().take(MAX_QUOTED_CHARS).collect::<String>();
     let problem = match (original.map(EntryId::len), data.find("\0\0\0\0")) {
         (None, _) => "was never written".to_owned(),
-        (Some(len), _) if len as usize != data.len() => {
-            format!("has {} bytes instead of {len}: {start:?}", data.len())
+        (Some(len), _) if len as usize != data.chars().count() => {
+            format!("has {} bytes instead of {len}: {start:?}", data.chars().count())
         }
         (Some(_), Some(offset)) => format!("has other data, with zeros from byte {offset}"),
         (Some(_), None) => format!("has other data: {start:?}"),
@@ -140,25 +141,20 @@ fn write_again(
     // An entry with the size of the first lost one ends where the next lost one begins, if that is still there.
     let next_index =
         loaded.log.last().map_or(0, |entry| entry.index()).max(loaded.snapshot.index()).saturating_add(1);
-    let lost_entry = expectation
-        .states
-        .iter()
-        .rev()
-        .flat_map(|state| &state.log)
-        .find(|entry| entry.index() == next_index);
-    let mut steps = vec![Step::Append {
-        sizes: vec![lost_entry.map_or(FOLLOW_UP_BYTES, |entry| entry.len().min(MAX_SIZE))],
-    }];
+    let lost_entry = expectation.states.iter().rev().find_map(|state| state.entry_at(next_index));
+    let mut steps = vec![Step::Append { sizes: vec![lost_entry.map_or(FOLLOW_UP_BYTES, EntryId::len)] }];
     if follow_up == FollowUp::Snapshot {
         let size = FOLLOW_UP_BYTES;
         steps.extend([Step::Append { sizes: vec![size] }, Step::Snapshot { size, back: 1, keep: 0 }]);
     }
-    steps.push(Step::Sync);
+    // The read includes the last entry that was recovered.
+    steps.extend([Step::Sync, Step::Read { back: 0, count: 2 }]);
     // Only the newest state is needed, for its term. Copying all would cost more than the requests.
     let before =
         Expectation { states: vec![expectation.newest().clone()].into(), oldest: [0; Part::ALL.len()] };
     let history =
-        History::resume(before, expectation.recovered(loaded, declared), (declared, 1), true).run(&steps);
+        History::resume(before, expectation.recovered(loaded, declared), (declared, Content::LETTERS), true)
+            .run(&steps);
     // The store is already open.
     let requests = [&history.requests[1..], &history.requests[..1], &[Request::Close]].concat();
     let reloaded = match host.send(&requests)? {

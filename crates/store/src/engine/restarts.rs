@@ -23,12 +23,19 @@ enum CrashClass {
 const CLASS_ROTATION: [CrashClass; 4] =
     [CrashClass::Hole, CrashClass::UnsyncedKill, CrashClass::Other, CrashClass::Hole];
 
+/// The number of points of a large workload from which first crashes are drawn.
+const MAX_SAMPLED_POINTS: usize = 24;
+
 impl Explorer<'_> {
     /// Runs the later steps after some of the crashes of the first session.
     pub(crate) fn restart_after_crashes(&mut self, session: &Arc<Session>) -> Result<(), Stop> {
         let (mut candidates, mut points) = (BTreeMap::new(), self.crash_points(session));
         if self.effort.is_script_cut {
             points.retain(|point| session.steps_at(*point) == self.script.steps.len());
+        }
+        if self.effort.budget.is_some() {
+            self.shuffle(&mut points);
+            points.truncate(MAX_SAMPLED_POINTS);
         }
         for model in
             Model::ALL.into_iter().filter(|model| *model <= self.effort.strongest_model.min(Model::Sectors))

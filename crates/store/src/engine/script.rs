@@ -1,38 +1,23 @@
-//! The steps of a workload, drawn from a seed.
+//! The steps of a workload.
 //!
 //! Steps are relative to the current state, so any subset of a script is valid. A script names no file
 //! operation, so it still means the same after the store's code has changed.
 
 use crate::disk::Model;
-use crate::protocol::{Declarations, Part};
+use crate::engine::content::Content;
+use crate::protocol::{LARGEST_BYTES as MAX_SIZE, LARGEST_NUMBER, ORDINARY_BYTES};
 use serde::{Deserialize, Serialize};
-use whitewater_machine::Random;
-use whitewater_machine::internal::{decimal, mix, seeded_random};
-
-/// The sizes of entries and snapshots: empty, and on each side of a sector and of a page. Large ones are
-/// more likely, because only a write of several pages can lose its middle.
-const SIZES: [u32; 9] = [0, 16, 100, 700, 1_500, 3_000, 3_000, 6_000, 6_000];
-
-/// With small entries, a flipped bit often hits a header or a checksum.
-const SMALL_SIZES: [u32; 2] = [4, 24];
+use whitewater_machine::internal::decimal;
 
 /// The limits for a capsule that was edited by hand.
-pub(crate) const MAX_SIZE: u32 = 1 << 20;
 const MAX_STEPS: usize = 1_000;
+const MAX_FILLED_ENTRIES: u64 = 20_000;
+const MAX_FILLED_BYTES: u64 = 16 << 20;
 
-/// For one seed in this many, injected errors come during or soon after a recovery.
-const RESTART_PERIOD: u64 = 3;
+const MAX_SHORT_STEPS: usize = 44;
+const MAX_SHORT_BATCH: u32 = 8;
 
-/// One seed in this many starts just below the limit of an 8-, 16- or 32-bit number.
-const HIGH_START_PERIOD: u64 = 5;
-const HIGH_TERMS: [u32; 2] = [(1 << 8) - 3, (1 << 16) - 3];
-const HIGH_INDEXES: [u32; 3] = [(1 << 8) - 4, (1 << 16) - 4, u32::MAX - 3];
-
-const MAX_BATCH_LEN: u64 = 4;
-const MAX_REPLACED_ENTRIES: u64 = 8;
-
-/// The max distance of a snapshot from the end of the log, and of a compaction from its snapshot.
-const MAX_SNAPSHOT_DISTANCE: u64 = 3;
+pub(crate) const CATCH_UP_ENTRIES: u32 = 3;
 
 /// A family of scripts, each with its own seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -48,12 +33,29 @@ pub enum Scenario {
     FullDisk,
     /// One bit of the closed store's files is flipped.
     FlippedBit,
+    /// Crashes in a store that has had clean restarts, many snapshots and conflicting ones.
+    Aged,
+    /// Truncations and compactions at and across the ends of segments.
+    Segments,
+    /// Large values and large batches.
+    Values,
+    /// Thousands of entries.
+    Long,
 }
 
 impl Scenario {
     /// Every scenario, the simplest first.
-    pub const ALL: [Self; 5] =
-        [Self::Crash, Self::SecondCrash, Self::FailedFsync, Self::FullDisk, Self::FlippedBit];
+    pub const ALL: [Self; 9] = [
+        Self::Crash,
+        Self::SecondCrash,
+        Self::FailedFsync,
+        Self::FullDisk,
+        Self::FlippedBit,
+        Self::Aged,
+        Self::Segments,
+        Self::Values,
+        Self::Long,
+    ];
 
     /// The name under which commands accept it.
     #[must_use]
@@ -64,6 +66,10 @@ impl Scenario {
             Self::FailedFsync => "store/failed-fsync",
             Self::FullDisk => "store/full-disk",
             Self::FlippedBit => "store/flipped-bit",
+            Self::Aged => "store/aged",
+            Self::Segments => "store/segments",
+            Self::Values => "store/values",
+            Self::Long => "store/long",
         }
     }
 }
@@ -75,7 +81,7 @@ pub(crate) enum Step {
     /// Enters a new term without voting, after `skip` terms that it has missed.
     Term {
         #[serde(default)]
-        skip: u32,
+        skip: u64,
     },
     /// Votes, in a new term if it has voted already.
     Vote,
@@ -97,9 +103,66 @@ pub(crate) enum Step {
     /// Installs a leader's snapshot, which ends `ahead` entries after the next index of the log.
     Install {
         size: u32,
-        ahead: u32,
+        ahead: u64,
     },
+    /// Appends one batch with an entry from each of several leaders. If `is_replaced` is set, the next leader replaces
+    /// the last entry with one from an earlier term (figure 8).
+    CatchUp {
+        size: u32,
+        is_replaced: bool,
+    },
+    /// Installs a new leader's snapshot, which ends `back` entries before the end of the log, and conflicts with it.
+    Conflict {
+        size: u32,
+        back: u32,
+    },
+    /// Appends and syncs `count` entries, `batch` at a time. Their sizes cycle from `size` to `size + spread`. No crash
+    /// is tried until the last is synced.
+    Fill {
+        count: u32,
+        batch: u32,
+        size: u32,
+        spread: u32,
+    },
+    /// Reads `count` entries that end `back` before the end of the log, or as near to that as the log allows.
+    Read {
+        back: u32,
+        count: u32,
+    },
+    /// Syncs and closes the store, and opens it again.
+    Reopen,
     Sync,
+}
+
+impl Step {
+    /// The max number of entries that it appends.
+    pub(crate) fn entry_count(&self) -> u32 {
+        match self {
+            Self::Append { sizes } | Self::Replace { sizes, .. } => sizes.len() as u32,
+            Self::Fill { count, .. } => *count,
+            Self::Conflict { .. } => 1,
+            Self::CatchUp { .. } => CATCH_UP_ENTRIES + 1,
+            Self::Term { .. }
+            | Self::Vote
+            | Self::Snapshot { .. }
+            | Self::Install { .. }
+            | Self::Read { .. }
+            | Self::Reopen
+            | Self::Sync => 0,
+        }
+    }
+
+    fn largest_size(&self) -> u32 {
+        match self {
+            Self::Append { sizes } | Self::Replace { sizes, .. } => sizes.iter().copied().max().unwrap_or(0),
+            Self::Fill { size, spread, .. } => size.saturating_add(*spread),
+            Self::Snapshot { size, .. }
+            | Self::Install { size, .. }
+            | Self::Conflict { size, .. }
+            | Self::CatchUp { size, .. } => *size,
+            Self::Term { .. } | Self::Vote | Self::Read { .. } | Self::Reopen | Self::Sync => 0,
+        }
+    }
 }
 
 /// A workload, and the faults to try on it.
@@ -120,35 +183,37 @@ pub struct Script {
     /// The steps after that recovery.
     #[serde(default)]
     pub(crate) later_steps: Vec<Step>,
+    /// Whether the data can have any bytes.
+    #[serde(default)]
+    pub(crate) binary: bool,
+    /// Whether kills are also tried between two writes through a mapping.
+    #[serde(default)]
+    pub(crate) watches_mappings: bool,
 }
 
 impl Script {
-    /// Draws the script of one run.
-    #[must_use]
-    pub fn generate(scenario: Scenario, seed: u64, declared: &Declarations) -> Self {
-        let mut random = seeded_random(mix(seed, scenario as u64));
-        // With few sizes in one workload, new records often line up with stale ones.
-        let choices = if scenario == Scenario::FlippedBit { &SMALL_SIZES[..] } else { &SIZES };
-        let sizes = Vec::from_iter((0..=random.below(3)).map(|_| random.pick(choices)));
-        let mut generator = Generator { random, sizes, declared };
-        let is_error = matches!(scenario, Scenario::FailedFsync | Scenario::FullDisk);
-        let restarts = scenario == Scenario::SecondCrash || (is_error && seed.is_multiple_of(RESTART_PERIOD));
-        let (write_count, later_write_count) = match scenario {
-            // Some workloads are long enough to fill several segments, and to replace a snapshot twice.
-            Scenario::Crash => (generator.random.pick(&[6, 10, 10, 20]), 0),
-            Scenario::SecondCrash => (generator.random.pick(&[3, 6, 10]), 3),
-            Scenario::FailedFsync | Scenario::FullDisk if restarts => (4, 1),
-            Scenario::FailedFsync | Scenario::FullDisk | Scenario::FlippedBit => (8, 0),
-        };
-        let (mut steps, later_steps) = (generator.steps(write_count), generator.steps(later_write_count));
-        if seed.is_multiple_of(HIGH_START_PERIOD) {
-            let turn = (seed / HIGH_START_PERIOD) as usize;
-            let (skip, ahead) =
-                (HIGH_TERMS[turn % HIGH_TERMS.len()], HIGH_INDEXES[turn % HIGH_INDEXES.len()]);
-            steps
-                .splice(..0, [Step::Term { skip }, Step::Install { size: generator.snapshot_size(), ahead }]);
+    pub(crate) fn new(scenario: Scenario, seed: u64, steps: Vec<Step>) -> Self {
+        Self {
+            scenario,
+            seed,
+            steps,
+            restarts: false,
+            model: None,
+            later_steps: Vec::new(),
+            binary: false,
+            watches_mappings: false,
         }
-        Self { scenario, seed, steps, restarts, model: None, later_steps }
+    }
+
+    pub(crate) fn content(&self) -> Content {
+        Content { seed: self.seed, is_binary: self.binary }
+    }
+
+    /// Returns true if it has too many crash states, or too large ones, to try those of every step.
+    pub(crate) fn is_long(&self) -> bool {
+        let is_large =
+            |step: &Step| step.entry_count() > MAX_SHORT_BATCH || step.largest_size() > ORDINARY_BYTES;
+        self.steps.len() > MAX_SHORT_STEPS || self.steps.iter().any(is_large)
     }
 
     /// The number of steps.
@@ -161,80 +226,34 @@ impl Script {
         if self.step_count() > MAX_STEPS {
             return Err(format!("it has {} steps, but at most {MAX_STEPS} are allowed", self.step_count()));
         }
-        let is_valid = |step: &Step| match step {
-            Step::Append { sizes } | Step::Replace { sizes, .. } => {
-                (1..=MAX_STEPS).contains(&sizes.len()) && sizes.iter().all(|size| *size <= MAX_SIZE)
+        let (mut filled_entries, mut filled_bytes) = (0, 0);
+        for (number, step) in (1..).zip(self.steps.iter().chain(&self.later_steps)) {
+            let has_bad_batch = matches!(step, Step::Append { sizes } | Step::Replace { sizes, .. } if !(1..=MAX_STEPS).contains(&sizes.len()));
+            if has_bad_batch || step.largest_size() > MAX_SIZE {
+                return Err(format!(
+                    "step {number} needs 1 to {MAX_STEPS} sizes of at most {MAX_SIZE} bytes"
+                ));
             }
-            Step::Snapshot { size, .. } | Step::Install { size, .. } => *size <= MAX_SIZE,
-            Step::Term { .. } | Step::Vote | Step::Sync => true,
-        };
-        match self.steps.iter().chain(&self.later_steps).position(|step| !is_valid(step)) {
-            Some(position) => {
-                Err(format!("step {} needs 1 to {MAX_STEPS} sizes of at most {MAX_SIZE} bytes", position + 1))
+            if let Step::Term { skip: distance } | Step::Install { ahead: distance, .. } = *step
+                && distance > LARGEST_NUMBER
+            {
+                return Err(format!("step {number} can skip at most {LARGEST_NUMBER} terms or entries"));
             }
-            None => Ok(()),
-        }
-    }
-}
-
-struct Generator<'a> {
-    random: Random,
-    sizes: Vec<u32>,
-    declared: &'a Declarations,
-}
-
-impl Generator<'_> {
-    fn steps(&mut self, write_count: usize) -> Vec<Step> {
-        let mut steps = Vec::new();
-        for position in 1..=write_count {
-            steps.push(self.write());
-            // Without a sync in between, several writes are at risk together.
-            if position == write_count || !self.random.one_in(4) {
-                steps.push(Step::Sync);
+            if let Step::Fill { count, batch, .. } = *step {
+                filled_entries += u64::from(count);
+                filled_bytes += u64::from(count) * u64::from(step.largest_size());
+                if count == 0
+                    || batch == 0
+                    || filled_entries > MAX_FILLED_ENTRIES
+                    || filled_bytes > MAX_FILLED_BYTES
+                {
+                    return Err(format!(
+                        "step {number} needs a `count` and a `batch` above 0, and all fills together at most \
+                         {MAX_FILLED_ENTRIES} entries and {MAX_FILLED_BYTES} bytes"
+                    ));
+                }
             }
         }
-        steps
-    }
-
-    fn write(&mut self) -> Step {
-        loop {
-            let (part, step) = match self.random.below(16) {
-                0 => (Part::Vote, Step::Term { skip: 0 }),
-                1 | 2 => (Part::Vote, Step::Vote),
-                3..=5 => {
-                    let count = 1 + self.random.below(MAX_REPLACED_ENTRIES) as u32;
-                    let mut sizes = self.batch();
-                    // A short replacement leaves most of the old records uncovered.
-                    sizes.truncate(self.random.pick(&[1, sizes.len()]));
-                    (Part::Log, Step::Replace { count, sizes })
-                }
-                6 | 7 => {
-                    let (back, keep) = (self.distance(), self.random.pick(&[0, 0, 1, 2]));
-                    (Part::Log, Step::Snapshot { size: self.snapshot_size(), back, keep })
-                }
-                8 => {
-                    // A store that has only a log still compacts it.
-                    let part = if self.declared.keeps(Part::Log) { Part::Log } else { Part::Snapshot };
-                    (part, Step::Install { size: self.snapshot_size(), ahead: self.distance() })
-                }
-                _ => (Part::Log, Step::Append { sizes: self.batch() }),
-            };
-            if self.declared.keeps(part) {
-                return step;
-            }
-        }
-    }
-
-    fn batch(&mut self) -> Vec<u32> {
-        (0..=self.random.below(MAX_BATCH_LEN)).map(|_| self.random.pick(&self.sizes)).collect()
-    }
-
-    /// Several libraries take an empty snapshot for none.
-    fn snapshot_size(&mut self) -> u32 {
-        self.random.pick(&self.sizes).max(1)
-    }
-
-    fn distance(&mut self) -> u32 {
-        self.random.below(MAX_SNAPSHOT_DISTANCE + 1) as u32
+        Ok(())
     }
 }

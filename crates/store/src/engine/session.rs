@@ -2,13 +2,15 @@
 
 use crate::disk::Model;
 use crate::disk::crash_point::{CrashPoint, Loss};
-use crate::disk::image::{Change, Image};
-use crate::disk::timeline::Timeline;
+use crate::disk::image::{Change, Image, Inode};
+use crate::disk::timeline::{Flush, Timeline};
+use crate::engine::content::Content;
 use crate::engine::expectation::{Expectation, State};
 use crate::engine::history::History;
-use crate::engine::host::{Aborted, Event, Fault, Host, Operation, Recording, SYNCHRONOUS_WRITE_CALL};
+use crate::engine::host::{Aborted, Event, Fault, Host, Operation, Recording, SYNCHRONOUS_WRITE_CALL, Watch};
 use crate::engine::script::Step;
 use crate::protocol::Request;
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -19,6 +21,12 @@ pub(crate) struct Crash {
     pub(crate) point: usize,
     pub(crate) model: Model,
     pub(crate) loss: Loss,
+}
+
+impl Crash {
+    pub(crate) fn kill(point: usize) -> Self {
+        Self { point, model: Model::Kill, loss: Loss::new() }
+    }
 }
 
 /// A crash from which the store has recovered, so that a second session can follow.
@@ -39,38 +47,76 @@ pub(crate) struct Session {
     pub(crate) restart: Option<Restart>,
     /// The number of events before this session.
     pub(crate) first_event: usize,
+    /// The files with data that the store has not asked to be durable in this session.
+    pub(crate) unsynced_files: BTreeSet<Inode>,
+    /// The point after each response.
+    pub(crate) response_points: Vec<usize>,
 }
 
 impl Session {
     /// Records a session on an empty folder, or after `restart`.
     pub(crate) fn record(
         host: &mut dyn Host,
-        (seed, steps): (u64, &[Step]),
+        (content, steps): (Content, &[Step]),
         restart: Option<Restart>,
         fault: Option<Fault>,
+        watches: &[Watch],
     ) -> Result<Self, Aborted> {
         let declared = host.declarations();
         let (history, mut timeline, image) = match &restart {
-            None => (History::new(declared, seed), Timeline::new(Image::initial()), &Image::initial()),
+            None => (History::new(declared, content), Timeline::new(Image::initial()), &Image::initial()),
             Some(Restart { session, crash, image, loaded }) => {
                 let (before, is_kill) = (session.expectation(crash.point), crash.model == Model::Kill);
                 let state = before.recovered(loaded, declared);
                 // After a kill, the unsynced changes are still only in the page cache.
                 let timeline =
                     if is_kill { session.timeline.until(crash.point) } else { Timeline::new(image.clone()) };
-                (History::resume(before, state, (declared, seed), !is_kill), timeline, image)
+                (History::resume(before, state, (declared, content), !is_kill), timeline, image)
             }
         };
         let history = history.run(steps);
-        let recording = host.record(image, &history.requests, fault)?;
+        let recording = host.record(image, &history.requests, fault, watches)?;
         let first_event = restart.as_ref().map_or(0, |restart| restart.crash.point);
+        let (mut response_points, mut synced_files) = (Vec::new(), BTreeSet::new());
         for (number, event) in (first_event..).zip(&recording.events) {
             if let Event::Operation(Operation { changes, flush, .. }) = event {
                 changes.iter().for_each(|change| timeline.push(change.clone(), number));
                 flush.iter().for_each(|flush| timeline.flush(flush, number));
+                if let Some(Flush::One { inode, .. } | Flush::Failed(inode, _)) = flush {
+                    synced_files.insert(*inode);
+                }
+            } else {
+                response_points.push(number + 1);
             }
         }
-        Ok(Self { history, recording, timeline, fault, restart, first_event })
+        let written_files = timeline.changes.iter().filter_map(|timed| Some(timed.page_id()?.0));
+        let unsynced_files = written_files.filter(|inode| !synced_files.contains(inode)).collect();
+        Ok(Self {
+            history,
+            recording,
+            timeline,
+            fault,
+            restart,
+            first_event,
+            unsynced_files,
+            response_points,
+        })
+    }
+
+    pub(crate) fn kill_at_end(&self) -> Crash {
+        Crash::kill(self.end())
+    }
+
+    /// Returns true after a `close`, until the next `open` does something.
+    pub(crate) fn is_closed(&self, point: usize) -> bool {
+        self.request_at(point)
+            .is_none_or(|next| matches!(next, Request::Open { .. }) && self.is_after_response(point))
+    }
+
+    /// Returns true during a [`Step::Fill`], for which there is no expectation.
+    pub(crate) fn is_filling(&self, point: usize) -> bool {
+        let (answered, sent) = (self.answered(point), self.sent(point));
+        self.history.fills.iter().any(|fill| sent > fill.start && answered < fill.end)
     }
 
     /// The points at which the session can crash.
@@ -110,7 +156,7 @@ impl Session {
 
     /// The number of responses before a point.
     pub(crate) fn answered(&self, point: usize) -> usize {
-        self.events(point).filter(|(_, event)| matches!(event, Event::Response)).count()
+        self.response_points.partition_point(|after_response| *after_response <= point)
     }
 
     /// The number of requests that have been sent at a point. Right after a response, the next one has not.
@@ -144,7 +190,11 @@ impl Session {
     }
 
     pub(crate) fn image(&self, crash: &Crash) -> Image {
-        CrashPoint::new(&self.timeline, crash.point, crash.model).image(&crash.loss).0
+        let mut image = CrashPoint::new(&self.timeline, crash.point, crash.model).image(&crash.loss).0;
+        let reservations =
+            self.recording.reservations.iter().filter(|(event, ..)| self.first_event + event <= crash.point);
+        image.reserved_ends.extend(reservations.map(|(_, inode, end)| (*inode, *end)));
+        image
     }
 
     /// The number of the first event with an injected error.

@@ -5,24 +5,21 @@
 
 use crate::disk::Model;
 use crate::disk::crash_point::CrashPoint;
-use crate::engine::explore::{CrashState, Effort, Explorer, Stop};
+use crate::engine::effort::Effort;
+use crate::engine::explore::{CrashState, Explorer, Stop};
 use crate::engine::failure::Failure;
 use crate::engine::host::{Aborted, ErrorKind, Host};
 use crate::engine::recovery::Recovery;
 use crate::engine::script::{Scenario, Script, Step};
 use crate::engine::session::Crash;
+use crate::engine::simplify::simplifications;
 
 /// The budget for one failure, in recoveries. It is not a time, so that the result is the same everywhere.
 const MAX_WORK: u64 = 2_500;
-
-/// Recording this many file operations costs about as much as one recovery.
-const OPERATIONS_PER_RECOVERY: u64 = 8;
+const MAX_WORK_FOR_LONG_SCRIPT: u64 = 6_000;
 
 /// The max number of lost changes that are tried one by one.
 const MAX_RESTORED_CHANGES: usize = 64;
-
-/// The size that entries get if their size does not matter.
-const SMALL_SIZE: u32 = 16;
 
 /// The number of new processes in which a failure must pass to count as not reproducible.
 const CONFIRMATION_ATTEMPTS: usize = 3;
@@ -75,7 +72,8 @@ pub fn shrink(
     };
     let mut explorer = Explorer::new(host, failure.script.clone(), SEARCH);
     explorer.goal = Some(&goal);
-    let mut shrinker = Shrinker { explorer, best: failure.clone() };
+    let max_work = if failure.script.is_long() { MAX_WORK_FOR_LONG_SCRIPT } else { MAX_WORK };
+    let mut shrinker = Shrinker { explorer, max_work, best: failure.clone() };
     // Every attempt that still hangs would cost a timeout.
     if failure.error_kind() != Some(ErrorKind::Hang) {
         shrinker.run()?;
@@ -97,10 +95,12 @@ fn steps_of(script: &mut Script, phase: Phase) -> &mut Vec<Step> {
 struct Shrinker<'a> {
     explorer: Explorer<'a>,
     best: Failure,
+    max_work: u64,
 }
 
 impl Shrinker<'_> {
     fn run(&mut self) -> Result<(), Aborted> {
+        self.remove_binary_data()?;
         self.remove_restart()?;
         // The later steps come first, because they are cheap to try from the same crashed folder.
         for phase in [Phase::Later, Phase::First] {
@@ -109,22 +109,26 @@ impl Shrinker<'_> {
             self.remove_steps(phase)?;
         }
         self.remove_restart()?;
+        self.remove_binary_data()?;
         // The short script may have crash states of a weaker model than the sample of the long one had.
         self.explorer.effort = Effort { last_steps: None, losses: Effort::THOROUGH.losses, ..SEARCH };
-        if self.best.flip.is_none() {
+        if self.best.flip.is_none() && !self.best.script.is_long() {
             self.attempt(self.best.script.clone(), Phase::Later)?;
         }
         self.reduce_loss()
     }
 
     fn has_budget(&self) -> bool {
-        let evidence = &self.explorer.evidence;
-        evidence.crash_states + evidence.file_operations / OPERATIONS_PER_RECOVERY < MAX_WORK
+        self.explorer.work < self.max_work
     }
 
     /// Keeps a script if it still fails. It differs from the best one only in `phase`.
     fn attempt(&mut self, script: Script, phase: Phase) -> Result<bool, Aborted> {
         self.explorer.begin(script, self.best.model());
+        // A failure that needs no fault must not turn into one that does, so no crash is tried.
+        if self.best.needs_no_fault() {
+            self.explorer.effort.last_steps = Some(0);
+        }
         let result = match self.best.session.restart.clone().filter(|_| phase == Phase::Later) {
             Some(restart) => self.explorer.run_after(restart),
             None => self.explorer.run(),
@@ -140,13 +144,20 @@ impl Shrinker<'_> {
         Ok(failure.map(|(_, failure)| self.best = failure).is_some())
     }
 
+    fn remove_binary_data(&mut self) -> Result<(), Aborted> {
+        if self.best.script.binary {
+            self.attempt(Script { binary: false, ..self.best.script.clone() }, Phase::First)?;
+        }
+        Ok(())
+    }
+
     fn remove_restart(&mut self) -> Result<(), Aborted> {
-        let Script { scenario, seed, steps, restarts, model, later_steps } = self.best.script.clone();
+        let Script { scenario, steps, restarts, later_steps, .. } = self.best.script.clone();
         if restarts {
             let scenario = if scenario == Scenario::SecondCrash { Scenario::Crash } else { scenario };
             let steps = [steps, later_steps].concat();
             self.attempt(
-                Script { scenario, seed, steps, restarts: false, model, later_steps: Vec::new() },
+                Script { scenario, steps, restarts: false, later_steps: Vec::new(), ..self.best.script },
                 Phase::First,
             )?;
         }
@@ -205,38 +216,5 @@ impl Shrinker<'_> {
             self.keep_result(result.map(|_| ()))?;
         }
         Ok(())
-    }
-}
-
-/// Simpler forms of a step, the simplest first.
-fn simplifications(step: &Step) -> Vec<Step> {
-    let smaller_batches = |sizes: &[u32]| {
-        let small_sizes = Vec::from_iter(sizes.iter().map(|size| SMALL_SIZE.min(*size)));
-        let shorter = [&sizes[..1], &sizes[1..], &sizes[..sizes.len() - 1]].map(<[u32]>::to_vec);
-        let batches = [small_sizes[..1].to_vec()].into_iter().chain(shorter).chain([small_sizes]);
-        Vec::from_iter(batches.filter(|batch| !batch.is_empty()))
-    };
-    match *step {
-        Step::Append { ref sizes } => {
-            smaller_batches(sizes).into_iter().map(|sizes| Step::Append { sizes }).collect()
-        }
-        Step::Replace { count, ref sizes } => {
-            let smaller = smaller_batches(sizes).into_iter().map(|sizes| Step::Replace { count, sizes });
-            let others = [
-                Step::Append { sizes: sizes.clone() },
-                Step::Replace { count: count.min(1), sizes: sizes.clone() },
-            ];
-            others.into_iter().chain(smaller).collect()
-        }
-        Step::Snapshot { size, back, keep } => vec![
-            Step::Sync,
-            Step::Snapshot { size, back: 0, keep: 0 },
-            Step::Snapshot { size: SMALL_SIZE.min(size), back, keep },
-        ],
-        Step::Install { size, .. } => {
-            vec![Step::Sync, Step::Install { size: SMALL_SIZE.min(size), ahead: 0 }]
-        }
-        Step::Term { .. } => vec![Step::Term { skip: 0 }],
-        Step::Vote | Step::Sync => Vec::new(),
     }
 }

@@ -79,7 +79,7 @@ pub(crate) struct Violation {
 impl Violation {
     pub(crate) fn from_error(symptom: Symptom, call: &str, error: &StoreError) -> Self {
         let verb = match error.kind {
-            ErrorKind::Reported | ErrorKind::Exit => "fails",
+            ErrorKind::WrongRead | ErrorKind::Reported | ErrorKind::Exit => "fails",
             ErrorKind::Hang => "hangs",
             ErrorKind::Protocol => "has an invalid response",
         };
@@ -96,7 +96,7 @@ impl Violation {
         let line = match error.kind {
             ErrorKind::Hang => return Some("hang".to_owned()),
             ErrorKind::Exit => lines.clone().nth(1).or(lines.next()),
-            ErrorKind::Reported | ErrorKind::Protocol => lines.next(),
+            ErrorKind::WrongRead | ErrorKind::Reported | ErrorKind::Protocol => lines.next(),
         };
         let words = line?.split_whitespace().map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()));
         let is_plain = |word: &&str| {

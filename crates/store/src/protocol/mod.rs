@@ -1,35 +1,24 @@
 //! The requests and responses of the log store protocol, which `store-protocol.md` describes.
 
+mod entry;
+mod limits;
+
+pub(crate) use self::entry::log_text;
+pub use self::entry::{Entry, EntryId};
+pub use self::limits::Limits;
+pub(crate) use self::limits::{LARGEST_BYTES, LARGEST_NUMBER, ORDINARY_BYTES};
+
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The version in `hello`.
 pub const PROTOCOL_VERSION: u32 = 1;
 
+/// The newest `revision` that a store can declare.
+pub(crate) const REVISION: u32 = 2;
+
 /// The environment variable that tells a program that Whitewater started it.
 pub const PROGRAM_ENV_VAR: &str = "WHITEWATER_STORE";
-
-/// A log entry, or a snapshot with the index and term of its last entry.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Entry {
-    /// The position in the log, from 1.
-    pub index: u64,
-    /// The term of the leader that created the entry.
-    pub term: u64,
-    /// ASCII text, which can be empty and can contain control characters.
-    #[serde(default)]
-    pub data: String,
-}
-
-impl Entry {
-    /// Creates an entry. Bytes that are not UTF-8 are replaced, which the check reports as corruption.
-    #[must_use]
-    pub fn new(index: u64, term: u64, data: impl Into<Vec<u8>>) -> Self {
-        let data = String::from_utf8(data.into())
-            .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned());
-        Self { index, term, data }
-    }
-}
 
 /// What a store has recovered. To build one, start with the default and assign its fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -76,6 +65,19 @@ pub struct Declarations {
     pub detects_corruption: bool,
     /// Whether a request is repeated after an error, because the node does not stop at one.
     pub retries: bool,
+    /// Revision 1 has no binary data and no conflicting snapshots, and repeats compactions after `open`.
+    pub revision: u32,
+    /// Whether the store answers `read`.
+    pub reads: bool,
+    /// Whether the store itself deletes the entries that conflict with a snapshot.
+    pub discards_conflicts: bool,
+    /// Whether a node compacts at startup if no entry follows its snapshot. By default, it does so only if the
+    /// compaction was not synced.
+    pub compacts_after_open: Option<bool>,
+    /// What the store accepts, including what probing has found.
+    pub limits: Limits,
+    /// The names of the limits that probing has found, each with the store's error.
+    pub refusals: BTreeMap<String, String>,
 }
 
 impl Default for Declarations {
@@ -86,6 +88,12 @@ impl Default for Declarations {
             atomic: false,
             detects_corruption: false,
             retries: false,
+            revision: 1,
+            reads: false,
+            discards_conflicts: false,
+            compacts_after_open: None,
+            limits: Limits::UNKNOWN,
+            refusals: BTreeMap::new(),
         }
     }
 }
@@ -96,6 +104,30 @@ impl Declarations {
     pub fn keeps(&self, part: Part) -> bool {
         self.parts.contains(&part)
     }
+
+    /// Checks that a workload can be made for the store.
+    ///
+    /// # Errors
+    ///
+    /// Names the declaration that prevents that.
+    pub fn validate(&self) -> Result<(), String> {
+        if self.parts.is_empty() {
+            return Err("its `parts` are empty, so there is nothing to test".to_owned());
+        }
+        self.limits.validate()
+    }
+
+    pub(crate) fn takes_binary(&self) -> bool {
+        self.limits.binary.unwrap_or(self.revision >= REVISION)
+    }
+
+    pub(crate) fn takes_conflicts(&self) -> bool {
+        self.keeps(Part::Log) && self.limits.conflicts.unwrap_or(self.revision >= REVISION)
+    }
+
+    pub(crate) fn repeats_compaction(&self, is_synced: bool) -> bool {
+        self.compacts_after_open.unwrap_or(!is_synced || self.revision < REVISION)
+    }
 }
 
 /// A request to the store.
@@ -103,14 +135,36 @@ impl Declarations {
 #[serde(tag = "call", rename_all = "snake_case")]
 #[allow(missing_docs, reason = "the protocol's page describes each call")]
 pub enum Request {
-    Hello { protocol: u32 },
+    Hello {
+        protocol: u32,
+    },
     // The engine leaves `dir` empty, and the host fills it in.
-    Open { dir: String },
-    Vote { term: u64, vote: u64 },
-    Append { entries: Vec<Entry> },
-    Truncate { index: u64 },
-    Snapshot { snapshot: Entry },
-    Compact { index: u64, term: u64 },
+    Open {
+        dir: String,
+    },
+    Vote {
+        term: u64,
+        vote: u64,
+    },
+    Append {
+        entries: Vec<Entry>,
+    },
+    Truncate {
+        index: u64,
+    },
+    Snapshot {
+        snapshot: Entry,
+    },
+    Compact {
+        index: u64,
+        term: u64,
+    },
+    Read {
+        first: u64,
+        last: u64,
+        #[serde(skip)]
+        expected: Vec<EntryId>,
+    },
     Sync,
     Close,
 }
@@ -128,8 +182,35 @@ impl Request {
             Self::Snapshot { .. } => "snapshot",
             Self::Compact { .. } => "compact",
             Self::Sync => "sync",
+            Self::Read { .. } => "read",
             Self::Close => "close",
         }
+    }
+
+    /// The entries or the snapshot that it writes.
+    pub(crate) fn values(&self) -> &[Entry] {
+        if let Self::Append { entries } = self {
+            entries
+        } else if let Self::Snapshot { snapshot } = self {
+            std::slice::from_ref(snapshot)
+        } else {
+            &[]
+        }
+    }
+
+    /// If this is a `read` whose response is wrong, describes the difference.
+    #[must_use]
+    pub fn wrong_read(&self, response: &Loaded) -> Option<String> {
+        let Self::Read { expected, .. } = self else { return None };
+        let entries = Vec::from_iter(response.log.iter().map(EntryId::of));
+        let (written, read) = (log_text(expected), log_text(&entries));
+        let difference = if written == read {
+            let (entry, _) = entries.iter().zip(expected).find(|(entry, expected)| entry != expected)?;
+            format!("entry {} has other data", log_text(&[*entry]))
+        } else {
+            format!("written  {written}\nread     {read}")
+        };
+        Some(format!("the running store returns wrong entries\n{difference}"))
     }
 }
 
@@ -162,7 +243,7 @@ impl Response {
         }
     }
 
-    /// Returns what the store has loaded, which is nothing unless the call was `open`.
+    /// Returns what the store has loaded, which is nothing unless the call was `open` or `read`.
     ///
     /// # Errors
     ///

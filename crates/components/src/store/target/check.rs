@@ -27,9 +27,16 @@ pub(super) fn check_store(target: &StoreTarget<'_>) -> Result<String, ComponentE
         }
     }
     // Unknown fields in `hello` are ignored, so a misspelt declaration shows only by its absence here.
-    let Declarations { name, parts, atomic, detects_corruption, retries } = target.declarations();
+    let Declarations { name, parts, atomic, detects_corruption, retries, reads, discards_conflicts, .. } =
+        target.declarations();
     let parts = parts.iter().map(|part| format!("{part:?}").to_lowercase());
-    let flags = [("atomic", atomic), ("detects_corruption", detects_corruption), ("retries", retries)];
+    let flags = [
+        ("atomic", atomic),
+        ("detects_corruption", detects_corruption),
+        ("retries", retries),
+        ("reads", reads),
+        ("discards_conflicts", discards_conflicts),
+    ];
     let names = Vec::from_iter(
         parts.chain(flags.into_iter().filter(|(_, is_set)| **is_set).map(|(name, _)| name.to_owned())),
     );

@@ -5,14 +5,14 @@ use crate::kind::component::ComponentError;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{fs, io};
-use whitewater_host::internal::Recorder;
 use whitewater_host::internal::ScratchFolder;
 use whitewater_host::internal::{Connection, Launcher};
+use whitewater_host::internal::{OpenWatcher, Recorder, without_reservations};
 use whitewater_machine::internal::HostError;
 use whitewater_store::Loaded;
 use whitewater_store::internal::{
     Aborted, DATA_FOLDER, Declarations, ErrorKind, Fault, Host, Image, PROGRAM_ENV_VAR, PROTOCOL_VERSION,
-    Recording, Request, Response, StoreError,
+    Recording, Request, Response, StoreError, Watch,
 };
 
 /// A process is replaced after this many folders, because stores leak threads and descriptors.
@@ -64,7 +64,9 @@ impl StoreProgram {
 fn spawn(launcher: &Launcher) -> Result<(Connection, Declarations), String> {
     // Node.js would otherwise use io_uring, which the recorder must refuse.
     let env = [(PROGRAM_ENV_VAR, "1"), ("UV_USE_IO_URING", "0")];
-    launcher.greet(env.map(|(name, value)| (name, value.to_owned())).into(), PROTOCOL_VERSION)
+    without_reservations(|| {
+        launcher.greet(env.map(|(name, value)| (name, value.to_owned())).into(), PROTOCOL_VERSION)
+    })
 }
 
 struct RecordedProcess {
@@ -84,6 +86,9 @@ pub(crate) struct StoreHost<'a> {
     plain: Option<(Connection, u32)>,
     /// The folder that it opened last.
     current_root: Option<PathBuf>,
+    /// The files of that folder of which the engine wants to know whether the store opens them.
+    watched_files: Vec<String>,
+    watcher: OpenWatcher,
     /// Every folder gets a new name, so that a thread that outlives `close` cannot write to the next.
     folder_count: u64,
     /// Declared last, so that the processes end before their files are deleted.
@@ -99,6 +104,8 @@ impl<'a> StoreHost<'a> {
             reuses_recorded_process: true,
             plain: None,
             current_root: None,
+            watched_files: Vec::new(),
+            watcher: OpenWatcher::default(),
             folder_count: 0,
             scratch: None,
         }
@@ -126,7 +133,9 @@ impl<'a> StoreHost<'a> {
         self.plain.take_if(|(_, folder_count)| *folder_count >= MAX_FOLDERS_PER_PROCESS);
         // What cannot be removed now is removed with the scratch folder.
         self.current_root.take().into_iter().for_each(|root| _ = fs::remove_dir_all(root));
-        self.current_root = Some(self.create_folder("", image)?);
+        let root = self.create_folder("", image)?;
+        self.watcher.watch(&root, &self.watched_files);
+        self.current_root = Some(root);
         self.start_plain_process()?;
         if let Some((connection, folder_count)) = &mut self.plain {
             connection.process.discard_stderr();
@@ -148,7 +157,7 @@ impl<'a> StoreHost<'a> {
         else {
             return Err(Aborted("no store is open".to_owned()));
         };
-        // The requests are short, so they fit the pipe, and one write saves a round trip for each.
+        // One write saves a round trip for each request. Only short ones follow a long response, so no pipe stays full.
         let (mut lines, mut result) = (encode(requests, root), Ok(Loaded::default()));
         for (position, request) in requests.iter().enumerate() {
             match ask(&mut connection, &std::mem::take(&mut lines), (request, root))? {
@@ -168,6 +177,12 @@ impl<'a> StoreHost<'a> {
 
 fn restart_error(reason: String) -> Aborted {
     Aborted(format!("the log store no longer starts: {reason}"))
+}
+
+/// Returns true for an append that directly follows or precedes another.
+fn is_in_burst(requests: &[Request], position: usize) -> bool {
+    let is_append = |position| matches!(requests.get(position), Some(Request::Append { .. }));
+    is_append(position) && (is_append(position + 1) || is_append(position.wrapping_sub(1)))
 }
 
 /// Encodes requests, with `root` as the place of every `open`.
@@ -193,7 +208,10 @@ fn ask(
             .map(|mut response| (std::mem::take(&mut response.reply), response))
     };
     let (kind, message) = match connection.ask(lines, request.name(), parse).map(Response::into_result) {
-        Ok(Ok(loaded)) => return Ok(Ok(loaded)),
+        Ok(Ok(loaded)) => match request.wrong_read(&loaded) {
+            Some(message) => (ErrorKind::WrongRead, message),
+            None => return Ok(Ok(loaded)),
+        },
         Ok(Err(message)) => (ErrorKind::Reported, message),
         Err(HostError::Exit(message)) => (ErrorKind::Exit, message),
         Err(HostError::Hang(message)) => (ErrorKind::Hang, message),
@@ -224,6 +242,7 @@ impl Host for StoreHost<'_> {
         start: &Image,
         requests: &[Request],
         fault: Option<Fault>,
+        watches: &[Watch],
     ) -> Result<Recording, Aborted> {
         let root = self.create_folder(RECORDED_PREFIX, start)?;
         let process = self.recorded.take().filter(|process| process.folder_count < MAX_FOLDERS_PER_PROCESS);
@@ -231,8 +250,12 @@ impl Host for StoreHost<'_> {
         process.folder_count += 1;
         process.connection.process.discard_stderr();
         process.recorder.begin(&root, start, fault).map_err(Aborted)?;
-        let (mut loaded, mut error, mut retried) = (None, None, Vec::new());
+        let (mut loaded, mut error, mut retried) = (Vec::new(), None, Vec::new());
         for (position, request) in requests.iter().enumerate() {
+            process.recorder.watch(
+                watches.iter().find(|watch| watch.request == position).map_or(&[], |watch| &watch.pages),
+            );
+            process.recorder.delay_syncs(fault.is_none() && is_in_burst(requests, position));
             let line = encode(std::slice::from_ref(request), &root);
             let mut result = ask(&mut process.connection, &line, (request, &root))?;
             let is_write = !matches!(request, Request::Open { .. } | Request::Close);
@@ -247,7 +270,7 @@ impl Host for StoreHost<'_> {
                 }
             }
             match result {
-                Ok(response) => _ = loaded.get_or_insert(response),
+                Ok(response) => loaded.extend(matches!(request, Request::Open { .. }).then_some(response)),
                 Err(store_error) => {
                     error = Some(store_error);
                     break;
@@ -259,7 +282,8 @@ impl Host for StoreHost<'_> {
         // After an error, the store is still open, and may be in any state.
         self.recorded = (error.is_none() && self.reuses_recorded_process).then_some(process);
         _ = fs::remove_dir_all(root);
-        Ok(Recording { loaded, retried, error, ..recording })
+        let mut loaded = loaded.into_iter();
+        Ok(Recording { loaded: loaded.next(), reloaded: loaded.collect(), retried, error, ..recording })
     }
 
     fn open(&mut self, image: &Image) -> Result<Result<Loaded, StoreError>, Aborted> {
@@ -291,6 +315,15 @@ impl Host for StoreHost<'_> {
         self.restart();
         self.start_plain_process()?;
         Ok(self.send_once(&requests[*position..])?.map_err(|(offset, error)| (position + offset, error)))
+    }
+
+    fn watch_files(&mut self, paths: Vec<String>) {
+        self.watched_files = paths;
+    }
+
+    fn unopened_files(&mut self) -> Vec<String> {
+        self.watched_files.clear();
+        self.watcher.take_unopened()
     }
 
     fn restart(&mut self) {

@@ -20,10 +20,10 @@ use crate::kind::component::ComponentError;
 use crate::kind::start::StartSettings;
 use crate::kind::target::Target;
 use crate::store::STORE;
-use crate::store::target::host::StoreProgram;
+use crate::store::target::host::{StoreHost, StoreProgram};
 use std::sync::atomic::AtomicBool;
 use whitewater_host::internal::Launcher;
-use whitewater_store::internal::Declarations;
+use whitewater_store::internal::{Declarations, probe_limits};
 
 /// The log store under test.
 pub(crate) struct StoreTarget<'a> {
@@ -41,13 +41,13 @@ pub(super) fn start<'a>(settings: &StartSettings<'a>) -> Result<Box<dyn Target +
             .with_help(help));
     }
     let error = |reason: String| command.greeting_error(&STORE, &reason);
-    let program = Launcher::new(command.line, command.working_dir, settings.timeouts)
+    let mut program = Launcher::new(command.line, command.working_dir, settings.timeouts)
         .and_then(StoreProgram::greet)
         .map_err(error)?;
-    if program.declarations.parts.is_empty() {
-        return Err(error("its `parts` are empty, so there is nothing to test".to_owned()));
-    }
+    program.declarations.validate().map_err(error)?;
     program.check_tracing()?;
+    let declarations = probe_limits(&mut StoreHost::new(&program, settings.stop_flag));
+    program.declarations = declarations;
     Ok(Box::new(StoreTarget { program, stop_flag: settings.stop_flag, cluster_disk: settings.cluster_disk }))
 }
 

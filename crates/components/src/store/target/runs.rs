@@ -15,17 +15,22 @@ use crate::store::target::{StoreTarget, check, regression, replay};
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::exemptions::Exemptions;
+use whitewater_store::Part;
 use whitewater_store::internal::{ErrorKind, Evidence, Failure, Scenario, StoreCapsule, run_seed};
 
-/// The share of each scenario in a profile's runs, in sixths. Flipped bits are optional, and come on top.
-const SHARES: [(Scenario, u64); 5] = [
-    (Scenario::Crash, 2),
-    (Scenario::SecondCrash, 2),
-    (Scenario::FailedFsync, 1),
-    (Scenario::FullDisk, 1),
-    (Scenario::FlippedBit, 1),
+/// The runs of each scenario in the default profile. The first four add up to `store_runs`, and the others come on top.
+const SHARES: [(Scenario, u64); 9] = [
+    (Scenario::Crash, 16),
+    (Scenario::SecondCrash, 16),
+    (Scenario::FailedFsync, 8),
+    (Scenario::FullDisk, 8),
+    (Scenario::FlippedBit, 8),
+    (Scenario::Aged, 8),
+    (Scenario::Segments, 6),
+    (Scenario::Values, 8),
+    (Scenario::Long, 2),
 ];
-const TOTAL_SHARES: u64 = 6;
+const TOTAL_SHARES: u64 = 48;
 
 impl StoreTarget<'_> {
     fn details_with(&self, evidence: Evidence) -> Box<dyn Details> {
@@ -47,10 +52,18 @@ impl Component for StoreTarget<'_> {
     }
 
     fn scenarios(&self, runs: u64) -> Vec<(ComponentScenario, u64)> {
-        let applies = |scenario| scenario != Scenario::FlippedBit || self.declarations().detects_corruption;
+        let declared = self.declarations();
+        let applies = |scenario| {
+            (scenario != Scenario::FlippedBit || declared.detects_corruption)
+                && (scenario != Scenario::Segments || declared.keeps(Part::Log))
+        };
+        // The tolerance of a known failure's recorded count grows with the square root of the runs. If the large
+        // scenarios grew faster, they would exceed a count that was recorded without them.
+        let large_runs = runs.min(runs.saturating_mul(TOTAL_SHARES).isqrt());
         let shares = SHARES.into_iter().filter(|(scenario, _)| applies(*scenario));
         shares
             .map(|(scenario, share)| {
+                let runs = if scenario >= Scenario::Aged { large_runs } else { runs };
                 (STORE.scenario(scenario as usize), runs.saturating_mul(share).div_ceil(TOTAL_SHARES))
             })
             .collect()

@@ -4,13 +4,13 @@ use super::procfs::{FileId, file_id};
 use nix::unistd::{Whence, lseek};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{DirEntryExt, FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 use whitewater_store::internal::{Change, Image, Inode, Name, PAGE_BYTES, PageData, ROOT, display_path};
 
 /// Every crash state is a copy, so a store that writes more would take too long.
-const MAX_WRITTEN_MIB: u64 = 256;
+const MAX_WRITTEN_MIB: u64 = 1024;
 
 /// Why a store cannot be tested.
 pub(super) struct Refusal(pub(super) String);
@@ -23,6 +23,7 @@ impl From<io::Error> for Refusal {
 
 pub(super) struct Mirror {
     root: PathBuf,
+    device: u64,
     image: Image,
     inodes: BTreeMap<FileId, Inode>,
     /// These also keep the kernel from reusing the inode numbers of removed files.
@@ -39,6 +40,7 @@ impl Mirror {
         let next_number = image.last_inode_number + 1;
         let mut mirror = Self {
             root: root.to_owned(),
+            device: root.metadata()?.dev(),
             image: image.clone(),
             inodes,
             handles,
@@ -90,6 +92,10 @@ impl Mirror {
         self.inodes.get(&id).copied()
     }
 
+    pub(super) fn is_on_device(&self, device: u64) -> bool {
+        self.inodes.keys().any(|(other, _)| *other == device)
+    }
+
     pub(super) fn inode_with_number(&self, number: u64) -> Option<Inode> {
         self.inodes.iter().find(|((_, other), _)| *other == number).map(|(_, inode)| *inode)
     }
@@ -139,7 +145,7 @@ impl Mirror {
             self.written_pages += 1;
             if self.written_pages * PAGE_BYTES > MAX_WRITTEN_MIB << 20 {
                 return Err(Refusal(format!(
-                    "the store writes over {MAX_WRITTEN_MIB} MiB in one workload; give it smaller segments"
+                    "the store writes over {MAX_WRITTEN_MIB} MiB in one workload; give it smaller segments, or declare `limits`"
                 )));
             }
             let end = size.min((number + 1) * PAGE_BYTES);
@@ -164,18 +170,16 @@ impl Mirror {
             offset = lseek(handle, start, Whence::SeekHole)?;
             numbers.extend(page_range(start as u64..offset as u64));
         }
-        let (empty_page, mut changed) = (PageData::default(), Vec::new());
+        let mut changed = Vec::new();
         for number in numbers {
-            if !self
-                .image
-                .page(inode, number)
-                .unwrap_or(&empty_page)
-                .has_content(&self.read_page(inode, number)?)
-            {
-                changed.push(number);
-            }
+            changed.extend(self.has_changed(inode, number)?.then_some(number));
         }
         Ok(changed)
+    }
+
+    pub(super) fn has_changed(&self, inode: Inode, number: u64) -> io::Result<bool> {
+        let bytes = self.read_page(inode, number)?;
+        Ok(!self.image.page(inode, number).unwrap_or(&PageData::default()).has_content(&bytes))
     }
 
     /// The names that have changed, with what they now refer to. Removed names come first.
@@ -184,13 +188,19 @@ impl Mirror {
         while let Some((path, folder)) = folders.pop() {
             for entry in fs::read_dir(path)? {
                 let entry = entry?;
-                let (path, metadata) = (entry.path(), entry.metadata()?);
-                let inode =
-                    self.inode(file_id(&metadata)).map_or_else(|| self.adopt_new(&path, &metadata), Ok)?;
+                let path = entry.path();
+                // A long log has hundreds of files, so those that the listing identifies get no `stat`.
+                let inode = match self.inode((self.device, entry.ino())) {
+                    Some(inode) => inode,
+                    None => {
+                        let metadata = entry.metadata()?;
+                        self.inode(file_id(&metadata)).map_or_else(|| self.adopt_new(&path, &metadata), Ok)?
+                    }
+                };
                 let invalid_name =
                     |_| Refusal(format!("the name of {} is not UTF-8", self.relative_path(&path)));
                 names.insert((folder, entry.file_name().into_string().map_err(invalid_name)?), inode);
-                folders.extend(metadata.is_dir().then_some((path, inode)));
+                folders.extend(matches!(inode, Inode::Folder(_)).then_some((path, inode)));
             }
         }
         let removed =

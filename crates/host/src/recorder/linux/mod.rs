@@ -1,6 +1,6 @@
 //! Records file operations with ptrace, which sees every language and needs no privileges for a child process.
 //!
-//! The recorder attaches after the program has started, and decodes no buffers or paths. After each system call
+//! The recorder attaches after the program has started, and copies no data from its memory. After each system call
 //! that can change a file, it reads the result from the file itself. At the end it compares the folder with what
 //! it has recorded, so that a change that it missed stops the test.
 //!
@@ -10,25 +10,40 @@
 //! | `registers`, `calls` | the system call at which a thread has stopped, and its meaning |
 //! | `procfs` | a thread's descriptors and mappings, and the program's threads |
 //! | `session` | turning calls into operations, and injecting errors |
+//! | `patch` | changing a call before it runs |
+//! | `mappings` | writes that need no call |
 //! | `mirror` | the recorder's copy of the folder |
+//! | `opens`, `reservations` | saving work in a program that is not traced |
+//! | `raw` | the calls that need unsafe code |
 
 mod calls;
+mod mappings;
 mod mirror;
+mod opens;
+mod patch;
 mod procfs;
+mod raw;
 mod registers;
+mod reservations;
 mod session;
 mod tracer;
 
+pub use self::opens::OpenWatcher;
+pub use self::reservations::without_reservations;
+
 use self::session::Session;
 use self::tracer::{Shared, Tracer};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 use std::thread::{self, JoinHandle};
-use whitewater_store::internal::{Fault, Image, Recording};
+use whitewater_store::internal::{Fault, Image, Inode, Recording};
 
 pub const CAN_RECORD: bool = true;
+
+const WANTED_DESCRIPTORS: u64 = 1 << 16;
 
 /// Traces the descendants of one process. Dropping it kills them.
 pub struct Recorder {
@@ -41,6 +56,10 @@ pub struct Recorder {
 impl Recorder {
     /// Attaches to the descendants of the process `parent_id`, which share its standard output.
     pub fn attach(parent_id: u32) -> Result<Self, String> {
+        // The mirror keeps every file open, and a long log can have thousands.
+        if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
+            _ = setrlimit(Resource::RLIMIT_NOFILE, soft.max(WANTED_DESCRIPTORS).min(hard), hard);
+        }
         let parent = Pid::from_raw(parent_id as i32);
         let output =
             procfs::descriptor_metadata(parent, 1).map_err(|error| format!("cannot read /proc: {error}"))?;
@@ -61,6 +80,16 @@ impl Recorder {
         let session = Session::new(root, image, fault, self.output_pipe).map_err(|refusal| refusal.0)?;
         self.shared.lock().session = Some(session);
         Ok(())
+    }
+
+    /// Compares these mapped pages after every instruction, up to a limit. An empty list ends that.
+    pub fn watch(&self, pages: &[(Inode, u64)]) {
+        self.shared.lock().session.iter_mut().for_each(|session| session.watch(pages));
+    }
+
+    /// Makes the syncs of background threads slow, so that later writes can overlap them.
+    pub fn delay_syncs(&self, is_enabled: bool) {
+        self.shared.lock().delays_syncs = is_enabled;
     }
 
     /// Records that the program's last output was a response.

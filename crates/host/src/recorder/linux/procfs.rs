@@ -1,8 +1,13 @@
-//! Reads a thread's descriptors and mappings, and a program's threads, from `/proc`.
+//! Reads a thread's descriptors, mappings and memory, and a program's threads, from `/proc`.
 
-use nix::unistd::Pid;
+use nix::libc;
+use nix::sys::ptrace;
+use nix::unistd::{Pid, SysconfVar, sysconf};
 use std::collections::BTreeMap;
-use std::os::unix::fs::MetadataExt;
+use std::ffi::OsStr;
+use std::ops::Range;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::PathBuf;
 use std::{fs, io};
 
@@ -36,26 +41,66 @@ fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 pub(super) struct Mapping {
     pub(super) inode_number: u64,
     pub(super) path: PathBuf,
-    /// The offset in the file of the address that was looked up.
+    pub(super) addresses: Range<u64>,
+    /// The offset in the file of the first address.
     pub(super) offset: u64,
 }
 
-/// The shared mapping of a file that contains an address.
-pub(super) fn mapping_at(thread: Pid, address: u64) -> Option<Mapping> {
-    let maps = fs::read(format!("/proc/{thread}/maps")).ok()?;
+impl Mapping {
+    pub(super) fn address_of(&self, offset: u64) -> Option<u64> {
+        Some(self.addresses.start + offset.checked_sub(self.offset)?)
+            .filter(|address| self.addresses.contains(address))
+    }
+}
+
+pub(super) fn shared_mappings(thread: Pid) -> Vec<Mapping> {
+    let maps = fs::read(format!("/proc/{thread}/maps")).unwrap_or_default();
     let hex = |text: &str| u64::from_str_radix(text, 16).ok();
-    String::from_utf8_lossy(&maps).lines().find_map(|line| {
+    let parse = |line: &str| {
         let [range, permissions, offset, _, inode_number, path] = Vec::from_iter(line.splitn(6, ' '))[..]
         else {
             return None;
         };
         let (start, end) = range.split_once('-').and_then(|(start, end)| hex(start).zip(hex(end)))?;
-        if !(start..end).contains(&address) || !permissions.ends_with('s') {
+        if !permissions.ends_with('s') {
             return None;
         }
-        let offset = hex(offset)? + (address - start);
-        Some(Mapping { inode_number: inode_number.parse().ok()?, path: path.trim_start().into(), offset })
-    })
+        let (inode_number, path) = (inode_number.parse().ok()?, path.trim_start().into());
+        Some(Mapping { inode_number, path, addresses: start..end, offset: hex(offset)? })
+    };
+    String::from_utf8_lossy(&maps).lines().filter_map(parse).collect()
+}
+
+pub(super) fn is_in_page_table(thread: Pid, address: u64) -> Option<bool> {
+    const PRESENT: u64 = 1 << 63;
+    let (page_bytes, mut entry) = (sysconf(SysconfVar::PAGE_SIZE).ok()?? as u64, [0; 8]);
+    let offset = address / page_bytes * entry.len() as u64;
+    fs::File::open(format!("/proc/{thread}/pagemap")).ok()?.read_exact_at(&mut entry, offset).ok()?;
+    Some(u64::from_ne_bytes(entry) & PRESENT != 0)
+}
+
+/// Returns fewer bytes if the mapped memory ends.
+pub(super) fn read_memory(thread: Pid, address: u64, len: u64) -> Option<Vec<u8>> {
+    let mut bytes = vec![0; len as usize];
+    let count = fs::File::open(format!("/proc/{thread}/mem")).ok()?.read_at(&mut bytes, address).ok()?;
+    bytes.truncate(count);
+    Some(bytes)
+}
+
+pub(super) fn write_word(thread: Pid, address: u64, value: u64) -> Option<()> {
+    ptrace::write(thread, address as ptrace::AddressType, value as i64).ok()
+}
+
+/// The folder that contains the path at `address`, which may be relative to the descriptor `base`.
+pub(super) fn parent_folder(thread: Pid, base: i32, address: u64) -> Option<FileId> {
+    let bytes = read_memory(thread, address, libc::PATH_MAX as u64)?;
+    let path = OsStr::from_bytes(bytes.split(|byte| *byte == 0).next()?);
+    let base = if base == libc::AT_FDCWD {
+        format!("/proc/{thread}/cwd").into()
+    } else {
+        descriptor_path(thread, base)
+    };
+    fs::metadata(base.join(path).parent()?).ok().as_ref().map(file_id)
 }
 
 /// The thread that traces a thread, or 0. `None` if the thread has ended.

@@ -45,6 +45,16 @@ impl Registers {
         self.0.orig_rax as i64
     }
 
+    pub(super) fn write_with_call(mut self, thread: Pid, number: i64) {
+        self.0.orig_rax = number as u64;
+        self.write(thread);
+    }
+
+    /// Returns true unless the next instruction is known to be another than `syscall`.
+    pub(super) fn may_enter_kernel(self, thread: Pid) -> bool {
+        !ptrace::read(thread, self.0.rip as ptrace::AddressType).is_ok_and(|code| code as u16 != 0x050f)
+    }
+
     fn arguments_mut(&mut self) -> [&mut u64; 6] {
         let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = &mut self.0;
         [rdi, rsi, rdx, r10, r8, r9]
@@ -59,6 +69,16 @@ impl Registers {
 impl Registers {
     pub(super) fn call_number(self) -> i64 {
         self.0.regs[8] as i64
+    }
+
+    pub(super) fn write_with_call(self, thread: Pid, number: i64) {
+        self.write(thread);
+        super::raw::set_call_number(thread, number as i32);
+    }
+
+    /// Returns true unless the next instruction is known to be another than `svc 0`.
+    pub(super) fn may_enter_kernel(self, thread: Pid) -> bool {
+        !ptrace::read(thread, self.0.pc as ptrace::AddressType).is_ok_and(|code| code as u32 != 0xd400_0001)
     }
 
     fn arguments_mut(&mut self) -> [&mut u64; 6] {

@@ -1,12 +1,14 @@
 //! Turns the system calls of one recording into operations, and injects errors into them.
 
-use super::calls::{Call, Descriptor, Offset};
+use super::calls::{Call, Descriptor, Offset, Write};
+use super::mappings::{Mappings, find_mapping};
 use super::mirror::{Mirror, Refusal, page_range, unseen_change};
+use super::patch::Patch;
 use super::procfs::{self, FileId, file_id};
 use super::registers::Registers;
 use nix::libc;
 use nix::unistd::Pid;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Range;
 use std::path::Path;
@@ -20,14 +22,12 @@ const MAX_FULL_DISK_ERRORS: usize = 3;
 
 const ALL_PAGES: Range<u64> = 0..u64::MAX;
 
-/// The position of the length among the arguments of `write` and `pwrite`.
-const LENGTH_ARGUMENT: usize = 2;
-
 /// A call on the store's files that has begun.
 pub(super) struct PendingCall {
     effect: Effect,
-    /// The arguments to put back afterwards, if they were changed to inject an error.
-    original_arguments: Option<[u64; 6]>,
+    patch: Patch,
+    /// Whether it is a sync by another thread than the one that wrote last.
+    pub(super) is_background_sync: bool,
 }
 
 /// What to read once a call has succeeded.
@@ -36,6 +36,7 @@ enum Effect {
         inode: Inode,
         offset: Option<u64>,
         is_synchronous: bool,
+        is_cut_short: bool,
     },
     Resize(Inode, &'static str),
     Path(&'static str),
@@ -49,6 +50,8 @@ enum Effect {
     Writeback(Inode),
     /// The call was prevented, and returns `ENOSPC`.
     NoSpace(Inode, &'static str),
+    /// The call was prevented, and returns this error number.
+    Denied(i32),
 }
 
 pub(super) struct Session {
@@ -59,8 +62,8 @@ pub(super) struct Session {
     /// The number of events at the program's last output. A response is noted only after it has been read, and
     /// a background thread may have synced by then.
     events_at_output: Option<usize>,
-    /// The files that the store can change without a system call.
-    mapped_files: BTreeSet<Inode>,
+    mappings: Mappings,
+    last_writer: Option<Pid>,
     /// For each file, the offset up to which `fallocate` has reserved space.
     reserved_ends: BTreeMap<Inode, u64>,
     has_failed_journal: bool,
@@ -73,7 +76,7 @@ impl Session {
         fault: Option<Fault>,
         output_pipe: FileId,
     ) -> Result<Self, Refusal> {
-        let (recording, events_at_output, mapped_files, reserved_ends) = Default::default();
+        let (recording, events_at_output, mappings) = Default::default();
         let mirror = Mirror::new(root, image)?;
         Ok(Self {
             mirror,
@@ -81,9 +84,10 @@ impl Session {
             fault,
             output_pipe,
             events_at_output,
-            mapped_files,
-            reserved_ends,
+            mappings,
+            reserved_ends: image.reserved_ends.clone(),
             has_failed_journal: false,
+            last_writer: None,
         })
     }
 
@@ -92,7 +96,32 @@ impl Session {
         self.recording.events.insert(position, Event::Response);
     }
 
+    pub(super) fn watch(&mut self, pages: &[(Inode, u64)]) {
+        self.mappings.watch(pages);
+    }
+
+    pub(super) fn is_stepping(&self) -> bool {
+        self.mappings.is_stepping()
+    }
+
+    pub(super) fn note_instruction(&mut self) -> Result<(), Refusal> {
+        self.recording.stepped_instructions += 1;
+        if self.mappings.note_instruction(&self.mirror)? { self.read_mapped_files() } else { Ok(()) }
+    }
+
+    /// Returns true if a call need not wait for the one that is running. That one may in turn be waiting for it, as
+    /// `splice` waits for the writer of its pipe.
+    pub(super) fn can_overlap(&self, thread: Pid, call: Call) -> bool {
+        let Call::Write(Write { file, .. }) = call else { return matches!(call, Call::Unprotect { .. }) };
+        procfs::descriptor_metadata(thread, file)
+            .is_ok_and(|metadata| !metadata.is_file() && file_id(&metadata) != self.output_pipe)
+    }
+
     pub(super) fn finish(mut self, has_closed: bool) -> Result<Recording, Refusal> {
+        // The store may have failed only because it has no fallback.
+        if let Some(name) = self.recording.denied.first().filter(|_| !has_closed && self.fault.is_none()) {
+            return Err(cannot_follow(name));
+        }
         self.read_mapped_files()?;
         // A process that died may have left a call half done.
         if has_closed {
@@ -108,108 +137,141 @@ impl Session {
         call: Call,
         registers: Registers,
     ) -> Result<Option<PendingCall>, Refusal> {
-        let mut arguments = registers.arguments();
-        let Some(effect) = self.effect_of(thread, call, &mut arguments)? else { return Ok(None) };
+        let mut patch = Patch::new(thread, registers);
+        let Some(effect) = self.effect_of(call, &mut patch)? else { return Ok(None) };
         self.read_mapped_files()?;
-        let original_arguments = (arguments != registers.arguments()).then(|| registers.arguments());
-        if original_arguments.is_some() {
-            registers.with_arguments(arguments).write(thread);
+        if let Effect::Sync { inode, .. } = effect {
+            self.mappings
+                .read_rewritten(thread, inode, &mut self.mirror)?
+                .into_iter()
+                .for_each(|write| self.push(write));
+            if self.next_sync_fails()
+                && let Some(addresses) = self.mappings.dirty_addresses(thread, inode, &self.mirror)
+            {
+                patch.unload_pages(addresses);
+            }
+        } else if matches!(effect, Effect::NoSpace(..) | Effect::Denied(_)) {
+            patch.prevent();
         }
-        Ok(Some(PendingCall { effect, original_arguments }))
+        patch.apply();
+        let is_background_sync =
+            matches!(effect, Effect::Sync { .. }) && self.last_writer.is_some_and(|writer| writer != thread);
+        Ok(Some(PendingCall { effect, patch, is_background_sync }))
     }
 
-    fn effect_of(
-        &mut self,
-        thread: Pid,
-        call: Call,
-        arguments: &mut [u64; 6],
-    ) -> Result<Option<Effect>, Refusal> {
+    fn effect_of(&mut self, call: Call, patch: &mut Patch) -> Result<Option<Effect>, Refusal> {
+        let thread = patch.thread;
         Ok(match call {
-            Call::Write { file, offset, len, is_synchronous } => {
-                let Some(inode @ Inode::File(_)) = self.find_file(thread, file, call)? else {
-                    return Ok(None);
-                };
-                Some(self.write_effect(thread, (file, inode), (offset, len, is_synchronous), arguments))
+            Call::Write(write) => {
+                let inode =
+                    self.find_file(thread, write.file, call)?.filter(|inode| matches!(inode, Inode::File(_)));
+                inode.map(|inode| self.write_effect(inode, write, patch))
             }
             Call::Truncate(file) => {
                 self.find_file(thread, file, call)?.map(|inode| Effect::Resize(inode, "truncate"))
             }
             Call::Allocate(file, end) => self.find_file(thread, file, call)?.map(|inode| {
                 if end > self.reserved_end(inode) && self.count_allocation().is_some() {
-                    return prevent(file, arguments, inode, "fallocate");
+                    return Effect::NoSpace(inode, "fallocate");
                 }
-                self.reserved_ends.insert(inode, end.max(self.reserved_end(inode)));
+                self.reserve(inode, end.max(self.reserved_end(inode)));
                 Effect::Resize(inode, "fallocate")
             }),
             Call::Path(name) => Some(Effect::Path(name)),
+            Call::NewName { call, base, address } => {
+                Some(self.name_effect(call, procfs::parent_folder(thread, base, address)))
+            }
             Call::Sync { file, is_data_only } => self.find_file(thread, file, call)?.map(|inode| {
                 let call = if is_data_only { "fdatasync" } else { "fsync" };
                 Effect::Sync { call, inode, pages: ALL_PAGES, is_data_only }
             }),
             Call::SyncMapping { address, len } => {
-                self.find_mapping(thread, address).map(|(inode, offset)| {
+                find_mapping(thread, address, &self.mirror).map(|(inode, offset)| {
                     let pages = page_range(offset..offset.saturating_add(len));
                     Effect::Sync { call: "msync", inode, pages, is_data_only: true }
                 })
             }
-            Call::SyncAll => (!self.has_failed_journal).then_some(Effect::SyncAll),
+            Call::SyncAll(file) => {
+                let is_covered = file.is_none_or(|file| {
+                    procfs::descriptor_metadata(thread, file)
+                        .is_ok_and(|metadata| self.mirror.is_on_device(file_id(&metadata).0))
+                });
+                (is_covered && !self.has_failed_journal).then_some(Effect::SyncAll)
+            }
             Call::Writeback(file) => self.find_file(thread, file, call)?.map(Effect::Writeback),
-            Call::Map(file) => {
-                let inode = self.find_file(thread, file, call)?;
-                self.mapped_files.extend(inode);
+            Call::Map { file, is_writable } => {
+                self.find_file(thread, file, call)?
+                    .into_iter()
+                    .for_each(|inode| self.mappings.add(inode, is_writable));
                 None
             }
             Call::Unprotect { address } => {
-                self.mapped_files.extend(self.find_mapping(thread, address).map(|(inode, _)| inode));
+                // Every new thread makes this call for its stack, and listing the mappings is slow.
+                if self.mappings.is_used
+                    && let Some((inode, _)) = find_mapping(thread, address, &self.mirror)
+                {
+                    self.mappings.add(inode, true);
+                }
                 None
             }
-            Call::Unsupported(_, Some(file)) if self.find_file(thread, file, call)?.is_none() => None,
-            Call::Unsupported(name, _) => {
-                return Err(Refusal(format!(
-                    "the store uses {name}, which the recorder cannot follow; turn that off for the test"
-                )));
+            Call::Unsupported(_, Some(file)) | Call::Optional(_, Some(file))
+                if self.find_file(thread, file, call)?.is_none() =>
+            {
+                None
+            }
+            Call::Unsupported(name, _) => return Err(cannot_follow(name)),
+            Call::Optional(name, file) => {
+                self.recording.denied.insert(name);
+                Some(Effect::Denied(if file.is_some() { libc::EOPNOTSUPP } else { libc::ENOSYS }))
             }
         })
     }
 
+    /// Counts a rename or a link into one of the store's folders, and prevents it if it must fail.
+    fn name_effect(&mut self, call: &'static str, folder: Option<FileId>) -> Effect {
+        let Some(folder) = folder.and_then(|id| self.mirror.inode(id)) else { return Effect::Path(call) };
+        let fails = self.fault == Some(Fault::FailedRename(self.recording.rename_count));
+        self.recording.rename_count += 1;
+        if fails {
+            Effect::NoSpace(folder, if call == "link" { "link in" } else { "rename in" })
+        } else {
+            Effect::Path(call)
+        }
+    }
+
     /// Finds where a write goes, and cuts it short or prevents it if the disk is full.
-    fn write_effect(
-        &mut self,
-        thread: Pid,
-        (file, inode): (Descriptor, Inode),
-        (offset, len, is_synchronous): (Offset, Option<u64>, bool),
-        arguments: &mut [u64; 6],
-    ) -> Effect {
-        let (position, flags) = procfs::position_and_flags(thread, file.number).unwrap_or_default();
-        let offset = match offset {
-            // On Linux, even `pwrite` appends to such a descriptor.
-            _ if flags & libc::O_APPEND != 0 => Some(self.mirror.size(inode)),
-            Offset::End => Some(self.mirror.size(inode)),
+    fn write_effect(&mut self, inode: Inode, write: Write, patch: &mut Patch) -> Effect {
+        self.last_writer = Some(patch.thread);
+        let (position, flags) = procfs::position_and_flags(patch.thread, write.file).unwrap_or_default();
+        let offset = match write.offset {
+            _ if write.appends(flags) => Some(self.mirror.size(inode)),
             Offset::Current => Some(position),
             Offset::At(offset) => Some(offset),
             Offset::Unknown => None,
         };
-        let write =
-            Effect::Write { inode, offset, is_synchronous: is_synchronous || flags & libc::O_DSYNC != 0 };
-        let bytes = offset.map(|offset| offset..offset.saturating_add(len.unwrap_or(1)));
-        let Some(bytes) = bytes.filter(|bytes| self.needs_space(inode, bytes)) else {
-            return write;
-        };
+        let is_synchronous = write.is_synchronous(flags);
+        // Linux moves the position only if the whole call succeeds.
+        if is_synchronous && write.offset == Offset::Current && self.next_sync_fails() {
+            patch.keep_position(position);
+        }
+        let effect = |is_cut_short| Effect::Write { inode, offset, is_synchronous, is_cut_short };
+        let len = patch.byte_count(write.length).unwrap_or(1);
+        let bytes = offset.map(|offset| offset..offset.saturating_add(len));
+        let Some(bytes) = bytes.filter(|bytes| self.needs_space(inode, bytes)) else { return effect(false) };
         let bytes_in_page = PAGE_BYTES - bytes.start % PAGE_BYTES;
         match self.count_allocation() {
-            Some(0) if len.is_some_and(|len| len > bytes_in_page) => {
-                arguments[LENGTH_ARGUMENT] = bytes_in_page
+            Some(0) if len > bytes_in_page && patch.cut_short(write.length, bytes_in_page).is_some() => {
+                effect(true)
             }
-            Some(_) => return prevent(file, arguments, inode, "write"),
-            None => {}
+            Some(_) => Effect::NoSpace(inode, "write"),
+            None => effect(false),
         }
-        write
     }
 
     /// Returns the store's file or folder behind a descriptor.
     fn find_file(&mut self, thread: Pid, file: Descriptor, call: Call) -> Result<Option<Inode>, Refusal> {
-        let Ok(metadata) = procfs::descriptor_metadata(thread, file.number) else { return Ok(None) };
-        if file_id(&metadata) == self.output_pipe && matches!(call, Call::Write { .. }) {
+        let Ok(metadata) = procfs::descriptor_metadata(thread, file) else { return Ok(None) };
+        if file_id(&metadata) == self.output_pipe && matches!(call, Call::Write(_)) {
             self.read_mapped_files()?;
             self.events_at_output = Some(self.recording.events.len());
         }
@@ -217,7 +279,7 @@ impl Session {
         if known_inode.is_some() || !metadata.is_file() {
             return Ok(known_inode);
         }
-        let descriptor_path = procfs::descriptor_path(thread, file.number);
+        let descriptor_path = procfs::descriptor_path(thread, file);
         let path = fs::read_link(&descriptor_path).unwrap_or_default();
         match (self.mirror.contains_path(&path), call) {
             // Such a file was created with `O_TMPFILE`.
@@ -231,11 +293,13 @@ impl Session {
         }
     }
 
-    /// Returns the store's file that an address maps, and the offset in it.
-    fn find_mapping(&self, thread: Pid, address: u64) -> Option<(Inode, u64)> {
-        let mapping =
-            procfs::mapping_at(thread, address).filter(|mapping| self.mirror.contains_path(&mapping.path))?;
-        Some((self.mirror.inode_with_number(mapping.inode_number)?, mapping.offset))
+    fn next_sync_fails(&self) -> bool {
+        self.has_failed_journal || self.fault == Some(Fault::FailedSync(self.recording.sync_count))
+    }
+
+    fn reserve(&mut self, inode: Inode, end: u64) {
+        self.reserved_ends.insert(inode, end);
+        self.recording.reservations.push((self.recording.events.len(), inode, end));
     }
 
     fn reserved_end(&self, inode: Inode) -> u64 {
@@ -257,13 +321,8 @@ impl Session {
     }
 
     /// Records a call after it has run, and sets its result if it must fail.
-    pub(super) fn end_call(
-        &mut self,
-        thread: Pid,
-        pending: PendingCall,
-        registers: Registers,
-    ) -> Result<(), Refusal> {
-        let PendingCall { effect, original_arguments } = pending;
+    pub(super) fn end_call(&mut self, pending: PendingCall, registers: Registers) -> Result<(), Refusal> {
+        let PendingCall { effect, patch, .. } = pending;
         let mut result = registers.result();
         let operation = |call, inode| Operation::new(call, Some(inode), self.mirror.path(inode));
         match effect {
@@ -271,10 +330,11 @@ impl Session {
                 result = (-libc::ENOSPC).into();
                 self.push(Operation { injected: Some("ENOSPC"), ..operation(call, inode) });
             }
+            Effect::Denied(error) => result = (-error).into(),
             _ if result < 0 => {}
-            Effect::Write { inode, offset, is_synchronous } => {
+            Effect::Write { inode, offset, is_synchronous, is_cut_short } => {
                 let write = Operation {
-                    injected: original_arguments.map(|_| "cut short: the disk is full"),
+                    injected: is_cut_short.then_some("cut short: the disk is full"),
                     ..operation("write", inode)
                 };
                 let pages = self.record_write(write, inode, offset, result as u64)?;
@@ -297,12 +357,7 @@ impl Session {
                 ..Operation::new("sync", None, "everything".to_owned())
             }),
         }
-        if original_arguments.is_some() || result != registers.result() {
-            registers
-                .with_arguments(original_arguments.unwrap_or(registers.arguments()))
-                .with_result(result)
-                .write(thread);
-        }
+        patch.undo(registers, result);
         Ok(())
     }
 
@@ -344,11 +399,11 @@ impl Session {
         pages: Range<u64>,
         is_data_only: bool,
     ) -> bool {
-        let is_target = self.fault == Some(Fault::FailedSync(self.recording.sync_count));
+        let fails = self.next_sync_fails();
         self.recording.sync_count += 1;
         // An error in a folder's fsync means that the journal has failed, after which nothing becomes durable.
-        self.has_failed_journal |= is_target && matches!(inode, Inode::Folder(_));
-        let fails = is_target || self.has_failed_journal;
+        self.has_failed_journal |= fails && matches!(inode, Inode::Folder(_));
+        self.mappings.note_sync(inode, &pages, fails);
         let flush =
             Some(if fails { Flush::Failed(inode, pages) } else { Flush::One { inode, pages, is_data_only } });
         self.push(Operation {
@@ -363,7 +418,7 @@ impl Session {
         let changes = Vec::from_iter(self.mirror.read_size(inode)?);
         let size = self.mirror.size(inode);
         if call == "truncate" && !changes.is_empty() {
-            self.reserved_ends.entry(inode).and_modify(|end| *end = size.min(*end));
+            self.reserve(inode, size.min(self.reserved_end(inode)));
         }
         let details = format!(" to {size} bytes");
         self.push(Operation {
@@ -392,9 +447,8 @@ impl Session {
                 changes: vec![Change::Names(names)],
                 ..Operation::new(call, inode, path)
             });
-        }
-        // `truncate` and `O_TRUNC` name their file by a path, so any file may be the one.
-        if matches!(call, "create" | "truncate") {
+        } else if matches!(call, "create" | "truncate") {
+            // `truncate` and `O_TRUNC` name their file by a path, so any file may be the one.
             self.mirror
                 .named_files()
                 .into_iter()
@@ -404,21 +458,11 @@ impl Session {
     }
 
     fn read_mapped_files(&mut self) -> Result<(), Refusal> {
-        for inode in self.mapped_files.clone() {
-            let changes = self.mirror.read_written(inode, self.mirror.changed_pages(inode)?)?;
-            let details = " through mmap".to_owned();
-            self.push(Operation {
-                details,
-                changes,
-                ..Operation::new("write", Some(inode), self.mirror.path(inode))
-            });
-        }
+        self.mappings.read(&mut self.mirror)?.into_iter().for_each(|write| self.push(write));
         Ok(())
     }
 }
 
-/// Gives a call an invalid descriptor, so that it has no effect.
-fn prevent(file: Descriptor, arguments: &mut [u64; 6], inode: Inode, call: &'static str) -> Effect {
-    arguments[file.argument] = u64::MAX;
-    Effect::NoSpace(inode, call)
+fn cannot_follow(name: &str) -> Refusal {
+    Refusal(format!("the store uses {name}, which the recorder cannot follow; turn that off for the test"))
 }

@@ -3,7 +3,7 @@
 use super::convert::{self, LogIdOf};
 use super::spec::OpenraftSpec;
 use crate::client::store::BoxError;
-use crate::protocol::{Entry, Loaded};
+use crate::protocol::{Entry, EntryId, Loaded, ORDINARY_BYTES, log_text};
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::{LogIdOptionExt, RaftLogReader};
 use std::fmt::Display;
@@ -104,11 +104,18 @@ impl<S: OpenraftSpec> Driver<S> {
         self.log_ids.extend(batch.iter().map(|entry| entry.log_id.clone()));
         // Like openraft 0.9, this waits for the flush callback before it makes any other call.
         self.storage.blocking_append(batch).await.map_err(failed("append"))?;
-        self.check_readable(next_index..self.last().next_index(), &entries).await?;
+        // An error here would count as the refusal of a large value, so `read` checks those.
+        if entries.iter().all(|entry| entry.data.len() <= ORDINARY_BYTES as usize) {
+            self.check_readable(next_index..self.last().next_index(), &entries).await?;
+        }
         self.check_log_state("append").await
     }
 
     pub(super) async fn truncate(&mut self, index: u64) -> Result<(), BoxError> {
+        // The entries behind a conflicting snapshot were deleted before its purge.
+        if index == self.last().next_index() {
+            return Ok(());
+        }
         let position = self.log_ids.iter().position(|id| id.index == index);
         let position =
             position.ok_or_else(|| format!("cannot truncate at {index}, which is not in the log"))?;
@@ -129,6 +136,11 @@ impl<S: OpenraftSpec> Driver<S> {
             Some(purged) if purged.index >= index && !self.must_repeat_purge => return Ok(()),
             _ => {}
         }
+        // Like `install_full_snapshot`, this first deletes a log that conflicts with the snapshot.
+        if self.log_ids.iter().any(|local| local.index == index && *local != id) {
+            // The initial membership is committed.
+            self.truncate(self.purged.next_index().max(1)).await?;
+        }
         // A node commits entries before it takes a snapshot of them, but not before it installs one.
         if self.log_ids.contains(&id) {
             self.storage.save_committed(Some(id.clone())).await.map_err(failed("save_committed"))?;
@@ -137,6 +149,15 @@ impl<S: OpenraftSpec> Driver<S> {
         self.log_ids.retain(|id| id.index > index);
         (self.purged, self.must_repeat_purge) = (Some(id), false);
         self.check_log_state("purge").await
+    }
+
+    pub(super) async fn read(&mut self, first: u64, last: u64) -> Result<Vec<Entry>, BoxError> {
+        // Openraft looks up one entry with an inclusive range, and replicates through a reader.
+        let entries = match first == last {
+            true => self.storage.try_get_log_entries(first..=last).await,
+            false => self.storage.get_log_reader().await.try_get_log_entries(first..last + 1).await,
+        };
+        Ok(entries.map_err(failed("try_get_log_entries"))?.iter().map(convert::from_openraft::<S>).collect())
     }
 
     fn last(&self) -> Option<LogIdOf<S>> {
@@ -191,6 +212,10 @@ fn initial_entry() -> Entry {
 
 /// Formats entries as `index:term`.
 fn entries_text(entries: &[Entry]) -> String {
+    const MAX_LISTED: usize = 12;
+    if entries.len() > MAX_LISTED {
+        return log_text(&Vec::from_iter(entries.iter().map(EntryId::of)));
+    }
     let ids = Vec::from_iter(entries.iter().map(|entry| format!("{}:{}", entry.index, entry.term)));
     if ids.is_empty() { "no entries".to_owned() } else { ids.join(" ") }
 }

@@ -8,7 +8,7 @@ pub use self::spec::OpenraftSpec;
 
 use self::driver::Driver;
 use crate::client::store::{BoxError, Store};
-use crate::protocol::{Entry, Loaded, Part};
+use crate::protocol::{Entry, Limits, Loaded, Part};
 use std::fmt::{self, Debug};
 use std::path::Path;
 use tokio::runtime::{Builder, Runtime};
@@ -23,10 +23,10 @@ pub struct Openraft<S: OpenraftSpec> {
 }
 
 impl<S: OpenraftSpec> Openraft<S> {
-    fn run(
+    fn run<T>(
         &mut self,
-        call: impl AsyncFnOnce(&mut Driver<S>) -> Result<(), BoxError>,
-    ) -> Result<(), BoxError> {
+        call: impl AsyncFnOnce(&mut Driver<S>) -> Result<T, BoxError>,
+    ) -> Result<T, BoxError> {
         self.runtime.block_on(call(self.driver.as_mut().ok_or("the store is closed")?))
     }
 }
@@ -48,6 +48,10 @@ impl<S: OpenraftSpec> Drop for Openraft<S> {
 impl<S: OpenraftSpec> Store for Openraft<S> {
     const PARTS: &[Part] = &[Part::Vote, Part::Log];
     const DETECTS_CORRUPTION: bool = S::DETECTS_CORRUPTION;
+    const LIMITS: Limits = S::LIMITS;
+    const READS: bool = true;
+    // The driver decides whether to purge again, as `get_initial_state` does.
+    const COMPACTS_AFTER_OPEN: Option<bool> = Some(true);
 
     fn name() -> String {
         whitewater_machine::internal::short_type_name::<S>()
@@ -74,6 +78,10 @@ impl<S: OpenraftSpec> Store for Openraft<S> {
 
     fn compact(&mut self, index: u64, term: u64) -> Result<(), BoxError> {
         self.run(async |driver| driver.purge(index, term).await)
+    }
+
+    fn read_back(&mut self, first: u64, last: u64) -> Result<Vec<Entry>, BoxError> {
+        self.run(async |driver| driver.read(first, last).await)
     }
 
     fn sync(&mut self) -> Result<(), BoxError> {

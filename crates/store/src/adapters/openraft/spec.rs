@@ -1,6 +1,7 @@
 //! What a user says about an openraft log store.
 
 use crate::client::store::BoxError;
+use crate::protocol::Limits;
 use openraft::RaftTypeConfig;
 use openraft::storage::RaftLogStorage;
 use std::any::{Any, type_name};
@@ -25,6 +26,9 @@ pub trait OpenraftSpec {
 
     /// Whether the store must refuse to open, or load correctly, after a bit of its files is flipped.
     const DETECTS_CORRUPTION: bool = false;
+
+    /// What the store accepts. By default, the text of a command can have any characters up to U+00FF.
+    const LIMITS: Limits = Limits::UNKNOWN.binary(true).conflicts(true).max_term(u64::MAX);
 
     /// Creates the store in the existing folder `dir`, or opens it, as your service does before it calls
     /// `Raft::new`.

@@ -3,16 +3,17 @@
 //! The requests are those of a correct node: it enters a term before it stores that term's entries, never
 //! reuses an index and term for other data, and compacts only what a durable snapshot covers.
 
-use crate::engine::expectation::{EntryId, Expectation, State, log_text};
-use crate::engine::script::{MAX_SIZE, Step};
-use crate::protocol::{Declarations, Entry, Part, Request};
+use crate::engine::content::Content;
+use crate::engine::expectation::{Expectation, State};
+use crate::engine::script::{CATCH_UP_ENTRIES, Step};
+use crate::protocol::{Declarations, Entry, EntryId, ORDINARY_BYTES, Part, Request, log_text};
 use std::borrow::Cow;
-use whitewater_machine::internal::{mix, seeded_random};
+use std::ops::Range;
 
 const NODE_COUNT: u64 = 3;
 
-/// One seed in this many has data with control characters and runs of zeros.
-const BINARY_DATA_PERIOD: u64 = 4;
+/// The size of the entry that replaces a log that conflicts with its snapshot.
+const REPLACEMENT_BYTES: u32 = 16;
 
 /// What is known once a request has been sent, and once it has been answered.
 #[derive(Clone, Copy, Debug)]
@@ -31,12 +32,14 @@ pub(crate) struct History {
     pub(crate) requests: Vec<Request>,
     /// For each request, the position of the step that caused it.
     pub(crate) request_steps: Vec<usize>,
+    /// The positions of the requests of each [`Step::Fill`]. The states in between are not noted.
+    pub(crate) fills: Vec<Range<usize>>,
     /// One for each request, after one for the time before the first.
     bounds: Vec<Bounds>,
     states: Vec<State>,
     state: State,
     declared: Declarations,
-    seed: u64,
+    content: Content,
     step_count: usize,
     /// A term that was lost in a crash is not used again, because its entries may still be on the disk.
     highest_term: u64,
@@ -47,9 +50,9 @@ pub(crate) struct History {
 
 impl History {
     /// The first life of a store.
-    pub(crate) fn new(declared: &Declarations, seed: u64) -> Self {
+    pub(crate) fn new(declared: &Declarations, content: Content) -> Self {
         let empty = Expectation { states: vec![State::default()].into(), oldest: [0; Part::ALL.len()] };
-        Self::open(empty, State::default(), declared, seed, true)
+        Self::open(empty, State::default(), declared, content, true)
     }
 
     /// The life after a crash, in which the store has recovered `state`. `is_durable` is false after a kill,
@@ -57,35 +60,43 @@ impl History {
     pub(crate) fn resume(
         before: Expectation<'_>,
         state: State,
-        (declared, seed): (&Declarations, u64),
+        (declared, content): (&Declarations, Content),
         is_durable: bool,
     ) -> Self {
         let newest_snapshot = before.newest().snapshot;
-        let mut history = Self::open(before, state, declared, seed, is_durable);
+        let mut history = Self::open(before, state, declared, content, is_durable);
         if !is_durable {
             history.sync();
         }
         let snapshot = history.state.snapshot;
         if newest_snapshot.index() > snapshot.index() {
             // The crash has lost this snapshot, but its entries are committed, so no others can take their place.
-            history.snapshot(
-                newest_snapshot.index(),
-                newest_snapshot.term(),
-                newest_snapshot.len().min(MAX_SIZE),
-                None,
-            );
-        } else if history.state.log.last().map_or(0, |entry| entry.index()) < snapshot.index() {
-            // The crash came between an installed snapshot and its compaction, or the log is empty.
-            history.compact(snapshot);
+            history.snapshot(newest_snapshot.index(), newest_snapshot.term(), newest_snapshot.len(), None);
+        } else {
+            history.continue_after_open();
         }
         history
+    }
+
+    /// Does what a node does at startup if no valid entry follows its snapshot.
+    fn continue_after_open(&mut self) {
+        let State { snapshot, finished_compaction, .. } = self.state;
+        let lacks_entries = self.state.log_after(snapshot.index()).is_empty() || self.state.has_conflict();
+        // A compaction that a real node would not repeat could repair a store that has forgotten it.
+        if lacks_entries
+            && snapshot.index() > 0
+            && self.declared.repeats_compaction(finished_compaction >= snapshot.index())
+        {
+            self.compact(snapshot);
+        }
+        self.replace_conflicting_entries();
     }
 
     fn open(
         before: Expectation<'_>,
         state: State,
         declared: &Declarations,
-        seed: u64,
+        content: Content,
         is_durable: bool,
     ) -> Self {
         let Expectation { states, oldest } = before;
@@ -98,7 +109,8 @@ impl History {
             states: states.into_owned(),
             state,
             declared: declared.clone(),
-            seed,
+            content: Content { is_binary: content.is_binary && declared.takes_binary(), ..content },
+            fills: Vec::new(),
             step_count: 0,
             has_entered_term: false,
             // Most libraries do not sync what they load, so only an atomic store is held to that.
@@ -126,6 +138,16 @@ impl History {
         let in_progress = self.bounds[sent];
         let oldest = oldest.map(|oldest| if is_strict { oldest.max(strictly_oldest) } else { oldest });
         Expectation { states: Cow::Borrowed(&self.states[..in_progress.state_count]), oldest }
+    }
+
+    /// The max number of entries after the snapshot.
+    pub(crate) fn longest_log(&self) -> u64 {
+        let lengths = self.states.iter().map(|state| state.log_after(state.snapshot.index()).len() as u64);
+        lengths.max().filter(|_| self.declared.keeps(Part::Log)).unwrap_or(0)
+    }
+
+    pub(crate) fn largest_value(&self) -> u32 {
+        self.requests.iter().map(largest_value).max().unwrap_or(0)
     }
 
     fn note_state(&mut self, is_partial: bool) {
@@ -157,7 +179,7 @@ impl History {
 
     fn step(&mut self, step: &Step) {
         match step {
-            Step::Term { skip } => self.vote(self.highest_term + 1 + u64::from(*skip), false),
+            Step::Term { skip } => self.vote(self.highest_term + 1 + skip, false),
             Step::Vote if self.has_entered_term && self.state.vote.1 == 0 => {
                 self.vote(self.state.vote.0, true)
             }
@@ -170,7 +192,7 @@ impl History {
             }
             Step::Snapshot { size, back, keep } => {
                 let index = self.last_index().saturating_sub((*back).into());
-                let entry_at = |index| self.state.log.iter().copied().find(|entry| entry.index() == index);
+                let entry_at = |index| self.state.entry_at(index);
                 let old_index = self.state.snapshot.index();
                 if let Some(last) = entry_at(index).filter(|_| index > old_index) {
                     let kept_from = index.saturating_sub((*keep).into());
@@ -180,10 +202,71 @@ impl History {
             }
             Step::Install { size, ahead } => {
                 self.enter_term();
-                let (index, term) = (self.last_index() + 1 + u64::from(*ahead), self.state.vote.0);
+                let (index, term) = (self.last_index() + 1 + ahead, self.state.vote.0);
                 self.snapshot(index, term, *size, None);
             }
+            Step::Conflict { size, back } => {
+                let index =
+                    self.last_index().saturating_sub((*back).into()).max(self.state.snapshot.index() + 1);
+                if self.declared.takes_conflicts() {
+                    self.vote(self.highest_term + 1, false);
+                    self.snapshot(index, self.highest_term, *size, None);
+                }
+            }
+            Step::Fill { count, batch, size, spread } => {
+                let sizes = Vec::from_iter((0..*count).map(|position| size + position % (spread + 1)));
+                self.fill(&sizes, *batch as usize);
+            }
+            Step::CatchUp { size, is_replaced } => self.catch_up(*size, *is_replaced),
+            Step::Read { back, count } => self.read(*back as usize, *count as usize),
+            Step::Reopen => {
+                self.sync();
+                self.push(Request::Close, false);
+                self.push(Request::Open { dir: String::new() }, false);
+                self.continue_after_open();
+            }
             Step::Sync => self.sync(),
+        }
+    }
+
+    fn fill(&mut self, sizes: &[u32], batch_len: usize) {
+        self.enter_term();
+        self.sync();
+        let start = self.requests.len();
+        for batch in sizes.chunks(batch_len) {
+            self.sync();
+            let entries = batch.iter().map(|size| self.add_entry(self.state.vote.0, *size)).collect();
+            self.write(Part::Log, Request::Append { entries });
+        }
+        self.note_state(false);
+        self.sync();
+        self.fills.push(start..self.requests.len());
+    }
+
+    fn read(&mut self, back: usize, count: usize) {
+        let log = self.state.log_after(self.state.snapshot.index());
+        let start = log.len().saturating_sub(back + count);
+        let expected = Vec::from_iter(log[start..].iter().copied().take(count));
+        let ends = expected.first().zip(expected.last()).map(|(first, last)| (first.index(), last.index()));
+        if let Some((first, last)) = ends.filter(|_| self.declared.reads && self.declared.keeps(Part::Log)) {
+            // Libraries keep entries in memory until they are durable.
+            self.sync();
+            self.push(Request::Read { first, last, expected }, false);
+        }
+    }
+
+    fn add_entry(&mut self, term: u64, size: u32) -> Entry {
+        let entry = self.content.entry(self.last_index() + 1, term, size, self.declared.limits.entry_bytes());
+        self.state.log.push(EntryId::of(&entry));
+        entry
+    }
+
+    /// A node deletes the entries behind a conflicting snapshot at the latest when the leader sends its own.
+    fn replace_conflicting_entries(&mut self) {
+        if self.state.has_conflict() && self.last_index() > self.state.snapshot.index() {
+            self.enter_term();
+            self.truncate(u64::MAX);
+            self.append(&[REPLACEMENT_BYTES]);
         }
     }
 
@@ -212,22 +295,41 @@ impl History {
     fn truncate(&mut self, max_count: u64) {
         // The snapshot's entries are committed, so no leader replaces them.
         let count = max_count.min(self.last_index() - self.state.snapshot.index());
-        for _ in 0..count {
-            self.state.log.pop();
-            self.note_state(true);
-        }
         if count > 0 {
-            self.write(Part::Log, Request::Truncate { index: self.last_index() + 1 });
+            let index = self.last_index() + 1 - count;
+            self.states.push(State { is_partial: true, truncating_from: Some(index), ..self.state.clone() });
+            self.state.log.retain(|entry| entry.index() < index);
+            self.note_state(true);
+            self.write(Part::Log, Request::Truncate { index });
         }
     }
 
     fn append(&mut self, sizes: &[u32]) {
         self.enter_term();
+        self.append_with_terms(&Vec::from_iter(sizes.iter().map(|size| (self.state.vote.0, *size))));
+    }
+
+    fn catch_up(&mut self, size: u32, is_replaced: bool) {
+        // Every other term stays unused, so that one is free for the replacement.
+        let batch = Vec::from_iter(
+            (1..=CATCH_UP_ENTRIES).map(|number| (self.highest_term + 2 * u64::from(number), size)),
+        );
+        let (last_term, _) = batch[batch.len() - 1];
+        self.vote(last_term, false);
+        self.append_with_terms(&batch);
+        if is_replaced {
+            self.sync();
+            self.vote(last_term + 1, false);
+            self.truncate(1);
+            self.append_with_terms(&[(last_term - 1, size)]);
+        }
+    }
+
+    fn append_with_terms(&mut self, terms_and_sizes: &[(u64, u32)]) {
         let mut entries = Vec::new();
-        for (index, size) in (self.last_index() + 1..).zip(sizes) {
-            entries.push(new_entry(self.seed, index, self.state.vote.0, *size));
-            self.state.log.extend(entries.last().map(EntryId::of));
-            self.note_state(entries.len() < sizes.len());
+        for (term, size) in terms_and_sizes {
+            entries.push(self.add_entry(*term, *size));
+            self.note_state(entries.len() < terms_and_sizes.len());
         }
         self.write(Part::Log, Request::Append { entries });
     }
@@ -235,16 +337,21 @@ impl History {
     /// Compacts up to the snapshot, unless `compact_to` is an earlier entry.
     fn snapshot(&mut self, index: u64, term: u64, size: u32, compact_to: Option<EntryId>) {
         self.sync();
-        let snapshot = new_entry(!self.seed, index, term, size);
+        let content = Content { seed: !self.content.seed, ..self.content };
+        let snapshot = content.entry(index, term, size, self.declared.limits.snapshot_bytes());
         self.state.snapshot = EntryId::of(&snapshot);
         self.note_state(false);
         self.write(Part::Snapshot, Request::Snapshot { snapshot });
         self.sync();
         self.compact(compact_to.unwrap_or(self.state.snapshot));
+        self.replace_conflicting_entries();
     }
 
     fn compact(&mut self, last: EntryId) {
-        self.state.compacted = last.index();
+        if self.declared.discards_conflicts && self.state.has_conflict() {
+            self.state.log.retain(|entry| entry.index() <= last.index());
+        }
+        (self.state.compacted, self.state.finished_compaction) = (last.index(), last.index());
         self.note_state(false);
         self.write(Part::Log, Request::Compact { index: last.index(), term: last.term() });
     }
@@ -256,140 +363,28 @@ impl History {
     }
 }
 
+fn largest_value(request: &Request) -> u32 {
+    request.values().iter().map(|entry| entry.data.chars().count() as u32).max().unwrap_or(0)
+}
+
 pub(crate) fn request_text(request: &Request) -> String {
+    let large_size = Some(largest_value(request)).filter(|size| *size > ORDINARY_BYTES);
+    let size = large_size.map(|size| format!(" (a value of {size} bytes)")).unwrap_or_default();
     match request {
         Request::Vote { term, vote: 0 } => format!("term {term}"),
         Request::Vote { term, vote } => format!("vote for n{vote} in term {term}"),
         Request::Append { entries } => {
-            format!("append {}", log_text(&Vec::from_iter(entries.iter().map(EntryId::of))))
+            format!("append {}{size}", log_text(&Vec::from_iter(entries.iter().map(EntryId::of))))
         }
         Request::Truncate { index } => format!("truncate from {index}"),
-        Request::Snapshot { snapshot } => format!("snapshot {}:{}", snapshot.index, snapshot.term),
+        Request::Snapshot { snapshot } => format!("snapshot {}:{}{size}", snapshot.index, snapshot.term),
         Request::Compact { index, .. } => format!("compact up to {index}"),
+        Request::Read { first, last, .. } => format!("read {first}-{last}"),
         Request::Hello { .. } | Request::Open { .. } | Request::Sync | Request::Close => {
             request.name().to_owned()
         }
     }
 }
 
-fn new_entry(seed: u64, index: u64, term: u64, size: u32) -> Entry {
-    let mut random = seeded_random(mix(mix(seed, index), term));
-    let is_binary = seed.is_multiple_of(BINARY_DATA_PERIOD);
-    let to_ascii: fn(u8) -> u8 = match random.below(3) {
-        // Data that looks like unwritten space confuses a store that finds its end by zeros.
-        0 if is_binary => |_| 0,
-        1 if is_binary => |byte| byte & 0x7f,
-        _ => |byte| b'a' + byte % 26,
-    };
-    let mut data = Vec::with_capacity(size as usize + size_of::<u64>());
-    while data.len() < size as usize {
-        data.extend(random.next_u64().to_le_bytes().map(to_ascii));
-    }
-    data.truncate(size as usize);
-    Entry::new(index, term, data)
-}
-
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::engine::expectation::Irregularity;
-    use crate::engine::script::{Scenario, Script};
-    use crate::engine::violation::Symptom;
-
-    /// Syncs entries 1 to 3 in term 1, and then replaces two of them with two of term 2.
-    fn replacement(declared: &Declarations) -> History {
-        let steps =
-            [Step::Append { sizes: vec![5; 3] }, Step::Sync, Step::Replace { count: 2, sizes: vec![5; 2] }];
-        History::new(declared, 1).run(&steps)
-    }
-
-    fn loaded(vote: (u64, u64), log: &[(u64, u64)]) -> State {
-        let log = log.iter().map(|(index, term)| EntryId::of(&new_entry(1, *index, *term, 5))).collect();
-        State { vote, log, ..State::default() }
-    }
-
-    #[test]
-    fn store_may_load_any_state_since_the_last_sync_and_no_other() {
-        let declared = Declarations::default();
-        let history = replacement(&declared);
-        let allowed = |is_partial, is_reordered| Ok(Irregularity { is_partial, is_reordered });
-        let cases = [
-            (loaded((1, 2), &[(1, 1), (2, 1), (3, 1)]), allowed(false, false)),
-            (loaded((2, 0), &[(1, 1), (2, 2), (3, 2)]), allowed(false, false)),
-            (loaded((2, 0), &[(1, 1)]), allowed(true, false)),
-            (loaded((2, 0), &[(1, 1), (2, 2)]), allowed(true, false)),
-            (loaded((1, 2), &[(1, 1), (2, 2), (3, 2)]), allowed(false, true)),
-            (loaded((1, 0), &[(1, 1)]), Err(Symptom::VoteLost)),
-            (loaded((2, 3), &[(1, 1)]), Err(Symptom::VoteCorrupt)),
-            (loaded((2, 0), &[]), Err(Symptom::EntriesLost)),
-            (loaded((2, 0), &[(1, 1), (2, 2), (3, 1)]), Err(Symptom::DeletedEntriesReturn)),
-            (loaded((2, 0), &[(1, 1), (3, 2)]), Err(Symptom::LogGap)),
-            (loaded((2, 0), &[(1, 1), (2, 3)]), Err(Symptom::EntryCorrupt)),
-            (
-                State { snapshot: EntryId::of(&new_entry(1, 1, 1, 5)), ..loaded((2, 0), &[]) },
-                Err(Symptom::SnapshotCorrupt),
-            ),
-        ];
-        let expectation = history.expectation((history.requests.len(), history.requests.len()), false);
-        for (state, expected) in cases {
-            assert_eq!(
-                expectation.judge(&state, &declared).map_err(|violation| violation.symptom),
-                expected,
-                "{state:?}"
-            );
-        }
-    }
-
-    #[test]
-    fn sync_promises_nothing_until_it_is_answered() {
-        let declared = Declarations::default();
-        let history = replacement(&declared);
-        let sync_position = history.requests.iter().position(|request| *request == Request::Sync).unwrap();
-        let is_allowed = |answered| {
-            history
-                .expectation((answered, sync_position + 1), false)
-                .judge(&State::default(), &declared)
-                .is_ok()
-        };
-        assert_eq!([is_allowed(sync_position), is_allowed(sync_position + 1)], [true, false]);
-    }
-
-    #[test]
-    fn requests_are_those_of_a_correct_node() {
-        let declared = Declarations::default();
-        for seed in 1..=300 {
-            let history =
-                History::new(&declared, seed).run(&Script::generate(Scenario::Crash, seed, &declared).steps);
-            let (mut vote, mut last_index, mut snapshot_index, mut synced_snapshot_index) = ((0, 0), 0, 0, 0);
-            for (request, next) in history.requests.iter().zip(&history.requests[1..]) {
-                match request {
-                    Request::Vote { term, vote: candidate } => {
-                        assert!(*term > vote.0 || (*term == vote.0 && vote.1 == 0), "{seed}");
-                        vote = (*term, *candidate);
-                    }
-                    Request::Append { entries } => {
-                        assert_eq!((entries[0].index, entries[0].term), (last_index + 1, vote.0), "{seed}");
-                        last_index += entries.len() as u64;
-                    }
-                    Request::Truncate { index } => {
-                        assert!(
-                            (snapshot_index + 1..=last_index).contains(index) && next.name() == "append",
-                            "{seed}"
-                        );
-                        last_index = index - 1;
-                    }
-                    Request::Snapshot { snapshot } => {
-                        assert!(snapshot.index > snapshot_index, "{seed}");
-                        snapshot_index = snapshot.index;
-                    }
-                    Request::Compact { index, .. } => {
-                        assert!(*index <= synced_snapshot_index, "{seed}");
-                        last_index = last_index.max(*index);
-                    }
-                    Request::Sync => synced_snapshot_index = snapshot_index,
-                    Request::Hello { .. } | Request::Open { .. } | Request::Close => {}
-                }
-            }
-        }
-    }
-}
+mod tests;

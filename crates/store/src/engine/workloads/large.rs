@@ -1,0 +1,135 @@
+//! The workloads that age a store, give it large values, or make its log long.
+
+use super::generator::Generator;
+use crate::engine::script::Step;
+use crate::protocol::{LARGEST_BYTES, Part};
+
+/// Sizes at which a length needs another byte, or a record another sector. They keep an aged folder small.
+const AGED_SIZES: [u32; 10] = [0, 1, 7, 127, 128, 255, 256, 511, 1_001, 2_048];
+
+const AGED_WRITES: usize = 32;
+
+/// The sizes of common buffers, blocks and length fields. Each seed takes one.
+const SIZE_BOUNDARIES: [u32; 8] = [1 << 16, 1 << 12, 1 << 14, 1 << 20, 1 << 13, 1 << 15, 1 << 9, 1 << 17];
+
+/// Records have headers of up to about this size.
+const MAX_HEADER_BYTES: u32 = 48;
+
+const LONG_ROUNDS: u32 = 28;
+
+/// The length of a long workload for a store without a log.
+const LONG_WRITES: usize = 100;
+
+pub(super) fn aged(generator: &mut Generator<'_>, seed: u64) -> Vec<Step> {
+    generator.sizes = (0..3).map(|_| generator.random.pick(&AGED_SIZES)).collect();
+    let has_log = generator.declared.keeps(Part::Log);
+    // A restart clears the store's caches and counters, so some workloads have few.
+    let reopen_odds = if seed % 4 == 1 { 16 } else { 3 };
+    let mut steps = Vec::new();
+    for _ in 0..AGED_WRITES {
+        let size = generator.snapshot_size();
+        match generator.below(18) {
+            0 if has_log => steps
+                .extend([generator.fill(4, 4, size, 0), Step::Conflict { size, back: generator.below(4) }]),
+            1 | 2 if has_log => {
+                steps.push(Step::Snapshot { size, back: generator.below(10), keep: generator.below(5) })
+            }
+            3 if has_log => steps.push(generator.fill(12, 3, size, 0)),
+            // Elections without a leader write only votes.
+            4 => steps.extend([Step::Term { skip: 0 }, Step::Sync, Step::Vote]),
+            5 if has_log => steps.push(Step::CatchUp { size, is_replaced: generator.random.one_in(2) }),
+            // A leader appends while its previous entries are still being synced.
+            6 if has_log => steps.extend(vec![Step::Append { sizes: vec![size] }; 3]),
+            _ => steps.push(generator.write()),
+        }
+        steps.extend((!generator.random.one_in(4)).then_some(Step::Sync));
+        if generator.random.one_in(reopen_odds) {
+            // Some damage is done by one start, and shows only at the next.
+            steps.extend(vec![Step::Reopen; generator.random.pick(&[1, 1, 1, 2])]);
+        }
+    }
+    steps.push(Step::Sync);
+    steps
+}
+
+pub(super) fn values(generator: &mut Generator<'_>, seed: u64) -> Vec<Step> {
+    let boundary = SIZE_BOUNDARIES[(seed.wrapping_sub(1) % SIZE_BOUNDARIES.len() as u64) as usize];
+    let above = (boundary + 1 + generator.below(MAX_HEADER_BYTES)).min(LARGEST_BYTES);
+    let below = boundary - 1 - generator.below(MAX_HEADER_BYTES);
+    let append = |size| Step::Append { sizes: vec![size] };
+    generator.sizes = vec![0, 1, 33];
+    let mut steps = vec![Step::Vote, Step::Append { sizes: generator.batch() }, append(above), Step::Sync];
+    if boundary <= 1 << 12 {
+        // One of these records fills a block exactly, whatever its header.
+        steps.push(generator.fill(MAX_HEADER_BYTES + 1, 1, boundary - MAX_HEADER_BYTES, MAX_HEADER_BYTES));
+        // A crash can keep any part of a long batch.
+        steps.push(Step::Append { sizes: vec![100; generator.batch_len(70, 100) as usize] });
+    } else if boundary <= 1 << 16 {
+        let sizes =
+            [below, 0, boundary, 1].into_iter().take(generator.batch_len(4, boundary) as usize).collect();
+        steps.extend([Step::Append { sizes }, Step::Reopen]);
+    }
+    steps.extend([
+        append(0),
+        append(1),
+        Step::Sync,
+        Step::Replace { count: 1, sizes: generator.batch() },
+        Step::Vote,
+        Step::Reopen,
+    ]);
+    steps.extend([Step::Snapshot { size: above, back: 1, keep: 0 }, Step::Reopen]);
+    if boundary <= 1 << 15 {
+        steps.extend([
+            append(below),
+            Step::Sync,
+            Step::Replace { count: 1, sizes: vec![1] },
+            Step::Reopen,
+            Step::Install { size: boundary, ahead: 0 },
+            Step::Reopen,
+        ]);
+    }
+    // A small value that replaces a large one must not keep its end.
+    steps.extend([Step::Install { size: 1, ahead: 0 }, append(1), Step::Sync]);
+    steps
+}
+
+/// The log grows for most rounds although it is compacted, and then shrinks.
+pub(super) fn long(generator: &mut Generator<'_>, seed: u64) -> Vec<Step> {
+    generator.sizes = vec![0, 9, 40];
+    if !generator.declared.keeps(Part::Log) {
+        return generator.steps(LONG_WRITES);
+    }
+    // One kind of seed has more entries, and the other larger ones and more restarts.
+    let (counts, spread, reopen_period) =
+        if seed % 2 == 1 { ([40, 130, 300], 20, 20) } else { ([10, 30, 70], 300, 4) };
+    let mut len = 270;
+    let mut steps = vec![Step::Vote, generator.fill(len, 1, 0, spread)];
+    for round in 1..=LONG_ROUNDS {
+        let (count, batch) = match round {
+            3 if seed % 2 == 1 => (1_100, 1_100),
+            _ => (generator.random.pick(&counts), generator.random.pick(&[16, 64, 300])),
+        };
+        let size = generator.below(spread);
+        steps.push(generator.fill(count, batch, size, spread));
+        len += count;
+        if generator.random.one_in(3) {
+            let count = generator.random.pick(&[1, 10, len / 8 + 1]).min(len);
+            steps.extend([Step::Replace { count, sizes: vec![size] }, Step::Vote, Step::Sync]);
+            len = len - count + 1;
+        }
+        let is_shrinking = round > LONG_ROUNDS * 3 / 4;
+        if is_shrinking || generator.random.one_in(2) {
+            len -= if is_shrinking { len / 2 } else { 1 + generator.below(len / 16 + 1) };
+            steps.extend([
+                Step::Snapshot {
+                    size: generator.snapshot_size(),
+                    back: len,
+                    keep: generator.random.pick(&[0, 0, 10]),
+                },
+                Step::Sync,
+            ]);
+        }
+        steps.extend(round.is_multiple_of(reopen_period).then_some(Step::Reopen));
+    }
+    steps
+}
