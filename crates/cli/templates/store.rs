@@ -5,7 +5,7 @@
 use std::fs::File;
 use std::io::{Read, Write};
 use std::path::Path;
-use whitewater_store::{BoxError, Entry, Loaded, Store};
+use whitewater_store::{BoxError, Entry, Limits, Loaded, Store};
 
 #[derive(serde::Deserialize, serde::Serialize)]
 enum Record {
@@ -32,6 +32,10 @@ fn decode(line: &[u8]) -> Option<Record> {
 }
 
 impl Store for Wal {
+    // If your store has limits, declare them: `Limits::UNLIMITED.max_entry_bytes(65_535)`. If it keeps bytes
+    // and not text, convert with `Entry::bytes` and `Entry::from_bytes`.
+    const LIMITS: Limits = Limits::UNLIMITED;
+
     fn open(dir: &Path) -> Result<(Self, Loaded), BoxError> {
         let mut file = File::options().read(true).append(true).create(true).open(dir.join("wal"))?;
         let (mut bytes, mut loaded, mut valid_len) = (Vec::new(), Loaded::default(), 0);

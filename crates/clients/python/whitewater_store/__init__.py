@@ -12,6 +12,6 @@ Name the script in whitewater.toml, as `store = "python3 store_check.py"`, and r
 """
 
 from .server import serve
-from .store import Entry, Snapshot, State, Store
+from .store import UNLIMITED, Entry, Limits, Snapshot, State, Store
 
-__all__ = ["Entry", "Snapshot", "State", "Store", "serve"]
+__all__ = ["UNLIMITED", "Entry", "Limits", "Snapshot", "State", "Store", "serve"]

@@ -6,11 +6,12 @@ import contextlib
 from typing import Any
 
 from .errors import UsageError, describe
-from .store import Entry, Snapshot, State, Store
+from .store import Entry, Limits, Snapshot, State, Store
 
 Message = dict[str, Any]
 
 _PROTOCOL = 1
+_REVISION = 2
 _METHODS_OF_PART = {"vote": ("vote",), "log": ("append", "truncate"), "snapshot": ("snapshot",)}
 _UPDATE = "update the folder whitewater_store"
 
@@ -43,6 +44,9 @@ class Host:
             self._close()
         elif self._store is None:
             raise UsageError(f"received `{call}`, but the store is not open")
+        elif call == "read":
+            entries = self._store.read_back(request["first"], request["last"])
+            return {"log": [_encode_record("an entry", entry, "read_back") for entry in entries]}
         else:
             _write(self._store, request)
         return {}
@@ -51,12 +55,20 @@ class Host:
         if protocol != _PROTOCOL:
             raise UsageError(f"this client speaks protocol {_PROTOCOL}, not {protocol}; {_UPDATE}")
         parts = _parts(self._class)
+        limits = self._class.limits
+        if not isinstance(limits, Limits):
+            raise UsageError(f"`limits` is {type(limits).__name__}; set it to a `Limits`")
         return {
             "name": self._class.name or self._class.__name__,
             "parts": parts,
             "atomic": self._class.atomic,
             "retries": self._class.retries,
             "detects_corruption": self._class.detects_corruption,
+            "revision": _REVISION,
+            "reads": self._class.read_back is not Store.read_back,
+            "discards_conflicts": self._class.discards_conflicts,
+            "compacts_after_open": self._class.compacts_after_open,
+            "limits": {name: limit for name, limit in limits._asdict().items() if limit is not None},
         }
 
     def _open(self, folder: str) -> Message:
@@ -115,7 +127,7 @@ def _write(store: Store, request: Message) -> None:
 
 
 def _decode_record(record: Message) -> tuple[int, int, bytes]:
-    return record["index"], record["term"], record["data"].encode()
+    return record["index"], record["term"], record["data"].encode("latin-1")
 
 
 def _encode_state(state: State) -> Message:
@@ -129,21 +141,21 @@ def _encode_state(state: State) -> Message:
     }
 
 
-def _encode_record(what: str, record: Entry | Snapshot) -> Message:
+def _encode_record(what: str, record: Entry | Snapshot, method: str = "open") -> Message:
     if not isinstance(record, (Entry, Snapshot)):
-        raise UsageError(f"`open` returned {type(record).__name__} as {what}; return an `Entry` or a `Snapshot`")
+        raise UsageError(f"`{method}` returned {type(record).__name__} as {what}; return an `Entry` or a `Snapshot`")
     if not isinstance(record.data, (bytes, bytearray, memoryview)):
-        raise UsageError(f"`open` returned {type(record.data).__name__} as the data of {what}; return bytes")
+        raise UsageError(f"`{method}` returned {type(record.data).__name__} as the data of {what}; return bytes")
     return {
         "index": _integer(f"the index of {what}", record.index),
         "term": _integer(f"the term of {what}", record.term),
-        # Damaged data need not be ASCII. Latin-1 decodes any byte, so Whitewater sees the damage, not a refusal.
+        # The protocol has one character for each byte.
         "data": str(record.data, "latin-1"),
     }
 
 
 def _integer(what: str, value: object) -> int:
     if not isinstance(value, int):
-        raise UsageError(f"`open` returned {type(value).__name__} as {what}; return an int")
+        raise UsageError(f"the store returned {type(value).__name__} as {what}; return an int")
     # Damage can produce a number that the protocol cannot carry. It stays wrong, but becomes one that it can.
     return int(value) if 0 <= value < 2**64 else 2**64 - 1

@@ -5,13 +5,28 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
+_CONFIGURATION_PERIOD = 5
+
 
 class Entry(NamedTuple):
-    """A log entry. `data` is ASCII, and can be empty or contain any control character."""
+    """A log entry. `data` can be empty, and can have any bytes."""
 
     index: int  # type: ignore[assignment]
     term: int
     data: bytes
+
+    @property
+    def kind(self) -> int:
+        """For a store that keeps a kind with each entry: 0 for a command, 1 for a no-op, or 2 for a configuration."""
+        if (self.index + self.term) % _CONFIGURATION_PERIOD == 0:
+            return 2 if self.data else 0
+        return 0 if self.data else 1
+
+    def loaded_as(self, kind: int) -> Entry:
+        """Checks the kind that the store has loaded. A wrong one is reported as corruption."""
+        if kind == self.kind:
+            return self
+        return self._replace(data=f"(kind {kind} instead of {self.kind}) ".encode() + self.data)
 
 
 class Snapshot(NamedTuple):
@@ -29,6 +44,29 @@ class State(NamedTuple):
     vote: int | None = None
     snapshot: Snapshot | None = None
     log: Iterable[Entry] = ()
+
+
+class Limits(NamedTuple):
+    """What a store accepts. Workloads stay within these limits, and an error within them is a failure.
+
+    Where a size, the term, `binary` or `conflicts` is None, Whitewater first tries it on a new store. It takes an error
+    for a limit, and reports the rest as not tested.
+    """
+
+    max_entry_bytes: int | None = None
+    max_snapshot_bytes: int | None = None
+    max_entries: int | None = None
+    """The number of entries that one workload appends, for a store with a fixed capacity."""
+    max_index: int | None = None
+    max_term: int | None = None
+    binary: bool | None = None
+    """False if the data must be ASCII."""
+    conflicts: bool | None = None
+    """False if a snapshot never has another term than the log's entry at its index."""
+
+
+UNLIMITED = Limits(max_entry_bytes=2**40, max_snapshot_bytes=2**40, max_term=2**40, binary=True, conflicts=True)
+"""The store accepts every workload."""
 
 
 class Store:
@@ -49,6 +87,15 @@ class Store:
 
     detects_corruption: bool = False
     """True if the store must refuse to open, or load correctly, after a bit of its files is flipped."""
+
+    limits: Limits = Limits()
+    """What the store accepts."""
+
+    discards_conflicts: bool = False
+    """True if the store itself deletes the entries behind a conflicting snapshot. Otherwise `truncate` follows."""
+
+    compacts_after_open: bool | None = None
+    """Whether the node compacts at startup if no entry follows its snapshot. With None, only if that was not synced."""
 
     def open(self, folder: str) -> State:
         """Creates the store or recovers it. The folder exists, and must hold all of the store's files."""
@@ -72,6 +119,10 @@ class Store:
 
     def compact(self, index: int, term: int) -> None:
         """May delete the entries up to `index`, which can be past the end of the log, or be repeated after `open`."""
+
+    def read_back(self, first: int, last: int) -> Iterable[Entry]:
+        """Optional. Returns the synced entries from `first` to `last`, as the running node reads them."""
+        raise NotImplementedError
 
     def sync(self) -> None:
         """Returns once everything that was loaded or written is durable. Omit it if every other method does so."""

@@ -36,6 +36,8 @@ type Spec[S any] struct {
 	NoExtensions bool
 	// DetectsCorruption is true if the stores must refuse to open, or load correctly, after a bit is flipped.
 	DetectsCorruption bool
+	// Limits is what the stores accept. By default, they must accept binary data, any term and conflicting snapshots.
+	Limits store.Limits
 }
 
 // Serve answers Whitewater's requests until standard input ends. Under a plain `go test` it skips the test.
@@ -58,6 +60,7 @@ func Serve[S any](t store.T, spec Spec[S]) {
 		Open:              spec.open,
 		Parts:             spec.parts(),
 		DetectsCorruption: spec.DetectsCorruption,
+		Limits:            spec.limits(),
 	})
 }
 
@@ -74,6 +77,21 @@ func (s Spec[S]) validate() error {
 		return fmt.Errorf("Spec.Open returns %v; return a raft.LogStore, raft.StableStore or raft.SnapshotStore", typeOf[S]())
 	}
 	return nil
+}
+
+// limits adds what the library needs from every store, so that an error is not taken for a limit.
+func (s Spec[S]) limits() store.Limits {
+	limits := s.Limits
+	if limits.MaxTerm == 0 {
+		limits.MaxTerm = store.Unlimited().MaxTerm
+	}
+	if limits.Binary == 0 {
+		limits.Binary = store.Yes
+	}
+	if limits.Conflicts == 0 {
+		limits.Conflicts = store.Yes
+	}
+	return limits
 }
 
 func (s Spec[S]) parts() (parts []store.Part) {

@@ -209,6 +209,27 @@ func TestRangesOfALogWithFiveEntries(t *testing.T) {
 	expect(t, s.calls, []string{"DeleteRange 4 5"})
 }
 
+func TestConflictingSnapshotEmptiesOnlyAMonotonicStore(t *testing.T) {
+	for monotonic, want := range map[bool][]string{
+		false: {"DeleteRange 1 3", "DeleteRange 4 5"},
+		true:  {"DeleteRange 1 5"},
+	} {
+		n, s := start(t, 5)
+		s.monotonic = monotonic
+		check(t, n.Compact(3, 2), n.Truncate(4))
+		expect(t, s.calls, want)
+	}
+}
+
+func TestStartDoesNotCompact(t *testing.T) {
+	_, s := start(t, 5)
+	n, _, err := load[raft.LogStore](s)
+	check(t, err, n.Compact(6, 1))
+	entries, err := n.ReadBack(1, 2)
+	check(t, err)
+	expect(t, entries, append(entry(1), entry(2)...))
+}
+
 func TestGapIsAllowedOnlyBelowTheSnapshot(t *testing.T) {
 	n, s := start(t, 1)
 	check(t, n.Append(entry(4)))

@@ -15,6 +15,12 @@ import (
 // maxGap is far more than any snapshot skips. It ends the scan of a log whose bounds are damaged.
 const maxGap = 10_000
 
+// configurationKind is the result of store.Entry.Kind for a configuration.
+const configurationKind = 2
+
+// ordinarySize is the size of an entry that every store must accept.
+const ordinarySize = 6000
+
 // monotonic is raft.MonotonicLogStore, which old versions of the library lack.
 type monotonic interface{ IsMonotonic() bool }
 
@@ -31,12 +37,15 @@ func appendedAt(log *raft.Log) *time.Time {
 // newLog derives the other fields from the entry, so that they can be checked after a restart.
 func (n *node) newLog(entry store.Entry) *raft.Log {
 	log := &raft.Log{Index: entry.Index, Term: entry.Term, Type: raft.LogCommand, Data: entry.Data}
-	*appendedAt(log) = time.Unix(1_700_000_000+int64(3600*entry.Term+entry.Index), 123_456_789).UTC()
+	// The remainders keep the time in the range that common encodings have.
+	*appendedAt(log) = time.Unix(1_700_000_000+int64(3600*(entry.Term%100_000)+entry.Index%5_000_000_000), 123_456_789).UTC()
 	switch {
 	case len(entry.Data) == 0 && entry.Index%2 == 0:
 		log.Type, log.Data = raft.LogBarrier, nil
 	case len(entry.Data) == 0:
 		log.Type, log.Data = raft.LogNoop, nil
+	case len(entry.Data)%2 == 1 && entry.Kind() == configurationKind:
+		log.Type = raft.LogConfiguration
 	case n.extensions && entry.Index%3 == 0:
 		log.Extensions = []byte(fmt.Sprintf("extensions of %d@%d", entry.Index, entry.Term))
 	}
@@ -71,7 +80,8 @@ func (n *node) loadLastIndex() (err error) {
 	if n.lastIndex, err = n.logs.LastIndex(); err != nil || n.lastIndex == 0 {
 		return callError("LastIndex", err)
 	}
-	_, err = n.getLog(n.lastIndex)
+	last, err := n.getLog(n.lastIndex)
+	n.lastTerm = last.Term
 	return getLogError(n.lastIndex, err)
 }
 
@@ -133,16 +143,20 @@ func (n *node) storeLogs(entries []store.Entry) error {
 		return callError("StoreLogs", err)
 	}
 	for _, entry := range entries {
-		n.lastIndex = entry.Index
-		if err := n.readBack(entry); err != nil {
+		n.lastIndex, n.lastTerm = entry.Index, entry.Term
+		// An error here would count as the refusal of a large value, so ReadBack checks those.
+		if len(entry.Data) > ordinarySize {
+			continue
+		}
+		if err := n.checkStored(entry); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// readBack reads a new entry, as the library does to replicate it and to apply it.
-func (n *node) readBack(entry store.Entry) error {
+// checkStored reads a new entry, as the library does to replicate it and to apply it.
+func (n *node) checkStored(entry store.Entry) error {
 	log, err := n.getLog(entry.Index)
 	if err != nil {
 		return getLogError(entry.Index, err)
@@ -165,16 +179,27 @@ func (n *node) deleteRange(min, max uint64) error {
 	return callError(fmt.Sprintf("DeleteRange(%d, %d)", min, max), n.logs.DeleteRange(min, max))
 }
 
+func (n *node) isMonotonic() bool {
+	logs, ok := n.logs.(monotonic)
+	return ok && logs.IsMonotonic()
+}
+
+// lacksEntry is true for the last entry of a snapshot that a leader has sent.
+func (n *node) lacksEntry(index, term uint64) bool { return index > n.lastIndex || term > n.lastTerm }
+
 // compactLogs follows the library's compactLogs and removeOldLogs.
-func (n *node) compactLogs(index uint64) (err error) {
+func (n *node) compactLogs(index, term uint64) (err error) {
 	// Config.TrailingLogs can change while a node runs. Varying it covers both an empty log and a gap.
 	last, trailing := n.lastIndex, index%3
-	if logs, ok := n.logs.(monotonic); ok && logs.IsMonotonic() && index > last {
+	if n.isMonotonic() && n.lacksEntry(index, term) {
 		// The next entry would leave a gap, which this store forbids, so the whole log is deleted.
 		if last, err = n.logs.LastIndex(); err != nil {
 			return callError("LastIndex", err)
 		}
-		trailing = 0
+		if n.lastIndex > index {
+			n.lastIndex = index
+		}
+		index, trailing = last, 0
 	}
 	first, err := n.logs.FirstIndex()
 	if err != nil || last <= trailing {

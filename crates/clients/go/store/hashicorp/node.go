@@ -22,6 +22,10 @@ type node struct {
 	currentTerm uint64
 	// lastIndex is the last index that was stored. As in the library, compaction does not change it.
 	lastIndex uint64
+	// lastTerm is the term of that entry.
+	lastTerm uint64
+	// hasWritten is false until the first write after Load.
+	hasWritten bool
 	// failure is the first error of a write. Sync does nothing, so without this it would acknowledge that write.
 	failure error
 }
@@ -71,11 +75,31 @@ func (n *node) Append(entries []store.Entry) error {
 }
 
 func (n *node) Truncate(index uint64) error {
+	// A conflicting snapshot has already emptied a monotonic store.
+	if index > n.lastIndex {
+		return n.failure
+	}
 	return n.write(func() error { return n.deleteRange(index, n.lastIndex) })
 }
 
-func (n *node) Compact(index, _ uint64) error {
-	return n.write(func() error { return n.compactLogs(index) })
+func (n *node) ReadBack(first, last uint64) (entries []store.Entry, _ error) {
+	for index := first; index <= last; index++ {
+		log, err := n.getLog(index)
+		if err != nil {
+			return nil, getLogError(index, err)
+		}
+		entries = append(entries, n.newEntry(log))
+	}
+	return entries, nil
+}
+
+func (n *node) Compact(index, term uint64) error {
+	// raft.NewRaft does not finish an interrupted compaction. A monotonic store needs that before it can accept the next
+	// entry, and is not to blame if the library omits it.
+	if !n.hasWritten && !n.isMonotonic() {
+		return nil
+	}
+	return n.write(func() error { return n.compactLogs(index, term) })
 }
 
 func (n *node) Snapshot(snapshot store.Snapshot) error {
@@ -96,7 +120,7 @@ func (n *node) Close() (err error) {
 
 func (n *node) write(call func() error) error {
 	if n.failure == nil {
-		n.failure = call()
+		n.failure, n.hasWritten = call(), true
 	}
 	return n.failure
 }

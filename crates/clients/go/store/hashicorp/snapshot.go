@@ -34,7 +34,7 @@ func (n *node) storeSnapshot(snapshot store.Snapshot) error {
 	if err != nil {
 		return callError("Create", err)
 	}
-	installed := n.logs != nil && snapshot.Index > n.lastIndex
+	installed := n.logs != nil && n.lacksEntry(snapshot.Index, snapshot.Term)
 	err = writeAll(sink, snapshot.Data)
 	// For a local snapshot, FSMSnapshot.Persist closes the sink, and then the library closes it again.
 	if err == nil && !installed {
@@ -48,11 +48,15 @@ func (n *node) storeSnapshot(snapshot store.Snapshot) error {
 }
 
 func writeAll(sink raft.SnapshotSink, data []byte) error {
-	// Real snapshots arrive in several writes.
-	for _, chunk := range [][]byte{data[:len(data)/2], data[len(data)/2:]} {
-		if len(chunk) == 0 {
-			continue
-		}
+	// Real snapshots arrive in several writes, from one buffer that io.Copy reuses.
+	const copyBufferSize = 32 << 10
+	size := (len(data) + 1) / 2
+	if size > copyBufferSize {
+		size = copyBufferSize
+	}
+	for buffer := make([]byte, size); len(data) > 0; {
+		chunk := buffer[:copy(buffer, data)]
+		data = data[len(chunk):]
 		written, err := sink.Write(chunk)
 		if err == nil && written < len(chunk) {
 			err = io.ErrShortWrite

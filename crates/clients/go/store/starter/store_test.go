@@ -15,6 +15,8 @@ func TestStore(t *testing.T) {
 			return check{w}, err
 		},
 		Atomic: true,
+		// If your store has limits, declare them: store.Limits{MaxEntryBytes: 65535}.
+		Limits: store.Unlimited(),
 	})
 }
 
@@ -40,6 +42,15 @@ func (c check) Append(entries []store.Entry) error {
 		record.Entries = append(record.Entries, Item(entry))
 	}
 	return c.Write(record)
+}
+
+func (c check) ReadBack(first, last uint64) (entries []store.Entry, _ error) {
+	for _, entry := range c.State.Entries {
+		if first <= entry.Index && entry.Index <= last {
+			entries = append(entries, store.Entry(entry))
+		}
+	}
+	return entries, nil
 }
 
 // Truncate does nothing, because the Append that follows replaces the entries.

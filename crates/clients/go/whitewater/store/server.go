@@ -67,6 +67,12 @@ func (s *server[S]) dispatch(r *request, answer *response) error {
 		return s.close()
 	case s.store == nil:
 		return fmt.Errorf("received %q, but the store is not open", r.Call)
+	case r.Call == "read":
+		return s.run(func() error {
+			entries, err := s.store.(LogReader).ReadBack(r.First, r.Last)
+			answer.setState(State{Log: entries})
+			return err
+		})
 	}
 	return s.run(func() error { return write(s.store, r) })
 }
@@ -87,7 +93,9 @@ func (s *server[S]) hello(r *request, answer *response) error {
 		answer.Name = strings.TrimPrefix(typeOf[S]().String(), "*")
 	}
 	answer.Parts, answer.Atomic, answer.DetectsCorruption = parts, s.spec.Atomic, s.spec.DetectsCorruption
-	answer.Retries = s.spec.Retries
+	answer.Retries, answer.Revision, answer.Limits = s.spec.Retries, revision, &s.spec.Limits
+	answer.DiscardsConflicts, answer.CompactsAfterOpen = s.spec.DiscardsConflicts, s.spec.CompactsAfterOpen
+	answer.Reads = typeOf[S]().Implements(typeOf[LogReader]())
 	return nil
 }
 

@@ -72,22 +72,23 @@ func TestRequestsReachTheirMethods(t *testing.T) {
 	r := &recorder{}
 	exchange(t, r.spec(), open,
 		`{"call":"vote","term":1,"vote":2}`,
-		`{"call":"append","entries":[{"index":2,"term":1,"data":"a\u0000"}]}`,
+		`{"call":"append","entries":[{"index":2,"term":1,"data":"a\u0000ÿ"}]}`,
 		`{"call":"truncate","index":2}`,
 		`{"call":"snapshot","snapshot":{"index":3,"term":1,"data":"b"}}`,
 		`{"call":"compact","index":3,"term":1,"unknown":true}`,
 		fsync, open, `{"call":"close"}`)
-	expect(t, r.calls, "open d", "load", "vote 1 2", "append [{2 1 [97 0]}]", "truncate 2", "snapshot {3 1 [98]}",
+	expect(t, r.calls, "open d", "load", "vote 1 2", "append [{2 1 [97 0 255]}]", "truncate 2", "snapshot {3 1 [98]}",
 		"compact 3 1", "sync", "close", "open d", "load", "close")
 }
 
 func TestResponsesCarryDeclarationsAndState(t *testing.T) {
 	spec := (&recorder{state: State{2, 3, &Snapshot{1, 1, nil}, []Entry{{2, 2, []byte("a\xff")}}}}).spec()
-	spec.Atomic, spec.Retries = true, true
+	spec.Atomic, spec.Retries, spec.Limits = true, true, Limits{MaxTerm: 999, Binary: No}
 	expect(t, exchange(t, spec, hello, open),
-		`{"reply":"hello","name":"store.recorder","parts":["vote","log","snapshot"],"atomic":true,"retries":true}`,
+		`{"reply":"hello","name":"store.recorder","parts":["vote","log","snapshot"],"atomic":true,"retries":true,`+
+			`"revision":2,"limits":{"max_term":999,"binary":false}}`,
 		`{"reply":"open","term":2,"vote":3,"snapshot":{"index":1,"term":1,"data":""},`+
-			`"log":[{"index":2,"term":2,"data":"a\ufffd"}]}`)
+			`"log":[{"index":2,"term":2,"data":"aÿ"}]}`)
 }
 
 type onlyVote struct {

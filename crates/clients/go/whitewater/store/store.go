@@ -8,6 +8,8 @@
 package store
 
 import (
+	"encoding/json"
+	"fmt"
 	"os"
 
 	"whitewater/internal/program"
@@ -28,6 +30,47 @@ type Spec[S Store] struct {
 	Retries bool
 	// DetectsCorruption is true if the store must refuse to open, or load correctly, after a bit of its files is flipped.
 	DetectsCorruption bool
+	// Limits is what the store accepts.
+	Limits Limits
+	// DiscardsConflicts is true if the store itself deletes the entries behind a snapshot that conflicts with the log.
+	// Otherwise Truncate follows the compaction.
+	DiscardsConflicts bool
+	// CompactsAfterOpen tells whether the node compacts at startup if no entry follows its snapshot. By default, it does
+	// so only if that compaction was not synced.
+	CompactsAfterOpen Choice
+}
+
+// Choice is Yes, No, or zero for the default.
+type Choice int
+
+const (
+	Yes Choice = iota + 1
+	No
+)
+
+// MarshalJSON encodes Yes as true, and No as false.
+func (c Choice) MarshalJSON() ([]byte, error) { return json.Marshal(c == Yes) }
+
+// Limits is what a store accepts. Workloads stay within them, and an error within them is a failure.
+//
+// Where a size, the term, Binary or Conflicts is zero, Whitewater first tries it on a new store. It takes an error for a
+// limit, and reports the rest as not tested.
+type Limits struct {
+	MaxEntryBytes    uint64 `json:"max_entry_bytes,omitempty"`
+	MaxSnapshotBytes uint64 `json:"max_snapshot_bytes,omitempty"`
+	// MaxEntries is the number of entries that one workload appends, for a store with a fixed capacity.
+	MaxEntries uint64 `json:"max_entries,omitempty"`
+	MaxIndex   uint64 `json:"max_index,omitempty"`
+	MaxTerm    uint64 `json:"max_term,omitempty"`
+	// Binary is No if the data must be ASCII.
+	Binary Choice `json:"binary,omitempty"`
+	// Conflicts is No if a snapshot never has another term than the log's entry at its index.
+	Conflicts Choice `json:"conflicts,omitempty"`
+}
+
+// Unlimited returns the limits of a store that accepts every workload.
+func Unlimited() Limits {
+	return Limits{MaxEntryBytes: 1 << 40, MaxSnapshotBytes: 1 << 40, MaxTerm: 1 << 40, Binary: Yes, Conflicts: Yes}
 }
 
 // Part is a kind of state that a store can keep.
@@ -65,16 +108,42 @@ type LogStore interface {
 	Compact(index, term uint64) error
 }
 
+// LogReader is optional. It lets Whitewater check what the running store returns.
+type LogReader interface {
+	// ReadBack returns the entries from first to last. They are synced, and not compacted.
+	ReadBack(first, last uint64) ([]Entry, error)
+}
+
 // SnapshotStore keeps the newest snapshot.
 type SnapshotStore interface {
 	// Snapshot stores a snapshot, which replaces the previous one.
 	Snapshot(snapshot Snapshot) error
 }
 
-// Entry is a log entry. Data is ASCII, and can be empty or contain any control character.
+// Entry is a log entry. Data can be empty, and can have any bytes.
 type Entry struct {
 	Index, Term uint64
 	Data        []byte
+}
+
+// Kind is for a store that keeps a kind with each entry: 0 for a command, 1 for a no-op, or 2 for a configuration.
+func (e Entry) Kind() uint8 {
+	const configurationPeriod = 5
+	switch rare := (e.Index+e.Term)%configurationPeriod == 0; {
+	case rare && len(e.Data) > 0:
+		return 2
+	case !rare && len(e.Data) == 0:
+		return 1
+	}
+	return 0
+}
+
+// LoadedAs checks the kind that the store has loaded. A wrong one is reported as corruption.
+func (e Entry) LoadedAs(kind uint8) Entry {
+	if kind != e.Kind() {
+		e.Data = fmt.Appendf(nil, "(kind %d instead of %d) %s", kind, e.Kind(), e.Data)
+	}
+	return e
 }
 
 // Snapshot is a snapshot of the entries up to Index.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from whitewater_store import Entry, Snapshot, State, Store, serve
+from whitewater_store import UNLIMITED, Entry, Snapshot, State, Store, serve
 
 from wal import Wal
 
@@ -13,27 +13,33 @@ class WalCheck(Store):
     name = "wal"
     atomic = True
     retries = True
+    # If your store has limits, declare them: `Limits(max_entry_bytes=65535, binary=False)`.
+    limits = UNLIMITED
 
     def open(self, folder: str) -> State:
         self.wal = wal = Wal(folder)
-        snapshot = Snapshot(*wal.snapshot[:2], wal.snapshot[2].encode()) if wal.snapshot else None
-        log = [Entry(index, term, data.encode()) for index, term, data in wal.entries]
+        snapshot = Snapshot(*wal.snapshot[:2], wal.snapshot[2].encode("latin-1")) if wal.snapshot else None
+        log = [Entry(index, term, data.encode("latin-1")) for index, term, data in wal.entries]
         return State(wal.term, wal.vote, snapshot, log)
 
     def vote(self, term: int, vote: int | None) -> None:
         self.wal.write(term=term, vote=vote)
 
     def append(self, entries: list[Entry]) -> None:
-        self.wal.write(entries=[(index, term, data.decode()) for index, term, data in entries])
+        self.wal.write(entries=[(index, term, data.decode("latin-1")) for index, term, data in entries])
 
     def truncate(self, index: int) -> None:
         """Does nothing, because the `append` that follows replaces the entries."""
 
     def snapshot(self, snapshot: Snapshot) -> None:
-        self.wal.write(snapshot=(snapshot.index, snapshot.term, snapshot.data.decode()))
+        self.wal.write(snapshot=(snapshot.index, snapshot.term, snapshot.data.decode("latin-1")))
 
     def compact(self, index: int, term: int) -> None:
         self.wal.compact(index)
+
+    def read_back(self, first: int, last: int) -> list[Entry]:
+        wanted = (entry for entry in self.wal.entries if first <= entry[0] <= last)
+        return [Entry(index, term, data.encode("latin-1")) for index, term, data in wanted]
 
     def sync(self) -> None:
         self.wal.sync()

@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 from typing import Any, ClassVar
 
-from whitewater_store import Entry, Snapshot, State, Store
+from whitewater_store import Entry, Limits, Snapshot, State, Store
 from whitewater_store.host import Host, Message
 
 HELLO = {"call": "hello", "protocol": 1}
@@ -71,7 +71,8 @@ class HelloTest(unittest.TestCase):
             self.assertEqual(
                 Host(example).handle(HELLO),
                 {"reply": "hello", "name": "Example", "parts": parts, "atomic": True}
-                | {"retries": False, "detects_corruption": False},
+                | {"retries": False, "detects_corruption": False, "revision": 2, "reads": False}
+                | {"discards_conflicts": False, "compacts_after_open": None, "limits": {}},
             )
 
     def test_incomplete_class_is_refused(self) -> None:
@@ -83,6 +84,11 @@ class HelloTest(unittest.TestCase):
         ]:
             example = store_class(**dict.fromkeys(methods.split(), nothing))
             self.assertIn(error, Host(example).handle(HELLO)["error"])
+
+    def test_limits_are_declared(self) -> None:
+        example = store_class(open=nothing, vote=nothing, limits=Limits(max_term=999, binary=False))
+        self.assertEqual(Host(example).handle(HELLO)["limits"], {"max_term": 999, "binary": False})
+        self.assertIn("a `Limits`", Host(store_class(open=nothing, vote=nothing, limits={})).handle(HELLO)["error"])
 
     def test_instance_is_refused(self) -> None:
         self.assertIn("not an instance", Host(Recorder()).handle(HELLO)["error"])  # type: ignore[arg-type]
@@ -98,13 +104,13 @@ class CallTest(unittest.TestCase):
 
     def test_requests_reach_their_methods(self) -> None:
         self.host.handle(OPEN)
-        record = {"index": 2, "term": 1, "data": "a\0"}
+        record = {"index": 2, "term": 1, "data": "a\0\xff"}
         cases: list[tuple[Message, tuple[object, ...]]] = [
             ({"call": "vote", "term": 1, "vote": 2}, ("vote", 1, 2)),
             ({"call": "vote", "term": 2, "vote": 0}, ("vote", 2, None)),
-            ({"call": "append", "entries": [record]}, ("append", [Entry(2, 1, b"a\0")])),
+            ({"call": "append", "entries": [record]}, ("append", [Entry(2, 1, b"a\0\xff")])),
             ({"call": "truncate", "index": 2}, ("truncate", 2)),
-            ({"call": "snapshot", "snapshot": record}, ("snapshot", Snapshot(2, 1, b"a\0"))),
+            ({"call": "snapshot", "snapshot": record}, ("snapshot", Snapshot(2, 1, b"a\0\xff"))),
             ({"call": "compact", "index": 2, "term": 1}, ("compact", 2, 1)),
             ({"call": "close"}, ("close",)),
         ]
@@ -141,6 +147,13 @@ class StateTest(unittest.TestCase):
                 "log": [{"index": 2, "term": 2**64 - 1, "data": "\xff"}],
             },
         )
+
+    def test_read_returns_entries_and_a_wrong_kind_changes_them(self) -> None:
+        entries = [Entry(3, 1, b"a").loaded_as(0), Entry(4, 1, b"b").loaded_as(0)]
+        host = Host(store_class(open=lambda *_: State(), read_back=lambda *_: entries))
+        host.handle(OPEN)
+        log = host.handle({"call": "read", "first": 3, "last": 4})["log"]
+        self.assertEqual([entry["data"] for entry in log], ["a", "(kind 0 instead of 2) b"])
 
     def test_wrong_types_are_explained(self) -> None:
         wrong: Any = "text"
