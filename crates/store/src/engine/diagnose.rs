@@ -3,6 +3,7 @@
 use crate::disk::Model;
 use crate::disk::image::Change;
 use crate::disk::timeline::TimedChange;
+use crate::engine::expectation::State;
 use crate::engine::failure::Failure;
 use crate::engine::host::Fault;
 use crate::engine::session::{Crash, Session};
@@ -114,6 +115,26 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
             None => INCOMPLETE_UPDATE,
         },
     })
+}
+
+/// Names the declaration that excludes the requests of a failure, if some nodes never make them.
+pub(super) fn waiver(failure: &Failure) -> Option<&'static str> {
+    let Failure { session, expectation, violation, .. } = failure;
+    let declared = &session.history.declared;
+    let follows_open = match violation.symptom == Symptom::RequestFails {
+        true => session.restart.is_some() || !session.recording.reloaded.is_empty(),
+        false => matches!(violation.symptom, Symptom::RejectsWrites | Symptom::WrongAfterWrites),
+    };
+    if !declared.discards_conflicts && expectation.states.iter().any(State::has_conflict) {
+        Some("If no snapshot can conflict with your log, declare that in `limits`.")
+    } else if follows_open
+        && declared.compacts_after_open.is_none()
+        && expectation.relies_on_compaction(declared)
+    {
+        Some("If your node compacts at every start, declare `compacts_after_open`.")
+    } else {
+        None
+    }
 }
 
 fn first_loss<'a>(session: &'a Session, crash: &Crash) -> Option<&'a TimedChange> {

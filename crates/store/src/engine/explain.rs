@@ -3,7 +3,7 @@
 use crate::disk::Model;
 use crate::disk::crash_point::WHOLE;
 use crate::disk::image::Change;
-use crate::engine::diagnose::diagnose;
+use crate::engine::diagnose::{diagnose, waiver};
 use crate::engine::failure::{Failure, Flip};
 use crate::engine::history::request_text;
 use crate::engine::host::{Event, Operation, WRITEBACK_CALL};
@@ -74,13 +74,15 @@ pub fn explain(failure: &Failure, is_shrunk: bool) -> Explanation {
         BTreeSet::from_iter(crash.loss.keys().map(|position| session.timeline.changes[*position].event));
     let diagnosis =
         diagnose(failure).filter(|_| is_shrunk || (lost_events.len() <= 1 && session.restart.is_none()));
+    let mut facts = fact_lines(&violation.facts, !violation.symptom.needs_no_folder());
+    facts.extend(waiver(failure).filter(|_| is_shrunk).map(str::to_owned));
     Explanation {
         heading: failure.title(),
         cause: diagnosis.map(|(cause, _)| cause.to_owned()),
         remedy: diagnosis.map(|(_, remedy)| remedy.to_owned()),
         trace: blocks.iter().flat_map(Block::full_lines).collect(),
         why: abridge(&blocks),
-        facts: fact_lines(&violation.facts, !violation.symptom.needs_no_folder()),
+        facts,
         model: ((needs_crash && !failure.needs_no_fault()) || session.restart.is_some())
             .then(|| failure.model().description().to_owned()),
     }

@@ -38,7 +38,7 @@ pub(crate) struct History {
     bounds: Vec<Bounds>,
     states: Vec<State>,
     state: State,
-    declared: Declarations,
+    pub(crate) declared: Declarations,
     content: Content,
     step_count: usize,
     /// A term that was lost in a crash is not used again, because its entries may still be on the disk.
