@@ -54,12 +54,18 @@ fn every_planted_bug_is_found_and_explained_on_one_screen() {
 fn correct_log_passes_every_scenario() {
     let project = Project::new("correct", "wal", 12);
     let output = project.run(&["test"], 0);
-    assert_contains(&output, "PASSED log store Wal: 14 runs passed");
+    assert_contains(&output, "PASSED log store Wal: 21 runs passed");
     assert!(!output.contains("warning") && !output.contains("not reached"), "{output}");
     let evidence = &project.summary()["store"]["evidence"];
-    for count in
-        ["crash_states", "second_crashes", "failed_fsyncs", "full_disks", "flipped_bits", "partial_states"]
-    {
+    for count in [
+        "crash_states",
+        "second_crashes",
+        "failed_fsyncs",
+        "full_disks",
+        "failed_renames",
+        "flipped_bits",
+        "partial_states",
+    ] {
         assert!(evidence[count].as_u64().unwrap() > 0, "{count}");
     }
 }

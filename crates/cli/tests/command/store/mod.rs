@@ -2,7 +2,9 @@
 
 mod detection;
 mod kv;
+mod large;
 mod recorder;
+mod segmented;
 mod stores;
 mod workflow;
 

@@ -7,6 +7,7 @@ mod record;
 #[path = "../../../../store/examples/wal/wal.rs"]
 mod wal;
 
+use super::segmented;
 use nix::libc;
 use std::fs::{self, File};
 use std::io::{IoSlice, Read, Write};
@@ -17,7 +18,7 @@ use std::process::Command;
 use std::{env, process, thread};
 use whitewater_store::{BoxError, Loaded, Part, Store, serve};
 
-/// The command for a store: `wal` and its bugs, or `vote` and its variant, joined by `+`.
+/// The command for a store: `wal` or `segmented` and its bugs, or `vote` and its variant, joined by `+`.
 pub(super) fn program(store: &str) -> String {
     let executable = env::current_exe().unwrap();
     format!("\"{}\" store::stores::host --exact --ignored --nocapture store={store}", executable.display())
@@ -48,6 +49,7 @@ fn host() {
         Some((store, _)) if store == "atomic-wal" => serve::<LogOnly<true, false>>(),
         Some((store, _)) if store == "retried-wal" => serve::<LogOnly<false, true>>(),
         Some((store, _)) if store == "vote" => serve::<VoteFile>(),
+        Some((store, _)) if store == "segmented" => segmented::serve(words()),
         Some(_) | None => {}
     }
 }

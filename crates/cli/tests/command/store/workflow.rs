@@ -165,6 +165,11 @@ fn format_1_capsule_opens_and_damage_is_explained() {
         ("\"version\": 1", "\"version\": 2", "update Whitewater"),
         ("\"do\":\"append\"", "\"do\":\"apend\"", "unknown variant `apend`"),
         ("\"sizes\":[", "\"sizes\":[4000000000,", "step 1 needs"),
+        (
+            "\"steps\": [",
+            r#""steps": [{"do":"fill","count":1,"batch":0,"size":1,"spread":0},"#,
+            "step 1 needs a `count`",
+        ),
         ("\"path\":\"data/log\"", "\"path\":\"data/../../log\"", "not inside a saved folder"),
         ("\"oldest\":[", "\"oldest\":[99", "out of range"),
     ] {

@@ -1,0 +1,74 @@
+//! The bugs that need a long log, a large value or an unusual request are found, and limits are respected.
+
+use super::Project;
+use crate::component::assert_contains;
+
+/// For each variant of the segmented store: a scenario, one of its default seeds, and a part of the report.
+const DETECTIONS: [(&str, &str, u64, &str); 13] = [
+    ("sorts-as-text", "segments", 4, "FAIL log has a gap without any fault"),
+    ("removes-forwards", "segments", 4, "FAIL log has a gap after a kill"),
+    ("compacts-too-far", "segments", 4, "returns wrong entries"),
+    ("short-length", "values", 1, "a value of 65536 bytes"),
+    ("seven-bits", "aged", 1, "has other data"),
+    ("short-term", "aged", 1, ":42949672"),
+    ("drops-kind", "crash", 1, "(kind 0 instead of"),
+    ("stale-cache", "aged", 1, "the running store returns wrong entries"),
+    ("forgets-compaction", "aged", 2, "declare `compacts_after_open`"),
+    ("strict", "aged", 1, "the entry is out of order"),
+    ("strict+refuses-large", "values", 1, "the entry is too large"),
+    ("ignores-short-writev", "full-disk", 2, "cut short: the disk is full"),
+    ("ignores-failed-rename", "full-disk", 1, "Likely cause: a failed rename is ignored"),
+];
+
+#[test]
+#[ignore = "slow"]
+fn every_bug_is_found_and_explained_on_one_screen() {
+    let mut mismatches = Vec::new();
+    for (bug, scenario, seed, text) in DETECTIONS {
+        let project = Project::new(bug, &format!("segmented+{bug}"), 1);
+        let (exit, output) =
+            project.try_run(&["why", "-q", &format!("store/{scenario}"), "--seed", &seed.to_string()]);
+        let is_expected = exit == 1 && output.contains(text) && output.lines().count() <= 24;
+        mismatches.extend((!is_expected).then(|| format!("{bug}:\n{output}")));
+    }
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn long_failure_is_abridged_and_becomes_a_regression_test() {
+    let project = Project::new("long", "segmented+loads-one-batch", 1);
+    let output = project.run(&["test", "--only", "store/long"], 1);
+    assert_contains(&output, "FAIL entries are lost without any fault");
+    assert!(output.lines().count() <= 30, "{output}");
+    assert_contains(&project.run(&["test", "--regressions"], 1), "the saved steps still fail");
+    project.set_store("segmented", 1, "");
+    project.run(&["test", "--regressions"], 0);
+}
+
+#[test]
+#[ignore = "slow"]
+fn pass_states_the_sizes_and_the_limits() {
+    let output = Project::new("limits", "segmented+refuses-large", 1).run(&["test"], 0);
+    assert_contains(&output, "tested: logs of up to 2,");
+    assert_contains(&output, "and values of up to 65,5");
+    assert_contains(
+        &output,
+        "not tested: entries over 16385 bytes, which the store refused (the entry is too large)",
+    );
+    assert_contains(
+        &output,
+        "not tested: snapshots over 70000 bytes; to test that, change `max_snapshot_bytes`",
+    );
+}
+
+#[test]
+#[ignore = "slow"]
+fn unsynced_file_multiplies_the_crash_states_only_if_recovery_opens_it() {
+    let [unread, read] = ["writes-diagnostics", "writes-diagnostics+reads-diagnostics"].map(|variant| {
+        let project = Project::new(variant, &format!("segmented+{variant}"), 1);
+        project.run(&["test", "--only", "store/crash"], 0);
+        project.summary()["store"]["evidence"]["crash_states"].as_u64().unwrap()
+    });
+    assert!(2 * unread < read, "{unread} {read}");
+}

@@ -1,0 +1,183 @@
+//! A store in which bugs can be planted that need a long log, a large value or an unusual request.
+//!
+//! Each file has eight consecutive indexes, and is replaced as a whole.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{IoSlice, Write};
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+use whitewater_store::{BoxError, Entry, Limits, Loaded, Store};
+
+const SEGMENT_LEN: u64 = 8;
+
+static VARIANTS: OnceLock<Vec<String>> = OnceLock::new();
+
+pub(super) fn serve(variants: Vec<String>) {
+    VARIANTS.set(variants).unwrap();
+    if is("strict") {
+        whitewater_store::serve::<Segmented<true>>()
+    } else {
+        whitewater_store::serve::<Segmented<false>>()
+    }
+}
+
+fn is(variant: &str) -> bool {
+    VARIANTS.get().unwrap().iter().any(|other| other == variant)
+}
+
+#[derive(Default, Deserialize, Serialize)]
+struct Head {
+    term: u64,
+    vote: u64,
+    snapshot: Option<Entry>,
+    compacted: u64,
+}
+
+/// With `STRICT`, it claims to have no limits, and to discard conflicting entries.
+struct Segmented<const STRICT: bool> {
+    dir: PathBuf,
+    head: Head,
+    segments: BTreeMap<u64, Vec<Entry>>,
+    cache: BTreeMap<u64, Entry>,
+}
+
+impl<const STRICT: bool> Segmented<STRICT> {
+    fn save(&self, name: &str, value: &impl Serialize) -> Result<(), BoxError> {
+        let (bytes, mut file) = (serde_json::to_vec(value)?, File::create(self.dir.join("draft"))?);
+        let count = file.write_vectored(&[IoSlice::new(&bytes[..1]), IoSlice::new(&bytes[1..])])?;
+        if !is("ignores-short-writev") {
+            file.write_all(&bytes[count..])?;
+        }
+        file.sync_all()?;
+        let result = fs::rename(self.dir.join("draft"), self.dir.join(name));
+        if !is("ignores-failed-rename") {
+            result?;
+        }
+        if is("writes-diagnostics") {
+            File::options()
+                .append(true)
+                .create(true)
+                .open(self.dir.join("diagnostics"))?
+                .write_all(&[b'.'; 900])?;
+        }
+        Ok(File::open(&self.dir)?.sync_all()?)
+    }
+
+    fn remove(&mut self, number: u64) -> Result<(), BoxError> {
+        self.segments.remove(&number);
+        fs::remove_file(self.dir.join(number.to_string()))?;
+        Ok(File::open(&self.dir)?.sync_all()?)
+    }
+}
+
+fn stored_form(entry: &Entry) -> Entry {
+    let mut bytes = entry.bytes();
+    if is("short-length") {
+        bytes.truncate((bytes.len() as u16).into());
+    }
+    if is("seven-bits") {
+        bytes.iter_mut().for_each(|byte| *byte &= 0x7f);
+    }
+    let entry = Entry::from_bytes(
+        entry.index,
+        if is("short-term") { (entry.term as u32).into() } else { entry.term },
+        &bytes,
+    );
+    if is("drops-kind") { entry.loaded_as(0) } else { entry }
+}
+
+impl<const STRICT: bool> Store for Segmented<STRICT> {
+    const LIMITS: Limits =
+        if STRICT { Limits::UNLIMITED } else { Limits::UNKNOWN.binary(true).max_snapshot_bytes(70_000) };
+    const READS: bool = true;
+    const DISCARDS_CONFLICTS: bool = STRICT;
+
+    fn open(dir: &Path) -> Result<(Self, Loaded), BoxError> {
+        let (head, segments, cache) = Default::default();
+        let mut store = Self { dir: dir.to_owned(), head, segments, cache };
+        for file in fs::read_dir(dir)?.flatten() {
+            if let Ok(number) = file.file_name().to_string_lossy().parse() {
+                store.segments.insert(number, serde_json::from_slice(&fs::read(file.path())?)?);
+            } else if file.file_name() == "head" {
+                store.head = serde_json::from_slice(&fs::read(file.path())?)?;
+            } else if is("reads-diagnostics") {
+                fs::read(file.path())?;
+            }
+        }
+        _ = fs::remove_file(dir.join("diagnostics"));
+        File::open(dir)?.sync_all()?;
+        if is("forgets-compaction") {
+            store.head.compacted = 0;
+        }
+        let mut loaded = Loaded::default();
+        (loaded.term, loaded.vote, loaded.snapshot) =
+            (store.head.term, store.head.vote, store.head.snapshot.clone());
+        let max_len = if is("loads-one-batch") { 1_024 } else { usize::MAX };
+        loaded.log = store.segments.values().flatten().take(max_len).cloned().collect();
+        if is("sorts-as-text") {
+            loaded.log.sort_by_key(|entry| (entry.index / SEGMENT_LEN).to_string());
+        }
+        Ok((store, loaded))
+    }
+
+    fn vote(&mut self, term: u64, vote: u64) -> Result<(), BoxError> {
+        (self.head.term, self.head.vote) = (term, vote);
+        self.save("head", &self.head)
+    }
+
+    fn append(&mut self, entries: &[Entry]) -> Result<(), BoxError> {
+        let last_index = self.segments.values().flatten().next_back().map_or(0, |entry| entry.index);
+        if entries[0].index != last_index.max(self.head.compacted) + 1 {
+            return Err("the entry is out of order".into());
+        }
+        if entries.iter().any(|entry| entry.data.len() > if is("refuses-large") { 20_000 } else { 200_000 }) {
+            return Err("the entry is too large".into());
+        }
+        for batch in entries.chunk_by(|a, b| a.index / SEGMENT_LEN == b.index / SEGMENT_LEN) {
+            let number = batch[0].index / SEGMENT_LEN;
+            self.segments.entry(number).or_default().extend(batch.iter().map(stored_form));
+            self.save(&number.to_string(), &self.segments[&number])?;
+        }
+        Ok(())
+    }
+
+    fn truncate(&mut self, index: u64) -> Result<(), BoxError> {
+        if !is("stale-cache") {
+            self.cache.clear();
+        }
+        let number = index / SEGMENT_LEN;
+        let mut later = Vec::from_iter(self.segments.range(number + 1..).map(|(number, _)| *number));
+        if !is("removes-forwards") {
+            later.reverse();
+        }
+        later.into_iter().try_for_each(|number| self.remove(number))?;
+        self.segments.entry(number).or_default().retain(|entry| entry.index < index);
+        self.save(&number.to_string(), &self.segments[&number])
+    }
+
+    fn snapshot(&mut self, snapshot: &Entry) -> Result<(), BoxError> {
+        self.head.snapshot = Some(snapshot.clone());
+        self.save("head", &self.head)
+    }
+
+    fn compact(&mut self, index: u64, _: u64) -> Result<(), BoxError> {
+        self.head.compacted = index;
+        self.save("head", &self.head)?;
+        let first_kept = (index + 1 + u64::from(is("compacts-too-far"))) / SEGMENT_LEN;
+        let covered = Vec::from_iter(self.segments.range(..first_kept).map(|(number, _)| *number));
+        covered.into_iter().try_for_each(|number| self.remove(number))
+    }
+
+    fn read_back(&mut self, first: u64, last: u64) -> Result<Vec<Entry>, BoxError> {
+        let entries = self.segments.values().flatten().filter(|entry| (first..=last).contains(&entry.index));
+        Ok(entries
+            .map(|entry| self.cache.entry(entry.index).or_insert_with(|| entry.clone()).clone())
+            .collect())
+    }
+
+    fn sync(&mut self) -> Result<(), BoxError> {
+        Ok(())
+    }
+}
