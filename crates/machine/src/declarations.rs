@@ -18,6 +18,7 @@ pub struct Declarations {
     pub deduplicates: bool,
     pub no_snapshots: bool,
     pub streams: bool,
+    pub survives_failed_restore: bool,
     pub configurations: bool,
     pub leadership: bool,
     pub interruptible: bool,

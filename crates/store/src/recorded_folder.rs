@@ -71,7 +71,7 @@ impl RecordedFolder {
         report
     }
 
-    /// Returns the last few operations that are lost.
+    /// Describes the operations that are lost.
     fn lose_power(&mut self, choice: u32) -> Vec<String> {
         let mut random = seeded_random(choice.into());
         let model = random.pick(&[Model::InOrder, Model::Pages, Model::Pages, Model::Sectors]);
@@ -91,10 +91,12 @@ impl RecordedFolder {
         let mut lost_events =
             Vec::from_iter(real_loss.keys().map(|position| self.timeline.changes[*position].event));
         lost_events.dedup();
-        let unnamed_count = lost_events.len().saturating_sub(MAX_NAMED_OPERATIONS);
-        let mut lines =
-            Vec::from_iter((unnamed_count > 0).then(|| format!("earlier operations ({unnamed_count})")));
-        lines.extend(lost_events[unnamed_count..].iter().map(|event| self.events[*event].clone()));
+        let mut lines = Vec::from_iter(lost_events.iter().map(|event| self.events[*event].clone()));
+        // The first loss is usually the one that should have been synced.
+        if lines.len() > MAX_NAMED_OPERATIONS + 1 {
+            let unnamed = MAX_NAMED_OPERATIONS - 1..lines.len() - 1;
+            lines.splice(unnamed.clone(), [format!("{} more operations", unnamed.len())]);
+        }
         *self = Self::after_boot(image);
         lines
     }

@@ -114,6 +114,10 @@ fn from_hazard(hazard: Hazard, outcome: &Outcome, failure: &Failure) -> Diagnosi
             "the replica continues after a failed write",
             "Stop the process, or retry: the other replicas have applied the entry.",
         ),
+        Hazard::StreamError if has_event(outcome, |kind| *kind == EventKind::GaveUpRestore) => (
+            "a failed restore leaves a partial state",
+            "Replace the state only once the whole snapshot is read, or stop the process.",
+        ),
         Hazard::StreamError => ("an error in a snapshot's stream is ignored, or does damage", ""),
         Hazard::Interrupt => ("a shutdown inside a call leaves its work half done", ""),
     }
@@ -215,6 +219,8 @@ fn from_steps(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
             "the snapshot changes while later entries are applied",
             "Copy the state, including nested values, when the snapshot begins.",
         )
+    } else if has(|kind| *kind == EventKind::AbandonedSnapshot) {
+        ("a snapshot relies on an earlier one that was never stored", "")
     } else if has(|kind| *kind == EventKind::MovedZone) {
         ("the state or a result depends on the local time zone", "Use UTC, or put the zone in the command.")
     } else if has(|kind| matches!(kind, EventKind::ChangedLeadership { .. })) {

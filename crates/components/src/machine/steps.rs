@@ -154,6 +154,10 @@ pub(super) fn describe_event(outcome: &Outcome, event: &Event) -> String {
         }
         EventKind::MetFullDisk { has_failed: true } => format!("  got ENOSPC in: {}", event.detail),
         EventKind::MetFullDisk { has_failed: false } => format!("  and continued with: {}", event.detail),
+        EventKind::AbandonedSnapshot => "abandons the snapshot that it has begun".to_owned(),
+        EventKind::GaveUpRestore => {
+            "returns that error, and gets entries from a new leader instead".to_owned()
+        }
         EventKind::Lost => format!("  not synced, and lost: {}", event.detail),
         EventKind::KeptDeclining { count } => {
             format!("declines it, and another after each of the next {count} entries")

@@ -132,6 +132,10 @@ pub enum EventKind {
     Crashed { call: CallKind, index: u64, point: u32 },
     /// Starts again, and perhaps reports the index from which it continues.
     Restarted { is_clean: bool, changes_build: bool, applied: Option<u64> },
+    /// The library discards the snapshot that has begun.
+    AbandonedSnapshot,
+    /// The restore has returned an error, and the library continues with entries.
+    GaveUpRestore,
     /// Continues after its snapshot of this index, without restoring it.
     SkippedRestore { index: u64 },
     /// A clean shutdown began at this point of the previous call.

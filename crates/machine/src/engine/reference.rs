@@ -22,7 +22,8 @@ const FIELD_SAMPLING_ODDS: u64 = 8;
 /// In a long log, the reference reports its state at least this often, for the invariant and for the limits below.
 const STATE_INTERVAL: usize = 256;
 
-/// A long log ends early once a state has this size, or once the machine has produced this much state in total.
+/// A long log, or one with large values, ends early once a state has this size, or once the machine has
+/// produced this much state in total.
 const MAX_LONG_STATE_BYTES: usize = 1 << 20;
 const MAX_TOTAL_STATE_BYTES: usize = 16 << 20;
 
@@ -152,7 +153,7 @@ impl Log {
         let mut reference =
             Reference { states: vec![Some(session.initial_state.clone().into())], ..Reference::default() };
         let takes_configurations = session.all_declarations().all(|build| build.configurations);
-        let may_end_early = self.compared_indexes.is_some() && session.all_declarations().count() == 1;
+        let may_end_early = session.is_large && session.all_declarations().count() == 1;
         for position in 0..end {
             session.current_step = position;
             if let Action::Commit(commit) = &mut steps[position].action {
@@ -260,10 +261,17 @@ impl Log {
             let number = commit.request.saturating_sub(1);
             let (client, serial) =
                 (u64::from(number % CLIENT_COUNT + 1), u64::from(number / CLIENT_COUNT + 1));
-            // Not every command has a value, so each is asked until one has. Many would exceed the limit for a state.
+            // Not every command has a value, so each is asked until a few have. A long log gets more of them.
             let is_wanted = |size: &u32| {
                 let log_bytes: usize = self.entries.iter().map(|entry| entry.command().len()).sum();
-                log_bytes < MAX_LONG_STATE_BYTES.min(2 * *size as usize)
+                log_bytes
+                    < if self.compared_indexes.is_some() {
+                        MAX_LONG_STATE_BYTES
+                    } else if *size as usize > MAX_LONG_STATE_BYTES {
+                        MAX_TOTAL_STATE_BYTES / 2
+                    } else {
+                        2 * *size as usize
+                    }
             };
             let call = Call::Generate {
                 client,

@@ -60,7 +60,7 @@ pub(super) struct Session<'s, 'h> {
     variation: u32,
     needs_old_build: bool,
     /// Whether the script asks for more data than the machine's generator usually produces.
-    is_large: bool,
+    pub(super) is_large: bool,
     /// Whether the builds have returned different results for an entry.
     pub(super) has_changed_result: bool,
     /// The position in the script of the step that is running.

@@ -38,6 +38,8 @@ func Serve[M raft.FSM](t machine.T, spec machine.Spec[M], adjust ...func(*raft.L
 		Restore:        func(fsm M, _, _ uint64, data io.Reader) error { return fsm.Restore(&source{data: data}) },
 		Configurations: mayReceiveConfigurations[M](),
 		Replays:        true,
+		// The library only logs the error.
+		SurvivesFailedRestore: true,
 	})
 }
 

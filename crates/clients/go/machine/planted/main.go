@@ -41,6 +41,7 @@ var variants = map[string]string{
 	"drops-close-error": "Persist ignores the error of the sink's Close",
 	"drops-read-error":  "Restore takes a failed read for an empty snapshot",
 	"leader-resets":     "a new leader resets the next ID",
+	"clears-first":      "Restore empties the state before it has read the snapshot",
 	"new-rule":          "unlike the variant none, replaces an existing job",
 	"new-format":        "cannot read the jobs in a snapshot of the variant none",
 	"batch-time":        "uses the latest time in a batch for all its commands",

@@ -75,6 +75,8 @@ func (q *queue) Restore(source io.ReadCloser) error {
 	s := newFormat{emptyStored(), map[string]*job{}}
 	if variant == "merges" {
 		s.stored = q.stored
+	} else if variant == "clears-first" {
+		q.stored = emptyStored()
 	}
 	if err := json.NewDecoder(source).Decode(&s); err != nil && variant != "drops-read-error" {
 		return err

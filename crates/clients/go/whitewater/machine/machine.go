@@ -94,6 +94,8 @@ type Calls[M any] struct {
 	// Replays is true if, after a restart, the library applies all entries after the latest snapshot, whatever
 	// Spec.Applied says.
 	Replays bool
+	// SurvivesFailedRestore is true if the library may continue with entries after Restore has returned an error.
+	SurvivesFailedRestore bool
 }
 
 // Entry is a committed log entry.

@@ -117,6 +117,7 @@ func (s *server[M]) hello(r *request) error {
 	s.response.flag("isolated", s.spec.Isolated)
 	s.response.flag("streams", true)
 	s.response.flag("replays", s.calls.Replays)
+	s.response.flag("survives_failed_restore", s.calls.SurvivesFailedRestore)
 	s.response.flag("leadership", s.spec.Lead != nil)
 	s.response.flag("interruptible", s.spec.Interrupt != nil)
 	s.response.flag("rolling_upgrades", s.spec.RollingUpgrades)

@@ -32,7 +32,16 @@ impl MachineProgram {
         let error = |reason: String| command.greeting_error(&MACHINE, &reason);
         let launcher = Launcher::new(command.line, command.working_dir, timeouts).map_err(error)?;
         let program = Self { launcher, declarations: Declarations::default(), can_run_seeds: false };
-        let (_, mut declarations) = program.spawn(0).map_err(error)?;
+        let (_, mut declarations) =
+            program.spawn(0).map_err(|reason| match reason.split_once("unknown variant") {
+                // Only an exclusion is one of a fixed set of names.
+                Some((_, rest)) => ComponentError::usage(format!(
+                    "the state machine excludes the unknown event{}",
+                    rest.split(',').next().unwrap_or(rest)
+                ))
+                .with_help("`whitewater schema machine` lists the names under \"Exclusions\""),
+                None => error(reason),
+            })?;
         let can_run_seeds = declarations.engine.take() == Some(engine_fingerprint()) && !declarations.durable;
         Ok(Self { declarations, can_run_seeds, ..program })
     }

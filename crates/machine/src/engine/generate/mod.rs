@@ -28,8 +28,12 @@ const MAX_LOG_WITH_LARGE_VALUES: u64 = 5;
 /// The sizes of those values, by seed. Each is just above what a length field or a usual buffer holds.
 const VALUE_SIZES: [u32; 5] = [65_537, 129, 4_097, 257, 8_193];
 
-/// One seed in this many asks for [`MAX_VALUE_SIZE`] instead.
-const HUGE_VALUE_PERIOD: u64 = 1_000;
+/// One seed in this many asks for [`MAX_VALUE_SIZE`] instead. Its log ends once the state holds such a value.
+const HUGE_VALUE_PERIOD: u64 = 2_000;
+
+/// The long log at this position has many values of this size, so that the state grows large.
+const GROWING_LOG: u64 = 3;
+const GROWING_VALUE_SIZE: u32 = 2_049;
 
 /// A retry repeats one of this many latest requests, so it may follow a later request of its client.
 const RETRY_WINDOW: u64 = 6;
@@ -111,7 +115,7 @@ pub fn generate(kind: ScriptKind, seed: u64, new: &Declarations, old: Option<&De
     features.snapshots &= !features.crashes || random.one_in(2);
     // The recorder has crash points of its own.
     features.crashes &= kind != ScriptKind::Disk;
-    let value_size = (kind == ScriptKind::Replicas).then(|| value_size_of(seed)).flatten();
+    let value_size = value_size_of(kind, seed);
     // These runs are few, and most bugs that depend on a size are in snapshots.
     features.snapshots |=
         !new.no_snapshots && (value_size.is_some() || kind == ScriptKind::Long && !features.crashes);
@@ -132,11 +136,18 @@ pub fn generate(kind: ScriptKind, seed: u64, new: &Declarations, old: Option<&De
     Script { seed: mix(seed, kind as u64), variation: 0, steps }
 }
 
-fn value_size_of(seed: u64) -> Option<u32> {
-    let turn =
-        (seed / LARGE_VALUE_PERIOD).checked_sub(1).filter(|_| seed.is_multiple_of(LARGE_VALUE_PERIOD))?;
-    let size = VALUE_SIZES[(turn % VALUE_SIZES.len() as u64) as usize];
-    Some(if seed.is_multiple_of(HUGE_VALUE_PERIOD) { MAX_VALUE_SIZE } else { size })
+fn value_size_of(kind: ScriptKind, seed: u64) -> Option<u32> {
+    match kind {
+        ScriptKind::Clock => None,
+        ScriptKind::Long => (seed % LONG_LOGS.len() as u64 == GROWING_LOG).then_some(GROWING_VALUE_SIZE),
+        ScriptKind::Replicas if seed % HUGE_VALUE_PERIOD == HUGE_VALUE_PERIOD / 4 => Some(MAX_VALUE_SIZE),
+        ScriptKind::Replicas | ScriptKind::Disk | ScriptKind::Upgrade | ScriptKind::Rolling => {
+            let turn = (seed / LARGE_VALUE_PERIOD)
+                .checked_sub(1)
+                .filter(|_| seed.is_multiple_of(LARGE_VALUE_PERIOD))?;
+            Some(VALUE_SIZES[(turn % VALUE_SIZES.len() as u64) as usize])
+        }
+    }
 }
 
 /// The kinds of step that one script may contain.
@@ -179,6 +190,8 @@ impl Generator {
             MAX_DENSE_LOG
         } else if kind == ScriptKind::Long {
             LONG_LOGS[(seed % LONG_LOGS.len() as u64) as usize]
+        } else if self.value_size == Some(MAX_VALUE_SIZE) {
+            MAX_SHORT_LOG
         } else if self.value_size.is_some() {
             self.between(3, MAX_LOG_WITH_LARGE_VALUES)
         } else if self.random.one_in(MEDIUM_LOG_ODDS / if kind == ScriptKind::Disk { 4 } else { 1 }) {
@@ -202,6 +215,11 @@ impl Generator {
             self.node += 1;
             self.push(Action::Sleep);
             return self.push(Action::Apply { up_to: self.index_at(entry_count), batch: false, crash_at: 0 });
+        }
+        // Each call is slow with such a state, so one replica just carries it through a restart.
+        if self.value_size == Some(MAX_VALUE_SIZE) {
+            self.node += 1;
+            return self.save_and_restart_at(entry_count);
         }
         for node in REFERENCE_NODE + 1..=LAST_NODE {
             // The last replica installs the other's snapshots. Those of the new build can reach the old one only in a
@@ -227,11 +245,16 @@ impl Generator {
             self.draw_path(foreign_snapshot_count);
             // The state is largest at the end, where a random path rarely saves it.
             if (kind == ScriptKind::Long || self.value_size.is_some()) && node < LAST_NODE {
-                self.take_snapshot_at(entry_count);
-                self.push(Action::Restart { clean: false, upgrade: false, crash_at: 0 });
-                self.apply_up_to(entry_count);
+                self.save_and_restart_at(entry_count);
             }
         }
+    }
+
+    fn save_and_restart_at(&mut self, position: u64) {
+        self.apply_up_to(position);
+        self.take_snapshot_at(position);
+        self.push(Action::Restart { clean: false, upgrade: false, crash_at: 0 });
+        self.apply_up_to(position);
     }
 
     fn take_snapshot_at(&mut self, position: u64) {

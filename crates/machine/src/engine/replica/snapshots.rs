@@ -21,6 +21,9 @@ impl Replica<'_, '_, '_> {
         if self.applied == 0 || self.session.declarations().no_snapshots {
             return Ok(());
         }
+        if self.pending_snapshot.is_some() {
+            self.session.record(EventKind::AbandonedSnapshot);
+        }
         let declined = self.capture(fault)?;
         self.retry_if_declined(declined)
     }
@@ -103,7 +106,7 @@ impl Replica<'_, '_, '_> {
         });
         // A snapshot that was installed meanwhile is newer, and stays the one to restart from.
         if self.latest_snapshot.as_ref().is_none_or(|latest| latest.position <= position) {
-            self.latest_snapshot = Some(Rc::clone(&snapshot));
+            (self.latest_snapshot, self.is_restoring) = (Some(Rc::clone(&snapshot)), false);
         }
         self.snapshots.push(snapshot);
     }
@@ -151,6 +154,8 @@ impl Replica<'_, '_, '_> {
 
     pub(super) fn restore(&mut self, snapshot: Rc<StoredSnapshot>, mut fault: CallOptions) -> RunResult {
         let StoredSnapshot { source, position, is_from_old_build, .. } = *snapshot;
+        let (applied_before, may_continue) =
+            (self.applied, fault.stream_error_at.is_some_and(|at| at.is_multiple_of(2)));
         let is_over_state = self.applied.max(self.horizon) > 0;
         let is_upgrade = is_from_old_build && !self.session.replica.is_old;
         self.session.replica.follows_upgrade |=
@@ -173,6 +178,11 @@ impl Replica<'_, '_, '_> {
         let has_reported_error = response.stream_failed && response.declined.is_some();
         self.is_restoring = response.crashed || response.error.is_some() || has_reported_error;
         if self.restart_if_down(&response, fault)? {
+            Ok(())
+        } else if has_reported_error && may_continue && self.session.declarations().survives_failed_restore {
+            // The next leader may still have the entries, and send those instead.
+            self.set_applied(applied_before);
+            self.session.record(EventKind::GaveUpRestore);
             Ok(())
         } else if has_reported_error {
             // The leader sends the snapshot again.
