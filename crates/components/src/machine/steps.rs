@@ -146,7 +146,10 @@ pub(super) fn describe_event(outcome: &Outcome, event: &Event) -> String {
         EventKind::StreamFailed { offset } => {
             format!("gets an error from that snapshot's stream after {}", pluralize(offset, "byte"))
         }
-        EventKind::DiskFills { write } => format!("will get ENOSPC at write {write} after its next start"),
+        EventKind::DiskFills { write: ..=1 } => "will get ENOSPC at its next write".to_owned(),
+        EventKind::DiskFills { write } => {
+            format!("will get ENOSPC after {}", pluralize(u64::from(write - 1), "more write"))
+        }
         EventKind::Halted => format!("stops with an error: {}", shorten(&event.detail)),
         EventKind::Cut { call, loses_power } => {
             let place = call.map(|call| format!(" inside that {}, after: {}", call.name(), event.detail));

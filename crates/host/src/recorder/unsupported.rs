@@ -25,6 +25,10 @@ impl Recorder {
         match *self {}
     }
 
+    pub fn fill_disk(&self, _: usize) {
+        match *self {}
+    }
+
     pub fn note_response(&self) {
         match *self {}
     }

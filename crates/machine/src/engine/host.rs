@@ -45,6 +45,9 @@ pub trait Host {
         if matches!(placement, Placement::Recorded { .. }) { Err(NO_RECORDER.to_owned()) } else { Ok(()) }
     }
 
+    /// Makes a few writes of a recorded replica fail, after this many more have succeeded.
+    fn fill_disk(&mut self, _good_writes: usize) {}
+
     /// Replaces the files of a recorded replica with what its next process finds.
     ///
     /// # Errors
@@ -66,8 +69,8 @@ pub enum Placement<'a> {
     Plain,
     /// One in [`OTHER_TIME_ZONE`].
     OtherZone,
-    /// One whose operations on `dir` are recorded. The disk may be full from a write on, which is counted from 1.
-    Recorded { dir: &'a Path, is_first_start: bool, full_disk_at: Option<u32> },
+    /// One whose operations on `dir` are recorded.
+    Recorded { dir: &'a Path, is_first_start: bool },
 }
 
 /// How the process of a recorded replica ends.

@@ -142,7 +142,7 @@ pub enum EventKind {
     Interrupted { call: CallKind, point: u32 },
     /// The snapshot stream of the previous call failed after this many bytes.
     StreamFailed { offset: u64 },
-    /// After the next start, the disk is full from the write with this number.
+    /// The disk will be full from the write with this number.
     DiskFills { write: u32 },
     /// A file operation of the process that has ended: the one that met the full disk, or a later one.
     MetFullDisk { has_failed: bool },

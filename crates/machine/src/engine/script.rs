@@ -73,7 +73,7 @@ pub enum Action {
     Interrupt { at: u32 },
     /// If the next step persists or installs a snapshot, its stream fails after this many bytes.
     StreamError { at: u64 },
-    /// After the next start, the disk is full for a few writes, from the one with this number.
+    /// The disk is full for a few writes, from the one with this number. The next write has number 1.
     FullDisk { at: u32 },
     /// The replica loses power and restarts. `Ending::Crash` explains the numbers.
     PowerFailure { point: u32, loss: u32 },

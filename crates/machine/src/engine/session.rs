@@ -81,8 +81,8 @@ pub(super) struct CurrentReplica {
     pub(super) index: u64,
     pub(super) now_ms: u64,
     pub(super) is_recorded: bool,
-    /// The first write that fails after the next start.
-    pub(super) next_full_disk: Option<u32>,
+    /// The first write that fails, counted from the next call.
+    next_full_disk: Option<u32>,
     /// Whether writes of the current process may fail.
     pub(super) has_full_disk: bool,
     is_in_other_zone: bool,
@@ -180,28 +180,25 @@ impl<'s, 'h> Session<'s, 'h> {
         }
     }
 
+    pub(super) fn plan_full_disk(&mut self, write: u32) {
+        if self.replica.is_recorded && self.allows(Exclusion::FullDisk) {
+            self.replica.next_full_disk = Some(write);
+            self.record(EventKind::DiskFills { write });
+        }
+    }
+
     /// Starts the current replica, at first or again.
     pub(super) fn start(&mut self, event: EventKind, options: CallOptions) -> RunResult<Response> {
         let node = if self.conditions.same_node_id { REFERENCE_NODE } else { self.replica.node };
         let dir = self.declarations().durable.then(|| self.hosts.sandbox.replica_dir());
-        let full_disk_at = self
-            .replica
-            .next_full_disk
-            .take()
-            .filter(|_| self.replica.is_recorded && self.allows(Exclusion::FullDisk));
         let placement = match dir.as_deref().filter(|_| self.replica.is_recorded) {
-            Some(dir) => {
-                Placement::Recorded { dir, is_first_start: self.replica.start_count == 0, full_disk_at }
-            }
+            Some(dir) => Placement::Recorded { dir, is_first_start: self.replica.start_count == 0 },
             None if self.replica.is_in_other_zone => Placement::OtherZone,
             None => Placement::Plain,
         };
         self.host().place(placement).map_err(|reason| skip_disk_faults(&reason))?;
         self.replica.start_count += 1;
-        (self.replica.is_running, self.replica.has_full_disk) = (true, full_disk_at.is_some());
-        if let Some(write) = full_disk_at {
-            self.record(EventKind::DiskFills { write });
-        }
+        (self.replica.is_running, self.replica.has_full_disk) = (true, false);
         self.record(event);
         self.call(Call::Start { node, dir }, options)
     }
@@ -249,6 +246,11 @@ impl<'s, 'h> Session<'s, 'h> {
         seed: u64,
     ) -> RunResult<Response> {
         self.replica.last_call = Some(call.kind());
+        // Before a restart, the fault is meant for the new process.
+        if let Some(write) = self.replica.next_full_disk.take_if(|_| call.kind() != CallKind::Stop) {
+            self.replica.has_full_disk = true;
+            self.host().fill_disk(write.saturating_sub(1) as usize);
+        }
         let request = self.request(call, options, seed);
         let result = self.host().call(&request);
         if self.conditions.is_traced {

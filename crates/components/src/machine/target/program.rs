@@ -179,8 +179,12 @@ impl Host for ProgramHost<'_> {
             self.recorded.end_process();
         }
         self.current = if matches!(placement, Placement::OtherZone) { HASH_SEED_COUNT } else { 0 };
-        let Placement::Recorded { dir, is_first_start, full_disk_at } = placement else { return Ok(()) };
-        self.recorded.begin((dir, is_first_start), full_disk_at, || self.program.spawn_for_recorder())
+        let Placement::Recorded { dir, is_first_start } = placement else { return Ok(()) };
+        self.recorded.begin(dir, is_first_start, || self.program.spawn_for_recorder())
+    }
+
+    fn fill_disk(&mut self, good_writes: usize) {
+        self.recorded.fill_disk(good_writes);
     }
 
     fn end_recording(&mut self, ending: Ending) -> Result<DiskReport, String> {

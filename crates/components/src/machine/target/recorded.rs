@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use whitewater_host::internal::{Connection, Recorder};
 use whitewater_machine::internal::{DiskReport, Ending};
-use whitewater_store::internal::{Fault, RecordedFolder};
+use whitewater_store::internal::RecordedFolder;
 
 #[derive(Default)]
 pub(super) struct RecordedReplica {
@@ -30,8 +30,8 @@ impl RecordedReplica {
     /// Starts to record `dir`, in a process from `spawn` unless there is one already.
     pub(super) fn begin(
         &mut self,
-        (dir, is_first_start): (&Path, bool),
-        full_disk_at: Option<u32>,
+        dir: &Path,
+        is_first_start: bool,
         spawn: impl FnOnce() -> Result<Connection, String>,
     ) -> Result<(), String> {
         let recorder = match self.recorder.take().filter(|_| self.connection.is_some()) {
@@ -42,10 +42,13 @@ impl RecordedReplica {
             self.folder = RecordedFolder::default();
         }
         let root = dir.parent().unwrap_or(dir);
-        let fault = full_disk_at.map(|write| Fault::FullDisk(write.saturating_sub(1) as usize));
-        recorder.begin(root, self.folder.image(), fault)?;
+        recorder.begin(root, self.folder.image(), None)?;
         (self.recorder, self.root, self.has_closed) = (Some(recorder), Some(root.to_owned()), false);
         Ok(())
+    }
+
+    pub(super) fn fill_disk(&self, good_writes: usize) {
+        self.recorder.iter().for_each(|recorder| recorder.fill_disk(good_writes));
     }
 
     pub(super) fn note_response(&self) {

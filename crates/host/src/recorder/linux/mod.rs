@@ -92,6 +92,11 @@ impl Recorder {
         self.shared.lock().delays_syncs = is_enabled;
     }
 
+    /// Fills the disk after this many more writes. Overwrites fail too, as they can on a copy-on-write file system.
+    pub fn fill_disk(&self, good_writes: usize) {
+        self.shared.lock().session.iter_mut().for_each(|session| session.fill_disk(good_writes));
+    }
+
     /// Records that the program's last output was a response.
     pub fn note_response(&self) {
         self.shared.lock().session.iter_mut().for_each(Session::note_response);

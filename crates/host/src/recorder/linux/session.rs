@@ -67,6 +67,8 @@ pub(super) struct Session {
     /// For each file, the offset up to which `fallocate` has reserved space.
     reserved_ends: BTreeMap<Inode, u64>,
     has_failed_journal: bool,
+    /// Whether an overwrite needs space too.
+    is_copy_on_write: bool,
 }
 
 impl Session {
@@ -87,8 +89,14 @@ impl Session {
             mappings,
             reserved_ends: image.reserved_ends.clone(),
             has_failed_journal: false,
+            is_copy_on_write: false,
             last_writer: None,
         })
+    }
+
+    pub(super) fn fill_disk(&mut self, good_writes: usize) {
+        self.fault = Some(Fault::FullDisk(self.recording.allocation_count + good_writes));
+        self.is_copy_on_write = true;
     }
 
     pub(super) fn note_response(&mut self) {
@@ -310,7 +318,7 @@ impl Session {
         let fills_hole = || page_range(bytes.clone()).any(|number| !self.mirror.has_page(inode, number));
         !bytes.is_empty()
             && bytes.end > self.reserved_end(inode)
-            && (bytes.end > self.mirror.size(inode) || fills_hole())
+            && (self.is_copy_on_write || bytes.end > self.mirror.size(inode) || fills_hole())
     }
 
     /// Counts a call that needs space. If the disk is full, returns how many calls have failed before.

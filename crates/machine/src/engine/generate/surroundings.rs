@@ -19,8 +19,6 @@ const TIME_ZONE_ODDS: u64 = 40;
 /// A suitable step gets a fault with these odds.
 const FAULT_ODDS: u64 = 3;
 
-const KILL: Action = Action::Restart { clean: false, upgrade: false, crash_at: 0 };
-
 /// Moves the indexes or the terms of some scripts, so that the log crosses a boundary.
 pub(super) fn shift_numbers(steps: &mut [Step], random: &mut Random, has_large_indexes: bool) {
     let Some(last) = steps.iter().rev().find_map(Step::commit) else { return };
@@ -85,15 +83,10 @@ pub(super) fn add_disk_faults(steps: Vec<Step>, random: &mut Random, machine: &D
     rewrite_paths(steps, |_, old_path| {
         let mut path = Vec::new();
         for action in old_path {
-            let is_start = path.is_empty() || matches!(action, Action::Restart { .. });
-            if is_full_disk && is_start {
+            // Installs are much rarer than the other steps.
+            let odds = if matches!(action, Action::Install { .. }) { 1 } else { 2 * FAULT_ODDS };
+            if is_full_disk && random.one_in(odds) {
                 path.push(Action::FullDisk { at: draw_point(random) });
-            } else if is_full_disk
-                && matches!(action, Action::Install { .. } | Action::Snapshot)
-                && random.one_in(2)
-            {
-                // Writes are counted from a start, so few faults would otherwise reach these steps.
-                path.extend([Action::FullDisk { at: draw_point(random) }, KILL]);
             } else if !is_full_disk && random.one_in(FAULT_ODDS + 1) {
                 let point = if random.one_in(2) { draw_point(random) } else { 0 };
                 let max_loss = random.pick(&[3, 1_000]);
@@ -102,7 +95,7 @@ pub(super) fn add_disk_faults(steps: Vec<Step>, random: &mut Random, machine: &D
             path.push(action);
         }
         // Only a restart shows what a failed write has done to the files.
-        path.extend(is_full_disk.then_some(KILL));
+        path.extend(is_full_disk.then_some(Action::Restart { clean: false, upgrade: false, crash_at: 0 }));
         path
     })
 }
