@@ -26,7 +26,7 @@ const LARGE_VALUE_PERIOD: u64 = 20;
 const MAX_LOG_WITH_LARGE_VALUES: u64 = 5;
 
 /// The sizes of those values, by seed. Each is just above what a length field or a usual buffer holds.
-const VALUE_SIZES: [u32; 5] = [65_537, 129, 4_097, 257, 8_193];
+const VALUE_SIZES: [u32; 12] = [65_537, 129, 4_097, 257, 1_025, 129, 16_385, 257, 513, 4_097, 1_025, 8_193];
 
 /// One seed in this many asks for [`MAX_VALUE_SIZE`] instead. Its log ends once the state holds such a value.
 const HUGE_VALUE_PERIOD: u64 = 2_000;
