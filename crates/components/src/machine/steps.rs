@@ -104,13 +104,7 @@ pub(super) fn describe_event(outcome: &Outcome, event: &Event) -> String {
         EventKind::Committed { index, retry_of: Some(original), .. } => {
             format!("applies entry {index}, a retry of entry {original}")
         }
-        EventKind::Committed { index, .. } => {
-            let commit = outcome.script.steps.get(event.step).and_then(|step| step.commit());
-            let term =
-                commit.filter(|commit| commit.term > 1).map(|commit| format!(" (term {})", commit.term));
-            let text = commit.map(describe_commit).unwrap_or_default();
-            format!("applies entry {index}{}: {text}", term.unwrap_or_default())
-        }
+        EventKind::Committed { index, .. } => describe_entry(outcome, event.step, index),
         EventKind::Applied { last, count: 1, .. } => format!("applies entry {last}"),
         EventKind::Applied { first, last, .. } => format!("applies entries {first} to {last} in one batch"),
         EventKind::BeganSnapshot { index } => format!("begins a snapshot at index {index}"),
@@ -171,6 +165,16 @@ pub(super) fn describe_event(outcome: &Outcome, event: &Event) -> String {
         EventKind::Waited { ms } => format!("waits for {} of simulated time", describe_wait(ms)),
         EventKind::Slept => "waits for one real second".to_owned(),
     }
+}
+
+fn describe_entry(outcome: &Outcome, step: usize, index: u64) -> String {
+    let commit = outcome.script.steps.get(step).and_then(|step| step.commit());
+    let term = commit.filter(|commit| commit.term > 1).map(|commit| format!(" (term {})", commit.term));
+    format!(
+        "applies entry {index}{}: {}",
+        term.unwrap_or_default(),
+        commit.map(describe_commit).unwrap_or_default()
+    )
 }
 
 fn describe_commit(commit: &Commit) -> String {

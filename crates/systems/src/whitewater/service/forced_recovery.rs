@@ -104,9 +104,9 @@ fn stored_commands(saved: &Saved<Command>) -> Vec<(Index, Command)> {
 }
 
 fn applied_commands(calls: &Calls) -> Vec<(Index, Command)> {
-    let commands = std::mem::take(&mut *calls.get()).into_iter().filter_map(|call| match call {
-        Call::Apply { index, command, .. } => Some((index, command)),
-        _ => None,
+    let commands = std::mem::take(&mut *calls.get()).into_iter().filter_map(|call| {
+        let Call::Apply { index, command, .. } = call else { return None };
+        Some((index, command))
     });
     commands.collect()
 }
