@@ -122,6 +122,17 @@ impl Expectation<'_> {
         &self.states[self.oldest[part as usize]..]
     }
 
+    /// The states that an earlier crash has undone, unless a write was synced after the recovery.
+    fn undone_states(&self) -> &[State] {
+        let (earlier, later) = self.states.split_at(self.oldest.into_iter().max().unwrap_or(0));
+        let (synced, floor) = (&later[0], later[0].snapshot.index());
+        let is_equal = |state: &State| {
+            (state.vote, state.snapshot) == (synced.vote, synced.snapshot)
+                && state.log_after(floor) == synced.log_after(floor)
+        };
+        earlier.iter().rposition(is_equal).map_or(&[], |position| &earlier[position + 1..])
+    }
+
     /// The index up to which the log may be missing.
     fn floor(&self, loaded: &State, declared: &Declarations) -> u64 {
         if declared.keeps(Part::Snapshot) { loaded.snapshot.index() } else { self.newest().compacted }
@@ -135,6 +146,17 @@ impl Expectation<'_> {
             Part::Snapshot => state.snapshot == loaded.snapshot,
             Part::Log => state.allows_log(loaded, floor),
         };
+        // A new write can complete the torn one that it overwrites, as in SQLite's WAL. If nothing was synced in
+        // between, the node has promised nothing that depends on the loss. Only a store with the term can show that.
+        let is_loaded =
+            |state: &State| !state.is_partial && Part::ALL.into_iter().all(|part| matches(part, state));
+        if declared.keeps(Part::Vote)
+            && self.undone_states().iter().any(is_loaded)
+            && loaded.log.iter().all(|entry| self.has_written(*entry))
+            && !loaded.has_conflict()
+        {
+            return Ok(Irregularity::default());
+        }
         // The snapshot comes before the log, because it decides which entries are needed.
         for part in [Part::Vote, Part::Snapshot, Part::Log] {
             if !self.allowed(part).iter().any(|state| matches(part, state)) {

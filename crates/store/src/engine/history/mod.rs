@@ -105,7 +105,7 @@ impl History {
             requests: Vec::new(),
             request_steps: Vec::new(),
             bounds: vec![Bounds { state_count: states.len(), oldest, strictly_oldest }],
-            highest_term: states.iter().map(|state| state.vote.0).max().unwrap_or(0),
+            highest_term: states.iter().chain([&state]).map(|state| state.vote.0).max().unwrap_or(0),
             states: states.into_owned(),
             state,
             declared: declared.clone(),

@@ -168,17 +168,20 @@ fn synced_compaction_is_repeated_only_for_a_node_that_does_so() {
 }
 
 #[test]
-fn vote_that_a_crash_has_lost_may_return_until_a_later_one_is_synced() {
+fn write_that_a_crash_has_lost_may_return_until_a_later_one_is_synced() {
     let declared = current();
-    let first = History::new(&declared, Content::LETTERS).run(&[Step::Vote]);
+    let first = History::new(&declared, Content::LETTERS).run(&[Step::Append { sizes: vec![5] }]);
     let second = History::resume(
-        first.expectation((1, 2), false),
+        first.expectation((1, 3), false),
         State::default(),
         (&declared, Content::LETTERS),
         true,
     )
     .run(&[Step::Vote, Step::Sync]);
-    let is_allowed =
-        |answered| second.expectation((answered, 3), false).judge(&loaded((1, 2), &[]), &declared).is_ok();
-    assert_eq!([2, 3].map(is_allowed), [true, false]);
+    for log in [&[][..], &[(1, 1)]] {
+        let is_allowed = |answered| {
+            second.expectation((answered, 3), false).judge(&loaded((1, 2), log), &declared).is_ok()
+        };
+        assert_eq!([2, 3].map(is_allowed), [true, false]);
+    }
 }
