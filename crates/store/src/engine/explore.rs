@@ -21,6 +21,9 @@ use whitewater_machine::internal::{mix, seeded_random};
 /// A run ends after the store's process has died this often, because each death costs a restart.
 const MAX_LOST_PROCESSES: u32 = 20;
 
+/// A file that only `open` writes, and does not sync, loses data at the last crash point and at one in this many.
+const STARTUP_LOSS_PERIOD: u64 = 32;
+
 /// Each of these costs about as much as one recovery of a small folder.
 const OPERATIONS_PER_RECOVERY: u64 = 8;
 const BYTES_PER_RECOVERY: u64 = 64 << 10;
@@ -228,11 +231,13 @@ impl<'a> Explorer<'a> {
     pub(crate) fn crash_everywhere(&mut self, session: &Arc<Session>, strongest: Model) -> Result<(), Stop> {
         let points = self.crash_points(session);
         let (mut judged, mut failed_points) = (BTreeSet::new(), BTreeSet::new());
+        let startup_changes = session.unsynced_startup_changes();
         // The weakest model comes first, so that it gets the blame for a state that several allow.
         for model in Model::ALL.into_iter().filter(|model| *model <= strongest) {
             for &point in &points {
                 // Some stores make dozens of calls for each request, and their neighbouring states are much alike.
-                let is_sampled = model != Model::Kill && points.len() as u64 > self.effort.points;
+                let is_sampled =
+                    model != Model::Kill && point < session.end() && points.len() as u64 > self.effort.points;
                 if is_sampled && self.random.below(points.len() as u64) >= self.effort.points {
                     continue;
                 }
@@ -242,7 +247,12 @@ impl<'a> Explorer<'a> {
                 }
                 let crash_point = CrashPoint::new(&session.timeline, point, model);
                 let strict = session.strict_expectation(point);
-                for loss in crash_point.losses(self.effort.losses, &mut self.random) {
+                // Each version of a startup file would multiply the states of every later point, although they all test the same.
+                let keeps_startup_files = self.goal.is_none()
+                    && point < session.end()
+                    && !mix(self.script.seed, point as u64).is_multiple_of(STARTUP_LOSS_PERIOD);
+                for mut loss in crash_point.losses(self.effort.losses, &mut self.random) {
+                    loss.retain(|position, _| !keeps_startup_files || !startup_changes.contains(position));
                     let (image, loss) = crash_point.image(&loss);
                     // A state that is allowed stays so until the next sync is answered.
                     if !judged.insert((image.fingerprint(), strict.oldest)) {

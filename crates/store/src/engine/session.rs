@@ -11,7 +11,7 @@ use crate::engine::host::{Aborted, Event, Fault, Host, Operation, Recording, SYN
 use crate::engine::script::Step;
 use crate::protocol::Request;
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 /// One way in which a session ends.
@@ -101,6 +101,23 @@ impl Session {
             unsynced_files,
             response_points,
         })
+    }
+
+    /// The positions of the changes to files that are never synced, and that only the first `open` writes.
+    pub(crate) fn unsynced_startup_changes(&self) -> BTreeSet<usize> {
+        let (changes, opened_at) =
+            (&self.timeline.changes, self.response_points.first().copied().unwrap_or(0));
+        let files_changed_in = |events: Range<usize>| {
+            BTreeSet::from_iter(
+                changes.iter().filter(|timed| events.contains(&timed.event)).filter_map(|timed| timed.file()),
+            )
+        };
+        let startup_files =
+            &files_changed_in(self.first_event..opened_at) - &files_changed_in(opened_at..self.end());
+        let files = &startup_files & &self.unsynced_files;
+        (0..changes.len())
+            .filter(|position| changes[*position].file().is_some_and(|file| files.contains(&file)))
+            .collect()
     }
 
     pub(crate) fn kill_at_end(&self) -> Crash {
