@@ -46,7 +46,7 @@ pub static MACHINE: Descriptor = Descriptor {
             waits: true,
         },
         ScenarioInfo {
-            name: "machine/long",
+            name: "machine/long-log",
             about: "Replicas apply a log of up to 11,000 entries.",
             waits: false,
         },

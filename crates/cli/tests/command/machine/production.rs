@@ -31,8 +31,8 @@ fn assert_found(project: &Project, scenario: &str, expected: &str) {
 #[ignore = "slow"]
 fn bugs_at_large_sizes_and_numbers_are_found() {
     for (variants, scenario, expected) in [
-        ("10-bit-count", "machine/long", "applies 1,020 more entries"),
-        ("outgrows-snapshots", "machine/long", "snapshots fail for good"),
+        ("10-bit-count", "machine/long-log", "applies 1,020 more entries"),
+        ("outgrows-snapshots", "machine/long-log", "snapshots fail for good"),
         ("16-bit-index", "replicas", "It passes with small indexes"),
         ("16-bit-length", "replicas", "A value is large"),
         ("ascii", "replicas", "do not preserve the state"),

@@ -70,7 +70,7 @@ impl Worker<'_> {
     }
 
     pub(crate) fn run_seed(&mut self, scenario: ScriptKind, seed: u64) -> Outcome {
-        let remote_outcome = matches!(scenario, ScriptKind::Replicas | ScriptKind::Long)
+        let remote_outcome = matches!(scenario, ScriptKind::Replicas | ScriptKind::LongLog)
             .then(|| self.new.run_remotely(scenario, seed));
         remote_outcome.flatten().unwrap_or_else(|| run_seed(&mut self.hosts(), scenario, seed))
     }

@@ -54,7 +54,7 @@ impl Component for MachineTarget {
         let has_disk_faults = declared.durable
             && (declared.allows(Exclusion::PowerFailures) || declared.allows(Exclusion::FullDisk));
         let run_count = |scenario| match scenario {
-            ScriptKind::Long => Some(runs.div_ceil(RUNS_PER_LONG_RUN)),
+            ScriptKind::LongLog => Some(runs.div_ceil(RUNS_PER_LONG_RUN)),
             ScriptKind::Disk => (has_disk_faults && CAN_RECORD).then(|| runs.div_ceil(RUNS_PER_DISK_RUN)),
             ScriptKind::Rolling => self.has_old_build().then(|| {
                 runs.div_ceil(if declared.has_version_gate() {

@@ -52,7 +52,7 @@ pub enum ScriptKind {
     /// A replica applies a long log one real second after the reference.
     Clock,
     /// Like `Replicas`, with hundreds or thousands of entries.
-    Long,
+    LongLog,
     /// Durable replicas get power failures and full disks.
     Disk,
     /// Like `Upgrade`, but the new build leads while the old one still follows.
@@ -62,7 +62,7 @@ pub enum ScriptKind {
 impl ScriptKind {
     /// Every kind.
     pub const ALL: [Self; 6] =
-        [Self::Replicas, Self::Upgrade, Self::Clock, Self::Long, Self::Disk, Self::Rolling];
+        [Self::Replicas, Self::Upgrade, Self::Clock, Self::LongLog, Self::Disk, Self::Rolling];
 
     /// Returns true if its scripts need an old build.
     #[must_use]
@@ -77,7 +77,7 @@ impl ScriptKind {
             Self::Replicas => "machine/replicas",
             Self::Upgrade => "machine/upgrade",
             Self::Clock => "machine/clock",
-            Self::Long => "machine/long",
+            Self::LongLog => "machine/long-log",
             Self::Disk => "machine/disk",
             Self::Rolling => "machine/rolling",
         }
@@ -118,7 +118,7 @@ pub fn generate(kind: ScriptKind, seed: u64, new: &Declarations, old: Option<&De
     let value_size = value_size_of(kind, seed);
     // These runs are few, and most bugs that depend on a size are in snapshots.
     features.snapshots |=
-        !new.no_snapshots && (value_size.is_some() || kind == ScriptKind::Long && !features.crashes);
+        !new.no_snapshots && (value_size.is_some() || kind == ScriptKind::LongLog && !features.crashes);
     let mut generator = Generator { random, features, value_size, ..Generator::default() };
     let entry_count = generator.draw_entry_count(kind, seed);
     generator.draw_script(kind, entry_count, old.is_some());
@@ -127,7 +127,7 @@ pub fn generate(kind: ScriptKind, seed: u64, new: &Declarations, old: Option<&De
     let has_large_indexes = declared(|build| build.is_current() && build.allows(Exclusion::LargeIndexes));
     surroundings::shift_numbers(&mut steps, &mut random, has_large_indexes);
     let steps = match kind {
-        ScriptKind::Replicas | ScriptKind::Long => {
+        ScriptKind::Replicas | ScriptKind::LongLog => {
             surroundings::add_events(steps, &mut random, new, features.crashes)
         }
         ScriptKind::Disk => surroundings::add_disk_faults(steps, &mut random, new),
@@ -139,7 +139,7 @@ pub fn generate(kind: ScriptKind, seed: u64, new: &Declarations, old: Option<&De
 fn value_size_of(kind: ScriptKind, seed: u64) -> Option<u32> {
     match kind {
         ScriptKind::Clock => None,
-        ScriptKind::Long => (seed % LONG_LOGS.len() as u64 == GROWING_LOG).then_some(GROWING_VALUE_SIZE),
+        ScriptKind::LongLog => (seed % LONG_LOGS.len() as u64 == GROWING_LOG).then_some(GROWING_VALUE_SIZE),
         ScriptKind::Replicas if seed % HUGE_VALUE_PERIOD == HUGE_VALUE_PERIOD / 4 => Some(MAX_VALUE_SIZE),
         ScriptKind::Replicas | ScriptKind::Disk | ScriptKind::Upgrade | ScriptKind::Rolling => {
             let turn = (seed / LARGE_VALUE_PERIOD)
@@ -188,7 +188,7 @@ impl Generator {
     fn draw_entry_count(&mut self, kind: ScriptKind, seed: u64) -> u64 {
         if kind == ScriptKind::Clock {
             MAX_DENSE_LOG
-        } else if kind == ScriptKind::Long {
+        } else if kind == ScriptKind::LongLog {
             LONG_LOGS[(seed % LONG_LOGS.len() as u64) as usize]
         } else if self.value_size == Some(MAX_VALUE_SIZE) {
             MAX_SHORT_LOG
@@ -232,7 +232,7 @@ impl Generator {
                 self.push(Action::RunOldBuild);
             }
             // A snapshot that succeeds shows that later ones should.
-            if kind == ScriptKind::Long && node < LAST_NODE && self.features.snapshots {
+            if kind == ScriptKind::LongLog && node < LAST_NODE && self.features.snapshots {
                 self.take_snapshot_at(1);
                 self.take_snapshot_at(entry_count / 4);
             }
@@ -244,7 +244,7 @@ impl Generator {
             }
             self.draw_path(foreign_snapshot_count);
             // The state is largest at the end, where a random path rarely saves it.
-            if (kind == ScriptKind::Long || self.value_size.is_some()) && node < LAST_NODE {
+            if (kind == ScriptKind::LongLog || self.value_size.is_some()) && node < LAST_NODE {
                 self.save_and_restart_at(entry_count);
             }
         }
@@ -455,7 +455,7 @@ mod tests {
             ..Default::default()
         };
         for (kind, seed) in ScriptKind::ALL.into_iter().flat_map(|kind| {
-            (1..if kind == ScriptKind::Long { 4 } else { 200 }).map(move |seed| (kind, seed))
+            (1..if kind == ScriptKind::LongLog { 4 } else { 200 }).map(move |seed| (kind, seed))
         }) {
             let script = generate(kind, seed, &machine, Some(&machine));
             assert_eq!(script.validate(), Ok(()), "{kind:?} {seed}");
