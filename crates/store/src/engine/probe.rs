@@ -119,7 +119,7 @@ pub fn untested_lines(declared: &Declarations) -> Vec<String> {
     let line = |(name, gap): (&str, Option<String>)| {
         Some(match declared.refusals.get(name) {
             Some(error) => format!(
-                "{}, which the store refused ({error}); if that is a bug, set `{name}` in its `limits`",
+                "{}, because the store refused such a write ({error}); declare `{name}` in its `limits` to test up to its real limit",
                 gap?
             ),
             None => format!("{}; to test that, change `{name}` in the store's `limits`", gap?),

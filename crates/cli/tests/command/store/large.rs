@@ -54,7 +54,7 @@ fn pass_states_the_sizes_and_the_limits() {
     assert_contains(&output, "and values of up to 65,5");
     assert_contains(
         &output,
-        "not tested: entries over 16385 bytes, which the store refused (the entry is too large)",
+        "not tested: entries over 16385 bytes, because the store refused such a write (the entry is too large)",
     );
     assert_contains(
         &output,

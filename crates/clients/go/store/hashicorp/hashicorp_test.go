@@ -330,3 +330,19 @@ func TestFirstStoreIsClosedIfTheSecondRefuses(t *testing.T) {
 	check(t, n.Close())
 	expect(t, first.closed, 1)
 }
+
+func TestSomeSnapshotsAreCanceledFirst(t *testing.T) {
+	n, s := start(t, 0)
+	check(t, n.storeSnapshot(store.Snapshot{Index: cancelPeriod, Term: 1, Data: make([]byte, minCanceledSize)}))
+	expect(t, s.calls, []string{"Cancel", "Close"})
+}
+
+type neverDeletes struct{ raft.LogStore }
+
+func (neverDeletes) DeleteRange(uint64, uint64) error { return nil }
+
+func TestTruncatedEntryMustNotBeReadable(t *testing.T) {
+	n, _ := start(t, 5)
+	n.logs = neverDeletes{n.logs}
+	expectText(t, n.Truncate(3), "GetLog still returns entry 5")
+}

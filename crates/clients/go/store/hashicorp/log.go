@@ -179,6 +179,17 @@ func (n *node) deleteRange(min, max uint64) error {
 	return callError(fmt.Sprintf("DeleteRange(%d, %d)", min, max), n.logs.DeleteRange(min, max))
 }
 
+// deleteSuffix also looks for a deleted entry, as a follower does when a leader probes past the end of its log.
+func (n *node) deleteSuffix(first uint64) error {
+	if err := n.deleteRange(first, n.lastIndex); err != nil {
+		return err
+	}
+	if log, err := n.getLog(n.lastIndex); err == nil && log.Index == n.lastIndex {
+		return fmt.Errorf("GetLog still returns entry %d after DeleteRange(%d, %d)", log.Index, first, log.Index)
+	}
+	return nil
+}
+
 func (n *node) isMonotonic() bool {
 	logs, ok := n.logs.(monotonic)
 	return ok && logs.IsMonotonic()

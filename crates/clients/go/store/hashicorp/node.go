@@ -79,7 +79,7 @@ func (n *node) Truncate(index uint64) error {
 	if index > n.lastIndex {
 		return n.failure
 	}
-	return n.write(func() error { return n.deleteRange(index, n.lastIndex) })
+	return n.write(func() error { return n.deleteSuffix(index) })
 }
 
 func (n *node) ReadBack(first, last uint64) (entries []store.Entry, _ error) {

@@ -28,11 +28,34 @@ func configuration(snapshotIndex uint64) (c raft.Configuration, index uint64) {
 	return c, (snapshotIndex + 1) / 2
 }
 
-func (n *node) storeSnapshot(snapshot store.Snapshot) error {
+// One snapshot in cancelPeriod is first cut short, if it has at least minCanceledSize bytes.
+const cancelPeriod, minCanceledSize = 3, 100
+
+func (n *node) createSink(snapshot store.Snapshot) (raft.SnapshotSink, error) {
 	c, configurationIndex := configuration(snapshot.Index)
 	sink, err := n.snapshots.Create(snapshotVersion, snapshot.Index, snapshot.Term, c, configurationIndex, transport)
+	return sink, callError("Create", err)
+}
+
+// cancelSnapshot writes half of a snapshot, as the library does if a connection breaks or Persist fails.
+func (n *node) cancelSnapshot(snapshot store.Snapshot) error {
+	sink, err := n.createSink(snapshot)
+	if err == nil {
+		err = writeAll(sink, snapshot.Data[:len(snapshot.Data)/2])
+		_ = sink.Cancel()
+	}
+	return err
+}
+
+func (n *node) storeSnapshot(snapshot store.Snapshot) error {
+	if snapshot.Index%cancelPeriod == 0 && len(snapshot.Data) >= minCanceledSize {
+		if err := n.cancelSnapshot(snapshot); err != nil {
+			return err
+		}
+	}
+	sink, err := n.createSink(snapshot)
 	if err != nil {
-		return callError("Create", err)
+		return err
 	}
 	installed := n.logs != nil && n.lacksEntry(snapshot.Index, snapshot.Term)
 	err = writeAll(sink, snapshot.Data)

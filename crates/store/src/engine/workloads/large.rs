@@ -17,6 +17,9 @@ const MAX_HEADER_BYTES: u32 = 48;
 
 const LONG_ROUNDS: u32 = 28;
 
+/// More entries than stores commonly write or delete at once.
+const LONG_BATCH: u32 = 1_100;
+
 /// The length of a long workload for a store without a log.
 const LONG_WRITES: usize = 100;
 
@@ -58,7 +61,10 @@ pub(super) fn values(generator: &mut Generator<'_>, seed: u64) -> Vec<Step> {
     let below = boundary - 1 - generator.below(MAX_HEADER_BYTES);
     let append = |size| Step::Append { sizes: vec![size] };
     generator.sizes = vec![0, 1, 33];
-    let mut steps = vec![Step::Vote, Step::Append { sizes: generator.batch() }, append(above), Step::Sync];
+    // A store that splits a batch at some size must continue with the rest. One with a limit may apply it to the batch.
+    let has_limit = generator.declared.limits.entry_bytes() < LARGEST_BYTES;
+    let large_batch = Step::Append { sizes: if has_limit { vec![above] } else { vec![1, above, 1, 1] } };
+    let mut steps = vec![Step::Vote, Step::Append { sizes: generator.batch() }, large_batch, Step::Sync];
     if boundary <= 1 << 12 {
         // One of these records fills a block exactly, whatever its header.
         steps.push(generator.fill(MAX_HEADER_BYTES + 1, 1, boundary - MAX_HEADER_BYTES, MAX_HEADER_BYTES));
@@ -104,9 +110,19 @@ pub(super) fn long(generator: &mut Generator<'_>, seed: u64) -> Vec<Step> {
         if seed % 2 == 1 { ([40, 130, 300], 20, 20) } else { ([10, 30, 70], 300, 4) };
     let mut len = 270;
     let mut steps = vec![Step::Vote, generator.fill(len, 1, 0, spread)];
+    if seed % 2 == 1 {
+        // A leader that was cut off has a long tail to discard, and stores delete in batches.
+        steps.extend([
+            generator.fill(LONG_BATCH, LONG_BATCH, 0, spread),
+            Step::Replace { count: LONG_BATCH, sizes: vec![1] },
+            Step::Sync,
+            Step::Reopen,
+        ]);
+        len += 1;
+    }
     for round in 1..=LONG_ROUNDS {
         let (count, batch) = match round {
-            3 if seed % 2 == 1 => (1_100, 1_100),
+            3 if seed % 2 == 1 => (LONG_BATCH, LONG_BATCH),
             _ => (generator.random.pick(&counts), generator.random.pick(&[16, 64, 300])),
         };
         let size = generator.below(spread);
