@@ -13,6 +13,11 @@
     <property name="format" value="\s+$"/>
     <property name="message" value="Remove the trailing space."/>
   </module>
+  <!-- Definition is a bundle of settings, and private to its package. -->
+  <module name="SuppressionSingleFilter">
+    <property name="checks" value="VisibilityModifier"/>
+    <property name="files" value="Definition\.java"/>
+  </module>
   <module name="TreeWalker">
     <module name="AvoidStarImport"/>
     <module name="ConstantName"/>

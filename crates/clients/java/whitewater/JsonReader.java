@@ -14,7 +14,7 @@ final class JsonReader {
     private static final int END = -1;
 
     private final InputStream input;
-    private final byte[] buffer = new byte[1 << 16];
+    private final byte[] buffer;
     private int position;
     private int limit;
     private byte[] token = new byte[64];
@@ -22,6 +22,13 @@ final class JsonReader {
 
     JsonReader(InputStream input) {
         this.input = input;
+        buffer = new byte[1 << 16];
+    }
+
+    JsonReader(byte[] text) {
+        input = InputStream.nullInputStream();
+        buffer = text;
+        limit = text.length;
     }
 
     /** Returns null at the end of the input. Never waits for input beyond the closing brace. */

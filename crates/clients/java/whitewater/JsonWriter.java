@@ -2,17 +2,23 @@ package whitewater;
 
 import java.io.IOException;
 import java.io.OutputStream;
+import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.Map;
 
 /** Builds JSON text in a reusable buffer, and inserts the commas. The text is ASCII. */
 final class JsonWriter {
-    private byte[] bytes = new byte[1 << 12];
+    private byte[] bytes = new byte[1 << 7];
     private int length;
 
     int length() {
         return length;
+    }
+
+    @Override
+    public String toString() {
+        return new String(bytes, 0, length, StandardCharsets.US_ASCII);
     }
 
     void truncate(int newLength) {
@@ -94,7 +100,7 @@ final class JsonWriter {
                 && Double.isFinite(((Number) value).doubleValue());
     }
 
-    private static boolean isUnpairedSurrogate(String text, int index) {
+    static boolean isUnpairedSurrogate(String text, int index) {
         char c = text.charAt(index);
         return Character.isHighSurrogate(c) && text.codePointAt(index) == c
                 || Character.isLowSurrogate(c) && text.codePointBefore(index + 1) == c;

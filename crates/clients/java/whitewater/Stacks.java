@@ -3,12 +3,16 @@ package whitewater;
 import java.util.Arrays;
 import java.util.List;
 
-/** Formats stack traces for {@code panic}, without this client's frames. */
+/** Formats stack traces for failures, without this client's frames. */
 final class Stacks {
     private static final int MAX_FRAMES = 12;
     // This also ends a chain of causes that is a cycle.
     private static final int MAX_EXCEPTIONS = 4;
     private static final String INDENT = "\n        ";
+    private static final String PACKAGE = Stacks.class.getPackageName() + ".";
+    // These are names, because a project may have only one of the two clients.
+    private static final List<String> EVENT_LOOPS = List.of(PACKAGE + "Session", PACKAGE + "MachineServer");
+    private static final List<String> HIDDEN = List.of(PACKAGE, "jdk.internal.reflect.", "java.lang.reflect.");
 
     private Stacks() { }
 
@@ -27,8 +31,8 @@ final class Stacks {
 
     static String frames(StackTraceElement[] stack) {
         List<StackTraceElement> frames = Arrays.stream(stack)
-                .takeWhile(frame -> !frame.getClassName().equals(Session.class.getName()))
-                .filter(frame -> !frame.getClassName().startsWith(Stacks.class.getPackageName() + "."))
+                .takeWhile(frame -> !EVENT_LOOPS.contains(frame.getClassName()))
+                .filter(frame -> HIDDEN.stream().noneMatch(frame.getClassName()::startsWith))
                 .toList();
         StringBuilder text = new StringBuilder();
         for (StackTraceElement frame : frames.subList(0, Math.min(frames.size(), MAX_FRAMES))) {
