@@ -42,7 +42,7 @@ final class ClientTest {
     }
 
     static void testJsonSurvivesRoundTrip() throws IOException {
-        String text = "{'a':[1,-20,0.5,1.0E30,true,false,null,{},[]],'b':'\\u000a\\\\[\\'\\u00e9\\ud83d\\ude00'}";
+        String text = "{'a':[1,-20,0.5,1.0E30,true,false,null,{},[]],'b':'\\n\\\\[\\'\\u00e9\\ud83d\\ude00'}";
         Map<String, Object> parsed = Harness.reader(text).nextObject();
         String sameString = "{ 'b' : '\\n\\\\[\\'\u00e9\ud83d\ude00' }";
         assertEquals(parsed.get("b"), Harness.reader(sameString).nextObject().get("b"));

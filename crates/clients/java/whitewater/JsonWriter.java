@@ -61,6 +61,9 @@ final class JsonWriter {
             char c = text.charAt(i);
             if (c == '"' || c == '\\') {
                 put('\\').put(c);
+            } else if (c == '\n') {
+                // Reports show a state's text as it was written.
+                put('\\').put('n');
             } else if (c >= ' ' && c <= '~') {
                 put(c);
             } else {

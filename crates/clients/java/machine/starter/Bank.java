@@ -6,7 +6,7 @@ final class Bank {
     private final Map<String, Long> balances = new HashMap<>();
     private long deposited;
 
-    sealed interface Command { }
+    interface Command { }
 
     record Deposit(String account, long amount) implements Command { }
 

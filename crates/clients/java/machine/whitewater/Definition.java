@@ -14,6 +14,8 @@ final class Definition<M, C> {
     final Map<String, Object> hello = new LinkedHashMap<>();
     final Set<String> excludes = new TreeSet<>();
     final Set<String> omit = new TreeSet<>();
+    /** What this process has not compared so far, although it could be data. */
+    final Set<String> omitted = new TreeSet<>();
     final List<Map.Entry<String, Calls.Unary<M, Boolean>>> invariants = new ArrayList<>();
     /** The user's first two functions, before an adapter wraps them. They show which test they come from. */
     final List<Object> origins;
@@ -38,6 +40,7 @@ final class Definition<M, C> {
         origins = List.of(start, command);
         hello.put("name", start.getClass().getNestHost().getSimpleName());
         hello.put("revision", REVISION);
+        hello.put("saved_calls", true);
         hello.put("excludes", excludes);
     }
 

@@ -26,7 +26,7 @@ import java.util.stream.Collectors;
 final class Dump {
     private static final int MAX_BYTES = 4 << 20;
     /** Less than a thread's stack allows, so that the limit is the same in every run. */
-    private static final int MAX_DEPTH = 1200;
+    private static final int MAX_DEPTH = 450;
     private static final int MAX_DESCRIPTION = 400;
     private static final int ESCAPE_BYTES = 6;
     private static final Set<String> PRIMITIVES = Set.of("byte", "short", "int", "float", "double");

@@ -11,8 +11,6 @@ import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
-import java.util.TreeSet;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
@@ -22,8 +20,6 @@ final class MachineServer<M, C> {
     private static final int PROTOCOL = 1;
 
     private final Definition<M, C> definition;
-    // Only `start` can report these, so it includes what earlier replicas have met in their later states.
-    private final Set<String> omitted = new TreeSet<>();
     private Replica<M, C> replica;
     private volatile Long callStartNanos;
 
@@ -93,9 +89,10 @@ final class MachineServer<M, C> {
             response.putAll(definition.hello);
         } else if (call.equals("start")) {
             discard();
-            replica = new Replica<>(definition, request, omitted);
+            replica = new Replica<>(definition, request);
             replica.handle(request, response);
-            response.put("omitted", omitted);
+            // Only `start` can report these, so it includes what earlier replicas have met in their later states.
+            response.put("omitted", definition.omitted);
         } else if (replica != null) {
             replica.handle(request, response);
         } else if (!call.equals("stop")) {

@@ -7,6 +7,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 
@@ -16,18 +17,21 @@ public final class MicroRaft {
     private static final String LIFECYCLE = "io.microraft.lifecycle.RaftNodeLifecycleAware";
     private static final int COMMANDS_PER_NEW_TERM = 16;
 
+    private final Set<String> omitted;
     // These describe the current replica. A process has one at a time.
     private final Map<String, Method> methods = new HashMap<>();
-    private List<Object> installedChunks;
-    private Object installedContent;
+    private List<Object> keptChunks;
+    private Object keptContent;
 
-    private MicroRaft() { }
+    private MicroRaft(Set<String> omitted) {
+        this.omitted = omitted;
+    }
 
     /** Like {@link Machine#of}, with apply and snapshots in place. {@code operation} draws what a client replicates. */
     public static <M> Machine<M, Object> machine(
             Calls.Unary<Env, M> start, Calls.Binary<MachineRandom, M, Object> operation) {
-        MicroRaft library = new MicroRaft();
         Definition<M, Object> definition = new Definition<>(start, operation);
+        MicroRaft library = new MicroRaft(definition.omitted);
         definition.start = env -> library.start(start.call(env));
         definition.command = (random, machine) -> {
             // With deduplication any command may be retried, but no client sends this one.
@@ -38,8 +42,8 @@ public final class MicroRaft {
         definition.objectSnapshots(library::takeSnapshot, library::installSnapshot);
         return new Machine<>(definition).applyEntry(library::runOperation).replays()
                 .close(machine -> library.call("onRaftNodeTerminate", machine))
-                .invariant("installed snapshot chunks must not change, because MicroRaft sends them to other nodes; "
-                        + "copy their content in installSnapshot", machine -> library.areChunksIntact());
+                .invariant("snapshot chunks must not change, because MicroRaft keeps and sends them;\n"
+                        + "copy the data in takeSnapshot and installSnapshot", machine -> library.areChunksIntact());
     }
 
     private <M> M start(M machine) throws Exception {
@@ -51,7 +55,7 @@ public final class MicroRaft {
         Stream.of(STATE_MACHINE, LIFECYCLE).map(name -> Reflection.supertype(type, name)).filter(Objects::nonNull)
                 .flatMap(owner -> Stream.of(owner.getMethods()))
                 .forEach(method -> methods.put(method.getName(), method));
-        installedChunks = null;
+        keptChunks = null;
         call("onRaftNodeStart", machine);
         return machine;
     }
@@ -68,19 +72,27 @@ public final class MicroRaft {
     private List<Object> takeSnapshot(Object machine, long index) throws Exception {
         List<Object> chunks = new ArrayList<>();
         call("takeSnapshot", machine, index, (Consumer<Object>) chunks::add);
-        // The new snapshot replaces the installed one in MicroRaft's log.
-        installedChunks = null;
+        keep(chunks);
+        // A follower may fetch each chunk from another node, but a restore here gets all from one replica.
+        if (chunks.size() > 1) {
+            omitted.add("the division of a snapshot into chunks");
+        }
         return chunks;
     }
 
     private void installSnapshot(Object machine, long index, long term, InputStream source) throws Exception {
-        installedChunks = ObjectDecoder.decode(source.readAllBytes());
-        installedContent = Dump.content(installedChunks);
-        call("installSnapshot", machine, index, new ArrayList<>(installedChunks));
+        keep(ObjectDecoder.decode(source.readAllBytes()));
+        call("installSnapshot", machine, index, new ArrayList<>(keptChunks));
+    }
+
+    /** MicroRaft keeps the objects of the latest snapshot in its log, without copying them. */
+    private void keep(List<Object> chunks) {
+        keptChunks = chunks;
+        keptContent = Dump.content(chunks);
     }
 
     private boolean areChunksIntact() {
-        return installedChunks == null || installedContent.equals(Dump.content(installedChunks));
+        return keptChunks == null || keptContent.equals(Dump.content(keptChunks));
     }
 
     private Object call(String name, Object machine, Object... arguments) throws Exception {

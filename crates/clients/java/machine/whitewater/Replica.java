@@ -9,7 +9,6 @@ import java.util.Base64;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
@@ -28,10 +27,10 @@ final class Replica<M, C> {
     private Fields request;
     private Map<String, Object> response;
 
-    Replica(Definition<M, C> definition, Fields start, Set<String> omitted) {
+    Replica(Definition<M, C> definition, Fields start) {
         this.definition = definition;
         env = new Env(start.integer("node"), start.text("dir"));
-        dump = new Dump(start.text("dir"), definition.omit, omitted);
+        dump = new Dump(start.text("dir"), definition.omit, definition.omitted);
     }
 
     void handle(Fields newRequest, Map<String, Object> newResponse) throws Exception {
