@@ -187,7 +187,7 @@ impl Log {
         // The other build's reference has already appended its entries.
         let is_repeat = position < self.entries.len();
         if !is_repeat {
-            self.append(session, commit, original_position)?;
+            self.append(session, commit, original_position, reference.last_state_bytes)?;
         }
         let (entry, is_old) = (&self.entries[position], session.replica.is_old);
         let retry_of = original_position.map(|position| self.entries[position].index);
@@ -254,6 +254,7 @@ impl Log {
         session: &mut Session<'_, '_>,
         commit: &mut Commit,
         original: Option<usize>,
+        state_bytes: usize,
     ) -> RunResult {
         if let (None, Some(position)) = (&commit.command, original) {
             commit.command.clone_from(&self.entries[position].command);
@@ -261,13 +262,13 @@ impl Log {
             let number = commit.request.saturating_sub(1);
             let (client, serial) =
                 (u64::from(number % CLIENT_COUNT + 1), u64::from(number / CLIENT_COUNT + 1));
-            // Not every command has a value, so each is asked until a few have. A long log gets more of them.
+            // Not every command stores a value, so each is asked until the state has one. A long log gets more of them.
             let is_wanted = |size: &u32| {
                 let log_bytes: usize = self.entries.iter().map(|entry| entry.command().len()).sum();
                 log_bytes
                     < if self.compared_indexes.is_some() {
                         MAX_LONG_STATE_BYTES
-                    } else if *size as usize > MAX_LONG_STATE_BYTES {
+                    } else if *size as usize > state_bytes.min(MAX_LONG_STATE_BYTES) {
                         MAX_TOTAL_STATE_BYTES / 2
                     } else {
                         2 * *size as usize

@@ -192,6 +192,8 @@ impl Generator {
             LONG_LOGS[(seed % LONG_LOGS.len() as u64) as usize]
         } else if self.value_size == Some(MAX_VALUE_SIZE) {
             MAX_SHORT_LOG
+        } else if self.value_size > Some(u16::MAX.into()) {
+            MAX_LOG_WITH_LARGE_VALUES
         } else if self.value_size.is_some() {
             self.between(3, MAX_LOG_WITH_LARGE_VALUES)
         } else if self.random.one_in(MEDIUM_LOG_ODDS / if kind == ScriptKind::Disk { 4 } else { 1 }) {
@@ -220,6 +222,11 @@ impl Generator {
         if self.value_size == Some(MAX_VALUE_SIZE) {
             self.node += 1;
             return self.save_and_restart_at(entry_count);
+        }
+        // These runs are very few, and the next command may replace the value, so every state goes through a snapshot.
+        if kind == ScriptKind::Replicas && self.value_size > Some(u16::MAX.into()) {
+            self.node += 1;
+            return (1..=entry_count).for_each(|position| self.save_and_restart_at(position));
         }
         for node in REFERENCE_NODE + 1..=LAST_NODE {
             // The last replica installs the other's snapshots. Those of the new build can reach the old one only in a
