@@ -3,6 +3,7 @@
 name: fuzz
 on:
   push:
+  pull_request:
   schedule:
     - cron: "23 2 * * *"
   workflow_dispatch:
@@ -64,12 +65,12 @@ jobs:
           path: command
       - run: chmod +x command/* # artefacts lose this
       - name: Test with fixed seeds
-        if: github.event_name == 'push'
+        if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: |
           command/"$COMMAND" test $PUSH_OPTIONS \
             --shard ${{ matrix.shard }}/${{ strategy.job-total }} --report-dir reports
       - name: Test with new seeds
-        if: github.event_name != 'push'
+        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: |
           command/"$COMMAND" test $NIGHTLY_OPTIONS --first-seed "${GITHUB_RUN_NUMBER}000000000" \
             --shard ${{ matrix.shard }}/${{ strategy.job-total }} --report-dir reports
@@ -102,4 +103,10 @@ jobs:
         with:
           name: report
           path: reports/latest
+          if-no-files-found: ignore
+      - uses: actions/upload-artifact@v7
+        if: always()
+        with:
+          name: regressions
+          path: whitewater-regressions
           if-no-files-found: ignore

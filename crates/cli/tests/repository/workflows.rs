@@ -93,12 +93,15 @@ impl TempRepository {
     }
 
     /// Runs the shell steps of `job` for one shard of its matrix.
-    fn run_job(&self, job: &str, shard: usize) {
-        let active_condition =
-            format!("github.event_name {} 'push'", if self.trigger_event == "push" { "==" } else { "!=" });
+    fn run_job(&self, job: &str, shard: usize, bug: Option<&str>) {
+        assert!(!self.workflow["on"][self.trigger_event].is_badvalue());
+        let active_condition = format!("github.event_name == '{}'", self.trigger_event);
         for step in self.workflow["jobs"][job]["steps"].as_vec().unwrap() {
             let Some(script) = step["run"].as_str() else { continue };
-            if step["if"].as_str().is_some_and(|condition| condition != active_condition) {
+            if step["if"]
+                .as_str()
+                .is_some_and(|condition| !condition.split(" || ").any(|part| part == active_condition))
+            {
                 continue;
             }
             let script = script.replace("${{ matrix.shard }}", &shard.to_string());
@@ -108,11 +111,18 @@ impl TempRepository {
             bash.current_dir(&self.folder).args(["-e", "-c", &script]).env("GITHUB_RUN_NUMBER", "7");
             for (name, value) in self.workflow["env"].as_hash().unwrap() {
                 let (name, value) = (name.as_str().unwrap(), value.as_str().unwrap());
-                let scenario_filter = if name.ends_with("_OPTIONS") { " -k mine" } else { "" };
+                let options = bug.map_or(" -k mine".to_owned(), |bug| format!(" -k suite/small --bug {bug}"));
+                let scenario_filter = if name.ends_with("_OPTIONS") { options.as_str() } else { "" };
                 bash.env(name, format!("{value}{scenario_filter}"));
             }
             let output = bash.output().unwrap();
-            assert!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr));
+            let expected_code = i32::from(bug.is_some() && script.contains("$COMMAND"));
+            assert_eq!(
+                output.status.code(),
+                Some(expected_code),
+                "{script}: {}",
+                String::from_utf8_lossy(&output.stderr)
+            );
         }
     }
 }
@@ -126,19 +136,19 @@ fn workflow_template_runs_in_a_repository_with_one_scenario() {
             .unwrap()
             .len();
     for (trigger_event, shard_count, expected_seeds) in
-        [("push", 1, "1.."), ("push", template_shard_count, "1.."), ("schedule", 2, "7000000000..")]
+        [("push", 1, "1.."), ("pull_request", template_shard_count, "1.."), ("schedule", 2, "7000000000..")]
     {
         let repository = TempRepository::new(trigger_event, shard_count);
         let folder = &repository.folder;
         for shard in 1..=shard_count {
-            repository.run_job("test", shard);
+            repository.run_job("test", shard, None);
             // GitHub unpacks each shard's artifact into its own subfolder, unless there is only one artifact.
             let destination = folder.join("shards").join(format!("shard-{shard}"));
             let destination = if shard_count == 1 { folder.join("shards") } else { destination };
             fs::create_dir_all(destination.parent().unwrap()).unwrap();
             fs::rename(folder.join("reports/latest"), destination).unwrap();
         }
-        repository.run_job("merge", 1);
+        repository.run_job("merge", 1, None);
         let report = fs::read_to_string(folder.join("reports/latest/summary.md")).unwrap();
         assert!(
             report.contains(&format!("| PASS | mine | seeds {expected_seeds}")),
@@ -192,4 +202,23 @@ fn every_deployment_template_passes_the_project_file_flag() {
         command_lines.push(text.lines().find(is_command).unwrap().to_owned());
     }
     command_lines.iter().for_each(|line| assert!(line.contains("--project "), "{line}"));
+}
+
+#[test]
+#[cfg(unix)]
+fn workflow_template_publishes_the_regressions_of_a_failed_build() {
+    let repository = TempRepository::new("pull_request", 2);
+    let (folder, bug) = (&repository.folder, Some("votes-twice"));
+    fs::write(folder.join("whitewater.toml"), "system = 'whitewater'\nprofile.ci.budget = 400_000").unwrap();
+    fs::create_dir(folder.join("shards")).unwrap();
+    for shard in 1..=2 {
+        repository.run_job("test", shard, bug);
+        fs::rename(folder.join("reports/latest"), folder.join(format!("shards/shard-{shard}"))).unwrap();
+    }
+    // The merge job has no checkout.
+    fs::remove_file(folder.join("whitewater.toml")).unwrap();
+    repository.run_job("merge", 1, bug);
+    let steps = workflow_steps(&repository.workflow);
+    let upload = steps.iter().find(|step| step["with"]["name"].as_str() == Some("regressions")).unwrap();
+    assert!(fs::read_dir(folder.join(upload["with"]["path"].as_str().unwrap())).unwrap().count() > 0);
 }

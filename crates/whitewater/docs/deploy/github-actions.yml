@@ -1,5 +1,5 @@
-# Runs `whitewater test` on GitHub Actions. Every push runs the same seeds, so only a code change can fail the
-# build. Every night runs new seeds.
+# Runs `whitewater test` on GitHub Actions. Every push and pull request runs the same seeds, so only a code
+# change can fail the build. Every night runs new seeds.
 #
 # Setup:
 # 1. Copy this file to .github/workflows/whitewater.yml in your repository.
@@ -9,11 +9,12 @@
 #    If your program needs a toolchain or packages, install them in the `test` job.
 #
 # The summary of a failed build has a command that reproduces each failure. Before you run it, download the
-# `report` artefact and copy its `failures` folder to reports/failures. To keep testing a failure, also copy
-# its file to whitewater-regressions and commit it.
+# `report` artefact and copy its `failures` folder to reports/failures. To keep testing the failures, unpack
+# the `regressions` artefact into whitewater-regressions and commit it.
 name: whitewater
 on:
   push:
+  pull_request:
   schedule:
     - cron: "23 2 * * *" # 02:23 UTC, on the default branch
   workflow_dispatch: # starts the nightly campaign manually
@@ -82,12 +83,12 @@ jobs:
           path: command
       - run: chmod +x command/* # artefacts do not preserve permissions
       - name: Test with fixed seeds
-        if: github.event_name == 'push'
+        if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: |
           command/"$COMMAND" test $PUSH_OPTIONS \
             --shard ${{ matrix.shard }}/${{ strategy.job-total }} --report-dir reports
       - name: Test with new seeds
-        if: github.event_name != 'push'
+        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: |
           command/"$COMMAND" test $NIGHTLY_OPTIONS --first-seed "${GITHUB_RUN_NUMBER}000000000" \
             --shard ${{ matrix.shard }}/${{ strategy.job-total }} --report-dir reports
@@ -98,7 +99,7 @@ jobs:
           path: reports/latest
           if-no-files-found: ignore
 
-  # Merges the shards into the `report` artefact. Fails if any shard failed.
+  # Merges the shards into the artefacts `report` and `regressions`. Fails if any shard failed.
   merge:
     needs: test
     if: ${{ !cancelled() && needs.test.result != 'skipped' }}
@@ -120,4 +121,10 @@ jobs:
         with:
           name: report
           path: reports/latest
+          if-no-files-found: ignore
+      - uses: actions/upload-artifact@v7
+        if: always()
+        with:
+          name: regressions
+          path: whitewater-regressions
           if-no-files-found: ignore
