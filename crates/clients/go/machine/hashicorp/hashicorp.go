@@ -35,7 +35,7 @@ func Serve[M raft.FSM](t machine.T, spec machine.Spec[M], adjust ...func(*raft.L
 			apply(fsm, logs, respond)
 		},
 		Snapshot:       func(fsm M) (machine.Snapshot, error) { return snapshot(fsm) },
-		Restore:        func(fsm M, _, _ uint64, data io.Reader) error { return fsm.Restore(&source{data: data}) },
+		Restore:        func(fsm M, _, _ uint64, data io.Reader) error { return restore(fsm, data) },
 		Configurations: mayReceiveConfigurations[M](),
 		Replays:        true,
 		// The library only logs the error.

@@ -2,6 +2,7 @@ package hashicorp
 
 import (
 	"fmt"
+	"io"
 	"reflect"
 	"strings"
 	"testing"
@@ -74,6 +75,31 @@ func TestAppendedAtIsTheLeadersTime(t *testing.T) {
 	}
 	if field.Interface() != now {
 		t.Errorf("got %v", field)
+	}
+}
+
+type restoring struct {
+	raft.FSM
+	source io.ReadCloser
+}
+
+func (r *restoring) Restore(source io.ReadCloser) error {
+	r.source = source
+	_, err := io.CopyN(io.Discard, source, 2)
+	return err
+}
+
+func TestSourceIsWrappedOnceAndCounted(t *testing.T) {
+	type unwrapper interface{ WrappedReadCloser() io.ReadCloser }
+	fsm := &restoring{}
+	if err := restore(fsm, strings.NewReader("state")); err != nil {
+		t.Fatal(err)
+	}
+	inner := fsm.source.(unwrapper).WrappedReadCloser()
+	_, isWrappedTwice := inner.(unwrapper)
+	rest, _ := io.ReadAll(inner)
+	if count := fsm.source.(interface{ Count() int64 }).Count(); count != 2 || string(rest) != "ate" || isWrappedTwice {
+		t.Errorf("counted %d, then read %q; wrapped twice: %v", count, rest, isWrappedTwice)
 	}
 }
 

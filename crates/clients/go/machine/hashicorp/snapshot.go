@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"math/rand"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -68,6 +69,26 @@ func (s *sink) Cancel() error {
 	s.canceled = s.canceled || !s.closed
 	return s.Close()
 }
+
+func restore(fsm raft.FSM, data io.Reader) error {
+	return fsm.Restore(&wrapper{ReadCloser: &source{data: data}})
+}
+
+// wrapper is the raft.ReadCloserWrapper and raft.CountingReader in which the library, since 1.3.10, passes a snapshot.
+type wrapper struct {
+	io.ReadCloser
+	count atomic.Int64
+}
+
+func (w *wrapper) Read(p []byte) (int, error) {
+	count, err := w.ReadCloser.Read(p)
+	w.count.Add(int64(count))
+	return count, err
+}
+
+func (w *wrapper) Count() int64 { return w.count.Load() }
+
+func (w *wrapper) WrappedReadCloser() io.ReadCloser { return w.ReadCloser }
 
 // source is a snapshot that is being restored.
 type source struct {
