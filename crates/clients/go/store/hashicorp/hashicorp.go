@@ -34,6 +34,9 @@ type Spec[S any] struct {
 	OpenSnapshots func(dir string) (raft.SnapshotStore, error)
 	// NoExtensions is true if the application never sets raft.Log.Extensions, so that the store need not keep it.
 	NoExtensions bool
+	// NoCommitTracking is true if the application never sets raft.Config.RestoreCommittedLogs, so that a
+	// raft.CommitTrackingLogStore is tested as an ordinary log store.
+	NoCommitTracking bool
 	// DetectsCorruption is true if the stores must refuse to open, or load correctly, after a bit is flipped.
 	DetectsCorruption bool
 	// Limits is what the stores accept. By default, they must accept binary data, any term and conflicting snapshots.
@@ -121,6 +124,9 @@ func (s Spec[S]) construct(n *node, dir string) error {
 	}
 	if implements[S, raft.LogStore]() {
 		n.logs = any(first).(raft.LogStore)
+	}
+	if tracking, ok := n.logs.(commitStore); ok && !s.NoCommitTracking {
+		n.commits = commitTracker{store: tracking, dir: dir, maxEntryBytes: s.Limits.MaxEntryBytes}
 	}
 	if implements[S, raft.StableStore]() {
 		n.stable = any(first).(raft.StableStore)

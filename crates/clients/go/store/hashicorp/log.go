@@ -69,7 +69,9 @@ func (n *node) changedField(got *raft.Log) string {
 
 func (n *node) getLog(index uint64) (*raft.Log, error) {
 	log := new(raft.Log)
-	return log, n.logs.GetLog(index, log)
+	err := n.logs.GetLog(index, log)
+	log.Data, _, _ = cutNote(log.Data)
+	return log, err
 }
 
 func getLogError(index uint64, err error) error {
@@ -136,11 +138,14 @@ func (n *node) storeLogs(entries []store.Entry) error {
 		for i, entry := range entries {
 			logs[i] = n.newLog(entry)
 		}
-		return n.logs.StoreLogs(logs)
+		if err := n.commits.stage(logs, n.lastIndex); err != nil {
+			return err
+		}
+		return callError("StoreLogs", n.logs.StoreLogs(logs))
 	}
 	// A follower survives an error and its leader sends the entries again, so a retry that succeeds is acknowledged.
 	if err := attempt(); err != nil && attempt() != nil {
-		return callError("StoreLogs", err)
+		return err
 	}
 	for _, entry := range entries {
 		n.lastIndex, n.lastTerm = entry.Index, entry.Term
@@ -176,6 +181,12 @@ func (n *node) checkStored(entry store.Entry) error {
 }
 
 func (n *node) deleteRange(min, max uint64) error {
+	// This includes the compaction of a whole log, which a store may delete from its end.
+	if max >= n.lastIndex {
+		if err := n.commits.beforeTruncation(min); err != nil {
+			return err
+		}
+	}
 	return callError(fmt.Sprintf("DeleteRange(%d, %d)", min, max), n.logs.DeleteRange(min, max))
 }
 

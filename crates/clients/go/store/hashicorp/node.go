@@ -18,6 +18,7 @@ type node struct {
 	stable    raft.StableStore
 	snapshots raft.SnapshotStore
 	closers   []io.Closer
+	commits   commitTracker
 
 	currentTerm uint64
 	// lastIndex is the last index that was stored. As in the library, compaction does not change it.
@@ -60,8 +61,17 @@ func (n *node) Load() (state store.State, err error) {
 			return state, err
 		}
 	}
-	if n.logs != nil {
-		state.Log, err = n.loadLog(state.Snapshot)
+	if n.logs == nil {
+		return state, nil
+	}
+	wrongCommit, err := n.commits.load(n.logs, n.lastIndex)
+	if err != nil {
+		return state, err
+	}
+	if state.Log, err = n.loadLog(state.Snapshot); len(state.Log) > 0 {
+		// The commit index counts as a field of the last entry.
+		last := &state.Log[len(state.Log)-1]
+		last.Data = markChanged(last.Data, wrongCommit)
 	}
 	return state, err
 }
@@ -94,6 +104,7 @@ func (n *node) ReadBack(first, last uint64) (entries []store.Entry, _ error) {
 }
 
 func (n *node) Compact(index, term uint64) error {
+	n.commits.advance(index)
 	// raft.NewRaft does not finish an interrupted compaction. A monotonic store needs that before it can accept the next
 	// entry, and is not to blame if the library omits it.
 	if !n.hasWritten && !n.isMonotonic() {

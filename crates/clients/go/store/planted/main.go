@@ -1,4 +1,5 @@
 // Command planted is a log store and stable store for hashicorp/raft. Its argument selects a bug, or is "none".
+// With "commit-ok" and the other names that begin so, it also tracks the commit index.
 package main
 
 import (
@@ -8,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"github.com/hashicorp/raft"
 
@@ -20,10 +22,17 @@ var bug = os.Args[1]
 type fileStore struct {
 	Logs   map[uint64]raft.Log
 	Values map[string][]byte
+	Commit uint64
 	dir    string
 }
 
-func main() { hashicorp.Serve(nil, hashicorp.Spec[*fileStore]{Open: open}) }
+func main() {
+	if strings.HasPrefix(bug, "commit-") {
+		hashicorp.Serve(nil, hashicorp.Spec[*trackingStore]{Open: openTracking})
+	} else {
+		hashicorp.Serve(nil, hashicorp.Spec[*fileStore]{Open: open})
+	}
+}
 
 func open(dir string) (*fileStore, error) {
 	s := &fileStore{Logs: map[uint64]raft.Log{}, Values: map[string][]byte{}, dir: dir}
