@@ -96,6 +96,9 @@ type Calls[M any] struct {
 	Replays bool
 	// SurvivesFailedRestore is true if the library may continue with entries after Restore has returned an error.
 	SurvivesFailedRestore bool
+	// SnapshotHeader, unless it is nil, returns the library's own part of the snapshot that was just persisted.
+	// Restore reads it before the machine's data.
+	SnapshotHeader func() []byte
 }
 
 // Entry is a committed log entry.

@@ -152,6 +152,8 @@ func (p *replica[M]) persist(r *request, out *response) error {
 		out.message("declined", snapshot.err.Error())
 	case snapshot.err != nil:
 		return fmt.Errorf("Persist failed: %w", snapshot.err)
+	case p.calls.SnapshotHeader != nil:
+		out.bytes("data", append(p.calls.SnapshotHeader(), snapshot.sink.data.Bytes()...))
 	default:
 		out.bytes("data", snapshot.sink.data.Bytes())
 	}
