@@ -49,7 +49,9 @@ mod protocol;
 mod random;
 
 #[cfg(feature = "openraft")]
-pub use crate::adapters::openraft::{Openraft, OpenraftSpec};
+pub use crate::adapters::openraft::v0_9::{Openraft, OpenraftCommand, OpenraftSpec};
+#[cfg(feature = "openraft-0-10")]
+pub use crate::adapters::openraft::v0_10 as openraft_0_10;
 pub use crate::adapters::service::{Service, ServiceSpec};
 pub use crate::client::env::Env;
 pub use crate::client::machine::{BoxError, Machine, Snapshot};

@@ -3,38 +3,19 @@
 //! The types of openraft implement serde's traits only with a feature that puts bounds on the user's
 //! types, so snapshot metadata is encoded here, with nodes as their numbers.
 
-use super::spec::{NodeIdOf, NodeOf, OpenraftSpec};
+use super::openraft::entry::RaftEntry;
+use super::spec::OpenraftSpec;
+use super::types::{self, EntryOf, LogIdOf, MetaOf, log_id, membership_entry};
 use crate::client::machine::BoxError;
 use crate::protocol::Entry;
-use openraft::entry::{FromAppData, RaftEntry};
-use openraft::{
-    CommittedLeaderId, LogId, Membership, RaftLogId, RaftTypeConfig, SnapshotMeta, StoredMembership,
-};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-
-pub(super) type EntryOf<S> = <<S as OpenraftSpec>::Config as RaftTypeConfig>::Entry;
-pub(super) type LogIdOf<S> = LogId<NodeIdOf<S>>;
-pub(super) type MembershipOf<S> = StoredMembership<NodeIdOf<S>, NodeOf<S>>;
-pub(super) type MetaOf<S> = SnapshotMeta<NodeIdOf<S>, NodeOf<S>>;
 
 const INITIAL_VOTERS: [u8; 3] = [1, 2, 3];
-
-fn log_id<S: OpenraftSpec>(term: u64, index: u64) -> LogIdOf<S> {
-    // `Raft::initialize` writes index 0 before there is a leader.
-    let leader = if index == 0 { Default::default() } else { S::node_id(1) };
-    LogId::new(CommittedLeaderId::new(term, leader), index)
-}
-
-fn membership<S: OpenraftSpec>(voters: &[u8]) -> Membership<NodeIdOf<S>, NodeOf<S>> {
-    let nodes: BTreeMap<_, _> = voters.iter().map(|&voter| (S::node_id(voter), S::node(voter))).collect();
-    Membership::new(vec![nodes.keys().cloned().collect()], nodes)
-}
 
 /// The entry at an index that Whitewater's log skips: the first membership, or a new leader's blank.
 pub(super) fn skipped_entry<S: OpenraftSpec>(term: u64, index: u64) -> EntryOf<S> {
     match index {
-        0 => RaftEntry::new_membership(log_id::<S>(0, 0), membership::<S>(&INITIAL_VOTERS)),
+        0 => membership_entry::<S>(log_id::<S>(0, 0), &INITIAL_VOTERS),
         _ => RaftEntry::new_blank(log_id::<S>(term, index)),
     }
 }
@@ -43,13 +24,11 @@ pub(super) fn entry<S: OpenraftSpec>(entry: &Entry) -> Result<EntryOf<S>, BoxErr
     let log_id = log_id::<S>(entry.term(), entry.index());
     if let Some(voters) = entry.voters() {
         let voters: Vec<u8> = voters.iter().map(|&voter| voter.try_into()).collect::<Result<_, _>>()?;
-        return Ok(RaftEntry::new_membership(log_id, membership::<S>(&voters)));
+        return Ok(membership_entry::<S>(log_id, &voters));
     }
     let command =
         S::decode(entry.command()).map_err(|error| format!("cannot decode the command: {error}"))?;
-    let mut converted = EntryOf::<S>::from_app_data(command);
-    converted.set_log_id(&log_id);
-    Ok(converted)
+    Ok(types::command_entry::<S>(log_id, command))
 }
 
 /// A snapshot as it travels between replicas.
@@ -73,24 +52,19 @@ struct Header {
 impl Header {
     fn meta<S: OpenraftSpec>(&self) -> MetaOf<S> {
         let convert = |id: Option<(u64, u64)>| id.map(|(term, index)| log_id::<S>(term, index));
-        SnapshotMeta {
-            last_log_id: convert(self.last_log_id),
-            last_membership: StoredMembership::new(
-                convert(self.membership_log_id),
-                membership::<S>(&self.voters),
-            ),
-            snapshot_id: self.snapshot_id.clone(),
-        }
+        let entry = convert(self.membership_log_id).map(|id| membership_entry::<S>(id, &self.voters));
+        let membership = entry.as_ref().and_then(types::membership_in::<S>).unwrap_or_default();
+        types::meta::<S>(convert(self.last_log_id), membership, &self.snapshot_id)
     }
 }
 
 impl<S: OpenraftSpec> Transfer<S> {
     pub(super) fn encode(&self) -> Result<Vec<u8>, BoxError> {
-        let convert = |id: &Option<LogIdOf<S>>| id.as_ref().map(|id| (id.leader_id.term, id.index));
+        let convert = |id: &Option<LogIdOf<S>>| id.as_ref().map(|id| (types::term::<S>(id), id.index));
         let number = |id| (1..=u8::MAX).find(|&number| S::node_id(number) == id);
         let header = Header {
             source: self.source,
-            snapshot_id: self.meta.snapshot_id.clone(),
+            snapshot_id: types::snapshot_id::<S>(&self.meta).to_owned(),
             last_log_id: convert(&self.meta.last_log_id),
             membership_log_id: convert(self.meta.last_membership.log_id()),
             voters: self.meta.last_membership.voter_ids().filter_map(number).collect(),

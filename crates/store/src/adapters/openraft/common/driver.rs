@@ -1,17 +1,19 @@
 //! Calls a log store as openraft does, and checks what openraft relies on.
 
-use super::convert::{self, LogIdOf};
+use super::calls::{Log, REPAIRS_LAST_ID, TRUNCATE_CALL};
+use super::convert;
+use super::openraft::storage::RaftLogStorage;
+use super::openraft::{LogIdOptionExt, RaftLogReader};
 use super::spec::OpenraftSpec;
+use super::types::{self, LogIdOf};
+use crate::adapters::openraft::failed;
 use crate::client::store::BoxError;
 use crate::protocol::{Entry, EntryId, Loaded, ORDINARY_BYTES, log_text};
-use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
-use openraft::{LogIdOptionExt, RaftLogReader};
-use std::fmt::Display;
 use std::ops::Range;
 use std::path::Path;
 
 pub(super) struct Driver<S: OpenraftSpec> {
-    pub(super) storage: S::Storage,
+    pub(super) log: Log<S>,
     /// The last purged log ID that `get_log_state` must return.
     purged: Option<LogIdOf<S>>,
     /// The IDs of the entries after it.
@@ -22,13 +24,13 @@ pub(super) struct Driver<S: OpenraftSpec> {
 
 impl<S: OpenraftSpec> Driver<S> {
     pub(super) async fn open(dir: &Path) -> Result<(Self, Loaded), BoxError> {
-        let storage = S::open(dir).await?;
-        let mut driver = Self { storage, purged: None, log_ids: Vec::new(), must_repeat_purge: false };
+        let log = Log::new(S::open(dir).await?).await;
+        let mut driver = Self { log, purged: None, log_ids: Vec::new(), must_repeat_purge: false };
         match driver.load().await {
             Ok(loaded) => Ok((driver, loaded)),
             Err(error) => {
                 // The store's threads must stop before the next folder is opened. The first error says more.
-                let _ = S::close(driver.storage).await;
+                let _ = driver.log.close().await;
                 Err(error)
             }
         }
@@ -36,23 +38,31 @@ impl<S: OpenraftSpec> Driver<S> {
 
     /// Reads in the order of openraft's `get_initial_state`.
     async fn load(&mut self) -> Result<Loaded, BoxError> {
-        let vote = self.storage.read_vote().await.map_err(failed("read_vote"))?;
+        let vote = self.log.read_vote().await?;
         let (term, vote) = convert::term_and_vote::<S>(vote)?;
-        self.storage.read_committed().await.map_err(failed("read_committed"))?;
-        let state = self.storage.get_log_state().await.map_err(failed("get_log_state"))?;
+        self.log.storage.read_committed().await.map_err(failed("read_committed"))?;
+        let state = self.log.storage.get_log_state().await.map_err(failed("get_log_state"))?;
         let (purged, last) = (state.last_purged_log_id, state.last_log_id);
+        if last < purged && !REPAIRS_LAST_ID {
+            return Err(format!(
+                "`get_log_state` returns {}, so `Raft::new` fails; \
+                 end the log no earlier than its purged ID",
+                Self::state_text(&purged, &last)
+            )
+            .into());
+        }
         let range = purged.next_index()..last.next_index();
         // Openraft never reads a purged entry, so a store may keep those in any state.
         let entries = match range.is_empty() {
             true => Vec::new(),
             false => {
-                let entries = self.storage.try_get_log_entries(range.clone()).await;
+                let entries = self.log.reader().try_get_log_entries(range.clone()).await;
                 entries.map_err(failed("try_get_log_entries"))?
             }
         };
         self.must_repeat_purge = last < purged;
         self.purged = purged;
-        self.log_ids = entries.iter().map(|entry| entry.log_id.clone()).collect();
+        self.log_ids = entries.iter().map(types::id_of::<S>).collect();
         let mut log = Vec::from_iter(entries.iter().map(convert::from_openraft::<S>));
         if !log.iter().map(|entry| entry.index).eq(range.clone()) || !self.is_last(&last) {
             return Err(format!(
@@ -71,7 +81,8 @@ impl<S: OpenraftSpec> Driver<S> {
     /// Whitewater does not see the purged ID, but openraft sends it to followers as `prev_log_id`.
     fn check_loaded_purge(&self) -> Result<(), BoxError> {
         let Some(purged) = &self.purged else { return Ok(()) };
-        let is_ahead = self.log_ids.first().is_some_and(|first| first.leader_id.term < purged.leader_id.term);
+        let is_ahead =
+            self.log_ids.first().is_some_and(|first| types::term::<S>(first) < types::term::<S>(purged));
         if is_ahead || !convert::is_possible::<S>(purged) {
             return Err(
                 format!("`get_log_state` returns the purged log ID {purged}, which no entry had").into()
@@ -82,7 +93,7 @@ impl<S: OpenraftSpec> Driver<S> {
 
     pub(super) async fn vote(&mut self, term: u64, vote: u64) -> Result<(), BoxError> {
         let vote = convert::vote::<S>(term, vote)?;
-        self.storage.save_vote(&vote).await.map_err(failed("save_vote"))
+        self.log.storage.save_vote(&vote).await.map_err(failed("save_vote"))
     }
 
     pub(super) async fn append(&mut self, entries: &[Entry]) -> Result<(), BoxError> {
@@ -101,9 +112,8 @@ impl<S: OpenraftSpec> Driver<S> {
             .into());
         }
         let batch = Vec::from_iter(entries.iter().map(convert::to_openraft::<S>));
-        self.log_ids.extend(batch.iter().map(|entry| entry.log_id.clone()));
-        // Like openraft 0.9, this waits for the flush callback before it makes any other call.
-        self.storage.blocking_append(batch).await.map_err(failed("append"))?;
+        self.log_ids.extend(batch.iter().map(types::id_of::<S>));
+        self.log.append(batch).await?;
         // An error here would count as the refusal of a large value, so `read` checks those.
         if entries.iter().all(|entry| entry.data.len() <= ORDINARY_BYTES as usize) {
             self.check_readable(next_index..self.last().next_index(), &entries).await?;
@@ -119,13 +129,13 @@ impl<S: OpenraftSpec> Driver<S> {
         let position = self.log_ids.iter().position(|id| id.index == index);
         let position =
             position.ok_or_else(|| format!("cannot truncate at {index}, which is not in the log"))?;
-        self.storage.truncate(self.log_ids[position].clone()).await.map_err(failed("truncate"))?;
-        self.log_ids.truncate(position);
-        self.check_log_state("truncate").await
+        let first_deleted = self.log_ids.split_off(position).swap_remove(0);
+        self.log.truncate(self.last(), first_deleted).await?;
+        self.check_log_state(TRUNCATE_CALL).await
     }
 
     pub(super) async fn purge(&mut self, index: u64, term: u64) -> Result<(), BoxError> {
-        let id = convert::log_id::<S>(term, index);
+        let id = types::log_id::<S>(term, index);
         match &self.purged {
             Some(purged) if purged.index == index && *purged != id => {
                 return Err(
@@ -143,9 +153,9 @@ impl<S: OpenraftSpec> Driver<S> {
         }
         // A node commits entries before it takes a snapshot of them, but not before it installs one.
         if self.log_ids.contains(&id) {
-            self.storage.save_committed(Some(id.clone())).await.map_err(failed("save_committed"))?;
+            self.log.storage.save_committed(Some(id.clone())).await.map_err(failed("save_committed"))?;
         }
-        self.storage.purge(id.clone()).await.map_err(failed("purge"))?;
+        self.log.storage.purge(id.clone()).await.map_err(failed("purge"))?;
         self.log_ids.retain(|id| id.index > index);
         (self.purged, self.must_repeat_purge) = (Some(id), false);
         self.check_log_state("purge").await
@@ -154,40 +164,46 @@ impl<S: OpenraftSpec> Driver<S> {
     pub(super) async fn read(&mut self, first: u64, last: u64) -> Result<Vec<Entry>, BoxError> {
         // Openraft looks up one entry with an inclusive range, and replicates through a reader.
         let entries = match first == last {
-            true => self.storage.try_get_log_entries(first..=last).await,
-            false => self.storage.get_log_reader().await.try_get_log_entries(first..last + 1).await,
+            true => self
+                .log
+                .reader()
+                .try_get_log_entries(first..=last)
+                .await
+                .map_err(failed("try_get_log_entries")),
+            false => self.log.replicate(first..last + 1).await,
         };
-        Ok(entries.map_err(failed("try_get_log_entries"))?.iter().map(convert::from_openraft::<S>).collect())
+        Ok(entries?.iter().map(convert::from_openraft::<S>).collect())
     }
 
     fn last(&self) -> Option<LogIdOf<S>> {
         self.log_ids.last().or(self.purged.as_ref()).cloned()
     }
 
-    /// An empty log should end at its purged ID. An earlier ID is accepted, because openraft repairs that at
-    /// startup, and a failure here would hide every bug that follows a purge.
+    /// An empty log should end at its purged ID. An earlier ID is accepted if openraft repairs that at
+    /// startup, because a failure here would hide every bug that follows a purge.
     fn is_last(&self, last: &Option<LogIdOf<S>>) -> bool {
-        *last == self.last() || (self.log_ids.is_empty() && last.next_index() < self.purged.next_index())
+        *last == self.last()
+            || (REPAIRS_LAST_ID && self.log_ids.is_empty() && last.next_index() < self.purged.next_index())
     }
 
-    /// Reads new entries as a leader does to replicate them.
     async fn check_readable(&mut self, range: Range<u64>, written: &[Entry]) -> Result<(), BoxError> {
-        let mut reader = self.storage.get_log_reader().await;
-        let read = reader.try_get_log_entries(range.clone()).await.map_err(failed("try_get_log_entries"))?;
-        let read = Vec::from_iter(read.iter().map(convert::from_openraft::<S>));
-        if read == written {
-            return Ok(());
+        for (call, read) in self.log.reads(range.clone()).await? {
+            let read = Vec::from_iter(read.iter().map(convert::from_openraft::<S>));
+            if read == written {
+                continue;
+            }
+            let (found, expected) = (entries_text(&read), entries_text(written));
+            let difference = match found == expected {
+                true => "other data; check that `text` reverses `command`".to_owned(),
+                false => format!("{found} instead of {expected}"),
+            };
+            return Err(format!("after `append`, `{call}({range:?})` returns {difference}").into());
         }
-        let (found, expected) = (entries_text(&read), entries_text(written));
-        let difference = match found == expected {
-            true => "other data; check that `text` reverses `command`".to_owned(),
-            false => format!("{found} instead of {expected}"),
-        };
-        Err(format!("after `append`, `try_get_log_entries({range:?})` returns {difference}").into())
+        Ok(())
     }
 
     async fn check_log_state(&mut self, call: &str) -> Result<(), BoxError> {
-        let state = self.storage.get_log_state().await.map_err(failed("get_log_state"))?;
+        let state = self.log.storage.get_log_state().await.map_err(failed("get_log_state"))?;
         if state.last_purged_log_id == self.purged && self.is_last(&state.last_log_id) {
             return Ok(());
         }
@@ -218,8 +234,4 @@ fn entries_text(entries: &[Entry]) -> String {
     }
     let ids = Vec::from_iter(entries.iter().map(|entry| format!("{}:{}", entry.index, entry.term)));
     if ids.is_empty() { "no entries".to_owned() } else { ids.join(" ") }
-}
-
-fn failed<E: Display>(call: &'static str) -> impl FnOnce(E) -> BoxError {
-    move |error| format!("`{call}` failed: {error}").into()
 }

@@ -1,60 +1,32 @@
-//! Tests the openraft adapter with a small ledger, in correct variants and with planted bugs.
+//! The part of the ledger that is the same in all versions, and its tests.
 
-use openraft::storage::RaftStateMachine;
-use openraft::{
-    BasicNode, Entry, EntryPayload, LogId, OptionalSend, RaftSnapshotBuilder, Snapshot, SnapshotMeta,
-    StorageError, StoredMembership, TokioRuntime,
-};
-use std::cell::{Cell, RefCell};
+use super::openraft::{BasicNode, EntryPayload};
+use super::{Config, Entry, LogId, Membership, Meta, Openraft, OpenraftSpec};
+use crate::{VARIANT, Variant, is};
+use std::cell::RefCell;
 use std::fmt::Debug;
-use std::io::{self, Cursor};
+use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use tokio::sync::{OwnedRwLockReadGuard, RwLock};
 use whitewater_machine::internal::{Hosts, LocalHost, NoSandbox, Sandbox, ScriptKind, Verdict, run_seed};
-use whitewater_machine::{Env, Openraft, OpenraftSpec, Random};
+use whitewater_machine::{Env, Random};
 
-openraft::declare_raft_types!(Config: D = u64, R = u64, NodeId = u32, AsyncRuntime = TokioRuntime);
-
-type Meta = SnapshotMeta<u32, BasicNode>;
-type Membership = StoredMembership<u32, BasicNode>;
-type StorageResult<T> = Result<T, StorageError<u32>>;
 type SnapshotSlot = Arc<Mutex<Option<(Meta, Vec<u8>)>>>;
 
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Variant {
-    BuilderCopiesState,
-    BuilderSharesState,
-    BuilderLocksState,
-    ForgetsMembership,
-    ForgetsBlankEntries,
-    OmitsBlankResults,
-    DoesNotRestoreLastApplied,
-    DoesNotRestoreMembership,
-    OmitsField,
-    LabelsLiveStateWithOldLogId,
-    DoesNotStoreInstalledSnapshot,
-    StoresEmptyInstalledSnapshot,
-    ReplacesNewerSnapshot,
-    DoesNotLoadSnapshot,
-}
-
 thread_local! {
-    static VARIANT: Cell<Variant> = const { Cell::new(Variant::BuilderCopiesState) };
     /// Stands in for the snapshot file of a durable ledger.
     static DISK: RefCell<SnapshotSlot> = RefCell::default();
 }
 
-fn is(variant: Variant) -> bool {
-    VARIANT.get() == variant
-}
-
 #[derive(Clone, Default)]
 struct Data {
-    applied: Option<LogId<u32>>,
+    applied: Option<LogId>,
     membership: Membership,
     total: u64,
     largest: u64,
+    /// Local to the process, so it is in no snapshot.
+    apply_count: u64,
 }
 
 impl Data {
@@ -70,13 +42,51 @@ impl Data {
 }
 
 #[derive(Clone, Default)]
-struct Ledger {
+pub(super) struct Ledger {
     data: Arc<RwLock<Data>>,
     snapshot: SnapshotSlot,
 }
 
 impl Ledger {
-    fn stored_snapshot(&self) -> Option<(Meta, Vec<u8>)> {
+    pub(super) async fn position(&self) -> (Option<LogId>, Membership) {
+        let data = self.data.read().await;
+        (data.applied, data.membership.clone())
+    }
+
+    pub(super) async fn execute(&self, Entry { log_id, payload }: Entry) -> u64 {
+        let mut data = self.data.write().await;
+        assert_eq!(log_id.index, data.applied.map_or(0, |id| id.index + 1), "indexes are consecutive");
+        assert!(Some(log_id) > data.applied, "log IDs increase");
+        let previous = data.applied.replace(log_id);
+        match payload {
+            EntryPayload::Blank if is(Variant::ForgetsBlankEntries) => data.applied = previous,
+            EntryPayload::Blank => {}
+            EntryPayload::Normal(amount) => {
+                (data.total, data.largest) = (data.total + amount, data.largest.max(amount));
+            }
+            EntryPayload::Membership(_) if is(Variant::ForgetsMembership) => {}
+            EntryPayload::Membership(voters) => data.membership = Membership::new(Some(log_id), voters),
+        }
+        data.apply_count += 1;
+        if is(Variant::ResultIsLocal) { data.apply_count } else { data.total }
+    }
+
+    pub(super) async fn builder(&self) -> Builder {
+        let guard = Arc::clone(&self.data).read_owned().await;
+        let copy = guard.clone();
+        Builder { ledger: self.clone(), copy, _guard: is(Variant::BuilderLocksState).then_some(guard) }
+    }
+
+    pub(super) async fn install(&self, meta: &Meta, bytes: &[u8]) {
+        self.data.write().await.load(meta, bytes);
+        if is(Variant::StoresEmptyInstalledSnapshot) {
+            self.store_snapshot(meta, &[]);
+        } else if !is(Variant::DoesNotStoreInstalledSnapshot) {
+            self.store_snapshot(meta, bytes);
+        }
+    }
+
+    pub(super) fn stored_snapshot(&self) -> Option<(Meta, Vec<u8>)> {
         self.snapshot.lock().expect("no holder panics").clone()
     }
 
@@ -89,14 +99,14 @@ impl Ledger {
     }
 }
 
-struct Builder {
+pub(super) struct Builder {
     ledger: Ledger,
     copy: Data,
     _guard: Option<OwnedRwLockReadGuard<Data>>,
 }
 
-impl RaftSnapshotBuilder<Config> for Builder {
-    async fn build_snapshot(&mut self) -> StorageResult<Snapshot<Config>> {
+impl Builder {
+    pub(super) async fn build(&self) -> (Meta, Vec<u8>) {
         let mut data = self.copy.clone();
         if is(Variant::BuilderSharesState) {
             data = self.ledger.data.read().await.clone();
@@ -105,71 +115,9 @@ impl RaftSnapshotBuilder<Config> for Builder {
         }
         let largest = if is(Variant::OmitsField) { 0 } else { data.largest };
         let bytes = format!("[{},{largest}]", data.total).into_bytes();
-        let snapshot_id = format!("{:?}", data.applied);
-        let meta = Meta { last_log_id: data.applied, last_membership: data.membership, snapshot_id };
+        let meta = super::meta(data.applied, data.membership);
         self.ledger.store_snapshot(&meta, &bytes);
-        Ok(Snapshot { meta, snapshot: Box::new(Cursor::new(bytes)) })
-    }
-}
-
-impl RaftStateMachine<Config> for Ledger {
-    type SnapshotBuilder = Builder;
-
-    async fn applied_state(&mut self) -> StorageResult<(Option<LogId<u32>>, Membership)> {
-        let data = self.data.read().await;
-        Ok((data.applied, data.membership.clone()))
-    }
-
-    async fn apply<I>(&mut self, entries: I) -> StorageResult<Vec<u64>>
-    where
-        I: IntoIterator<Item = Entry<Config>> + OptionalSend,
-        I::IntoIter: OptionalSend,
-    {
-        let mut data = self.data.write().await;
-        let mut results = Vec::new();
-        for Entry { log_id, payload } in entries {
-            assert_eq!(log_id.index, data.applied.map_or(0, |id| id.index + 1), "indexes are consecutive");
-            assert!(Some(log_id) > data.applied, "log IDs increase");
-            let previous = data.applied.replace(log_id);
-            match payload {
-                EntryPayload::Blank if is(Variant::OmitsBlankResults) => continue,
-                EntryPayload::Blank if is(Variant::ForgetsBlankEntries) => data.applied = previous,
-                EntryPayload::Blank => {}
-                EntryPayload::Normal(amount) => {
-                    (data.total, data.largest) = (data.total + amount, data.largest.max(amount));
-                }
-                EntryPayload::Membership(_) if is(Variant::ForgetsMembership) => {}
-                EntryPayload::Membership(voters) => data.membership = Membership::new(Some(log_id), voters),
-            }
-            results.push(data.total);
-        }
-        Ok(results)
-    }
-
-    async fn get_snapshot_builder(&mut self) -> Builder {
-        let guard = Arc::clone(&self.data).read_owned().await;
-        let copy = guard.clone();
-        Builder { ledger: self.clone(), copy, _guard: is(Variant::BuilderLocksState).then_some(guard) }
-    }
-
-    async fn begin_receiving_snapshot(&mut self) -> StorageResult<Box<Cursor<Vec<u8>>>> {
-        Ok(Box::default())
-    }
-
-    async fn install_snapshot(&mut self, meta: &Meta, snapshot: Box<Cursor<Vec<u8>>>) -> StorageResult<()> {
-        self.data.write().await.load(meta, snapshot.get_ref());
-        if is(Variant::StoresEmptyInstalledSnapshot) {
-            self.store_snapshot(meta, &[]);
-        } else if !is(Variant::DoesNotStoreInstalledSnapshot) {
-            self.store_snapshot(meta, snapshot.get_ref());
-        }
-        Ok(())
-    }
-
-    async fn get_current_snapshot(&mut self) -> StorageResult<Option<Snapshot<Config>>> {
-        Ok(self
-            .stored_snapshot()
-            .map(|(meta, bytes)| Snapshot { meta, snapshot: Box::new(Cursor::new(bytes)) }))
+        (meta, bytes)
     }
 }
 
@@ -182,7 +130,11 @@ impl<const DURABLE: bool> OpenraftSpec for Spec<DURABLE> {
     const DURABLE: bool = DURABLE;
 
     async fn start(_: &Env) -> (Self, Ledger) {
-        let snapshot = if DURABLE { DISK.with_borrow(Arc::clone) } else { Arc::default() };
+        let snapshot = if DURABLE && !is(Variant::LosesSnapshot) {
+            DISK.with_borrow(Arc::clone)
+        } else {
+            Arc::default()
+        };
         let ledger = Ledger { snapshot, ..Ledger::default() };
         if let Some((meta, bytes)) = ledger.stored_snapshot().filter(|_| !is(Variant::DoesNotLoadSnapshot)) {
             ledger.data.write().await.load(&meta, &bytes);
@@ -237,15 +189,20 @@ impl Sandbox for MemorySandbox {
 }
 
 /// Describes the first run that does not pass.
-fn first_failure<const DURABLE: bool>(variant: Variant) -> Option<String> {
+pub(super) fn first_failure<const DURABLE: bool>(variant: Variant) -> Option<String> {
     VARIANT.set(variant);
     let mut host = LocalHost::<Openraft<Spec<DURABLE>>>::default();
     let sandbox: &mut dyn Sandbox = if DURABLE { &mut MemorySandbox } else { &mut NoSandbox };
     let mut hosts = Hosts { new: &mut host, old: None, sandbox };
-    (1..=300)
+    (1..=super::SEEDS)
         .map(|seed| run_seed(&mut hosts, ScriptKind::Replicas, seed).verdict)
         .find(|verdict| !matches!(verdict, Verdict::Passed))
         .map(|verdict| format!("{verdict:?}"))
+}
+
+pub(super) fn assert_fails<const DURABLE: bool>(variant: Variant, symptom: &str) {
+    let failure = first_failure::<DURABLE>(variant).unwrap_or_default();
+    assert!(failure.contains(symptom), "{variant:?}: {failure}");
 }
 
 #[test]
@@ -267,7 +224,7 @@ fn planted_bugs_fail_with_their_own_symptom() {
     for (variant, symptom) in [
         (Variant::ForgetsMembership, "store the membership in `apply`"),
         (Variant::ForgetsBlankEntries, "store the log ID in `apply`"),
-        (Variant::OmitsBlankResults, "returned 1 results for 2 entries"),
+        (Variant::ResultIsLocal, "symptom: Result"),
         (Variant::DoesNotRestoreLastApplied, "store the log ID in `install_snapshot`"),
         (Variant::DoesNotRestoreMembership, "store the membership in `install_snapshot`"),
         (Variant::OmitsField, "symptom: State"),
@@ -276,13 +233,6 @@ fn planted_bugs_fail_with_their_own_symptom() {
         (Variant::StoresEmptyInstalledSnapshot, "with other data"),
         (Variant::ReplacesNewerSnapshot, "unless a newer one is stored"),
     ] {
-        let failure = first_failure::<false>(variant).unwrap_or_default();
-        assert!(failure.contains(symptom), "{variant:?}: {failure}");
+        assert_fails::<false>(variant, symptom);
     }
-}
-
-#[test]
-fn a_durable_machine_must_not_restart_behind_its_snapshot() {
-    let failure = first_failure::<true>(Variant::DoesNotLoadSnapshot).unwrap_or_default();
-    assert!(failure.contains("load the snapshot at start"), "{failure}");
 }

@@ -1,16 +1,16 @@
 //! Delays `build_snapshot`, which openraft runs in a task of its own.
 
-use super::convert::MetaOf;
+use super::openraft::RaftSnapshotBuilder;
+use super::openraft::storage::RaftStateMachine;
 use super::spec::OpenraftSpec;
+use super::types::MetaOf;
 use crate::client::machine::BoxError;
-use openraft::RaftSnapshotBuilder;
-use openraft::storage::RaftStateMachine;
 use std::pin::pin;
 use std::time::Duration;
 use tokio::task::unconstrained;
 use tokio::time::timeout;
 
-type BuilderOf<S> =
+pub(super) type BuilderOf<S> =
     <<S as OpenraftSpec>::StateMachine as RaftStateMachine<<S as OpenraftSpec>::Config>>::SnapshotBuilder;
 
 /// A call that waits this long may need a lock that the builder holds. If it was only slow, the snapshot

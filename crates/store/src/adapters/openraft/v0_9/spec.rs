@@ -11,6 +11,9 @@ pub(super) type CommandOf<S> = <<S as OpenraftSpec>::Config as RaftTypeConfig>::
 pub(super) type NodeIdOf<S> = <<S as OpenraftSpec>::Config as RaftTypeConfig>::NodeId;
 pub(super) type NodeOf<S> = <<S as OpenraftSpec>::Config as RaftTypeConfig>::Node;
 
+/// The commands of an [`OpenraftSpec`]: the type `D` of its `Config`.
+pub type OpenraftCommand<S> = CommandOf<S>;
+
 /// Describes an unmodified [`RaftLogStorage`] of openraft 0.9. Implement it for a struct `S`, and test
 /// [`Openraft<S>`](super::Openraft).
 ///

@@ -1,5 +1,6 @@
 //! What a user says about an openraft state machine.
 
+use crate::adapters::openraft::default_node_id;
 use crate::client::env::Env;
 use crate::client::machine::BoxError;
 use crate::declarations::Exclusion;
@@ -8,13 +9,15 @@ use openraft::RaftTypeConfig;
 use openraft::storage::RaftStateMachine;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::any::{Any, type_name};
 use std::fmt::Debug;
 use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite};
 
 pub(super) type CommandOf<S> = <<S as OpenraftSpec>::Config as RaftTypeConfig>::D;
 pub(super) type NodeIdOf<S> = <<S as OpenraftSpec>::Config as RaftTypeConfig>::NodeId;
 pub(super) type NodeOf<S> = <<S as OpenraftSpec>::Config as RaftTypeConfig>::Node;
+
+/// The commands of an [`OpenraftSpec`]: the type `D` of its `Config`.
+pub type OpenraftCommand<S> = CommandOf<S>;
 
 /// Describes how to test an unmodified [`RaftStateMachine`] of openraft 0.9. Implement it for a
 /// struct `S`, and test [`Openraft<S>`](super::Openraft). `S` holds any handle through which your service
@@ -65,20 +68,10 @@ pub trait OpenraftSpec: Sized + 'static {
     ///
     /// # Panics
     ///
-    /// By default, if `NodeId` is not an unsigned integer.
+    /// By default, if `NodeId` is neither an unsigned integer nor a string.
     #[must_use]
     fn node_id(number: u8) -> NodeIdOf<Self> {
-        let candidates: [&dyn Any; 6] = [
-            &number,
-            &u16::from(number),
-            &u32::from(number),
-            &u64::from(number),
-            &u128::from(number),
-            &usize::from(number),
-        ];
-        candidates.into_iter().find_map(<dyn Any>::downcast_ref).cloned().unwrap_or_else(|| {
-            panic!("no default for IDs of type `{}`; implement `node_id`", type_name::<NodeIdOf<Self>>())
-        })
+        default_node_id(number)
     }
 
     /// What a membership says about the node with this number, such as its address.

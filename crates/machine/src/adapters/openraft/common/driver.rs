@@ -1,16 +1,17 @@
 //! Calls a state machine as openraft does, and checks what openraft relies on.
 
 use super::builder::Build;
-use super::convert::{self, EntryOf, LogIdOf, MembershipOf, MetaOf, Transfer};
+use super::calls::RECOVERY_ADVICE;
+use super::convert::{self, Transfer};
+use super::openraft::LogIdOptionExt;
+use super::openraft::storage::RaftStateMachine;
 use super::spec::OpenraftSpec;
+use super::types::{self, EntryOf, LogIdOf, MembershipOf, MetaOf};
+use crate::adapters::openraft::failed;
 use crate::client::env::Env;
 use crate::client::machine::BoxError;
 use crate::protocol::Entry;
-use openraft::entry::RaftPayload;
-use openraft::storage::RaftStateMachine;
-use openraft::{LogIdOptionExt, MessageSummary, RaftLogId, StoredMembership};
 use std::fmt::Display;
-use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt};
 
 /// The result of an entry that an installed snapshot already contained. It is never compared.
 const SKIPPED: &str = "InSnapshot";
@@ -32,8 +33,7 @@ impl<S: OpenraftSpec> Driver<S> {
     pub(super) async fn start(env: &Env) -> Result<Self, BoxError> {
         let (spec, mut machine) = S::start(env).await;
         let (applied, membership) = machine.applied_state().await.map_err(failed("applied_state"))?;
-        machine.get_current_snapshot().await.map_err(failed("get_current_snapshot"))?;
-        Ok(Self {
+        let mut driver = Self {
             build: Build::Idle,
             machine,
             spec,
@@ -41,7 +41,9 @@ impl<S: OpenraftSpec> Driver<S> {
             applied,
             membership,
             snapshot_floor: None,
-        })
+        };
+        driver.recover().await?;
+        Ok(driver)
     }
 
     /// Returns the `Debug` output of each entry's result.
@@ -56,8 +58,8 @@ impl<S: OpenraftSpec> Driver<S> {
         }
         // A replica that applies one entry at a time does so with blank entries too.
         let last = if entries.len() == 1 { batch.pop() } else { None };
-        let mut results = self.apply_converted(batch).await?;
-        results.extend(self.apply_converted(last.into_iter().collect()).await?);
+        let mut results = self.apply_converted(batch, entries).await?;
+        results.extend(self.apply_converted(last.into_iter().collect(), entries).await?);
         let take_result = |entry: &Entry| match entry.index().checked_sub(first_index) {
             Some(offset) => std::mem::take(&mut results[offset as usize]),
             None => SKIPPED.to_owned(),
@@ -65,35 +67,31 @@ impl<S: OpenraftSpec> Driver<S> {
         Ok(entries.iter().map(take_result).collect())
     }
 
-    async fn apply_converted(&mut self, batch: Vec<EntryOf<S>>) -> Result<Vec<String>, BoxError> {
+    /// The entries of `batch` that are not among `proposed` are openraft's own.
+    async fn apply_converted(
+        &mut self,
+        batch: Vec<EntryOf<S>>,
+        proposed: &[Entry],
+    ) -> Result<Vec<String>, BoxError> {
         if batch.is_empty() {
             return Ok(Vec::new());
         }
         for entry in &batch {
-            self.applied = Some(entry.get_log_id().clone());
-            if let Some(membership) = entry.get_membership() {
-                self.membership = StoredMembership::new(self.applied.clone(), membership.clone());
+            self.applied = Some(types::id_of::<S>(entry));
+            if let Some(membership) = types::membership_in::<S>(entry) {
+                self.membership = membership;
             }
         }
-        let count = batch.len();
-        let results = self.build.alongside(self.machine.apply(batch)).await.map_err(failed("apply"))?;
-        if results.len() != count {
-            return Err(format!(
-                "`apply` returned {} results for {count} entries; return one for each, \
-                 including blank and membership entries",
-                results.len()
-            )
-            .into());
-        }
+        let results = self.call_apply(batch, proposed).await?;
         self.check_applied_state("apply").await?;
-        Ok(results.iter().map(|result| format!("{result:?}")).collect())
+        Ok(results)
     }
 
     pub(super) async fn begin_snapshot(&mut self) -> Result<(), BoxError> {
         // Whitewater may abandon a snapshot, but openraft finishes each before it begins the next.
         self.build.finish().await?;
         self.snapshot_floor.clone_from(&self.applied);
-        self.build = Build::Pending(self.machine.get_snapshot_builder().await);
+        self.build = Build::Pending(self.snapshot_builder().await?);
         Ok(())
     }
 
@@ -114,16 +112,14 @@ impl<S: OpenraftSpec> Driver<S> {
         if S::DURABLE && (source == self.env.node() || self.env.restores_again()) {
             return Err(format!(
                 "restarts at {}, behind its snapshot at {}, which purges the log; \
-                 store the state in `apply`, or load the snapshot at start",
-                self.applied.summary(),
-                meta.last_log_id.summary()
+                 store the state in `apply`, or {RECOVERY_ADVICE}",
+                id_text(self.applied.as_ref()),
+                id_text(meta.last_log_id.as_ref())
             )
             .into());
         }
-        self.build.alongside(receive::<S>(&mut self.machine, &meta, &data)).await?;
-        (self.applied, self.membership) = (meta.last_log_id.clone(), meta.last_membership.clone());
-        self.snapshot_floor.clone_from(&self.applied);
-        self.check_applied_state("install_snapshot").await?;
+        self.receive(&meta, &data).await?;
+        self.check_installed(&meta).await?;
         let current = self.current_snapshot("install_snapshot").await?;
         // A machine may encode the snapshot again, with its maps in another order.
         if current.meta == meta && sorted(current.data) != sorted(data) {
@@ -134,15 +130,25 @@ impl<S: OpenraftSpec> Driver<S> {
         Ok(())
     }
 
+    pub(super) async fn check_installed(&mut self, meta: &MetaOf<S>) -> Result<(), BoxError> {
+        (self.applied, self.membership) = (meta.last_log_id.clone(), meta.last_membership.clone());
+        self.snapshot_floor.clone_from(&self.applied);
+        self.check_applied_state("install_snapshot").await
+    }
+
     /// Comparing replicas cannot replace this check, because all of them may forget the same thing.
     async fn check_applied_state(&mut self, call: &str) -> Result<(), BoxError> {
         let (applied, membership) =
             self.build.alongside(self.machine.applied_state()).await.map_err(failed("applied_state"))?;
         let (what, found, expected) = if applied != self.applied {
-            ("log ID", applied.summary(), self.applied.summary())
+            ("log ID", id_text(applied.as_ref()), id_text(self.applied.as_ref()))
         // After a crash, openraft allows the membership to be ahead of the log ID.
         } else if membership != self.membership && membership.log_id() <= &applied {
-            ("membership", membership.summary(), self.membership.summary())
+            (
+                "membership",
+                types::membership_text::<S>(&membership),
+                types::membership_text::<S>(&self.membership),
+            )
         } else {
             return Ok(());
         };
@@ -154,7 +160,7 @@ impl<S: OpenraftSpec> Driver<S> {
 
     async fn current_snapshot(&mut self, call: &str) -> Result<Transfer<S>, BoxError> {
         let current = self.build.alongside(self.machine.get_current_snapshot()).await;
-        let mut current = current.map_err(failed("get_current_snapshot"))?.ok_or_else(|| {
+        let current = current.map_err(failed("get_current_snapshot"))?.ok_or_else(|| {
             format!("after `{call}`, `get_current_snapshot` returns `None`; store the snapshot in `{call}`")
         })?;
         let last = &current.meta.last_log_id;
@@ -162,41 +168,26 @@ impl<S: OpenraftSpec> Driver<S> {
             return Err(format!(
                 "after `{call}`, `get_current_snapshot` returns {} instead of {}; \
                  store each snapshot, unless a newer one is stored",
-                last.summary(),
-                self.snapshot_floor.summary()
+                id_text(last.as_ref()),
+                id_text(self.snapshot_floor.as_ref())
             )
             .into());
         }
         if *last > self.applied {
             return Err(format!(
                 "after `{call}`, `get_current_snapshot` returns {}, which is not applied; use the log ID {}",
-                last.summary(),
-                self.applied.summary()
+                id_text(last.as_ref()),
+                id_text(self.applied.as_ref())
             )
             .into());
         }
-        let mut data = Vec::new();
-        current.snapshot.rewind().await.map_err(failed("SnapshotData::seek"))?;
-        current.snapshot.read_to_end(&mut data).await.map_err(failed("SnapshotData::read"))?;
+        let data = self.read_snapshot(current.snapshot).await?;
         Ok(Transfer { source: self.env.node(), meta: current.meta, data })
     }
 }
 
-/// Like openraft, this leaves the position at the end of the data.
-async fn receive<S: OpenraftSpec>(
-    machine: &mut S::StateMachine,
-    meta: &MetaOf<S>,
-    data: &[u8],
-) -> Result<(), BoxError> {
-    let mut snapshot =
-        machine.begin_receiving_snapshot().await.map_err(failed("begin_receiving_snapshot"))?;
-    snapshot.write_all(data).await.map_err(failed("SnapshotData::write"))?;
-    snapshot.shutdown().await.map_err(failed("SnapshotData::shutdown"))?;
-    machine.install_snapshot(meta, snapshot).await.map_err(failed("install_snapshot"))
-}
-
-fn failed<E: Display>(call: &'static str) -> impl FnOnce(E) -> BoxError {
-    move |error| format!("`{call}` failed: {error}").into()
+fn id_text(id: Option<impl Display>) -> String {
+    id.map_or("None".to_owned(), |id| id.to_string())
 }
 
 fn sorted(mut bytes: Vec<u8>) -> Vec<u8> {
