@@ -48,6 +48,7 @@ pub const GO_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/goroutines/run.go",
     "whitewater/goroutines/runtime_patched.go",
     "whitewater/goroutines/storage.go",
+    "whitewater/simbuild/client.go",
     "whitewater/simbuild/main.go",
     "whitewater/simbuild/patches.go",
     "whitewater/simbuild/toolchain.go",
@@ -101,14 +102,19 @@ pub const GO_HASHICORP: &[(&str, &str)] = embed! { "go/hashicorp/":
 /// The `whitewater.toml` for [`GO_HASHICORP`], which lists hashicorp/raft's known failures.
 pub const GO_HASHICORP_PROJECT: &str = include_str!("../go/hashicorp/whitewater.toml");
 
-/// The Java client library.
+/// What the Java clients share.
+pub const JAVA_SHARED: &[(&str, &str)] = embed! { "java/":
+    "whitewater/Fields.java",
+    "whitewater/JsonReader.java",
+    "whitewater/JsonWriter.java",
+    "whitewater/Stacks.java",
+};
+
+/// The Java client for Rafts.
 pub const JAVA_CLIENT: &[(&str, &str)] = embed! { "java/":
     "whitewater/Change.java",
     "whitewater/Chunks.java",
     "whitewater/Entry.java",
-    "whitewater/Fields.java",
-    "whitewater/JsonReader.java",
-    "whitewater/JsonWriter.java",
     "whitewater/Members.java",
     "whitewater/Metadata.java",
     "whitewater/Node.java",
@@ -121,7 +127,6 @@ pub const JAVA_CLIENT: &[(&str, &str)] = embed! { "java/":
     "whitewater/Scheduler.java",
     "whitewater/Session.java",
     "whitewater/Snapshot.java",
-    "whitewater/Stacks.java",
     "whitewater/Start.java",
     "whitewater/State.java",
     "whitewater/Task.java",
@@ -137,6 +142,43 @@ pub const JAVA_STARTER: &[(&str, &str)] = embed! { "java/":
     "Raft.java",
 };
 
+/// The Java client for state machines.
+pub const JAVA_MACHINE_CLIENT: &[(&str, &str)] = embed! { "java/machine/":
+    "whitewater/CallingMethod.java",
+    "whitewater/Calls.java",
+    "whitewater/Contents.java",
+    "whitewater/Definition.java",
+    "whitewater/Dump.java",
+    "whitewater/Env.java",
+    "whitewater/Folders.java",
+    "whitewater/JavaCommand.java",
+    "whitewater/Machine.java",
+    "whitewater/MachineCheck.java",
+    "whitewater/MachineRandom.java",
+    "whitewater/MachineServer.java",
+    "whitewater/MicroRaft.java",
+    "whitewater/Misuse.java",
+    "whitewater/ObjectDecoder.java",
+    "whitewater/ObjectEncoder.java",
+    "whitewater/Omission.java",
+    "whitewater/Reflection.java",
+    "whitewater/Replica.java",
+    "whitewater/SnapshotStreams.java",
+};
+
+/// What the test of a Java state machine needs.
+pub const JAVA_MACHINE_PARTS: &[&[(&str, &str)]] = &[JAVA_SHARED, JAVA_MACHINE_CLIENT];
+
+/// A small state machine in Java, and its test.
+pub const JAVA_MACHINE_STARTER: &[(&str, &str)] =
+    embed! { "java/machine/starter/": "Bank.java", "BankCheck.java", };
+
+/// The template of a JUnit test for any state machine.
+pub const JAVA_MACHINE_TEST: &str = include_str!("../java/machine/templates/plain.java.txt");
+
+/// The template of a JUnit test for a state machine of MicroRaft.
+pub const JAVA_MICRORAFT_TEST: &str = include_str!("../java/machine/templates/microraft.java.txt");
+
 /// The Go client for state machines.
 pub const GO_MACHINE_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/internal/program/program.go",
@@ -146,6 +188,11 @@ pub const GO_MACHINE_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/machine/awkward.go",
     "whitewater/machine/copy.go",
     "whitewater/machine/crash.go",
+    "whitewater/machine/dragonboat/api.go",
+    "whitewater/machine/dragonboat/dragonboat.go",
+    "whitewater/machine/dragonboat/files.go",
+    "whitewater/machine/dragonboat/node.go",
+    "whitewater/machine/dragonboat/snapshot.go",
     "whitewater/machine/internal/dump/codec.go",
     "whitewater/machine/internal/dump/dump.go",
     "whitewater/machine/internal/dump/maps.go",
@@ -159,6 +206,7 @@ pub const GO_MACHINE_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/machine/protocol.go",
     "whitewater/machine/random.go",
     "whitewater/machine/replica.go",
+    "whitewater/machine/saved_calls.go",
     "whitewater/machine/scheduler_real.go",
     "whitewater/machine/scheduler_sim.go",
     "whitewater/machine/server.go",
@@ -199,6 +247,7 @@ pub const PYTHON_MACHINE_CLIENT: &[(&str, &str)] = embed! { "python/":
     "whitewater_machine/patching.py",
     "whitewater_machine/plain.py",
     "whitewater_machine/randomness.py",
+    "whitewater_machine/saved_calls.py",
     "whitewater_machine/server.py",
     "whitewater_machine/shapes.py",
     "whitewater_machine/snapshots.py",
@@ -224,6 +273,7 @@ pub const GO_STORE_CLIENT: &[(&str, &str)] = embed! { "go/":
 /// The adapter for the stores of hashicorp/raft. Its source is outside the Go module, which must build
 /// without that library.
 pub const GO_STORE_HASHICORP: &[(&str, &str)] = &[
+    ("whitewater/store/hashicorp/commit.go", include_str!("../go/store/hashicorp/commit.go")),
     ("whitewater/store/hashicorp/hashicorp.go", include_str!("../go/store/hashicorp/hashicorp.go")),
     ("whitewater/store/hashicorp/log.go", include_str!("../go/store/hashicorp/log.go")),
     ("whitewater/store/hashicorp/node.go", include_str!("../go/store/hashicorp/node.go")),
@@ -258,6 +308,16 @@ pub const PYTHON_STORE_STARTER: &[(&str, &str)] = embed! { "python/store/starter
 
 /// The Python module that simulates the clock and the random numbers of a wrapped library.
 pub const PYTHON_SIMULATED: &[(&str, &str)] = embed! { "python/": "simulated.py", };
+
+/// The Python module that runs Whitewater from a test of pytest or unittest.
+pub const PYTHON_TESTING: &[(&str, &str)] = embed! { "python/": "whitewater_testing.py", };
+
+/// All parts of the Go client.
+pub const GO_PARTS: &[&[(&str, &str)]] =
+    &[GO_CLIENT, GO_MACHINE_CLIENT, GO_MACHINE_HASHICORP, GO_STORE_CLIENT, GO_STORE_HASHICORP];
+
+/// The Go test that runs the Whitewater tests of its package. Its package is named `launcher`.
+pub const GO_LAUNCHER: &str = include_str!("../go/launcher/whitewater_test.go");
 
 /// The C client.
 pub const C_CLIENT: &[(&str, &str)] = embed! { "c/": "whitewater.h", "whitewater_events.h", };

@@ -80,6 +80,10 @@ func RunWithWaivers(program Program, waivers ...Waiver) {
 
 // RunWith is Run with optional settings.
 func RunWith(program Program, config Config) {
+	// The command counts these lines, because it can drive only one call in a test.
+	if os.Getenv("WHITEWATER_ANNOUNCE") != "" {
+		fmt.Fprintln(os.Stderr, "serving Whitewater")
+	}
 	// Reserve stdout for the protocol.
 	output := os.Stdout
 	os.Stdout = os.Stderr

@@ -95,7 +95,8 @@ class Host:
         if request["protocol"] != PROTOCOL:
             raise UsageError(f"protocol {request['protocol']} is unknown; update the whitewater_machine package")
         declared = {name: value for name, value in self._definition.declarations.items() if value}
-        return {"name": self._definition.name, "revision": _REVISION, "hash_seeds": True, **declared}
+        declared.update(hash_seeds=True, saved_calls=True)
+        return {"name": self._definition.name, "revision": _REVISION, **declared}
 
     def _start(self, request: Message) -> Message:
         self._stop(request)

@@ -21,16 +21,23 @@ _to_json = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators
 
 
 def run(definition: Definition) -> None:
+    if path := os.environ.get("WHITEWATER_CALLS"):
+        from . import saved_calls
+
+        saved_calls.repeat(_start_host(definition), path)
+        return
     if not os.environ.get("WHITEWATER_MACHINE"):
+        # An exit while pytest imports a file would abort all its tests.
+        if "_pytest.main" in sys.modules:
+            raise RuntimeError("under pytest, call whitewater_testing.assert_machine in a test function, not serve")
         sys.exit(
             "This program is a state machine test. Run `whitewater test`, with this line in whitewater.toml:\n"
             f'    machine = "python3 {os.path.basename(sys.argv[0])}"'
         )
     requests, responses = _take_standard_streams()
-    clock = Clock()
-    clock.install()
-    randomness.install()
-    host = Host(definition, clock)
+    # There is no terminal now. `replay --debugger` stops at each `breakpoint()` once it has saved the calls.
+    sys.breakpointhook = lambda *_, **__: None
+    host = _start_host(definition)
     # Later collections then skip everything that was imported.
     gc.freeze()
     # The program may have printed an unfinished line before it called `serve`.
@@ -38,6 +45,13 @@ def run(definition: Definition) -> None:
     for line in requests:
         responses.write(encode(host.handle(json.loads(line))) + b"\n")
         responses.flush()
+
+
+def _start_host(definition: Definition) -> Host:
+    clock = Clock()
+    clock.install()
+    randomness.install()
+    return Host(definition, clock)
 
 
 def _take_standard_streams() -> tuple[BinaryIO, BinaryIO]:

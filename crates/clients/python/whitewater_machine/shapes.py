@@ -14,6 +14,7 @@ import dis
 import enum
 import functools
 import math
+import os
 import re
 import sys
 import types
@@ -114,10 +115,20 @@ def _package(kind: type) -> str:
     return str(kind.__module__).partition(".")[0]
 
 
+@functools.cache
+def is_standard_library(package: str) -> bool:
+    if names := getattr(sys, "stdlib_module_names", None):
+        return package in names
+    # Python 3.9 has no list. Installed packages can be below the same folder.
+    file = str(getattr(sys.modules.get(package), "__file__", ""))
+    folders = (os.path.dirname(os.__file__), os.path.join(sys.base_exec_prefix, "DLLs"))
+    return package in sys.builtin_module_names or (file.startswith(folders) and "-packages" not in file)
+
+
 def _is_known(kind: type) -> bool:
     """Whether a class belongs to the standard library, or to another package that this module knows."""
     package = _package(kind)
-    return package in sys.stdlib_module_names or package in _RESOURCE_PACKAGES or package == __package__
+    return is_standard_library(package) or package in _RESOURCE_PACKAGES or package == __package__
 
 
 def _added_attributes(value: object) -> Attributes:

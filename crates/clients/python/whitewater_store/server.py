@@ -17,6 +17,9 @@ _to_json = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators
 def serve(store_class: type[Store]) -> None:
     """Answers Whitewater's requests until standard input ends."""
     if not os.environ.get("WHITEWATER_STORE"):
+        # An exit while pytest imports a file would abort all its tests.
+        if "_pytest.main" in sys.modules:
+            raise RuntimeError("under pytest, call whitewater_testing.assert_store in a test function, not serve")
         sys.exit(
             "This program is a log store test. Run `whitewater test`, with this line in whitewater.toml:\n"
             f'    store = "python3 {os.path.basename(sys.argv[0])}"'

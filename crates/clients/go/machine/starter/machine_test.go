@@ -7,7 +7,8 @@ import (
 	"whitewater/machine/hashicorp"
 )
 
-// Run this with `whitewater test`. To see a failure, start Restore in fsm.go with `values := f.values`.
+// Run this with `whitewater test`. Under `go test`, it is skipped here, and TestWhitewater runs it.
+// To see a failure, start Restore in fsm.go with `values := f.values`.
 func TestMachine(t *testing.T) {
 	hashicorp.Serve(t, machine.Spec[*fsm]{
 		New: func(*machine.Env) *fsm { return newFSM() },

@@ -6,7 +6,8 @@ import (
 	"whitewater/store"
 )
 
-// Run this with `whitewater test`. A store for hashicorp/raft needs only a constructor: see whitewater/store/hashicorp.
+// Run this with `whitewater test`. Under `go test`, it is skipped here, and TestWhitewater runs it.
+// A store for hashicorp/raft needs only a constructor: see whitewater/store/hashicorp.
 func TestStore(t *testing.T) {
 	store.Serve(t, store.Spec[check]{
 		Name: "wal",

@@ -158,7 +158,7 @@ func (p *Process) recordPanic(value any) {
 		var frame runtime.Frame
 		frame, more = frames.Next()
 		owner, _, _ := strings.Cut(frame.Function, ".")
-		if owner != "runtime" && owner != "reflect" && owner != "whitewater/goroutines" {
+		if owner != "runtime" && owner != "reflect" && !strings.HasPrefix(frame.Function, "whitewater/goroutines.") {
 			function := strings.ReplaceAll(frame.Function, "%2e", ".")
 			p.panicText += fmt.Sprintf("\n  at %s (%s:%d)", function, path.Base(frame.File), frame.Line)
 		}

@@ -99,6 +99,9 @@ type Calls[M any] struct {
 	// SnapshotHeader, unless it is nil, returns the library's own part of the snapshot that was just persisted.
 	// Restore reads it before the machine's data.
 	SnapshotHeader func() []byte
+	// RequiresSnapshotIndex is true if the library refuses to start when Spec.Applied is below the index of a snapshot
+	// that the replica has taken or restored.
+	RequiresSnapshotIndex bool
 }
 
 // Entry is a committed log entry.
@@ -137,11 +140,17 @@ func Serve[M any](t T, spec Spec[M], calls Calls[M]) {
 		t = program.Main{}
 	}
 	t.Helper()
+	if path := os.Getenv("WHITEWATER_CALLS"); path != "" {
+		if err := newServer(spec, calls).repeatSavedCalls(path); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
 	if os.Getenv("WHITEWATER_MACHINE") == "" {
 		t.Skip("Whitewater drives this state machine test; run `whitewater test`")
 		return
 	}
-	responses, err := program.TakeStdout()
+	responses, err := program.Begin()
 	if err == nil {
 		err = newServer(spec, calls).serve(os.Stdin, responses)
 	}

@@ -31,6 +31,7 @@ type request struct {
 	ValueSize      int  `json:"value_size"`
 	Upgrading      bool
 	Leader         bool
+	Again          bool
 }
 
 type wireEntry struct {

@@ -161,6 +161,11 @@ func (p *replica[M]) persist(r *request, out *response) error {
 }
 
 func (p *replica[M]) restore(r *request, out *response) error {
+	// A snapshot is sent again only if it is newer than the applied index.
+	if r.Again && p.calls.RequiresSnapshotIndex {
+		return fmt.Errorf("the stored applied index is below %d, that of the latest snapshot\n"+
+			"  the library cannot start; store and sync the index with every update and restore", r.Index)
+	}
 	data := newSnapshotReader(r)
 	restored := false
 	err := p.change("Restore", r, out, func() error {

@@ -123,6 +123,7 @@ func (s *server[M]) hello(r *request) error {
 	s.response.flag("rolling_upgrades", s.spec.RollingUpgrades)
 	s.response.flag("rollbacks", s.spec.Rollbacks)
 	s.response.messages("excludes", s.spec.Excludes)
+	s.response.flag("saved_calls", true)
 	s.response.number("revision", protocolRevision)
 	return nil
 }

@@ -27,6 +27,12 @@ var (
 	exclude = flag.String("exclude", "", "`names` of files that -include omits, separated by commas")
 	test    = flag.Bool("test", false, "compile the package's tests, as go test -c does")
 	cgo     = flag.Bool("cgo", false, "allow cgo; C code keeps the real clock and has no crash points")
+
+	// The whitewater command passes these.
+	testFile     = flag.String("file", "", "compile this folder's tests with this `file`, with cgo if they need it")
+	clientSource = flag.String("client", "", "the `folder` with the client for -file")
+	plain        = flag.Bool("plain", false, "use Go's own runtime")
+	debug        = flag.Bool("debug", false, "with -file, do not optimize the module")
 )
 
 func main() {
@@ -43,7 +49,7 @@ func build() error {
 		return err
 	}
 	defer os.RemoveAll(folder)
-	tools, files, err := chooseToolchain(folder)
+	tools, patches, err := chooseRuntime(folder)
 	if err != nil {
 		return err
 	}
@@ -51,16 +57,47 @@ func build() error {
 	if err != nil {
 		return err
 	}
-	overlay, err := writeOverlay(filepath.Join(root, "src"), files, folder)
+	files, flags := map[string]string{}, []string(nil)
+	if *testFile != "" {
+		*test = true
+		if files, flags, err = addTestFile(); err != nil {
+			return err
+		}
+	}
+	for name, text := range patches {
+		files[filepath.Join(root, "src", name)] = text
+	}
+	overlay, err := writeOverlay(files, folder)
+	if err == nil && *testFile != "" {
+		*cgo, err = needsCgo(overlay)
+	}
 	if err != nil {
 		return err
 	}
+	flags = append(flags, "-buildvcs=false", "-overlay", overlay, "-tags", buildTags(tools, patches != nil))
+	return compile(tools, root, flags)
+}
+
+// chooseRuntime returns no patches for Go's own runtime.
+func chooseRuntime(folder string) (toolchain, map[string]string, error) {
+	if !*plain {
+		tools, patches, err := chooseToolchain(folder)
+		if err == nil || *testFile == "" {
+			return tools, patches, err
+		}
+		// Most tests work without it, and each says what it then lacks.
+		fmt.Fprintf(os.Stderr, "warning: building without the simulated clock and automatic crash points:\n%v\n", err)
+	}
+	tools, err := findToolchain("")
+	return tools, nil, err
+}
+
+func compile(tools toolchain, root string, flags []string) error {
 	arguments := []string{"build"}
 	if *test {
 		arguments = []string{"test", "-c", "-vet=off"}
 	}
-	arguments = append(arguments, "-buildvcs=false", "-overlay", overlay, "-tags", "whitewater,"+*tags)
-	arguments = append(append(arguments, "-o", *output), flag.Args()...)
+	arguments = append(append(append(arguments, flags...), "-o", *output), flag.Args()...)
 	command := tools.command(root, arguments...)
 	command.Env, command.Stderr = append(command.Environ(), "CGO_ENABLED=0"), os.Stderr
 	if *cgo {
@@ -77,14 +114,14 @@ func build() error {
 }
 
 // writeOverlay returns the file for `go build -overlay`. Go's build cache depends on contents, not on folder.
-func writeOverlay(src string, files map[string]string, folder string) (string, error) {
+func writeOverlay(files map[string]string, folder string) (string, error) {
 	replace, err := includedFiles()
 	if err != nil {
 		return "", err
 	}
 	for name, text := range files {
 		path := filepath.Join(folder, strconv.Itoa(len(replace))+".go")
-		replace[filepath.Join(src, name)] = path
+		replace[name] = path
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			return "", err
 		}

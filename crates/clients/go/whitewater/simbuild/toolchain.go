@@ -39,7 +39,7 @@ func (v version) String() string { return fmt.Sprintf("go1.%d.%d", v.minor, v.pa
 
 // toolchain is part of the output of `go env`.
 type toolchain struct {
-	GOVERSION, GOROOT, GOMODCACHE, GOARCH, GOTOOLCHAIN, GOMOD, GOWORK string
+	GOVERSION, GOROOT, GOMODCACHE, GOARCH, GOTOOLCHAIN, GOMOD, GOWORK, GOFLAGS string
 
 	isFallback bool
 }
@@ -49,7 +49,7 @@ func findToolchain(folder string, variables ...string) (toolchain, error) {
 	var t toolchain
 	var messages bytes.Buffer
 	command := exec.Command("go", "env", "-json",
-		"GOVERSION", "GOROOT", "GOMODCACHE", "GOARCH", "GOTOOLCHAIN", "GOMOD", "GOWORK")
+		"GOVERSION", "GOROOT", "GOMODCACHE", "GOARCH", "GOTOOLCHAIN", "GOMOD", "GOWORK", "GOFLAGS")
 	command.Dir, command.Env, command.Stderr = folder, append(os.Environ(), variables...), &messages
 	text, err := command.Output()
 	if err != nil {

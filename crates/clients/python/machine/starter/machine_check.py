@@ -1,6 +1,7 @@
-"""The test of the state machine. Run it with `whitewater test`."""
+"""The test of the state machine. Run it with `whitewater test`, or with `pytest machine_check.py`."""
 
-from whitewater_machine import Random, serve
+from whitewater_machine import Random
+from whitewater_testing import assert_machine
 
 from bank import Bank
 
@@ -14,4 +15,9 @@ def command(random: Random, bank: Bank) -> dict[str, object]:
     return {"op": "pay", "account": account, "to": random.text(), "amount": amount}
 
 
-serve(Bank, command, invariant=lambda bank: sum(bank.balances.values()) == bank.deposited)
+def test_machine() -> None:
+    assert_machine(Bank, command, invariant=lambda bank: sum(bank.balances.values()) == bank.deposited)
+
+
+if __name__ == "__main__":
+    test_machine()

@@ -1,8 +1,9 @@
-"""The test of the log store. Run it with `whitewater test`."""
+"""The test of the log store. Run it with `whitewater test`, or with `pytest store_check.py`."""
 
 from __future__ import annotations
 
-from whitewater_store import UNLIMITED, Entry, Snapshot, State, Store, serve
+from whitewater_store import UNLIMITED, Entry, Snapshot, State, Store
+from whitewater_testing import assert_store
 
 from wal import Wal
 
@@ -48,4 +49,9 @@ class WalCheck(Store):
         self.wal.close()
 
 
-serve(WalCheck)
+def test_store() -> None:
+    assert_store(WalCheck)
+
+
+if __name__ == "__main__":
+    test_store()

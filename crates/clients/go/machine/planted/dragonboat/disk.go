@@ -57,6 +57,9 @@ func (m *onDisk) SaveSnapshot(prepared any, w io.Writer, stop <-chan struct{}) e
 }
 
 func (m *onDisk) RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) error {
+	if bug == "keeps-index" {
+		defer func(index uint64) { m.Applied = index }(m.Applied)
+	}
 	return m.tally.RecoverFromSnapshot(r, nil, stop)
 }
 

@@ -17,3 +17,12 @@ func (Main) Fatal(args ...any) {
 	fmt.Fprintln(os.Stderr, "error:", fmt.Sprint(args...))
 	os.Exit(2)
 }
+
+// Begin returns the stream for responses.
+func Begin() (*os.File, error) {
+	// The command counts these lines, because it can drive only one call in a test.
+	if os.Getenv("WHITEWATER_ANNOUNCE") != "" {
+		fmt.Fprintln(os.Stderr, "serving Whitewater")
+	}
+	return TakeStdout()
+}

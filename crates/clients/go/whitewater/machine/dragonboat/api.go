@@ -19,11 +19,8 @@ const (
 func (k kind) exclusions() []string {
 	// A node runs no recovery beside a snapshot, and saves every snapshot that it has prepared.
 	names := []string{"restore_during_snapshot", "abandoned_snapshots"}
-	switch k {
-	case regular:
+	if k == regular {
 		return append(names, "apply_during_snapshot")
-	case onDisk:
-		return append(names, "restore_at_start")
 	}
 	return names
 }

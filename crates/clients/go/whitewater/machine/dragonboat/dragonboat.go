@@ -69,6 +69,8 @@ func adapt[M any](user machine.Spec[M]) (spec machine.Spec[M], calls machine.Cal
 		Snapshot:       func(M) (machine.Snapshot, error) { return current.Load().snapshot() },
 		SnapshotHeader: func() []byte { return current.Load().files.header() },
 		Restore:        func(_ M, _, _ uint64, data io.Reader) error { return current.Load().restore(data) },
+		// The local snapshots of an on-disk machine have no data.
+		RequiresSnapshotIndex: api.kind == onDisk,
 	}, nil
 }
 

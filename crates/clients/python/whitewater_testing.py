@@ -1,0 +1,222 @@
+"""Runs Whitewater from an ordinary test of pytest or unittest.
+
+    def test_bank():
+        assert_machine(Bank, lambda random, bank: {"account": random.text(), "amount": random.randint(1, 9)})
+
+Each function runs the test's saved regressions and then new runs, and fails with the shrunk failure. `args` and the
+environment variable WHITEWATER_ARGS add arguments for `whitewater test`, such as `--profile ci`.
+
+The code under test runs in child processes, which repeat the test, with its fixtures, up to this call.
+"""
+
+from __future__ import annotations
+
+import functools
+import os
+import shlex
+import shutil
+import sys
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from types import FrameType
+from typing import TYPE_CHECKING, Any, NoReturn
+
+if TYPE_CHECKING:
+    from whitewater import Node
+    from whitewater_store import Store
+
+__all__ = ["assert_consumer", "assert_machine", "assert_raft", "assert_store"]
+
+# These hide this module's frames from the tracebacks of pytest and unittest.
+__tracebackhide__ = __unittest = True
+
+_KINDS = ("machine", "store", "program")
+_ROOT_MARKERS = ("whitewater.toml", "pyproject.toml", "setup.py", "setup.cfg", ".git")
+
+# In a child process, the descriptors of standard input and output, which the test runner must not use.
+_protocol_streams: list[int] = []
+# The frame of the last test function that has called Whitewater.
+_last_test: list[FrameType] = []
+
+
+def assert_machine(
+    new: Callable[..., Any], command: Callable[[Any, Any], object], *, args: Sequence[str] = (), **options: Any
+) -> None:
+    """Tests a state machine. The other arguments are those of `whitewater_machine.serve`."""
+    from whitewater_machine import serve
+
+    _test("machine", args, functools.partial(serve, new, command, **options))
+
+
+def assert_consumer(
+    new: Callable[..., Any], command: Callable[[Any, Any], object], *, args: Sequence[str] = (), **options: Any
+) -> None:
+    """Tests a class of PySyncObj. The other arguments are those of `whitewater_machine.serve_consumer`."""
+    from whitewater_machine import serve_consumer
+
+    _test("machine", args, functools.partial(serve_consumer, new, command, **options))
+
+
+def assert_store(store_class: type[Store], *, args: Sequence[str] = ()) -> None:
+    """Tests a log store, on Linux."""
+    from whitewater_store import serve
+
+    _test("store", args, functools.partial(serve, store_class))
+
+
+def assert_raft(node_class: type[Node], *, args: Sequence[str] = (), **options: Any) -> None:
+    """Tests a Raft. The other arguments are those of `whitewater.play`."""
+    from whitewater import play
+
+    _test("program", args, functools.partial(play, node_class, **options))
+
+
+def find_command() -> str:
+    """Prefers the command of this Python environment, which need not be activated, because it matches the clients."""
+    import sysconfig
+
+    name = os.environ.get("WHITEWATER") or "whitewater"
+    folders = [sysconfig.get_path("scripts"), *os.get_exec_path(), sysconfig.get_path("scripts", f"{os.name}_user")]
+    if command := shutil.which(name, path=os.pathsep.join(folders)):
+        return os.path.abspath(command)
+    raise FileNotFoundError(
+        f"cannot find the command `{name}`: install Whitewater's wheel with pip, or run "
+        "`cargo install --path crates/cli` in its source; or set WHITEWATER to the command's path"
+    )
+
+
+def _test(kind: str, args: Sequence[str], serve: Callable[[], None]) -> None:
+    wanted = [other for other in _KINDS if os.environ.get(f"WHITEWATER_{other.upper()}")]
+    if not wanted:
+        _run_command(kind, shlex.split(args) if isinstance(args, str) else args)
+    elif kind not in wanted:
+        sys.exit(f"this test needs the option --{kind}, not --{wanted[0]}")
+    elif _protocol_streams:
+        _serve_in_runner(serve)
+    elif sys.stdin is not sys.__stdin__ and "WHITEWATER_CALLS" not in os.environ:
+        _fail(f"WHITEWATER_{kind.upper()} is set, but Whitewater has not started this test; unset it")
+    else:
+        serve()
+
+
+def _run_command(kind: str, args: Sequence[str]) -> None:
+    import subprocess
+
+    file, name = _current_test()
+    is_root = (folder for folder in file.parents if any((folder / marker).exists() for marker in _ROOT_MARKERS))
+    root = next(is_root, file.parent)
+    test_id = f"{file.relative_to(root).as_posix()}::{name}"
+    try:
+        command = [find_command(), "test", f"--{kind}", test_id, *args]
+    except FileNotFoundError as error:
+        command, message = [], str(error)
+    if not command:
+        _fail(message)
+    # The children start in another folder, and must still import the same modules.
+    installed = tuple(os.path.join(prefix, "lib").lower() for prefix in (sys.prefix, sys.base_prefix))
+    path = [os.path.abspath(folder) for folder in sys.path if not folder.lower().startswith(installed)]
+    result = subprocess.run(
+        [*command, *shlex.split(os.environ.get("WHITEWATER_ARGS", ""))],
+        cwd=root,
+        env={**os.environ, "WHITEWATER_PYTHON": sys.executable, "PYTHONPATH": os.pathsep.join(path)},
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        encoding="utf-8",
+        errors="replace",
+        check=False,
+    )
+    if result.returncode != 0:
+        _fail(f"Whitewater exited with {result.returncode}; paths start at {root}\n{result.stdout}")
+    print(result.stdout, end="")
+
+
+def _fail(message: str) -> NoReturn:
+    if "PYTEST_CURRENT_TEST" in os.environ and "pytest" in sys.modules:
+        sys.modules["pytest"].fail(message, pytrace=False)
+    raise AssertionError(message)
+
+
+def _current_test() -> tuple[Path, str]:
+    """Returns the file of the running test, and its name there."""
+    item_class = getattr(sys.modules.get("pytest"), "Item", ())
+    case_class = getattr(sys.modules.get("unittest"), "TestCase", ())
+    frame: FrameType | None = sys._getframe()
+    while frame:
+        item: Any = frame.f_locals.get("item")
+        case: Any = frame.f_locals.get("self")
+        if frame.f_code.co_name == "pytest_runtest_call" and isinstance(item, item_class):
+            file, name = item.getparent(sys.modules["pytest"].Module).obj.__file__, item.nodeid.partition("::")[2]
+        elif frame.f_globals.get("__name__") == "unittest.case" and isinstance(case, case_class):
+            file = sys.modules[type(case).__module__].__file__
+            name = f"{type(case).__name__}::{case.id().rpartition('.')[2]}"
+        else:
+            frame = frame.f_back
+            continue
+        # A child process stops at the first call, so a second would test the first one's code again.
+        if frame in _last_test:
+            _fail(f"{name} calls Whitewater twice; give each call a test of its own, or parametrize the test")
+        _last_test[:] = [frame]
+        return Path(file).resolve(), name
+    raise RuntimeError("call this in the body of a test, and run pytest or unittest; in a project, run `whitewater test`")
+
+
+def _serve_in_runner(serve: Callable[[], None]) -> None:
+    sys.stdout.flush()
+    # A fixture such as `capsys` may have replaced these.
+    sys.stdin, sys.stdout, sys.stderr = sys.__stdin__, sys.__stdout__, sys.__stderr__
+    for number, descriptor in enumerate(_protocol_streams):
+        os.dup2(descriptor, number)
+    serve()
+    # The rest of the test is for the parent. Both runners stop at this exception, and pytest tears down its fixtures.
+    with open(os.devnull, "wb") as nothing:
+        print(end="", flush=True)
+        os.dup2(nothing.fileno(), 1)
+        os.dup2(nothing.fileno(), 2)
+    raise KeyboardInterrupt
+
+
+class _ChildPlugin:
+    """Turns off the options that would move a test to another process, stop it, or overwrite the parent's reports."""
+
+    def pytest_configure(self, config: Any) -> None:
+        for name, value in {"xmlpath": None, "htmlpath": None, "usepdb": False, "reruns": 0}.items():
+            setattr(config.option, name, value)
+
+    def pytest_load_initial_conftests(self, early_config: Any, args: list[str]) -> None:
+        known = early_config.known_args_namespace
+        flags = {"numprocesses": "-n0", "no_cov": "--no-cov", "timeout_method": "--timeout=0"}
+        args += [flag for option, flag in flags.items() if hasattr(known, option)]
+        # pytest-cov starts in this same hook, before the arguments are parsed again.
+        known.no_cov, known.cov_source = True, []
+
+
+def _run_child(test_id: str) -> None:
+    """Runs one test up to its call of Whitewater."""
+    _protocol_streams.extend(os.dup(number) for number in range(3))
+    os.dup2(2, 1)
+    file, _, name = test_id.partition("::")
+    # A machine without a class is named after its script.
+    sys.argv = [file]
+    try:
+        import pytest
+    except ModuleNotFoundError:
+        import unittest
+
+        module = Path(file).with_suffix("")
+        sys.path.append(str(module.parent.resolve()))
+        unittest.main(".".join(module.parts), name.replace("::", "."), exit=False, verbosity=0)
+    else:
+        pytest.hookimpl(tryfirst=True)(_ChildPlugin.pytest_configure)
+        pytest.hookimpl(tryfirst=True)(_ChildPlugin.pytest_load_initial_conftests)
+        # The parent has selected this test, whatever the project's default selection is.
+        options = ["-k", "", "-m", "", "-qq", "--capture=no", "--tb=short", "-o", "faulthandler_timeout=0"]
+        pytest.main([test_id, *options, "-o", "cache_dir=.whitewater/pytest"], plugins=[_ChildPlugin()])
+    sys.exit(f"{test_id} has ended before it served Whitewater; run it alone with its test runner to see why")
+
+
+if __name__ == "__main__":
+    # The test imports this file under its own name, and must find the streams there.
+    import whitewater_testing
+
+    whitewater_testing._run_child(sys.argv[1])

@@ -1,0 +1,98 @@
+import sys
+
+import pytest
+
+TEST = "tests/test_whitewater_machine.py"
+BUG = ("self.deposited = saved", "_ = saved")
+
+
+@pytest.fixture
+def bank(repository):
+    repository.write("pyproject.toml", "")
+    repository.write("tests/__init__.py", "")
+    repository.write("shop/__init__.py", "")
+    repository.copy("python/machine/starter/bank.py", "shop/bank.py")
+    repository.changes()
+    assert "`Bank` in shop/bank.py" in repository.run("python -m whitewater new .")
+    assert repository.changes() == [TEST]
+    repository.complete(TEST, 'return {"op": "deposit", "account": random.choice("ab"), "amount": 1}')
+    repository.changes()
+    return repository
+
+
+def test_failure_is_shrunk_saved_and_replayed(bank):
+    assert "PASSED state machine Bank" in bank.run("pytest -s", folder="tests")
+    assert bank.changes() == []
+    bank.edit("shop/bank.py", *BUG)
+    report = bank.run("pytest", 1)
+    assert "a snapshot and a restore do not preserve the state" in report
+    assert "deposited" in bank.run(bank.replay_command(report), 1)
+    assert "the saved steps still fail" in bank.run("pytest", 1, WHITEWATER_ARGS="--regressions")
+    bank.edit("shop/bank.py", *reversed(BUG))
+    assert "1 regression" in bank.run("pytest -s")
+
+
+def test_pdb_stops_in_the_machine_without_a_timeout(bank):
+    bank.edit("shop/bank.py", *BUG)
+    replay = bank.replay_command(bank.run("pytest", 1))
+    typed = "break Bank.restore\ncontinue\np __import__('select').select([], [], [], 1.5) and 6 * 7\nclear 1\ncontinue\n"
+    session = bank.run(f"{replay} --step-timeout 1s --debugger pdb", 1, typed=typed)
+    assert "restore()" in session
+    assert "(Pdb) 42" in session
+
+
+def test_missing_command_fails_with_advice(bank):
+    assert "install Whitewater's wheel" in bank.run("pytest", 1, WHITEWATER="missing")
+
+
+def test_each_parameter_has_its_own_machine_and_regressions(bank):
+    bank.write("pyproject.toml", "[tool.pytest.ini_options]\naddopts = '-n 1 --cov=shop --timeout 300 -m fast'")
+    setup = (
+        'import pytest\n@pytest.mark.parametrize("variant", ["a b", "a/b"])\n'
+        "def test_machine(variant, monkeypatch, capfd):\n"
+        '    if variant == "a/b": monkeypatch.setattr(Bank, "restore", lambda self, data: None)'
+    )
+    bank.edit(TEST, "def test_machine():", setup)
+    for _ in range(2):
+        assert "1 failed, 1 passed" in bank.run("pytest -m ''", 1)
+
+
+def test_second_call_is_refused(bank):
+    bank.edit(TEST, "assert_machine(Bank", "for _ in range(2): assert_machine(Bank")
+    assert "calls Whitewater twice" in bank.run("pytest", 1)
+
+
+def test_unittest_needs_no_pytest(bank):
+    bank.write("pytest.py", "raise ModuleNotFoundError")
+    bank.edit(TEST, "def test_machine():", "import unittest\nclass Case(unittest.TestCase):\n  def test_machine(self):")
+    assert "PASSED" in bank.run("python -m unittest")
+    bank.edit("shop/bank.py", *BUG)
+    assert "do not preserve the state" in bank.run("python -m unittest", 1)
+
+
+def test_serve_at_import_does_not_abort_pytest(repository):
+    repository.write("test_old.py", "from whitewater_machine import serve\nserve(dict, lambda random, _: 1)")
+    assert "call whitewater_testing.assert_machine" in repository.run("pytest", 2)
+
+
+def test_raft(repository):
+    repository.copy("python/raft.py", "raft.py")
+    imports = "from raft import Raft\nfrom whitewater_testing import assert_raft\n"
+    repository.write("test_raft.py", imports + "def test_raft(): assert_raft(Raft)")
+    repository.env["WHITEWATER_ARGS"] = "--only small --budget 100000 --no-shrink"
+    assert "PASSED" in repository.run("pytest -s")
+    repository.edit("raft.py", "self.sync()", "pass")
+    report = repository.run("pytest", 1)
+    assert "acknowledged_means_kept" in report
+    repository.run(repository.replay_command(report), 1)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the recorder needs Linux")
+def test_store(repository):
+    repository.copy("python/store/starter/wal.py", "wal.py")
+    repository.copy("python/store/starter/store_check.py", "test_store.py")
+    repository.write("whitewater.toml", "profile.default.store_runs = 4")
+    repository.env["WHITEWATER_ARGS"] = "--only store/crash --no-shrink"
+    assert "PASSED log store wal" in repository.run("pytest -s")
+    repository.edit("wal.py", "os.fsync(", "id(")
+    assert "power failure" in repository.run("pytest", 1)
