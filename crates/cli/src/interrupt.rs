@@ -14,12 +14,25 @@ use whitewater_host::internal::remove_scratch_folders;
 /// `timeout` utility sends two.
 const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(300);
 
+static IS_SUSPENDED: AtomicBool = AtomicBool::new(false);
+
+/// Ignores signals during `work`, which waits for an interactive program that handles Ctrl-C itself.
+pub(crate) fn ignoring_signals<T>(work: impl FnOnce() -> T) -> T {
+    IS_SUSPENDED.store(true, Ordering::Relaxed);
+    let result = work();
+    IS_SUSPENDED.store(false, Ordering::Relaxed);
+    result
+}
+
 /// Returns a flag that the first signal sets. Without `has_partial_results`, the first signal exits the process.
 pub(crate) fn install_handler(has_partial_results: bool) -> Arc<AtomicBool> {
     let stop_flag = Arc::new(AtomicBool::new(false));
     let handler_flag = Arc::clone(&stop_flag);
     let mut first_signal_time: Option<Instant> = None;
     let handler = move || {
+        if IS_SUSPENDED.load(Ordering::Relaxed) {
+            return;
+        }
         let is_second_signal = first_signal_time.get_or_insert_with(Instant::now).elapsed() > SIGNAL_DEBOUNCE;
         if handler_flag.swap(true, Ordering::Relaxed) && is_second_signal || !has_partial_results {
             kill_all_programs();

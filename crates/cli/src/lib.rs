@@ -20,6 +20,8 @@
 //! | `files`, `input` | finding and loading scenarios, and choosing their seeds and systems |
 //! | `project`, `startup` | the project file, and applying it before a command runs |
 //! | `suite`, `test_api` | the scenarios of `test`, and its entry points for `cargo test` |
+//! | `runner` | tests of pytest and `go test` as the program under test |
+//! | `source` | the manual and the crates on this machine |
 //! | `program`, `timeouts` | an external Raft, and time limits |
 //! | `component` | starting the user's state machine and log store |
 //! | `output` | the terminal, progress, GitHub Actions and the report folder |
@@ -42,6 +44,8 @@ mod panics;
 mod program;
 mod project;
 mod replay;
+mod runner;
+mod source;
 mod startup;
 mod suite;
 mod test_api;
@@ -131,7 +135,7 @@ fn parse_invocation(args: Vec<OsString>, program: String) -> Result<Invocation, 
 /// Loads the project file, starts the external program if there is one, and runs the subcommand.
 fn execute(mut invocation: Invocation, systems: &[SystemEntry], stop_flag: &AtomicBool) -> Exit {
     let result = catch_unwind(AssertUnwindSafe(|| {
-        if let Err(error) = startup::open_project(&mut invocation, stop_flag) {
+        if let Err(error) = startup::prepare(&mut invocation, stop_flag) {
             return print_error(error);
         }
         // One run of a component needs no Raft, so the project's program is not started.
@@ -175,6 +179,10 @@ fn dispatch(
     match command {
         CliCommand::Test(args) => commands::test::test(args, global_args, program, systems, stop_flag),
         CliCommand::Run(args) => commands::run::run_scenarios(args, global_args, program, systems, stop_flag),
+        CliCommand::Replay(_) if command.starts_debugger() => {
+            Err(CliError::usage("--debugger is for a state machine")
+                .with_help("for a cluster, use --pause-at STEP"))
+        }
         CliCommand::Replay(args) => commands::replay::replay(args, global_args, program, systems),
         CliCommand::Shrink(args) => commands::shrink::shrink(args, global_args, program, systems, stop_flag),
         CliCommand::Why(args) => commands::why::why(args, global_args, program, systems),
@@ -192,6 +200,7 @@ fn dispatch(
         CliCommand::Init(args) => commands::init::init(args),
         CliCommand::Refresh(args) => commands::refresh::refresh(args, global_args, program),
         CliCommand::List(args) => commands::list::list(args, global_args, systems),
+        CliCommand::Manual(args) => commands::manual::manual(args, global_args, program),
         CliCommand::Schema(args) => commands::schema::schema(args, global_args),
         CliCommand::Completions(args) => commands::schema::completions(args, global_args, program, systems),
     }

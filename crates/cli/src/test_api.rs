@@ -7,8 +7,8 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::{env, thread};
 use whitewater_components::internal::{ComponentKind, MACHINE, STORE};
-use whitewater_host::internal::command_line;
 use whitewater_machine::Machine;
+use whitewater_machine::internal::CargoTest;
 use whitewater_store::Store;
 use whitewater_systems::{SYSTEMS, SystemEntry};
 
@@ -67,31 +67,9 @@ pub fn assert_store<S: Store>(args: &[&str]) {
 /// Runs the command with the current test function as the component's program.
 #[track_caller]
 fn assert_component(kind: ComponentKind, args: &[&str]) {
-    let thread = thread::current();
-    let test_name = thread.name().filter(|name| *name != "main");
-    let test_name = test_name.expect("call this from a #[test] function; in `main`, call `serve`");
-    let executable = env::current_exe().expect("cannot find the test's executable");
-    let child_args =
-        [&executable.to_string_lossy(), test_name, "--exact", "--include-ignored", "--nocapture"];
-    let (flag, program) = (format!("--{}", kind.key), child_args.map(command_line::quote).join(" "));
-    // The test harness takes these words as further name filters, and leaves them in the arguments.
-    let is_subcommand = |arg: &String| ["replay", "why", "shrink"].contains(&arg.as_str());
-    let single_run = Vec::from_iter(env::args().skip_while(|arg| !is_subcommand(arg)).take(2));
-    let command_args = match &single_run[..] {
-        [subcommand, file] if !file.starts_with('-') => {
-            let old_machine = args.iter().copied().skip_while(|arg| *arg != "--old-machine").take(2);
-            [subcommand.as_str(), file].into_iter().chain(old_machine).collect()
-        }
-        _ => [&["test"], args].concat(),
-    };
-    let command_args = [&command_args[..], &[&flag, &program]].concat();
-    assert_command(
-        TestedPart::Component(kind),
-        &format!("cargo test {test_name} --"),
-        &command_args,
-        SYSTEMS,
-        test_name,
-    );
+    let CargoTest { name, args } = CargoTest::current(kind.key, args);
+    let args = Vec::from_iter(args.iter().map(String::as_str));
+    assert_command(TestedPart::Component(kind), &format!("cargo test {name} --"), &args, SYSTEMS, &name);
 }
 
 /// Runs a subcommand and prints its report. `program_name` starts the commands that the report suggests.
@@ -117,7 +95,8 @@ fn assert_command(
         argv.extend(["--output".into(), report_file.clone().into()]);
     }
     let exit = crate::with_parsed_arguments(argv, systems, |mut invocation| {
-        (invocation.program_name, invocation.args.common.only_part) = (program_name.to_owned(), Some(part));
+        let global_args = &mut invocation.args.common;
+        (global_args.invoked_as, global_args.only_part) = (Some(program_name.to_owned()), Some(part));
         crate::execute(invocation, systems, &AtomicBool::new(false))
     });
     let report = std::fs::read_to_string(report_file).unwrap_or_default();

@@ -27,7 +27,7 @@ pub mod internal {
     pub use crate::kind::capsule::{ComponentCapsule, capsule_kind, capsule_text};
     pub use crate::kind::component::{
         Component, ComponentError, Replay, ReplayOptions, Retest, RetestVerdict, RunFailure, RunInput,
-        RunOutcome,
+        RunOutcome, SavedCalls,
     };
     pub use crate::kind::regression::{FailedRegression, RegressionRunner};
     pub use crate::kind::results::{

@@ -28,6 +28,7 @@ pub struct Declarations {
     pub simulated_clock: bool,
     pub hash_seeds: bool,
     pub isolated: bool,
+    pub saved_calls: bool,
     pub excludes: Vec<Exclusion>,
     /// The fingerprint of the engine inside a Rust program, which can run a whole seed by itself.
     #[serde(skip_serializing_if = "Option::is_none")]

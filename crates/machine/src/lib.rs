@@ -2,7 +2,7 @@
 //! states and results.
 //!
 //! Implement [`Machine`], or describe an existing state machine to an adapter such as [`Service`]. Then
-//! pass it to `whitewater::assert_machine` in a test, or to [`serve`] in a program that
+//! pass it to [`assert_machine`] in a test, or to [`serve`] in a program that
 //! `whitewater.toml` names. The guide is `state-machines.md` in the manual.
 //!
 //! ```no_run
@@ -55,7 +55,7 @@ pub use crate::adapters::openraft::v0_10 as openraft_0_10;
 pub use crate::adapters::service::{Service, ServiceSpec};
 pub use crate::client::env::Env;
 pub use crate::client::machine::{BoxError, Machine, Snapshot};
-pub use crate::client::serve::serve;
+pub use crate::client::serve::{assert_machine, serve};
 pub use crate::declarations::Exclusion;
 pub use crate::protocol::Entry;
 pub use crate::random::Random;

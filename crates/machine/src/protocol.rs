@@ -99,6 +99,9 @@ impl Entry {
     }
 }
 
+/// Names a file of saved requests, which the program repeats for a debugger.
+pub const CALLS_ENV_VAR: &str = "WHITEWATER_CALLS";
+
 /// A request to a replica.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Request<'a> {

@@ -69,7 +69,8 @@ fn split_project_flags(command_prefix: &str) -> (&str, &str) {
     let before_program_flag = command_prefix
         .split_once(PROGRAM_FLAG)
         .map_or(command_prefix, |(before_program_flag, _)| before_program_flag);
-    let flag_names = [" --project ", " --no-project", " --start-timeout ", " --step-timeout "];
+    let flag_names =
+        [" --test-name ", " --project ", " --no-project", " --start-timeout ", " --step-timeout "];
     let component_flags = kinds().flat_map(|kind| kind.flags()).map(|flag| format!(" {flag} "));
     let flags = flag_names.map(str::to_owned).into_iter().chain(component_flags);
     let first_flag_offset = flags.filter_map(|flag| before_program_flag.find(&flag)).min();

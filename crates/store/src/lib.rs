@@ -2,7 +2,7 @@
 //! allows.
 //!
 //! Implement [`Store`], or describe an existing store to an adapter such as [`Service`]. Then pass it to
-//! `whitewater::assert_store` in a test, or to [`serve`] in a program that `whitewater.toml` names. The guide
+//! [`assert_store`] in a test, or to [`serve`] in a program that `whitewater.toml` names. The guide
 //! is `log-stores.md` in the manual.
 //!
 //! `whitewater new my-store --kit store --language rust` writes a complete project, and this crate's example `wal`
@@ -22,6 +22,6 @@ pub use crate::adapters::openraft::v0_9::{Openraft, OpenraftCommand, OpenraftSpe
 #[cfg(feature = "openraft-0-10")]
 pub use crate::adapters::openraft::v0_10 as openraft_0_10;
 pub use crate::adapters::service::{Service, ServiceSpec};
-pub use crate::client::serve::serve;
+pub use crate::client::serve::{assert_store, serve};
 pub use crate::client::store::{BoxError, Store};
 pub use crate::protocol::{Entry, Limits, Loaded, Part};

@@ -75,6 +75,17 @@ pub(crate) enum Language {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Debugger {
+    Pdb,
+    #[value(alias = "delve")]
+    Dlv,
+    Gdb,
+    Lldb,
+    /// Print a command for any other debugger, or for an IDE
+    Other,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum SchemaFormat {
     /// JSON Schema
     Json,

@@ -2,6 +2,7 @@
 
 use crate::args::GlobalArgs;
 use clap::{Args, ValueHint};
+use std::path::PathBuf;
 use whitewater_components::internal::{ComponentCommand, ComponentKind, kinds};
 use whitewater_report::subject::shell_quote;
 
@@ -19,7 +20,7 @@ pub(crate) struct ComponentFlags {
 }
 
 impl ComponentFlags {
-    fn line(&self, flag: &str) -> Option<&str> {
+    pub(crate) fn line(&self, flag: &str) -> Option<&str> {
         let lines =
             [("--machine", &self.machine), ("--old-machine", &self.old_machine), ("--store", &self.store)];
         lines.into_iter().find(|(name, _)| *name == flag)?.1.as_deref()
@@ -32,14 +33,39 @@ impl ComponentFlags {
     }
 }
 
-/// The part of a project that one `cargo test` function tests. The other parts have functions of their own.
+/// The part of a project that one test function tests. The other parts have functions of their own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TestedPart {
     Cluster,
     Component(ComponentKind),
 }
 
+/// Starts a test of the user's test runner as the program under test.
+#[derive(Debug)]
+pub(crate) struct TestCommand {
+    pub(crate) line: String,
+    pub(crate) working_dir: PathBuf,
+}
+
 impl GlobalArgs {
+    /// The command of the external Raft.
+    pub(crate) fn program_command(&self) -> Option<ComponentCommand<'_>> {
+        let (line, working_dir) = (self.program.as_deref()?, self.program_folder.as_deref());
+        let source = if working_dir.is_some() { "`program` in the project file" } else { "--program" };
+        Some(self.resolve_test(ComponentCommand { line, working_dir, source: source.to_owned() }))
+    }
+
+    fn resolve_test<'a>(&'a self, command: ComponentCommand<'a>) -> ComponentCommand<'a> {
+        let Some(TestCommand { line, working_dir }) = self.test_commands.get(command.line) else {
+            return command;
+        };
+        ComponentCommand {
+            line,
+            working_dir: Some(working_dir),
+            source: format!("the test {}", command.line),
+        }
+    }
+
     /// The command for each of a kind's project keys. An option overrides the project file.
     pub(crate) fn component_commands(&self, kind: ComponentKind) -> Vec<Option<ComponentCommand<'_>>> {
         let command = |(key, flag): (&&str, String)| {
@@ -53,17 +79,17 @@ impl GlobalArgs {
                 source: format!("`{key}` in {}, which runs in that folder", project.file.display()),
             })
         };
-        kind.commands.iter().zip(kind.flags()).map(command).collect()
+        kind.commands.iter().zip(kind.flags()).map(|names| Some(self.resolve_test(command(names)?))).collect()
     }
 
-    /// The components that the options or the project file name. A `cargo test` function sees only its own.
+    /// The components that the options or the project file name. A test function sees only its own.
     pub(crate) fn named_components(&self) -> Vec<ComponentKind> {
         let covered_kinds =
             kinds().filter(|kind| self.only_part.is_none_or(|part| part == TestedPart::Component(kind)));
         covered_kinds.filter(|kind| self.component_commands(kind).iter().any(Option::is_some)).collect()
     }
 
-    /// Returns false under a `cargo test` function for a component.
+    /// Returns false under a test function for a component.
     pub(crate) fn covers_cluster(&self) -> bool {
         self.only_part.is_none_or(|part| part == TestedPart::Cluster)
     }

@@ -8,10 +8,17 @@ pub(crate) struct InitArgs {
     /// Name of the crate, its folder and the system: a to z, 0 to 9 and dashes, beginning with a letter
     #[arg(value_parser = parse_crate_name, value_hint = ValueHint::Other)]
     pub(crate) name: String,
-    /// Use Whitewater from this Git repository
+    #[command(flatten)]
+    pub(crate) dependency: DependencyArgs,
+}
+
+/// Where a Rust project gets Whitewater's crates.
+#[derive(Debug, Args)]
+pub(crate) struct DependencyArgs {
+    /// Use Whitewater's crates from this Git repository
     #[arg(long, value_name = "URL", value_hint = ValueHint::Url, conflicts_with = "path")]
     pub(crate) git: Option<String>,
-    /// Use Whitewater from this local checkout
+    /// Use Whitewater's crates from this local checkout
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) path: Option<PathBuf>,
 }

@@ -16,11 +16,11 @@ mod test;
 mod tools;
 mod values;
 
-pub(crate) use component::TestedPart;
+pub(crate) use component::{TestCommand, TestedPart};
 pub(crate) use explore::ExploreArgs;
 pub(crate) use github::GithubEnv;
 pub(crate) use groups::{OverrideArgs, RunSelector, SharedRunArgs, SingleRunArgs};
-pub(crate) use init::InitArgs;
+pub(crate) use init::{DependencyArgs, InitArgs};
 pub(crate) use runs::{
     ExportArgs, ExportFormat, FuzzArgs, MergeArgs, ReplayArgs, ReportArgs, RunCommandArgs, ShrinkArgs,
     WhyArgs,
@@ -28,10 +28,10 @@ pub(crate) use runs::{
 pub(crate) use test::TestArgs;
 pub(crate) use tools::{
     BugZooArgs, CAMPAIGN_SCENARIO_DIR, CheckArgs, CompletionsArgs, EXPLAINED_RUNS_PER_BUG, JudgeArgs,
-    ListArgs, NewArgs, RefreshArgs, SchemaArgs,
+    ListArgs, ManualArgs, NewArgs, RefreshArgs, SchemaArgs,
 };
 
-pub(crate) use values::SeedSelection;
+pub(crate) use values::{SeedSelection, parse_scenario_name};
 
 use crate::args::choices::{ColorMode, ProgressMode};
 use crate::args::component::ComponentFlags;
@@ -39,6 +39,7 @@ use crate::args::project::ProjectFlags;
 use crate::project::Project;
 use crate::timeouts::Timeouts;
 use clap::{Arg, Args as ClapArgs, Command, CommandFactory, Parser, Subcommand, ValueHint};
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::slice;
@@ -78,7 +79,16 @@ pub(crate) struct GlobalArgs {
     pub(crate) timeouts: Timeouts,
     #[command(flatten)]
     pub(crate) project_flags: ProjectFlags,
-    /// Under `cargo test`, the part of the project that the test function covers
+    /// For a test runner: test only --program, --machine or --store, with reports and regressions under this name
+    #[arg(long, global = true, value_name = "NAME", value_hint = ValueHint::Other)]
+    pub(crate) test_name: Option<String>,
+    /// For a test runner: start suggested commands with this text, which selects the same test
+    #[arg(long, global = true, value_name = "TEXT", value_hint = ValueHint::Other, hide = true)]
+    pub(crate) invoked_as: Option<String>,
+    /// How to start each test that is named in place of a command
+    #[arg(skip)]
+    pub(crate) test_commands: BTreeMap<String, TestCommand>,
+    /// Under a test runner, the part of the project that the test function covers
     #[arg(skip)]
     pub(crate) only_part: Option<TestedPart>,
     /// The project file in use
@@ -129,7 +139,7 @@ pub(crate) enum CliCommand {
     /// Merge the reports of a campaign's shards into one
     #[command(after_help = examples::MERGE_HELP)]
     Merge(MergeArgs),
-    /// Create a scenario, or a project that tests a Raft, a state machine or a log store
+    /// Create a scenario or a project, or add a test to an existing repository
     #[command(after_help = examples::NEW_HELP)]
     New(NewArgs),
     /// Create a Rust crate that tests your own Raft
@@ -147,6 +157,8 @@ pub(crate) enum CliCommand {
     List(ListArgs),
     /// Print the JSON Schema or the reference for scenario files or the line protocol
     Schema(SchemaArgs),
+    /// List the pages of the manual, or print one
+    Manual(ManualArgs),
     /// Measure how many seeds it takes to find each planted bug
     Zoo(BugZooArgs),
     /// Generate shell completions
@@ -166,6 +178,11 @@ impl CliCommand {
                 | Self::Zoo(_)
                 | Self::Check(_)
         )
+    }
+
+    /// Returns true if the command starts the user's own debugger.
+    pub(crate) fn starts_debugger(&self) -> bool {
+        matches!(self, Self::Replay(replay) if replay.debugger.is_some())
     }
 
     /// Returns true if the command needs the system under test.
@@ -197,6 +214,7 @@ impl CliCommand {
             | Self::Judge(_)
             | Self::List(_)
             | Self::Schema(_)
+            | Self::Manual(_)
             | Self::Zoo(_)
             | Self::Completions(_) => None,
         }
@@ -222,6 +240,7 @@ impl CliCommand {
             | Self::Judge(_)
             | Self::List(_)
             | Self::Schema(_)
+            | Self::Manual(_)
             | Self::Zoo(_)
             | Self::Completions(_) => &[],
         }
@@ -255,6 +274,7 @@ impl CliCommand {
             | Self::Judge(_)
             | Self::List(_)
             | Self::Schema(_)
+            | Self::Manual(_)
             | Self::Zoo(_)
             | Self::Completions(_) => None,
         }

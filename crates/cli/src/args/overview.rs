@@ -3,8 +3,8 @@
 use clap::Command;
 use std::fmt::Write;
 
-const EVERYDAY_COMMANDS: [(&str, &str); 8] = [
-    ("new", "Create a project or a scenario"),
+const EVERYDAY_COMMANDS: [(&str, &str); 9] = [
+    ("new", "Create a scenario or a project, or add a test to yours"),
     ("check", "Check the project file and your adapter"),
     ("test", "Test your Raft, state machine or log store; use this in CI"),
     ("run", "Run scenarios as written, to look at one or while you write it"),
@@ -12,6 +12,7 @@ const EVERYDAY_COMMANDS: [(&str, &str); 8] = [
     ("why", "Explain a failure"),
     ("replay", "Reproduce a failure, or step through it"),
     ("report", "Write a run or a campaign as a web page"),
+    ("manual", "Read the manual"),
 ];
 
 const ADVANCED_COMMANDS: [(&str, &str); 11] = [
@@ -50,11 +51,12 @@ const ADVANCED_OPTIONS: [&str; 17] = [
 ];
 
 /// These commands explain so much below their options that `-h` must leave out more.
-const FURTHER_ADVANCED_OPTIONS: [(&str, &[&str]); 4] = [
+const FURTHER_ADVANCED_OPTIONS: [(&str, &[&str]); 5] = [
     ("test", &["system", "set", "output"]),
     ("explore", &["system", "set", "format", "output", "save", "threads"]),
     ("judge", &["deleted", "independent", "output"]),
-    ("replay", &["system"]),
+    ("replay", &["system", "debugger"]),
+    ("new", &["git", "path"]),
 ];
 
 pub(super) fn shape_help(command: Command) -> Command {

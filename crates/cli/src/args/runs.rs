@@ -1,6 +1,6 @@
 //! The arguments of the commands that run scenarios or display a run.
 
-use crate::args::choices::{JournalMode, ShrinkFormat, TraceDetail};
+use crate::args::choices::{Debugger, JournalMode, ShrinkFormat, TraceDetail};
 use crate::args::groups::{OutputArgs, RunOutputArgs, RunSelector, SharedRunArgs, SingleRunArgs, ThreadArgs};
 use crate::args::shard::parse_shard;
 use crate::args::values::{SeedSelection, parse_seeds, parse_wall_time};
@@ -123,6 +123,9 @@ pub(crate) struct ReplayArgs {
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     #[arg(conflicts_with_all = ["trace", "to", "break_at", "exec", "interactive"])]
     pub(crate) pause_at: Option<u32>,
+    /// Repeat a state machine's calls in your own debugger, without timeouts
+    #[arg(long, value_enum, value_name = "NAME", conflicts_with = "pause_at")]
+    pub(crate) debugger: Option<Debugger>,
     #[command(flatten)]
     pub(crate) results: OutputArgs,
 }

@@ -3,7 +3,8 @@
 
 use crate::args::choices::{Language, ListTopic, SchemaFormat, SchemaKind};
 use crate::args::groups::{OutputArgs, OverrideArgs, ThreadArgs};
-use crate::args::values::{parse_bool, parse_scenario_name};
+use crate::args::init::DependencyArgs;
+use crate::args::values::parse_bool;
 use clap::{Args as ClapArgs, ValueHint};
 use clap_complete::Shell;
 use std::path::PathBuf;
@@ -81,16 +82,18 @@ pub(crate) struct JudgeArgs {
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct NewArgs {
-    /// The name of the scenario: a to z, 0 to 9 and dashes, not starting with a dash
-    #[arg(value_parser = parse_scenario_name, value_hint = ValueHint::Other)]
+    /// A new name, of a to z, 0 to 9 and dashes; or a folder with your code, such as . or ./store
+    #[arg(value_hint = ValueHint::DirPath)]
     pub(crate) name: String,
-    /// Create a project in this language instead, in the folder NAME
+    /// Create a project in this language, in the folder NAME
     #[arg(long, value_enum, conflicts_with_all = ["from", "output"])]
     pub(crate) language: Option<Language>,
-    /// Test a state machine or a log store; or, in Go, your solution to MIT's Raft lab or hashicorp/raft [default: a new Raft]
-    #[arg(long, value_name = "KIT", value_parser = ["machine", "store", "6.5840", "hashicorp"], requires = "language")]
+    /// What to test; the last two are MIT's lab and hashicorp/raft itself [default: raft, or what the folder has]
+    #[arg(long, value_name = "KIT", value_parser = ["raft", "machine", "store", "6.5840", "hashicorp"])]
     #[arg(conflicts_with_all = ["from", "output"])]
     pub(crate) kit: Option<String>,
+    #[command(flatten)]
+    pub(crate) dependency: DependencyArgs,
     /// Copy this scenario, with its comments: a file or a built-in name such as campaign/small
     #[arg(long, value_name = "SCENARIO")]
     pub(crate) from: Option<PathBuf>,
@@ -139,4 +142,11 @@ pub(crate) struct ListArgs {
     pub(crate) paths: Vec<PathBuf>,
     #[command(flatten)]
     pub(crate) results: OutputArgs,
+}
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct ManualArgs {
+    /// The page to print, such as getting-started [default: list all pages]
+    #[arg(value_hint = ValueHint::Other)]
+    pub(crate) page: Option<String>,
 }

@@ -43,14 +43,10 @@ const MAX_SIBLING_FILES: usize = 256;
 /// Identifies the system under test by checksums of this executable and of the external programs'
 /// files. No simulation is run.
 pub(crate) fn from_files(scenarios: &[Subject], global_args: &GlobalArgs) -> Identity {
-    let cluster_command =
-        global_args.program.as_deref().map(|line| (line, global_args.program_folder.as_deref()));
     let component_commands = kinds().flat_map(|kind| global_args.component_commands(kind)).flatten();
-    let commands = cluster_command
-        .into_iter()
-        .chain(component_commands.map(|command| (command.line, command.working_dir)));
+    let commands = global_args.program_command().into_iter().chain(component_commands);
     let files = commands
-        .flat_map(|(line, folder)| command_checksums(line, folder.unwrap_or(Path::new(""))))
+        .flat_map(|command| command_checksums(command.line, command.working_dir.unwrap_or(Path::new(""))))
         .collect();
     Identity::new(scenarios, std::env::current_exe().ok().and_then(|file| file_checksum(&file)), files)
 }
@@ -63,7 +59,8 @@ fn command_checksums(line: &str, folder: &Path) -> BTreeMap<String, u32> {
         class_paths.flat_map(|pair| std::env::split_paths(&pair[1])).map(|path| folder.join(path));
     let class_files =
         class_paths.flat_map(|path| files_below(&path, Some("class".as_ref())).into_iter().chain([path]));
-    let paths = args.iter().map(|arg| folder.join(arg)).chain(class_files);
+    // The ID of a test starts with its file.
+    let paths = args.iter().map(|arg| folder.join(arg.split("::").next().unwrap_or(arg))).chain(class_files);
     let relative_name = |file: &Path| file.strip_prefix(folder).unwrap_or(file).display().to_string();
     let files = paths
         .filter(|file| file.is_file())

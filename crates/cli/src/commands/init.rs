@@ -7,12 +7,11 @@ use crate::args::choices::ColorMode;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::Output;
-use crate::project::scaffold::{
-    default_dependency_source, raft_project_text, toml_field, write_project_files,
-};
+use crate::project::scaffold::{raft_project_text, write_project_files};
+use crate::source::dependency_source;
 use std::fs;
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// The crate name in the templates, which is replaced by the name that the user chose.
 const NAME_PLACEHOLDER: &str = "my-raft";
@@ -34,7 +33,7 @@ const TEMPLATE_FILES: [(&str, &str); 5] = [
 /// testing it.
 pub(crate) fn init(args: &InitArgs) -> Result<Exit, CliError> {
     let name = &args.name;
-    let source = dependency_source(args)?;
+    let source = dependency_source(&args.dependency, "whitewater")?;
     create_crate(name, &source)?;
     let mut output = Output::open(None, ColorMode::Never)?;
     output.write_text(&format!(
@@ -44,30 +43,6 @@ pub(crate) fn init(args: &InitArgs) -> Result<Exit, CliError> {
          cd {name}\n  cargo test\n"
     ));
     output.finish_with_exit(Exit::Held)
-}
-
-/// Returns the `git`, `path` or `version` key for the `whitewater` dependency in `Cargo.toml`.
-fn dependency_source(args: &InitArgs) -> Result<String, CliError> {
-    if let Some(url) = &args.git {
-        return Ok(toml_field("git", url));
-    }
-    if let Some(folder) = &args.path {
-        let checkout_dir =
-            [folder.join("crates/whitewater"), folder.clone()].into_iter().find_map(whitewater_crate_path);
-        let not_found_error = || {
-            let hint = "pass a checkout of the Whitewater repository, or its crates/whitewater folder";
-            CliError::usage(format!("{} does not contain the crate whitewater; {hint}", folder.display()))
-        };
-        return checkout_dir.map(|path| toml_field("path", &path)).ok_or_else(not_found_error);
-    }
-    Ok(default_dependency_source("whitewater"))
-}
-
-/// The absolute path of a folder, if it holds the crate `whitewater`.
-fn whitewater_crate_path(folder: PathBuf) -> Option<String> {
-    let manifest = fs::read_to_string(folder.join("Cargo.toml")).ok()?;
-    let path = std::path::absolute(folder).ok()?.into_os_string().into_string().ok()?;
-    manifest.lines().any(|line| line == "name = \"whitewater\"").then_some(path)
 }
 
 /// Creates the folder with all files, and removes it again if a write fails.

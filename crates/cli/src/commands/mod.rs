@@ -9,6 +9,7 @@ pub(crate) mod fuzz;
 pub(crate) mod init;
 pub(crate) mod judge;
 pub(crate) mod list;
+pub(crate) mod manual;
 pub(crate) mod merge;
 pub(crate) mod new;
 pub(crate) mod refresh;

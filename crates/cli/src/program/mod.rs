@@ -38,7 +38,8 @@ pub(crate) fn start_external_program(
     systems: &[SystemEntry],
 ) -> Result<Option<Vec<SystemEntry>>, String> {
     let Some(program_command) = &invocation.args.common.program else { return Ok(None) };
-    let argv = command_line::split(program_command).filter(|argv| !argv.is_empty());
+    let command = invocation.args.common.program_command().expect("there is a program");
+    let argv = command_line::split(command.line).filter(|argv| !argv.is_empty());
     let argv = argv.ok_or_else(|| {
         format!("invalid `--program {program_command}`: the command is empty or has an unclosed quote")
     })?;
@@ -47,9 +48,9 @@ pub(crate) fn start_external_program(
     let prints_startup_output = !will_be_debugged && is_single_run(&invocation.args.command);
     let launch_options = LaunchOptions {
         argv,
-        working_dir: invocation.args.common.program_folder.clone(),
+        working_dir: command.working_dir.map(Into::into),
         // Without a fixed hash seed, Python's sets iterate in a different order in each process.
-        env: vec![("PYTHONHASHSEED", "0".to_owned())],
+        env: vec![("PYTHONHASHSEED", "0".to_owned()), ("WHITEWATER_PROGRAM", "1".to_owned())],
         runs_in_debugger: will_be_debugged,
         timeouts: invocation.args.common.timeouts.for_programs(),
     };

@@ -13,18 +13,21 @@ use whitewater_clients::internal as embedded;
 type EmbeddedFile = (&'static str, &'static str);
 
 /// The sets of files that users copy together.
-const PARTS: [&[EmbeddedFile]; 12] = [
+const PARTS: [&[EmbeddedFile]; 15] = [
     // The other file is the skeleton of the user's Raft.
     embedded::PYTHON.split_at(1).1,
     embedded::PYTHON_SIMULATED,
     embedded::PYTHON_MACHINE_CLIENT,
     embedded::PYTHON_STORE_CLIENT,
+    embedded::PYTHON_TESTING,
     embedded::GO_CLIENT,
     embedded::GO_MACHINE_CLIENT,
     embedded::GO_MACHINE_HASHICORP,
     embedded::GO_STORE_CLIENT,
     embedded::GO_STORE_HASHICORP,
+    embedded::JAVA_SHARED,
     embedded::JAVA_CLIENT,
+    embedded::JAVA_MACHINE_CLIENT,
     embedded::C_CLIENT,
     embedded::C_LIBRARY,
 ];

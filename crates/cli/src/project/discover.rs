@@ -12,8 +12,8 @@ use std::path::{Path, PathBuf};
 pub(crate) const MAX_DIR_ENTRIES_TO_SCAN: usize = 20_000;
 
 /// Folders that the search of subfolders skips.
-const SKIPPED_DIRS: [&str; 8] =
-    [".git", ".hg", ".jj", ".cache", ".gopath", "target", "node_modules", "site-packages"];
+const SKIPPED_DIRS: [&str; 9] =
+    [".git", ".hg", ".jj", ".cache", ".gopath", ".whitewater", "target", "node_modules", "site-packages"];
 
 /// Finds the nearest project file in or above the current directory, and returns its relative
 /// path.
@@ -45,7 +45,7 @@ pub(crate) fn discover_project_file() -> Result<Option<PathBuf>, Box<FileError>>
     Ok(None)
 }
 
-/// Finds the nearest project file in a subfolder of the current directory. Such a file is only
+/// Finds the nearest project file or runner's test below the current directory. Such a file is only
 /// mentioned in a warning, never loaded.
 pub(crate) fn find_project_in_subfolder() -> Option<PathBuf> {
     // In Whitewater's own repository the built-in Raft is the system to test, and the projects below are examples.
@@ -55,7 +55,20 @@ pub(crate) fn find_project_in_subfolder() -> Option<PathBuf> {
         return None;
     }
     let mut files = walk_files(Path::new(""), MAX_DIR_ENTRIES_TO_SCAN).map(|file| file.path);
-    files.find(|file| file.ends_with(FILE_NAME) && file.is_file())
+    files.find(|file| (file.ends_with(FILE_NAME) || runner_of(file).is_some()) && file.is_file())
+}
+
+/// If `whitewater new` gives this name to the tests that it adds to a repository, returns what runs them.
+pub(crate) fn runner_of(file: &Path) -> Option<&'static str> {
+    match file.file_name()?.to_str()?.split_once('.')? {
+        ("whitewater_test", "go") => Some("`go test`"),
+        (stem, "py") if stem.starts_with("test_whitewater_") => Some("pytest"),
+        (stem, "rs") if stem.starts_with("whitewater_machine") || stem.starts_with("whitewater_store") => {
+            Some("`cargo test`")
+        }
+        ("WhitewaterMachineTest", "java") => Some("JUnit"),
+        _ => None,
+    }
 }
 
 /// A directory entry that is not a folder.
@@ -65,7 +78,17 @@ pub(crate) struct FoundFile {
 }
 
 /// Lists the files in and below `root`, nearest first. Reads at most `max_entries` directory entries.
-pub(crate) fn walk_files(root: &Path, mut max_entries: usize) -> impl Iterator<Item = FoundFile> {
+pub(crate) fn walk_files(root: &Path, max_entries: usize) -> impl Iterator<Item = FoundFile> {
+    // A wheel installs Whitewater's source there, with its clients and projects.
+    walk_folders(root, max_entries, |folder| !folder.ends_with("share/whitewater"))
+}
+
+/// Like [`walk_files`], but enters only the subfolders that `is_wanted` accepts.
+pub(crate) fn walk_folders(
+    root: &Path,
+    mut max_entries: usize,
+    is_wanted: fn(&Path) -> bool,
+) -> impl Iterator<Item = FoundFile> {
     let mut folders = VecDeque::from([root.to_owned()]);
     let read_next_folder = move || {
         let folder = folders.pop_front()?;
@@ -79,7 +102,9 @@ pub(crate) fn walk_files(root: &Path, mut max_entries: usize) -> impl Iterator<I
             // Links are not followed: they can form cycles, or lead out of the repository.
             if !kind.is_dir() {
                 files.push(FoundFile { path: folder.join(name), is_symlink: kind.is_symlink() });
-            } else if SKIPPED_DIRS.iter().all(|skipped_dir| name != *skipped_dir) {
+            } else if SKIPPED_DIRS.iter().all(|skipped_dir| name != *skipped_dir)
+                && is_wanted(&folder.join(&name))
+            {
                 folders.push_back(folder.join(name));
             }
         }

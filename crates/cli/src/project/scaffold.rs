@@ -1,4 +1,4 @@
-//! Writes the project file and the `.gitignore` of a new project, and locates the crates that it needs.
+//! Writes the project file and the `.gitignore` of a new project.
 
 use crate::project::FILE_NAME;
 use std::fs::File;
@@ -20,27 +20,6 @@ pub(crate) fn machine_project_text(machine_config: &str) -> String {
 /// The project file for a log store, with the lines `store_config` that build and start it.
 pub(crate) fn store_project_text(store_config: &str) -> String {
     include_str!("../../templates/store-project.toml").replace("SUBJECT", store_config.trim_end())
-}
-
-/// Formats a key and a string value for `Cargo.toml`.
-pub(crate) fn toml_field(key: &str, value: &str) -> String {
-    format!("{key} = {}", serde_json::Value::from(value))
-}
-
-/// Returns the `git`, `path` or `version` key with which `Cargo.toml` finds the Whitewater crate in this
-/// folder of `crates`.
-pub(crate) fn default_dependency_source(crate_folder: &str) -> String {
-    // The release workflow sets `WHITEWATER_REPOSITORY` at compile time.
-    if let Some(repository) = option_env!("WHITEWATER_REPOSITORY") {
-        return toml_field("git", repository);
-    }
-    // In a source checkout, the crate is next to this one. In a registry download it is not found,
-    // because folder names there end in a version.
-    let sibling_dir = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name(crate_folder);
-    match sibling_dir.to_str().filter(|_| sibling_dir.join("Cargo.toml").is_file()) {
-        Some(path) => toml_field("path", path),
-        None => toml_field("version", env!("CARGO_PKG_VERSION")),
-    }
 }
 
 /// Creates a project file that contains `project_text`, and adds the reports folder and

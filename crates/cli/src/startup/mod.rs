@@ -13,11 +13,13 @@ use crate::input::systems::select_system;
 use crate::output::eprint;
 use crate::output::invalidate::invalidate_previous_results;
 use crate::project::clients::{FileState, find_copied_clients};
-use crate::project::discover::{MAX_DIR_ENTRIES_TO_SCAN, discover_project_file, find_project_in_subfolder};
+use crate::project::discover::{
+    MAX_DIR_ENTRIES_TO_SCAN, discover_project_file, find_project_in_subfolder, runner_of,
+};
 use crate::project::{FILE_NAME, Project};
 use crate::startup::build::run_build_command;
 use crate::startup::latest_failure::select_worst_failure;
-use crate::{Invocation, program};
+use crate::{Invocation, program, runner};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use whitewater_report::format::printable;
@@ -26,25 +28,43 @@ use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::SystemEntry;
 
-/// Loads the project file and applies it to the arguments. If the subcommand tests a system, also
-/// runs the project's build command.
+/// Applies the project file to the arguments. If the subcommand tests a system, also builds it.
 ///
 /// # Errors
 ///
 /// Returns an error if the file is invalid or the build fails.
-pub(crate) fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) -> Result<(), CliError> {
+pub(crate) fn prepare(invocation: &mut Invocation, stop_flag: &AtomicBool) -> Result<(), CliError> {
+    let CliArgs { command, common: global_args } = &mut invocation.args;
+    if let Some(text) = &global_args.invoked_as {
+        invocation.program_name.clone_from(text);
+    } else if let Some(name) = &global_args.test_name {
+        invocation.program_name += &format!(" --test-name {}", shell_quote(name));
+    }
+    if let Some(report_dir) = runner::select_test(global_args)?.filter(|_| invocation.uses_default_report_dir)
+    {
+        command.report_dir().into_iter().for_each(|folder| folder.clone_from(&report_dir));
+        command.failure_selector().into_iter().for_each(|selector| selector.file.clone_from(&report_dir));
+    }
+    open_project(invocation, stop_flag)?;
+    let CliArgs { command, common: global_args } = &mut invocation.args;
+    let is_paused = matches!(command, CliCommand::Replay(replay) if replay.pause_at.is_some());
+    let is_for_debugger = is_paused || command.starts_debugger();
+    if command.needs_system() { runner::prepare_tests(global_args, is_for_debugger) } else { Ok(()) }
+}
+
+fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) -> Result<(), CliError> {
     select_input(invocation)?;
     let file = locate_project(invocation);
     let CliArgs { command, common: global_args } = &mut invocation.args;
     if command.needs_system() {
         invocation.program_name += &global_args.timeouts.to_cli_flags();
         // Under `cargo test`, the test function itself selects the component.
-        if global_args.only_part.is_none() {
+        if global_args.invoked_as.is_none() {
             invocation.program_name += &global_args.component_flags.to_cli_flags();
         }
     }
     if let (Ok(Some(file)), Some(report_dir), true) =
-        (&file, command.report_dir(), invocation.uses_default_report_dir)
+        (&file, command.report_dir(), invocation.uses_default_report_dir && global_args.test_name.is_none())
     {
         *report_dir = file.with_file_name(&*report_dir);
     }
@@ -73,7 +93,8 @@ pub(crate) fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) 
             if global_args.program.is_some() { ", with the program from --program" } else { "" };
         eprint(format_args!("Using {}{override_note}", project.file.display()));
     }
-    if command.needs_system() && !global_args.project_flags.no_build {
+    // A test runner builds its own tests.
+    if command.needs_system() && !global_args.project_flags.no_build && global_args.test_name.is_none() {
         run_build_command(&project, global_args.quiet, stop_flag)?;
     }
     apply_project(&mut invocation.args, project);
@@ -99,6 +120,7 @@ fn invalidate_report(command: &CliCommand, is_project_valid: bool, program: &str
 fn select_input(invocation: &mut Invocation) -> Result<(), CliError> {
     let CliArgs { command, common: global_args } = &mut invocation.args;
     if let (Some(selector), true) = (command.failure_selector(), invocation.uses_default_report_dir)
+        && global_args.test_name.is_none()
         && let Some(file) = project_file(global_args).map_err(|error| CliError::diagnostics([error]))?
     {
         selector.file = file.with_file_name(&selector.file);
@@ -187,6 +209,9 @@ pub(crate) fn find_unused_project(
 /// Warns that a project file was found in a subfolder, but that its system is not being tested.
 pub(crate) fn warn_of_unused_project(global_args: &GlobalArgs) {
     let Some(file) = &global_args.unused_project else { return };
+    if let Some(runner) = runner_of(file) {
+        return eprint(format_args!("warning: this command does NOT RUN {}; {runner} does", file.display()));
+    }
     let file = shell_quote(&file.to_string_lossy());
     eprint(format_args!(
         "warning: {file} is NOT USED, because it is in a subfolder; its system is not tested"

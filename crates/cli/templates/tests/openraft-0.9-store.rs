@@ -1,5 +1,5 @@
 //! Checks that the log store keeps its vote and entries through kills, power failures and full disks.
-//! Replace each `todo!`, and run `cargo test --test whitewater_store`.
+//! See `whitewater manual log-stores`.
 
 use std::path::Path;
 use whitewater_store::{BoxError, Openraft, OpenraftCommand, OpenraftSpec};

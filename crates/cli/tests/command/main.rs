@@ -10,6 +10,8 @@ mod common;
 mod component;
 mod debugger;
 mod events_and_history;
+#[cfg(test)]
+mod existing_repository;
 mod exit_codes;
 mod explore;
 mod export_formats;

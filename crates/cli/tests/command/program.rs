@@ -177,7 +177,7 @@ fn java_project_template_has_every_source_file_and_no_kits() {
     let folder = temp_dir("program-new-java");
     let run_new =
         |args: &[&str]| split_output(&cli_command(args).current_dir(&folder).output().expect("it starts"));
-    for (kit, expected) in [("machine", "not Java"), ("store", "not Java"), ("6.5840", "written in Go")] {
+    for (kit, expected) in [("store", "not Java"), ("6.5840", "written in Go")] {
         let (exit_code, _, errors) = run_new(&["new", "mine", "--language", "java", "--kit", kit]);
         assert!(exit_code == Some(2) && errors.contains(expected), "{errors}");
     }

@@ -204,7 +204,7 @@ impl Component for Toy<'_> {
         }
         let failure =
             (!self.causes(&sum).is_empty()).then(|| (self.explain(&mut (), &sum), sum.to_capsule()));
-        Ok(Replay { failure, is_warning: false, attempts: 1, trace: Vec::new() })
+        Ok(Replay { failure, is_warning: false, attempts: 1, trace: Vec::new(), saved_calls: None })
     }
 
     fn retest(&self, (): &mut (), sum: &Sum, exemptions: &Exemptions) -> Retest<Sum> {

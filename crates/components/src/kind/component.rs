@@ -4,7 +4,7 @@ use crate::kind::ComponentScenario;
 use crate::kind::capsule::ComponentCapsule;
 use crate::kind::results::{ComponentFailure, Details};
 use serde::de::DeserializeOwned;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use whitewater_check::exemptions::{Cause, Exemptions};
 
@@ -112,7 +112,18 @@ pub struct ReplayOptions<'a> {
     pub is_traced: bool,
     /// Whether the user asked for shrinking. A component may also shrink to find the cause.
     pub shrinks: bool,
+    /// For a debugger: the folder, as an absolute path, whose content the run's calls replace.
+    pub calls_dir: Option<&'a Path>,
     pub stop_flag: &'a AtomicBool,
+}
+
+/// How to start a program so that it repeats the calls of one run by itself.
+pub struct SavedCalls {
+    pub argv: Vec<String>,
+    pub working_dir: Option<PathBuf>,
+    pub env: Vec<(&'static str, String)>,
+    /// How the repetition differs from the run.
+    pub notes: Vec<&'static str>,
 }
 
 /// The result of one run for `why`, `replay` or `shrink`.
@@ -125,6 +136,7 @@ pub struct Replay {
     pub attempts: u32,
     /// Every event with its effects, unless the failure has a trace of its own.
     pub trace: Vec<String>,
+    pub saved_calls: Option<SavedCalls>,
 }
 
 /// The result of running a saved failure again.

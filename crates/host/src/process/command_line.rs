@@ -1,14 +1,11 @@
 //! Splits the command of an external program into words.
 
+pub use whitewater_machine::internal::quote_word as quote;
+
 /// Splits a command line into the executable and its arguments. Returns `None` if a quote is not
 /// closed.
 pub fn split(command: &str) -> Option<Vec<String>> {
     if cfg!(windows) { split_windows(command) } else { shlex::split(command) }
-}
-
-/// Quotes a word so that [`split`] returns it unchanged, on every platform.
-pub fn quote(word: &str) -> String {
-    format!("'{}'", word.replace('\'', r#"'"'"'"#))
 }
 
 /// Splits a Windows command line. Quoting works as on Unix, except that a backslash escapes only a

@@ -18,7 +18,7 @@ const FATAL_ERROR_MARKERS: [&str; 5] =
 #[derive(Clone)]
 pub struct Launcher {
     pub argv: Vec<String>,
-    working_dir: Option<PathBuf>,
+    pub working_dir: Option<PathBuf>,
     timeouts: Timeouts,
 }
 

@@ -30,6 +30,7 @@ impl<M: Machine> Default for LocalHost<M> {
             name: M::name(),
             durable: M::DURABLE,
             closes: true,
+            saved_calls: true,
             revision: Some(CURRENT_REVISION),
             leadership: M::LEADERSHIP,
             interruptible: M::INTERRUPTIBLE,

@@ -104,7 +104,8 @@ fn run_and_blame_build(hosts: &mut Hosts<'_>, script: Script, conditions: Condit
     outcome
 }
 
-fn run_once(hosts: &mut Hosts<'_>, mut script: Script, conditions: Conditions) -> Outcome {
+/// Like [`run`], but without the further runs that look for what a failure needs.
+pub fn run_once(hosts: &mut Hosts<'_>, mut script: Script, conditions: Conditions) -> Outcome {
     let mut session = Session::new(hosts, &script, conditions);
     let verdict = run_steps(&mut session, &mut script).err().map_or(Verdict::Passed, |verdict| *verdict);
     let has_passed = matches!(verdict, Verdict::Passed);

@@ -3,7 +3,21 @@
 use crate::client::store::{BoxError, Store};
 use crate::protocol::{Declarations, Loaded, PROGRAM_ENV_VAR, REVISION, Request, Response};
 use std::io::{self, Write};
-use whitewater_machine::internal::catch_panic;
+use whitewater_machine::internal::{CargoTest, catch_panic};
+
+/// Tests the store with the installed command `whitewater`, on Linux. `args` are further arguments for `whitewater test`.
+/// Call it once, from a `#[test]` function: child processes repeat that function up to here.
+///
+/// # Panics
+///
+/// If the command is missing, or the store does not pass. The message contains the report.
+#[track_caller]
+pub fn assert_store<S: Store>(args: &[&str]) {
+    match std::env::var_os(PROGRAM_ENV_VAR) {
+        Some(_) => serve::<S>(),
+        None => CargoTest::current("store", args).assert_passes(),
+    }
+}
 
 /// Lets `whitewater test` drive the store, and returns when it has finished. Call it from `main` or from a
 /// test, and put the command that starts it in `whitewater.toml`, as `store = "..."`.

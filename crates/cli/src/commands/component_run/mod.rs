@@ -1,6 +1,7 @@
 //! `why`, `replay` and `shrink` for one run of a state machine or a log store: a capsule, or a seed of a scenario
 //! such as `machine/replicas`.
 
+mod debugger;
 mod request;
 
 use crate::args::choices::OutputFormat;
@@ -12,11 +13,12 @@ use crate::component::{
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Output, refuse_to_overwrite_input};
+use crate::runner::create_work_dir;
 use std::path::Path;
 use std::slice;
 use std::sync::atomic::AtomicBool;
 use whitewater_components::internal::{
-    ComponentCapsule, ComponentFailure, ComponentKind, Replay, ReplayOptions, RunInput, capsule_kind,
+    ComponentCapsule, ComponentFailure, ComponentKind, MACHINE, Replay, ReplayOptions, RunInput, capsule_kind,
 };
 use whitewater_report::internal::ComponentRunReport;
 
@@ -38,6 +40,16 @@ pub(crate) fn component_run(
     stop_flag: &AtomicBool,
 ) -> Result<Exit, CliError> {
     let request = RunRequest::new(command, kind, program)?;
+    let debugger = if let CliCommand::Replay(args) = command { args.debugger } else { None };
+    if debugger.is_some() && kind != &MACHINE {
+        return Err(CliError::usage(format!("--debugger is for a state machine, not for a {}", kind.noun))
+            .with_help(
+                "without it, `replay` saves the folder that the crash left; open that in your debugger",
+            ));
+    }
+    let current_dir = std::env::current_dir().unwrap_or_default();
+    let calls_dir =
+        debugger.map(|_| create_work_dir(&current_dir).map(|dir| dir.join("saved-calls"))).transpose()?;
     let file = &request.selector.file;
     refuse_to_overwrite_input(request.output, slice::from_ref(file))?;
     let capsule = read_if_capsule(file).map(|text| ComponentCapsule::parse(&text)).transpose();
@@ -56,9 +68,13 @@ pub(crate) fn component_run(
     };
     let target = start_components(&[kind], false, global_args, stop_flag)?.pop();
     let target = target.ok_or_else(|| missing_component_error(file, kind))?;
-    let options =
-        ReplayOptions { is_traced: request.is_traced, shrinks: request.shrink_to.is_some(), stop_flag };
-    let Replay { failure, is_warning, attempts, trace } = target.replay(&input, options)?;
+    let options = ReplayOptions {
+        is_traced: request.is_traced,
+        shrinks: request.shrink_to.is_some(),
+        calls_dir: calls_dir.as_deref(),
+        stop_flag,
+    };
+    let Replay { failure, is_warning, attempts, trace, saved_calls } = target.replay(&input, options)?;
     let with_files = |(failure, capsule): (ComponentFailure, ComponentCapsule)| {
         let path = match options.shrinks && !is_warning {
             true => Some(request.save_shrunk(&capsule, is_capsule, global_args)?),
@@ -79,5 +95,7 @@ pub(crate) fn component_run(
         OutputFormat::Json => output.write_text(&report.document()),
         OutputFormat::Ndjson => output.write_text(&report.line()),
     }
-    output.finish_with_exit(exit)
+    let exit = output.finish_with_exit(exit)?;
+    debugger.zip(saved_calls).map(|(debugger, calls)| debugger::run_debugger(debugger, calls)).transpose()?;
+    Ok(exit)
 }

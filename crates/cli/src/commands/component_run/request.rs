@@ -6,6 +6,7 @@ use crate::atomic_file::{prepare_folder, write};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{eprint, write_error};
+use crate::runner::WORK_DIR;
 use std::path::{Path, PathBuf};
 use whitewater_components::internal::{ComponentCapsule, ComponentKind};
 
@@ -75,6 +76,9 @@ impl<'a> RunRequest<'a> {
     }
 
     pub(super) fn default_report_dir(global_args: &GlobalArgs) -> PathBuf {
+        if let Some(name) = &global_args.test_name {
+            return Path::new(WORK_DIR).join(name);
+        }
         global_args.project.as_ref().map(|project| project.folder.clone()).unwrap_or_default().join("reports")
     }
 
@@ -106,8 +110,9 @@ fn reject_debugger_options(args: &ReplayArgs) -> Result<(), CliError> {
         || args.exec.is_some()
         || args.pause_at.is_some();
     match wants_debugger {
-        true => Err(CliError::usage("the debugger works only on clusters")
-            .with_help("without these options, `replay` shows every call and its effects")),
+        true => Err(CliError::usage("the debugger works only on clusters").with_help(
+            "without these options, `replay` shows every call; for pdb, Delve or gdb, use --debugger",
+        )),
         false => Ok(()),
     }
 }

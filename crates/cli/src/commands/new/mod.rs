@@ -1,21 +1,22 @@
-//! `whitewater new` writes a starting scenario, from either a template or an existing scenario.
+//! `whitewater new` writes a scenario, a new `project`, or a test for an `existing` repository.
 //!
-//! The copy keeps the original's comments. Only the scenario's name changes, and also its
+//! A copied scenario keeps the original's comments. Only the scenario's name changes, and also its
 //! `$schema` path if the copy is in another folder.
 
+mod existing;
 mod project;
 mod write;
 
-use crate::args::NewArgs;
+use crate::args::{NewArgs, parse_scenario_name};
+use crate::commands::new::existing::{Sources, add_test};
 use crate::commands::new::project::create_project;
-use crate::commands::new::write::{create_file, print_to_stdout};
+use crate::commands::new::write::{create_file, print_to_stdout, relative_path};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::{find_single_scenario, is_stdio};
 use crate::input::load::from_text;
 use crate::input::overrides::custom_default_system;
-use std::borrow::Cow;
-use std::ffi::OsStr;
+use crate::output::eprint;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_scenario::scenario::{TopLevelField, top_level_fields};
@@ -29,8 +30,35 @@ const SCHEMA_FIELD: &str = "$schema";
 
 /// Runs the `whitewater new` subcommand. Never overwrites a file.
 pub(crate) fn new_command(args: &NewArgs, program: &str, systems: &[SystemEntry]) -> Result<Exit, CliError> {
+    let is_scenario = args.from.is_some() || args.output.is_some();
+    let is_existing = !is_scenario && Path::new(&args.name).exists();
+    let is_name = match parse_scenario_name(&args.name) {
+        Err(reason) if !is_existing => {
+            return Err(CliError::usage(format!("`{}` is neither a valid name nor a folder", args.name))
+                .with_help(reason));
+        }
+        result => result.is_ok(),
+    };
+    let is_own_project = matches!(args.kit.as_deref(), Some("6.5840" | "hashicorp"));
+    if is_existing && !is_own_project {
+        let sources = Sources::read(args.name.as_ref(), args.language);
+        // A plain name makes a scenario or a project, even if a folder has that name too.
+        let is_folder = !is_name || args.kit.is_some() && args.language.is_none();
+        if is_folder && (args.language.is_none() || !sources.is_empty()) {
+            return add_test(args, &sources, program).map(|()| Exit::Held);
+        } else if !sources.is_empty() {
+            eprint(format_args!(
+                "note: to add a test to the code in {0}, run `{program} new ./{0}`",
+                args.name
+            ));
+        }
+    }
     if let Some(language) = args.language {
         return create_project(args, language, program).map(|()| Exit::Held);
+    }
+    if args.kit.is_some() {
+        return Err(CliError::usage("--kit needs --language for a new project")
+            .with_help("or name a folder with your code"));
     }
     let path = args.output.clone().unwrap_or_else(|| PathBuf::from(format!("{}.json", args.name)));
     let writes_to_stdout = is_stdio(&path);
@@ -106,14 +134,6 @@ fn rebase_schema_path(mut text: String, from_dir: &Path, to_dir: &Path) -> Strin
         }
     }
     text
-}
-
-/// The relative path from `folder` to `file`. Both must be absolute and without links.
-fn relative_path(file: &Path, folder: &Path) -> String {
-    let common_prefix_len = file.iter().zip(folder).take_while(|(a, b)| a == b).count();
-    let parent_segments = folder.iter().skip(common_prefix_len).map(|_| "..".into());
-    let child_segments = file.iter().skip(common_prefix_len).map(OsStr::to_string_lossy);
-    parent_segments.chain(child_segments).collect::<Vec<Cow<'_, str>>>().join("/")
 }
 
 /// Returns the byte range to delete in order to remove a JSON field: from its key through the

@@ -1,15 +1,15 @@
 //! `new --language`: writes a project that tests a Raft, a state machine or a log store.
 
-use crate::args::NewArgs;
 use crate::args::choices::Language;
+use crate::args::{NewArgs, parse_scenario_name};
 use crate::commands::new::write::{create_file, creation_error, print_to_stdout};
 use crate::error::CliError;
 use crate::output::write_error;
 use crate::project::FILE_NAME;
 use crate::project::scaffold::{
-    default_dependency_source, machine_project_text, raft_project_text, store_project_text,
-    write_project_files,
+    machine_project_text, raft_project_text, store_project_text, write_project_files,
 };
+use crate::source::dependency_source;
 use std::fs;
 use std::path::Path;
 use whitewater_clients::internal as clients;
@@ -18,6 +18,8 @@ use whitewater_systems::{go_files, program};
 /// The values of `--kit` for a state machine and for a log store.
 const MACHINE_KIT: &str = "machine";
 const STORE_KIT: &str = "store";
+
+const GO_LAUNCHER_FILE: &str = "whitewater_test.go";
 
 /// The files and settings of a project created by `new --language`.
 struct ProjectTemplate {
@@ -65,15 +67,22 @@ const HASHICORP_TEMPLATE: ProjectTemplate = ProjectTemplate {
 
 // A JVM lives for one campaign, which is usually too short for its optimizing compiler to pay off.
 const JAVA_TEMPLATE: ProjectTemplate = ProjectTemplate {
-    files: &[clients::JAVA_STARTER, clients::JAVA_CLIENT],
+    files: &[clients::JAVA_STARTER, clients::JAVA_SHARED, clients::JAVA_CLIENT],
     project_config: "program = \"java -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp classes Raft\"\n\
               build = \"javac -sourcepath . -d classes Raft.java\"",
     gitignore_lines: &["/classes"],
     next_step_hint: "to run it with JDK 17 or later",
 };
 
+const JAVA_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
+    files: &[clients::JAVA_MACHINE_STARTER, clients::JAVA_SHARED, clients::JAVA_MACHINE_CLIENT],
+    project_config: "machine = \"java -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp classes BankCheck\"\n\
+              build = \"javac -sourcepath . -d classes Bank.java BankCheck.java\"",
+    ..JAVA_TEMPLATE
+};
+
 const PYTHON_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
-    files: &[clients::PYTHON_MACHINE_STARTER, clients::PYTHON_MACHINE_CLIENT],
+    files: &[clients::PYTHON_MACHINE_STARTER, clients::PYTHON_MACHINE_CLIENT, clients::PYTHON_TESTING],
     project_config: "machine = \"python3 machine_check.py\"",
     gitignore_lines: &["__pycache__/"],
     next_step_hint: "to run it",
@@ -83,6 +92,7 @@ const PYTHON_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
 const GO_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
     files: &[
         clients::GO_MACHINE_STARTER,
+        &[(GO_LAUNCHER_FILE, clients::GO_LAUNCHER)],
         go_files::CLIENT,
         clients::GO_MACHINE_CLIENT,
         clients::GO_MACHINE_HASHICORP,
@@ -105,7 +115,7 @@ const RUST_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
 };
 
 const PYTHON_STORE_TEMPLATE: ProjectTemplate = ProjectTemplate {
-    files: &[clients::PYTHON_STORE_STARTER, clients::PYTHON_STORE_CLIENT],
+    files: &[clients::PYTHON_STORE_STARTER, clients::PYTHON_STORE_CLIENT, clients::PYTHON_TESTING],
     project_config: "store = \"python3 store_check.py\"",
     ..PYTHON_MACHINE_TEMPLATE
 };
@@ -113,6 +123,7 @@ const PYTHON_STORE_TEMPLATE: ProjectTemplate = ProjectTemplate {
 const GO_STORE_TEMPLATE: ProjectTemplate = ProjectTemplate {
     files: &[
         clients::GO_STORE_STARTER,
+        &[(GO_LAUNCHER_FILE, clients::GO_LAUNCHER)],
         go_files::CLIENT,
         clients::GO_MACHINE_CLIENT,
         clients::GO_MACHINE_HASHICORP,
@@ -142,7 +153,8 @@ fn select_template(
         (Language::Python, None) => Ok(PYTHON_TEMPLATE),
         (Language::Go, None) => Ok(GO_TEMPLATE),
         (Language::Java, None) => Ok(JAVA_TEMPLATE),
-        (Language::Java, Some(kit @ (MACHINE_KIT | STORE_KIT))) => {
+        (Language::Java, Some(MACHINE_KIT)) => Ok(JAVA_MACHINE_TEMPLATE),
+        (Language::Java, Some(kit @ STORE_KIT)) => {
             let help = format!("omit --kit to test a Raft, or implement `{program} schema {kit}` yourself");
             Err(CliError::usage(format!("`--kit {kit}` supports Python, Go and Rust, but not Java"))
                 .with_help(help))
@@ -166,17 +178,25 @@ fn select_template(
 }
 
 /// Fills in the package name and the source of Whitewater in a Cargo manifest.
-fn complete_manifest(text: &str, name: &str, kit: &str) -> String {
-    // Cargo does not allow a package name to start with a digit.
-    let package = if name.starts_with(|c: char| c.is_ascii_digit()) { kit } else { name };
-    text.replace(&format!("my-{kit}"), package).replace("SOURCE", &default_dependency_source(kit))
+fn complete_manifest(text: &str, name: &str, kit: &str, source: &str) -> String {
+    // Cargo does not allow a package name to start with a digit, or to be a path.
+    let is_valid = name.starts_with(|c: char| c.is_ascii_lowercase()) && parse_scenario_name(name).is_ok();
+    text.replace(&format!("my-{kit}"), if is_valid { name } else { kit }).replace("SOURCE", source)
+}
+
+/// Lets `go test` run the test of a new project, which has its own copy of the client.
+fn complete_launcher(text: &str, kit: &str) -> String {
+    let package = if kit == MACHINE_KIT { "store" } else { "wal" };
+    text.replacen("launcher", package, 1).replacen("whitewater_*_test.go", &format!("{kit}_test.go"), 1)
 }
 
 /// Creates a project from a language template. An existing folder is accepted only if it contains
 /// none of the files and subfolders to be created.
 pub(super) fn create_project(args: &NewArgs, language: Language, program: &str) -> Result<(), CliError> {
-    let template = select_template(language, args.kit.as_deref(), program)?;
+    let template = select_template(language, args.kit.as_deref().filter(|kit| *kit != "raft"), program)?;
     let (name, kit, files) = (&args.name, args.kit.as_deref().unwrap_or_default(), template.files.concat());
+    let source =
+        if language == Language::Rust { dependency_source(&args.dependency, kit)? } else { String::new() };
     let folder = Path::new(name);
     let mut top_level_names: Vec<&str> =
         files.iter().filter_map(|(file, _)| file.split('/').next()).chain([FILE_NAME]).collect();
@@ -187,10 +207,12 @@ pub(super) fn create_project(args: &NewArgs, language: Language, program: &str) 
     for (file, text) in files {
         let path = folder.join(file);
         fs::create_dir_all(path.parent().unwrap_or(folder)).map_err(|error| write_error(name, &error))?;
-        create_file(
-            &path,
-            &if file == "Cargo.toml" { complete_manifest(text, name, kit) } else { text.to_owned() },
-        )?;
+        let text = match file {
+            "Cargo.toml" => complete_manifest(text, name, kit, &source),
+            GO_LAUNCHER_FILE => complete_launcher(text, kit),
+            _ => text.to_owned(),
+        };
+        create_file(&path, &text)?;
     }
     // On Windows, neither Python's installer nor a virtual environment provides `python3`.
     let config =

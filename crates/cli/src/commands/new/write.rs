@@ -3,6 +3,8 @@
 use crate::args::choices::ColorMode;
 use crate::error::CliError;
 use crate::output::{Output, write_error};
+use std::borrow::Cow;
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
@@ -28,4 +30,12 @@ pub(super) fn create_file(path: &Path, text: &str) -> Result<(), CliError> {
         let _ = fs::remove_file(path);
         write_error(&name, &error)
     })
+}
+
+/// The relative path from `folder` to `file`. Both must be absolute and without links.
+pub(super) fn relative_path(file: &Path, folder: &Path) -> String {
+    let common_prefix_len = file.iter().zip(folder).take_while(|(a, b)| a == b).count();
+    let parent_segments = folder.iter().skip(common_prefix_len).map(|_| "..".into());
+    let child_segments = file.iter().skip(common_prefix_len).map(OsStr::to_string_lossy);
+    parent_segments.chain(child_segments).collect::<Vec<Cow<'_, str>>>().join("/")
 }

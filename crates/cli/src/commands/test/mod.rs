@@ -23,6 +23,7 @@ use crate::input::overrides::uses_default_config;
 use crate::input::systems::select_system;
 use crate::output::eprint;
 use crate::project::Project;
+use crate::project::discover::runner_of;
 use crate::suite::{self, FeatureProbe, SUITE_SCENARIOS, SuiteScenario};
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::shard::Shard;
@@ -47,7 +48,7 @@ pub(crate) fn test(
     let project = global_args.project.as_ref();
     if test_args.record_known_failures && project.is_none() {
         return Err(CliError::usage("--record-known-failures needs a project file")
-            .with_help("create whitewater.toml, or pass --project"));
+            .with_help("create whitewater.toml, which may be empty, or pass --project"));
     }
     let names_raft = names_raft(&test_args.changes, global_args, systems);
     let system = system_under_test(test_args, global_args, systems, names_raft)?;
@@ -207,8 +208,10 @@ fn record_excluded_faults(suite: &mut Suite, project: &Project) {
 /// system was not tested.
 fn record_unused_project(suite: &mut Suite, global_args: &GlobalArgs) {
     if let Some(file) = &global_args.unused_project {
-        let file = shell_quote(&file.to_string_lossy());
-        suite.add_coverage_gap(format!("THE SYSTEM IN {file}"), format!("pass --project {file}"));
+        let (runner, file) = (runner_of(file), shell_quote(&file.to_string_lossy()));
+        let remedy =
+            runner.map_or_else(|| format!("pass --project {file}"), |runner| format!("run {runner}"));
+        suite.add_coverage_gap(format!("THE SYSTEM IN {file}"), remedy);
     }
 }
 
@@ -233,7 +236,9 @@ fn system_under_test<'a>(
         eprint(format_args!("{severity}: {reason}, so this tests the built-in Raft"));
         // If there is a project file in a subfolder, a more specific hint is printed elsewhere.
         if global_args.unused_project.is_none() {
-            eprint("help: to test your own, put `program = \"COMMAND\"` in whitewater.toml");
+            eprint(
+                "help: to test your own, put `program = \"COMMAND\"` in whitewater.toml, or run `whitewater new .`",
+            );
         }
     }
     select_system(&test_args.changes, systems).map(Some)

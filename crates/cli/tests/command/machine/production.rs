@@ -111,3 +111,18 @@ fn reworded_error_is_a_note_and_a_known_result_hides_no_divergence() {
     assert_contains(&symptoms, "upgrade: result differs");
     assert_contains(&symptoms, "upgrade: state differs");
 }
+
+#[test]
+#[ignore = "slow"]
+#[cfg(unix)]
+fn saved_calls_repeat_a_crash_without_whitewater() {
+    let project = project("disk+marks-first", None);
+    project.run(&["test", "--only", "replicas"], 1);
+    let report = project.run(&["replay", "--debugger", "other"], 1);
+    let command = report.lines().find(|line| line.contains("WHITEWATER_CALLS=")).unwrap();
+    let repeat = || std::process::Command::new("sh").args(["-c", command]).output().unwrap().stderr;
+    let output = String::from_utf8(repeat()).unwrap();
+    // Only the files that the crash has left make the next start fail.
+    assert_contains(output.split_once(" restarts\n").unwrap().1, "panic");
+    assert_eq!(output.as_bytes(), repeat());
+}

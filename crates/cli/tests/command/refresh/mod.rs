@@ -90,14 +90,25 @@ fn removed_parts_and_module_file_are_not_added_back() {
 #[test]
 fn every_client_that_new_writes_is_recognised() {
     let project = ComponentProject::new("refresh-all");
-    let kits =
-        [("python", "raft"), ("python", "machine"), ("python", "store"), ("go", "store"), ("java", "raft")];
+    let kits = [
+        ("python", "raft"),
+        ("python", "machine"),
+        ("python", "store"),
+        ("go", "store"),
+        ("java", "raft"),
+        ("java", "machine"),
+    ];
     for (language, kit) in kits {
         let name = format!("{language}-{kit}");
         let kit_args = if kit == "raft" { &[][..] } else { &["--kit", kit] };
         project.run(&[&["new", &name, "--language", language], kit_args].concat(), 0);
         let text = project.run(&["refresh", "--quiet", "--project", &name], 0);
-        assert!(text.lines().count() == 1 && text.ends_with(" is current\n"), "{name}: {text}");
+        // These projects also have `whitewater_testing`.
+        let count = if language == "python" && kit != "raft" { 2 } else { 1 };
+        assert!(
+            text.lines().count() == count && text.lines().all(|line| line.ends_with(" is current")),
+            "{name}: {text}"
+        );
     }
 }
 

@@ -7,6 +7,7 @@
 //! | `sandbox` | the folders of durable replicas |
 //! | `runs` | running the seeds of a campaign |
 //! | `check`, `replay` | checking the protocol, and running one seed or capsule |
+//! | `transcript` | saving the calls of a run for a debugger |
 //! | `example` | shrinking, explaining and saving one failing run |
 //! | `regression` | running a saved failure as a regression test |
 
@@ -18,6 +19,7 @@ mod regression;
 mod replay;
 mod runs;
 mod sandbox;
+mod transcript;
 
 use crate::kind::component::ComponentError;
 use crate::kind::start::StartSettings;

@@ -1,15 +1,16 @@
 //! Speaks the state machine protocol with the user's program.
 
-use crate::kind::component::ComponentError;
+use crate::kind::component::{ComponentError, SavedCalls};
 use crate::kind::start::ComponentCommand;
 use crate::machine::MACHINE;
 use crate::machine::target::recorded::RecordedReplica;
+use crate::machine::target::transcript::Transcript;
 use serde_json::json;
 use std::path::Path;
 use whitewater_host::internal::{Connection, Launcher, Timeouts};
 use whitewater_machine::internal::{
-    Call, Declarations, DiskReport, Ending, Host, HostError, OTHER_TIME_ZONE, Outcome, PROGRAM_ENV_VAR,
-    PROTOCOL_VERSION, Placement, Request, Response, ScriptKind, engine_fingerprint,
+    CALLS_ENV_VAR, Call, Declarations, DiskReport, Ending, Host, HostError, OTHER_TIME_ZONE, Outcome,
+    PROGRAM_ENV_VAR, PROTOCOL_VERSION, Placement, Request, Response, ScriptKind, engine_fingerprint,
 };
 
 /// Without a zone's file in this folder, a program silently uses UTC.
@@ -79,6 +80,7 @@ pub(super) struct ProgramHost<'a> {
     keeps_output: bool,
     output: String,
     request_line: Vec<u8>,
+    pub(super) transcript: Option<Transcript>,
 }
 
 impl<'a> ProgramHost<'a> {
@@ -93,6 +95,7 @@ impl<'a> ProgramHost<'a> {
             keeps_output: false,
             output,
             request_line,
+            transcript: None,
         }
     }
 
@@ -106,6 +109,14 @@ impl<'a> ProgramHost<'a> {
         *self.connection() = Some(connection);
         // The program cannot change its own time zone.
         Some(outcome).filter(|outcome| outcome.evidence.missing_zones == 0)
+    }
+
+    /// How to repeat the calls in `file`, in a process like that of the last replica.
+    pub(super) fn saved_calls(&self, file: &Path, notes: Vec<&'static str>) -> SavedCalls {
+        let mut env = environment(self.current);
+        env.push((CALLS_ENV_VAR, file.display().to_string()));
+        let Launcher { argv, working_dir, .. } = self.program.launcher.clone();
+        SavedCalls { argv, working_dir, env, notes }
     }
 
     fn connection(&mut self) -> &mut Option<Connection> {
@@ -136,11 +147,15 @@ impl Host for ProgramHost<'_> {
 
     fn call(&mut self, request: &Request<'_>) -> Result<Response, HostError> {
         let is_start = matches!(request.call, Call::Start { .. });
-        if is_start && self.declarations().hash_seeds {
+        if is_start && self.declarations().hash_seeds && !self.recorded.is_recording() {
             self.current += (request.seed % HASH_SEED_COUNT as u64) as usize;
         }
         if is_start && self.is_isolated() {
             self.connections[self.current] = None;
+            self.transcript.iter_mut().for_each(Transcript::clear);
+        }
+        if let Some(Err(error)) = self.transcript.as_mut().map(|transcript| transcript.add(request)) {
+            return Err(HostError::Aborted(format!("cannot save the calls: {error}")));
         }
         let mut connection = self.take_connection()?;
         if is_start || self.keeps_output {
@@ -197,6 +212,7 @@ impl Host for ProgramHost<'_> {
 
     fn configure(&mut self, is_isolated: bool, keeps_output: bool) {
         (self.is_isolated, self.keeps_output) = (is_isolated, keeps_output);
+        self.transcript.iter_mut().for_each(Transcript::clear);
     }
 
     fn take_output(&mut self) -> String {

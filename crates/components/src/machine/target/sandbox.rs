@@ -64,7 +64,7 @@ fn contains_file(folder: &Path) -> bool {
     })
 }
 
-fn remove_folder(folder: &Path) -> io::Result<()> {
+pub(super) fn remove_folder(folder: &Path) -> io::Result<()> {
     fs::remove_dir_all(folder)
         .or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }

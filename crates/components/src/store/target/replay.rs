@@ -53,5 +53,5 @@ pub(super) fn replay(
         }
         (None, None) => None,
     };
-    Ok(Replay { failure, is_warning, attempts, trace: Vec::new() })
+    Ok(Replay { failure, is_warning, attempts, trace: Vec::new(), saved_calls: None })
 }

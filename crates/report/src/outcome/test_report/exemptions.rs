@@ -17,9 +17,6 @@ use whitewater_check::property::{Property, PropertyClass};
 /// The maximum number of suggested `[[known_failure]]` entries printed without `-v`.
 const MAX_SUGGESTED_KNOWN_FAILURES: usize = 10;
 
-/// The command that records known failures in the project file.
-pub(super) const RECORD_KNOWN_FAILURES_COMMAND: &str = "whitewater test --record-known-failures";
-
 /// An entry of the known-failure list, and the number of runs that matched it, for the JSON report.
 #[derive(Debug, Serialize)]
 pub(super) struct KnownFailureResult {
@@ -33,6 +30,15 @@ pub(super) struct KnownFailureResult {
 }
 
 impl TestReport {
+    /// The command that records known failures in the project file. It must select the same code as this one did.
+    pub(super) fn record_command(&self) -> String {
+        let prefix = self.regressions.as_ref().map_or("", |regressions| &regressions.command);
+        if let Some(cargo_test) = prefix.strip_suffix(" --").filter(|_| prefix.starts_with("cargo test")) {
+            return format!("WHITEWATER_ARGS=--record-known-failures {cargo_test}");
+        }
+        format!("{} test --record-known-failures", if prefix.contains(" --") { prefix } else { "whitewater" })
+    }
+
     /// Formats `[[known_failure]]` entries for `whitewater.toml` that would accept this report's
     /// failures. Empty unless `verbose` or [`TestReport::suggests_known_failures`] is set.
     #[must_use]
@@ -53,7 +59,9 @@ impl TestReport {
         let has_component_causes = causes.iter().any(|(cause, _)| self.component_of(cause).is_some());
         let has_too_many = (causes.len() > MAX_SUGGESTED_KNOWN_FAILURES || has_component_causes) && !verbose;
         output.end_line().plain(match (has_too_many, self.suite.is_some() || has_component_causes) {
-            (true, true) => format!("To accept these failures until they are fixed, run `{RECORD_KNOWN_FAILURES_COMMAND}`."),
+            (true, true) => {
+                format!("To accept these failures until they are fixed, run `{}`.", self.record_command())
+            }
             (true, false) => {
                 format!(
                     "To accept these failures for now, add -v for {} [[known_failure]] entries.",
@@ -61,7 +69,10 @@ impl TestReport {
                 )
             }
             (false, true) => {
-                format!("To accept these failures, run `{RECORD_KNOWN_FAILURES_COMMAND}`, or add to whitewater.toml:")
+                format!(
+                    "To accept these failures, run `{}`, or add to whitewater.toml:",
+                    self.record_command()
+                )
             }
             (false, false) => {
                 "To accept these failures until they are fixed, add to whitewater.toml:".to_owned()
@@ -237,7 +248,7 @@ impl TestReport {
             .filter(|known| known.recorded.is_none() || self.known_failure_occurrences(known).is_some())
             .collect();
         let remedy = match unbounded_known_failures.iter().any(|known| known.recorded.is_none()) {
-            true => format!("`{RECORD_KNOWN_FAILURES_COMMAND}` sets limits in whitewater.toml"),
+            true => format!("`{}` sets limits in whitewater.toml", self.record_command()),
             false => "limits apply only to `whitewater test` without --for".to_owned(),
         };
         let count_text = pluralize(unbounded_known_failures.len() as u64, "unbounded known failure");

@@ -6,7 +6,6 @@
 
 use crate::outcome::failure_items::FailureItem;
 use crate::outcome::test_report::component::ComponentReportExt;
-use crate::outcome::test_report::exemptions::RECORD_KNOWN_FAILURES_COMMAND;
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
 use crate::text::format::{format_number, pluralize, printable};
@@ -87,8 +86,8 @@ impl TestReport {
         (count > 0 && !self.exemptions.accepts_all_causes()).then(|| {
             format!(
                 "an earlier suite counted {}, so {OUTDATED_FREQUENCY_FACTOR} times as many runs may match; run \
-                 `{RECORD_KNOWN_FAILURES_COMMAND}`",
-                pluralize(count as u64, "known failure")
+                 `{}`",
+                pluralize(count as u64, "known failure"), self.record_command()
             )
         })
     }
@@ -109,9 +108,8 @@ impl TestReport {
             );
             let title = "known failure is more frequent than recorded".to_owned();
             let mut item = FailureItem::new(Status::of_failure(known.cause.property()), title, message);
-            item.details.push(format!(
-                "A new bug may have the same cause. If not, run `{RECORD_KNOWN_FAILURES_COMMAND}`."
-            ));
+            item.details
+                .push(format!("A new bug may have the same cause. If not, run `{}`.", self.record_command()));
             item.replay_command = occurrences.example.as_ref().and_then(|(seed, name)| {
                 if let Some(results) = self.component_of(&known.cause) {
                     return Some(format!("{} why {} --seed {seed}", results.command, printable(name)));

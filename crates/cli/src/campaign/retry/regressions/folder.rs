@@ -15,6 +15,9 @@ use whitewater_scenario::scenario::Scenario;
 /// The folder for regression tests when there is no project file.
 pub(super) const DEFAULT_REGRESSIONS_DIR: &str = "whitewater-regressions";
 
+/// The subfolder in which each test of a test runner has a folder of its own.
+pub(super) const BY_TEST_DIR: &str = "by-test";
+
 /// A regression test as read from the regressions folder.
 pub(super) struct StoredRegression {
     /// The path of the test file, relative to the regressions folder.
@@ -33,6 +36,11 @@ pub(super) fn regressions_dir(global_args: &GlobalArgs) -> &Path {
     let default_dir =
         global_args.scratch_regressions.as_deref().unwrap_or(Path::new(DEFAULT_REGRESSIONS_DIR));
     global_args.project.as_ref().map_or(default_dir, |project| &project.regressions_dir)
+}
+
+/// The name of the runner's test that has saved the regression with this name.
+pub(super) fn owning_test(name: &str) -> Option<&str> {
+    Some(name.strip_prefix(BY_TEST_DIR)?.strip_prefix('/')?.split_once('/')?.0)
 }
 
 /// Returns the path of the file that holds the unshrunk original of a saved failing run.

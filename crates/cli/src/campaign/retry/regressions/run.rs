@@ -6,7 +6,8 @@ use crate::campaign::retry::attempts::{
     RetryOutcome, RetryStrategy, SavedFailure, default_plan, plan_for_original_seed, retry_failures,
 };
 use crate::campaign::retry::regressions::folder::{
-    DEFAULT_REGRESSIONS_DIR, RegressionContent, StoredRegression, load_regressions, regressions_dir,
+    DEFAULT_REGRESSIONS_DIR, RegressionContent, StoredRegression, load_regressions, owning_test,
+    regressions_dir,
 };
 use crate::campaign::retry::rerun::RerunResult;
 use crate::output::eprint;
@@ -82,13 +83,7 @@ pub(crate) fn run_regressions(
 ) -> RegressionResults {
     let (folder, regressions_only) = (regressions_dir(target.global_args), target.regressions_only);
     let mut tests = load_regressions(folder);
-    tests.retain(|test| match (&test.content, target.global_args.only_part) {
-        (Ok(RegressionContent::Cluster(_)), Some(part)) => part == TestedPart::Cluster,
-        (Ok(RegressionContent::Component(capsule)), Some(part)) => {
-            part == TestedPart::Component(capsule.kind)
-        }
-        (Ok(_) | Err(_), _) => true,
-    });
+    tests.retain(|test| is_selected(test, target.global_args));
     // A folder configured in the project file may not exist yet, or may be misspelt.
     let has_custom_folder =
         target.global_args.project.is_some() && !folder.ends_with(DEFAULT_REGRESSIONS_DIR);
@@ -111,6 +106,12 @@ pub(crate) fn run_regressions(
         let is_due =
             index % options.shard.total() + 1 == options.shard.number() && !stop_flag.load(Ordering::Relaxed);
         let result = match (content, target.system) {
+            // That test may set up another machine or Raft than the project does.
+            _ if owning_test(&name).is_some() && target.global_args.test_name.is_none() => {
+                is_due.then(|| {
+                    Regression::new(&name, RegressionStatus::Skipped, "its own test runs it".to_owned())
+                })
+            }
             (Ok(RegressionContent::Cluster(scenarios)), Some(system)) => {
                 let cluster = ClusterTarget { target, system };
                 let saved_failure = cluster.prepare_saved_failure(&scenarios.0, scenarios.1.as_ref());
@@ -137,6 +138,17 @@ pub(crate) fn run_regressions(
     }
     regressions.checksum = checksum.finalize();
     RegressionResults { regressions, causes, exemptions: target.exemptions() }
+}
+
+/// A test function leaves out the regressions of other parts and of other test functions.
+fn is_selected(test: &StoredRegression, global_args: &GlobalArgs) -> bool {
+    let Some(part) = global_args.only_part else { return true };
+    match (&test.content, owning_test(&test.name)) {
+        (_, Some(owner)) => global_args.test_name.as_deref() == Some(owner),
+        (Ok(RegressionContent::Cluster(_)), None) => part == TestedPart::Cluster,
+        (Ok(RegressionContent::Component(capsule)), None) => part == TestedPart::Component(capsule.kind),
+        (Err(_), None) => true,
+    }
 }
 
 fn unrunnable_regression(name: &str, reason: &str) -> Regression {
@@ -168,7 +180,10 @@ impl RegressionTarget<'_> {
         };
         let details = self.components[position].details();
         // The test functions of one crate share the folder, and each may have another machine or store.
-        if self.global_args.only_part.is_some() && details.name() != capsule.component_name {
+        if self.global_args.only_part.is_some()
+            && owning_test(name).is_none()
+            && details.name() != capsule.component_name
+        {
             let reason = format!("it belongs to the {} {}", kind.noun, capsule.component_name);
             return Regression::new(name, RegressionStatus::Skipped, reason);
         }

@@ -6,7 +6,7 @@
 use crate::args::GlobalArgs;
 use crate::atomic_file::{prepare_folder, write};
 use crate::campaign::retry::attempts::default_plan;
-use crate::campaign::retry::regressions::folder::{regressions_dir, unshrunk_run_path};
+use crate::campaign::retry::regressions::folder::{BY_TEST_DIR, regressions_dir, unshrunk_run_path};
 use crate::component::read_if_capsule;
 use crate::error::CliError;
 use crate::files::{find_scenarios, read};
@@ -37,7 +37,8 @@ const MIN_FAILURE_RATE_RATIO: u64 = 4;
 /// Saves the failures that no failing regression test covers yet. A single shard saves nothing and
 /// leaves saving to `merge`, because all shards must see the same regressions folder.
 pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) -> Result<(), CliError> {
-    let (campaign_record, folder) = (&report.record, regressions_dir(global_args));
+    let (campaign_record, mut folder) = (&report.record, regressions_dir(global_args).to_owned());
+    folder.extend(global_args.test_name.iter().flat_map(|name| [BY_TEST_DIR, name]));
     let is_partial = report.interrupted || !campaign_record.shards.are_complete();
     let Some(regressions) = report.regressions.as_ref().filter(|_| !is_partial) else { return Ok(()) };
     let has_failing_regression = |property: Option<Property>| {
@@ -72,7 +73,7 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
         )
     {
         let is_new =
-            test.write(folder).map_err(|error| write_error(&folder.display().to_string(), &error))?;
+            test.write(&folder).map_err(|error| write_error(&folder.display().to_string(), &error))?;
         saved_count += u64::from(is_new);
     }
     // The files are not named, so that the output calls each failure only by the capsule in its command.

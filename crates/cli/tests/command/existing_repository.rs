@@ -1,0 +1,91 @@
+//! `whitewater new FOLDER`, and the manual. `crates/clients/runners` runs the tests that it writes.
+
+use crate::component::{ComponentProject, assert_contains};
+
+const FSM: &str = "package kv\n\nfunc (f *fsm) Apply(l *raft.Log) any {}\nfunc (f *fsm) Restore(r io.ReadCloser) error {}\n";
+const MANIFEST: &str = "[package]\r\nname = \"a\" # Ours.\r\n";
+
+fn repository(name: &str, files: &[(&str, &str)]) -> ComponentProject {
+    let project = ComponentProject::new(&format!("existing-{name}"));
+    for (file, text) in
+        files.iter().chain(&[(".git", ""), ("go.mod", ""), ("Cargo.toml", MANIFEST), ("pom.xml", "junit")])
+    {
+        std::fs::create_dir_all(project.path().join(file).parent().unwrap()).unwrap();
+        project.write(file, text);
+    }
+    project
+}
+
+#[test]
+fn library_and_type_are_recognized() {
+    let dragonboat = "package kv\nfunc (KV) Update(e sm.Entry) {}\nfunc (*KV) RecoverFromSnapshot(\n";
+    let log_store = "package kv\r\nfunc (w *WAL) StoreLogs(logs []*raft.Log) error {\r\n";
+    let consumer =
+        "class A(SyncObj):\n  def __init__(self, me, peers: dict[str, int], n=f(1, 2)): ...\n  @replicated\n";
+    let openraft = "impl RaftStateMachine<Types> for Arc<Kv> {\n}\n";
+    let new_openraft = "impl RaftLogStorage<Types> for Log {\n    fn append(_: IOFlushed) {}\n}\n";
+    let microraft = "package a.b;\nclass Kv {\npublic Object runOperation(\npublic void installSnapshot(\n";
+    for (file, text, test, expected) in [
+        ("kv/a.go", FSM, "kv/whitewater_machine_test.go", "hashicorp.Serve(t, machine.Spec[*fsm]"),
+        ("a.go", dragonboat, "whitewater_machine_test.go", "dragonboat.Serve(t, machine.Spec[*KV]"),
+        ("a.go", log_store, "whitewater_store_test.go", "hashicorp.Spec[*WAL]"),
+        (
+            "app/a.py",
+            consumer,
+            "app/test_whitewater_machine.py",
+            "assert_consumer(lambda: A(me=TODO, peers=TODO),",
+        ),
+        (
+            "src/kv.rs",
+            openraft,
+            "src/kv/whitewater_machine_test.rs",
+            "Types;\n    type StateMachine = Arc<Kv>;",
+        ),
+        ("src/lib.rs", new_openraft, "src/whitewater_store_test.rs", "whitewater_store::openraft_0_10"),
+        (
+            "src/main/java/Kv.java",
+            microraft,
+            "src/test/java/a/b/WhitewaterMachineTest.java",
+            "org.junit.Test;",
+        ),
+    ] {
+        let project = repository("kinds", &[(file, text), ("vendor/a.go", FSM), ("a_test.go", FSM)]);
+        assert!(!project.run(&["new", "."], 0).contains("also found"));
+        assert_contains(&project.read(test), expected);
+        assert!(project.read(file).starts_with(text) && project.read("Cargo.toml").starts_with(MANIFEST));
+
+        project.write(test, "mine");
+        assert_contains(&project.run(&["new", "."], 2), "already exists");
+        assert_eq!(project.read(test), "mine");
+        assert_contains(&project.run(&["run", "first-leader"], 0), "does NOT RUN");
+    }
+}
+
+#[test]
+fn subfolder_selects_one_of_several() {
+    let project =
+        repository("several", &[("example/a.go", FSM), ("kv/a.go", FSM), ("docs/a.go", "package docs")]);
+    assert_contains(&project.run(&["new", "."], 0), "whitewater new example/a.go --kit machine");
+    assert_contains(&project.run(&["new", "example/a.go", "--kit", "machine"], 0), "go test ./example");
+    assert_contains(&project.run(&["new", "./docs"], 2), "--kit machine");
+    assert_contains(&project.run(&["new", "./missing"], 2), "neither a valid name nor a folder");
+    // A plain name still makes a scenario.
+    assert_contains(&project.run(&["new", "kv"], 0), "whitewater new ./kv");
+    assert_contains(&project.read("kv.json"), "\"kv\"");
+}
+
+#[test]
+fn broken_manifest_changes_nothing() {
+    let project = repository("broken", &[("src/lib.rs", "")]);
+    project.write("Cargo.toml", "[package");
+    assert_contains(&project.run(&["new", ".", "--kit", "machine"], 2), "Cargo.toml");
+    assert_eq!(std::fs::read_dir(project.path().join("src")).unwrap().count(), 1);
+}
+
+#[test]
+fn manual_lists_and_prints_pages() {
+    let project = repository("manual", &[]);
+    assert_contains(&project.run(&["manual"], 0), "state-machines");
+    assert!(project.run(&["manual", "../limits.md#a"], 0).starts_with("# Limits"));
+    assert_contains(&project.run(&["manual", "nothing"], 2), "no page `nothing`");
+}
