@@ -8,7 +8,7 @@ TESTED := $(TARGET)/debug/whitewater
 # Test targets with `test = false`, which Cargo builds only when they are named.
 SLOW_TARGETS := campaigns contract misbehaving_system service simulations
 # One unoptimised build with the third-party libraries serves `lint`, `api` and `test-libraries`. Sailing needs protoc.
-LIBRARIES := omnipaxos openraft openraft/storage-v2 raft-consensus raft-io raft-rs raftbare raftlog $(if $(shell command -v protoc),sailing)
+LIBRARIES := omnipaxos openraft openraft/storage-v2 openraft-0-10 raft-consensus raft-io raft-rs raftbare raftlog $(if $(shell command -v protoc),sailing)
 WITH_LIBRARIES := --profile quick --features '$(LIBRARIES) bench-turmoil paper'
 CLIPPY := cargo clippy --workspace --keep-going $(WITH_LIBRARIES) $(if $(wildcard /usr/include/raft/fixture.h),--features installed)
 API_CHECK := --manifest-path .ci/api/Cargo.toml --target-dir $(TARGET)/api
@@ -19,7 +19,7 @@ with = $(if $(shell command -v $(1)),,sh -c 'echo "skipped: $(2): $(1) is not in
 export RUST_TEST_THREADS ?= $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
 
 CI_TARGETS := test lint api test-slow test-noraft test-libraries test-browser test-playground test-languages \
-	test-kv-store test-machines packages bench-instructions
+	test-kv-store test-machines packages test-wheel bench-instructions
 .PHONY: $(CI_TARGETS) help run doc fuzz fast wheel playground test-all build-tests lint-javascript test-campaigns test-variants
 .NOTPARALLEL:
 
@@ -45,7 +45,7 @@ lint: lint-javascript ## clippy on all code, feature-gated adapters included, an
 	$(STEP) 'clippy on named targets' $(CLIPPY) $(addprefix --test ,$(SLOW_TARGETS) browser) --bench page -- -D warnings
 	$(STEP) 'format of the API check' cargo fmt --manifest-path .ci/api/Cargo.toml --check
 	$(STEP) 'clippy on the API check' cargo clippy $(API_CHECK) --all-targets -- -D warnings
-	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/run .ci/step .ci/summary .ci/wheel .ci/api/rustdoc-json \
+	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/run .ci/step .ci/summary .ci/wheel .ci/runners .ci/api/rustdoc-json \
 		crates/playground/build $(addprefix crates/clients/,*/machine/test */store/test java/test go/lab/test go/machine/starter/build.sh)
 doc: ## build the API documentation
 	RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps
@@ -59,7 +59,7 @@ fast: ## a profile-guided build in target/fast/dist, about an eighth faster
 	LLVM_PROFILE_FILE="$(FAST)/seen.profraw" "$(FAST)/dist/whitewater" fuzz scenarios/campaign --seeds 100 --report-dir "$(FAST)"
 	"$$(rustc --print target-libdir)/../bin/llvm-profdata" merge "$(FAST)/seen.profraw" -o "$(FAST)/seen.profdata"
 	CARGO_ENCODED_RUSTFLAGS="-Cprofile-use=$(FAST)/seen.profdata" cargo build --profile dist --package whitewater-cli --target-dir "$(FAST)"
-wheel: ## a Python wheel with the command and the Python clients, in target/wheels
+wheel: ## a Python wheel with the command, the Python clients and the manual, in target/wheels
 	python3 -m pip wheel --no-deps --wheel-dir $(TARGET)/wheels .
 playground: ## the static site in target/playground; needs the Rust target wasm32-unknown-unknown
 	crates/playground/build $(TARGET)/playground
@@ -108,8 +108,16 @@ test-kv-store: ## the kv example's storage under crashes; STORE_PROFILE=ci tries
 	$(STEP) 'storage of the kv example' env MALLOC_TOP_PAD_=67108864 $(CARGO_TEST) --test command -- --ignored store::kv::
 test-machines: build-tests ## a campaign on Slurm, and the example for Kubernetes
 	$(STEP) 'Slurm and Kubernetes' .ci/machines $(TESTED)
-packages: ## the command and a new crate as users get them: from the packages, the wheel and a Git repository
+packages: ## the command and a new crate as users get them: from the packages and from a Git repository
 	$(STEP) packages .ci/packages
+# The wheel's compiler flags would discard the other builds, so it has a folder of its own. Its runs are short.
+test-wheel: export CARGO_PROFILE_QUICK_DEBUG_ASSERTIONS := false
+test-wheel: ## an unoptimised wheel: without Rust, on the oldest Python, and under pytest, go test and cargo test
+	@rm -rf $(TARGET)/wheel-test/*.whl
+	$(STEP) 'build of the wheel' $(call with,python3,wheel) env CARGO_TARGET_DIR='$(abspath $(TARGET))/wheel-test' \
+		MATURIN_PEP517_ARGS='--profile quick' python3 -m pip wheel --quiet --no-deps --wheel-dir $(TARGET)/wheel-test .
+	$(STEP) wheel $(call with,python3,wheel) .ci/wheel $(TARGET)/wheel-test/*.whl
+	$(STEP) 'test runners' $(call with,python3,wheel) .ci/runners $(TARGET)/wheel-test/*.whl
 bench-instructions: ## instructions per event, against the committed baselines; needs valgrind
 	$(STEP) instructions $(call with,valgrind,instructions) cargo bench --package whitewater-bench --bench instructions
 

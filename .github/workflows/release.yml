@@ -50,7 +50,8 @@ jobs:
           export WHITEWATER_REPOSITORY="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
           rustup target add "$TARGET"
           pip install 'maturin[zig]>=1.17,<2'
-          maturin build --profile dist --locked --target "$TARGET" --out wheel ${{ matrix.options }}
+          export MATURIN_PEP517_ARGS="--locked --target $TARGET ${{ matrix.options }}"
+          pip wheel --no-deps --no-build-isolation --wheel-dir wheel .
       - name: Test the wheel
         if: ${{ !endsWith(matrix.target, 'musl') }}
         run: .ci/wheel wheel/*.whl
