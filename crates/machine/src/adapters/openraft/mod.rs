@@ -20,6 +20,7 @@ use std::fmt::Display;
 ///
 /// If `Id` is neither an unsigned integer nor a string.
 #[must_use]
+#[allow(unreachable_pub, reason = "only the adapter for 0.10 exports it")]
 pub fn default_node_id<Id: Clone + 'static>(number: u8) -> Id {
     let candidates: [&dyn Any; 7] = [
         &number,
