@@ -224,6 +224,9 @@ pub struct Response {
     pub(crate) state: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "value_texts")]
     pub(crate) results: Vec<String>,
+    /// The indexes of the entries whose results are only placeholders.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) without_result: Vec<u64>,
     /// Whether the state and the results are JSON strings that contain `Debug` output.
     #[serde(skip_serializing_if = "Not::not")]
     pub(crate) is_debug_text: bool,

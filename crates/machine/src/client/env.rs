@@ -22,7 +22,8 @@ struct CurrentCall {
     has_crashed: bool,
     /// The number of crash points until a clean shutdown begins.
     points_until_stop: Option<u32>,
-    #[cfg(feature = "openraft")]
+    without_result: Vec<u64>,
+    #[cfg(any(feature = "openraft", feature = "openraft-0-10"))]
     restores_again: bool,
 }
 
@@ -82,9 +83,19 @@ impl Env {
     }
 
     /// Returns true if the call restores a snapshot that the replica took or installed before it restarted.
-    #[cfg(feature = "openraft")]
+    #[cfg(any(feature = "openraft", feature = "openraft-0-10"))]
     pub(crate) fn restores_again(&self) -> bool {
         self.lock().restores_again
+    }
+
+    /// Records that the machine applies this entry in a way that has no result.
+    #[cfg(feature = "openraft-0-10")]
+    pub(crate) fn omit_result(&self, index: u64) {
+        self.lock().without_result.push(index);
+    }
+
+    pub(crate) fn take_omitted_results(&self) -> Vec<u64> {
+        std::mem::take(&mut self.lock().without_result)
     }
 
     pub(crate) fn begin_call(&self, request: &Request<'_>) {
@@ -92,8 +103,9 @@ impl Env {
             now_ms: request.now_ms,
             crash: request.crash.clone(),
             has_crashed: false,
+            without_result: Vec::new(),
             points_until_stop: request.interrupt_at.map(|point| point.saturating_sub(1)),
-            #[cfg(feature = "openraft")]
+            #[cfg(any(feature = "openraft", feature = "openraft-0-10"))]
             restores_again: matches!(request.call, crate::protocol::Call::Restore { again: true, .. }),
         };
     }

@@ -126,7 +126,10 @@ impl<M: Machine> Replica<M> {
                 response.text = M::describe(&command);
                 response.command = Some(Bytes(command));
             }
-            Call::Apply { ref entries } => response.results = self.machine.apply_batch(entries),
+            Call::Apply { ref entries } => {
+                response.results = self.machine.apply_batch(entries);
+                response.without_result = self.env.take_omitted_results();
+            }
             Call::Snapshot => {
                 self.pending_snapshot = None;
                 match self.machine.snapshot().0 {

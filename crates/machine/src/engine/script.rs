@@ -9,7 +9,7 @@ use std::ops::Not;
 pub const REFERENCE_NODE: u8 = 1;
 
 /// The highest node ID.
-pub(super) const LAST_NODE: u8 = 3;
+pub(crate) const LAST_NODE: u8 = 3;
 
 /// In a log of up to this many entries, the reference reports its state after each.
 pub(super) const MAX_DENSE_LOG: u64 = 200;

@@ -29,6 +29,7 @@ enum Variant {
     NeverBuildsSnapshots,
     LosesSnapshot,
     ReadsOneEntry,
+    ExecutesOnlyForClients,
     IgnoresMembershipResponder,
 }
 

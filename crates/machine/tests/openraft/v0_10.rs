@@ -54,8 +54,11 @@ impl RaftStateMachine<Config> for Ledger {
     where
         E: Stream<Item = io::Result<EntryResponder<Config>>> + Unpin + OptionalSend,
     {
-        while let Some((entry, responder)) = entries.try_next().await? {
+        while let Some((mut entry, responder)) = entries.try_next().await? {
             let is_membership = matches!(entry.payload, EntryPayload::Membership(_));
+            if responder.is_none() && !is_membership && is(Variant::ExecutesOnlyForClients) {
+                entry.payload = EntryPayload::Blank;
+            }
             let result = self.execute(entry).await;
             match responder {
                 Some(_) if is_membership && is(Variant::IgnoresMembershipResponder) => {}
@@ -97,6 +100,11 @@ fn a_machine_may_defer_responses_and_snapshots() {
     for variant in [Variant::RespondsLater, Variant::DefersSnapshots] {
         assert_eq!(first_failure::<false>(variant), None, "{variant:?}");
     }
+}
+
+#[test]
+fn state_must_not_depend_on_the_responder() {
+    assert_fails::<false>(Variant::ExecutesOnlyForClients, "symptom: State");
 }
 
 #[test]

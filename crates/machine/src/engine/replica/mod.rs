@@ -196,6 +196,7 @@ impl<'r, 's, 'h> Replica<'r, 's, 'h> {
         let results =
             Some(std::mem::take(&mut response.results)).filter(|results| results.len() == entries.len());
         let results = self.session.required(results, "one of `results` for each entry")?;
+        let without_result = std::mem::take(&mut response.without_result);
         self.compare_state(response)?;
         // A replica may tell its own clients about a failed write, as long as its state stays right.
         if self.session.replica.has_full_disk {
@@ -204,7 +205,7 @@ impl<'r, 's, 'h> Replica<'r, 's, 'h> {
         // No client waits for the result of an entry that is applied again.
         for (position, found) in (start..).zip(results).filter(|(position, _)| *position >= self.horizon) {
             let expected = &self.reference().results[position];
-            if !expected.matches(&found) {
+            if !without_result.contains(&self.log.entries[position].index) && !expected.matches(&found) {
                 self.session.replica.index = self.log.entries[position].index;
                 return Err(self
                     .session

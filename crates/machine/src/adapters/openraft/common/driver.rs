@@ -21,7 +21,7 @@ pub(super) struct Driver<S: OpenraftSpec> {
     pub(super) build: Build<S>,
     pub(super) machine: S::StateMachine,
     pub(super) spec: S,
-    env: Env,
+    pub(super) env: Env,
     /// What `applied_state` must return.
     pub(super) applied: Option<LogIdOf<S>>,
     pub(super) membership: MembershipOf<S>,

@@ -7,6 +7,7 @@ use super::spec::{OpenraftSpec, SnapshotDataOf};
 use super::types::{EntryOf, MetaOf};
 use crate::adapters::openraft::failed;
 use crate::client::machine::BoxError;
+use crate::engine::script::LAST_NODE;
 use crate::protocol::Entry;
 use futures_util::stream;
 use openraft_0_10::entry::RaftEntry;
@@ -42,7 +43,12 @@ impl<S: OpenraftSpec> Driver<S> {
             let index = entry.index();
             // No client waits for the first membership, or for a new leader's blank entry.
             let has_client = proposed.binary_search_by_key(&index, Entry::index).is_ok();
-            let (responder, response) = match has_client {
+            // A follower gets no responders. One replica alternates, so that half of its results are still compared.
+            let is_follower = self.env.node() == u64::from(LAST_NODE) && !index.is_multiple_of(2);
+            if has_client && is_follower {
+                self.env.omit_result(index);
+            }
+            let (responder, response) = match has_client && !is_follower {
                 true => Some(responders::next::<S>().await?).unzip(),
                 false => (None, None),
             };
