@@ -10,13 +10,15 @@ from pathlib import Path
 from typing import Any
 
 import maturin
-from maturin import build_sdist, get_requires_for_build_sdist, get_requires_for_build_wheel
 
-__all__ = ["build_sdist", "build_wheel", "get_requires_for_build_sdist", "get_requires_for_build_wheel"]
+build_sdist = maturin.build_sdist
+get_requires_for_build_sdist = maturin.get_requires_for_build_sdist
+get_requires_for_build_wheel = maturin.get_requires_for_build_wheel
+prepare_metadata_for_build_wheel = maturin.prepare_metadata_for_build_wheel
 
 _ROOT = Path(__file__).resolve().parents[2]
 # Maturin looks for this folder, and pip installs its `data` below the prefix of the environment.
-_DATA = _ROOT / "whitewater_cli.data"
+_DATA = _ROOT / "whitewater-cli.data"
 _SHIPPED = ["Cargo.toml", "Cargo.lock", "LICENSE-APACHE", "LICENSE-MIT", "README.md", "crates", "reports", "scenarios"]
 
 
@@ -39,7 +41,7 @@ def _rust_flags() -> list[str]:
     encoded = os.environ.get("CARGO_ENCODED_RUSTFLAGS")
     flags = encoded.split("\x1f") if encoded else os.environ.get("RUSTFLAGS", "").split()
     # The last prefix that matches applies.
-    folders = {"home": Path.home(), "whitewater": _ROOT}
+    folders = {"whitewater": _ROOT, "rustup_home": Path.home() / ".rustup", "cargo_home": Path.home() / ".cargo"}
     for name in ("RUSTUP_HOME", "CARGO_HOME", "CARGO_TARGET_DIR"):
         if os.environ.get(name):
             folders[name.lower()] = Path(os.environ[name]).absolute()

@@ -107,7 +107,7 @@ def _run_command(kind: str, args: Sequence[str]) -> None:
     root = next(is_root, file.parent)
     test_id = f"{file.relative_to(root).as_posix()}::{name}"
     try:
-        command = [find_command(), "test", f"--{kind}", test_id, *args]
+        command = [find_command(), "test", "--progress=none", f"--{kind}", test_id, *args]
     except FileNotFoundError as error:
         command, message = [], str(error)
     if not command:

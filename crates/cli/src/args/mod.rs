@@ -111,7 +111,8 @@ pub(crate) struct GlobalArgs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
     /// Test a Raft, a state machine or a log store: run its regression tests, then everything that applies to it
-    #[command(after_help = examples::TEST_HELP)]
+    // Under a test runner, WHITEWATER_ARGS can repeat an option of the test.
+    #[command(after_help = examples::TEST_HELP, args_override_self = true)]
     Test(Box<TestArgs>),
     /// Run scenarios and check every step
     #[command(after_help = examples::RUN_HELP)]

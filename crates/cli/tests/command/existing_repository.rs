@@ -89,3 +89,20 @@ fn manual_lists_and_prints_pages() {
     assert!(project.run(&["manual", "../limits.md#a"], 0).starts_with("# Limits"));
     assert_contains(&project.run(&["manual", "nothing"], 2), "no page `nothing`");
 }
+
+#[test]
+fn second_machine_of_a_package_gets_a_second_test() {
+    let project = repository("second", &[("a.go", FSM), ("b.go", &FSM.replace("fsm", "locks"))]);
+    assert_contains(&project.run(&["new", "."], 0), "whitewater new b.go --kit machine");
+    project.run(&["new", "b.go", "--kit", "machine"], 0);
+    assert_contains(&project.read("whitewater_machine_locks_test.go"), "Spec[*locks]");
+}
+
+#[test]
+fn unsupported_openraft_gets_no_conflicting_dependency() {
+    let lock = "[[package]]\nname = 'openraft'\nversion = '0.10.0-alpha.9'";
+    let project =
+        repository("alpha", &[("src/lib.rs", "impl RaftStateMachine<C> for Kv {\n}"), ("Cargo.lock", lock)]);
+    assert_contains(&project.run(&["new", "."], 0), "no adapter for openraft 0.10.0-alpha.9");
+    assert!(!project.read("Cargo.toml").contains("features"));
+}

@@ -37,7 +37,7 @@ func TestWhitewater(t *testing.T) {
 			if option == "" {
 				t.Fatalf("in the name of %s, replace %q with machine, store or raft", path, kind)
 			}
-			run := exec.Command(command, "test", option, path)
+			run := exec.Command(command, "test", "--progress=none", option, path)
 			run.Args, run.Dir = append(run.Args, strings.Fields(os.Getenv("WHITEWATER_ARGS"))...), root
 			report, err := run.CombinedOutput()
 			if err != nil {

@@ -68,7 +68,7 @@ impl CargoTest {
         let executable = env::var_os("WHITEWATER").unwrap_or_else(|| "whitewater".into());
         let package = env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default();
         let mut command = Command::new(&executable);
-        command.args(&self.args).args(["--test-name", &self.qualified_name()]);
+        command.arg("--progress=none").args(&self.args).args(["--test-name", &self.qualified_name()]);
         command.args(["--invoked-as", &format!("cargo test{package} {} --", self.name)]);
         let result = match self.args[0] == "test" {
             true => command.output().map(|output| (output.status, [output.stderr, output.stdout].concat())),

@@ -65,7 +65,7 @@ pub(super) fn addition(subject: &Subject<'_>) -> Addition {
     let root = subject.file.root(&["go.mod"]).unwrap_or(folder);
     let package_path = [&["."], &path_segments(folder, root)[..]].concat().join("/");
     Addition {
-        test: (folder.join(format!("whitewater_{}_test.go", subject.kind.key())), test),
+        test: (subject.test_path(|word| folder.join(format!("whitewater_{word}_test.go"))), test),
         support: vec![(folder.join("whitewater_test.go"), GO_LAUNCHER.replacen("launcher", package, 1))],
         command: (root.to_owned(), format!("go test {package_path} -run TestWhitewater -v")),
         ..Addition::default()

@@ -51,7 +51,14 @@ fn impl_blocks(text: &str) -> impl Iterator<Item = ImplBlock<'_>> {
 }
 
 pub(super) fn addition(subject: &Subject<'_>, source: &DependencyArgs) -> Result<Addition, CliError> {
-    let (template, feature) = match (subject.kind, subject.library) {
+    let mut notes = Vec::new();
+    // The adapter's requirement could make Cargo refuse to build the user's package at all.
+    let unsupported =
+        subject.library.and_then(|_| openraft_version(subject.file)).filter(|version| !is_supported(version));
+    notes.extend(unsupported.iter().map(|version| {
+        format!("there is no adapter for openraft {version}, so the test must make the calls itself")
+    }));
+    let (template, feature) = match (subject.kind, subject.library.filter(|_| unsupported.is_none())) {
         (Kind::Machine, Some(OPENRAFT_0_9)) => (template!("openraft-0.9-machine.rs"), Some("openraft")),
         (Kind::Machine, Some(_)) => (template!("openraft-0.10-machine.rs"), Some("openraft-0-10")),
         (Kind::Machine, None) => (template!("machine.rs.txt"), None),
@@ -76,7 +83,14 @@ pub(super) fn addition(subject: &Subject<'_>, source: &DependencyArgs) -> Result
         CliError::usage(format!("{}: {reason}", manifest_path.display()))
             .with_help("correct it; nothing was changed")
     })?;
-    let mut notes = Vec::new();
+    if feature.is_some()
+        && openraft_dependency(file).is_some_and(|item| item.get("git").or(item.get("path")).is_some())
+    {
+        notes.push(
+            "repeat your source of openraft under [patch.crates-io], so that the adapter uses it too"
+                .to_owned(),
+        );
+    }
     if source.starts_with("path") {
         notes.push("the dependency is a path on this machine; before you commit, point it at a Git repository with Whitewater".to_owned());
     }
@@ -88,6 +102,10 @@ pub(super) fn addition(subject: &Subject<'_>, source: &DependencyArgs) -> Result
         "\nuse super::*;\nuse ",
         1,
     );
+    if impl_blocks(&file.text).any(|block| block.type_name == type_name && block.trait_name.starts_with('<'))
+    {
+        notes.push(format!("`{type_name}` is generic; in the test, replace its parameters with types"));
+    }
     // That module may have its own `Result`.
     let test = test.replace("-> Result<", "-> std::result::Result<");
     let newline = if file.text.contains("\r\n") { "\r\n" } else { "\n" };
@@ -102,6 +120,42 @@ pub(super) fn addition(subject: &Subject<'_>, source: &DependencyArgs) -> Result
         command: (root.to_owned(), "cargo test whitewater".to_owned()),
         ..Addition::default()
     })
+}
+
+/// The files of this name around a source file, nearest first.
+fn documents<'a>(file: &'a SourceFile, name: &'a str) -> impl Iterator<Item = DocumentMut> + 'a {
+    file.folder()
+        .ancestors()
+        .filter_map(move |folder| fs::read_to_string(folder.join(name)).ok()?.parse().ok())
+}
+
+fn openraft_dependency(file: &SourceFile) -> Option<Item> {
+    documents(file, "Cargo.toml").find_map(|manifest| {
+        let tables = [Some(manifest.as_item()), manifest.get("workspace")].into_iter().flatten();
+        let mut dependencies = tables.filter_map(|table| table.get("dependencies")?.get("openraft"));
+        dependencies.find(|item| item.get("workspace").is_none()).cloned()
+    })
+}
+
+/// The locked version, or else the required one.
+fn openraft_version(file: &SourceFile) -> Option<String> {
+    let locked = documents(file, "Cargo.lock").next().and_then(|lock| {
+        let mut packages = lock.get("package")?.as_array_of_tables()?.iter();
+        packages
+            .find(|package| package.get("name").and_then(Item::as_str) == Some("openraft"))?
+            .get("version")
+            .cloned()
+    });
+    let item = locked.or_else(|| openraft_dependency(file))?;
+    Some(item.get("version").unwrap_or(&item).as_str()?.trim_start_matches(['=', '^', '~', ' ']).to_owned())
+}
+
+fn is_supported(version: &str) -> bool {
+    const FIRST_SUPPORTED_ALPHA: u32 = 33;
+    match version.strip_prefix("0.10.0-alpha.") {
+        Some(alpha) => alpha.parse().is_ok_and(|alpha: u32| alpha >= FIRST_SUPPORTED_ALPHA),
+        None => version.starts_with("0.9") || version.starts_with("0.10"),
+    }
 }
 
 /// The type to test and its `RaftTypeConfig`, as the subject's module names them.

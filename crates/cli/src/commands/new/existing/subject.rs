@@ -50,6 +50,18 @@ pub(super) struct Subject<'a> {
     pub(super) type_name: Option<&'a str>,
 }
 
+impl Subject<'_> {
+    /// The test's file, which `path` makes from a word. The word includes the type's name if another type has a test.
+    pub(super) fn test_path(&self, path: impl Fn(&str) -> PathBuf) -> PathBuf {
+        let (plain, name) = (path(self.kind.key()), self.type_name.unwrap_or_default());
+        let tests_other_type = std::fs::read_to_string(&plain).is_ok_and(|text| {
+            let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
+            text.contains("whitewater") && !name.is_empty() && words.all(|word| word != name)
+        });
+        if tests_other_type { path(&format!("{}_{}", self.kind.key(), name.to_lowercase())) } else { plain }
+    }
+}
+
 /// What is added to a repository.
 #[derive(Default)]
 pub(super) struct Addition {
