@@ -26,11 +26,14 @@ def build_wheel(
     wheel_directory: str, config_settings: Mapping[str, Any] | None = None, metadata_directory: str | None = None
 ) -> str:
     os.environ.update(WHITEWATER_DISTRIBUTED="1", CARGO_ENCODED_RUSTFLAGS="\x1f".join(_rust_flags()))
+    source = _DATA / "data/share/whitewater"
     try:
         for file in _shipped_files():
-            copy = _DATA / "data/share/whitewater" / file.relative_to(_ROOT)
+            copy = source / file.relative_to(_ROOT)
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(file, copy)
+        # A virtual environment inside a Go module would otherwise add these Go files to that module.
+        (source / "go.mod").write_text("module whitewater-source\n")
         return str(maturin.build_wheel(wheel_directory, config_settings, metadata_directory))
     finally:
         shutil.rmtree(_DATA, ignore_errors=True)

@@ -1,5 +1,6 @@
 import os
 import shutil
+import sys
 
 import pytest
 
@@ -65,6 +66,8 @@ def test_bug_fails_go_test_after_a_pass(counter, layout):
 
 
 def test_module_and_its_importers_work_as_before(counter):
+    shutil.copytree(f"{sys.prefix}/share", counter.folder / "lib/venv/share")
+    counter.write("lib/venv/.gitignore", "*")
     for command in ("go mod tidy", "go vet ./...", "go install ./..."):
         counter.run(command, folder="lib")
     assert counter.changes() == []

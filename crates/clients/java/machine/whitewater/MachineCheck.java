@@ -24,7 +24,7 @@ final class MachineCheck {
         String program = MachineServer.variable("WHITEWATER");
         try {
             List<String> command = new ArrayList<>(List.of(program.isEmpty() ? "whitewater" : program, "test",
-                    "--test-name", test.name(), "--machine", JavaCommand.write(test, jvmOptions)));
+                    "--progress=none", "--test-name", test.name(), "--machine", JavaCommand.write(test, jvmOptions)));
             command.addAll(arguments);
             Stream.of(MachineServer.variable("WHITEWATER_ARGS").split("\\s+")).filter(word -> !word.isEmpty())
                     .forEach(command::add);

@@ -46,10 +46,9 @@ pub(super) fn addition(subject: &Subject<'_>) -> Addition {
         import_root == root || import_root == root.join("src") && import_root != file.folder();
     let tests_dir =
         ["tests", "test"].map(|name| root.join(name)).into_iter().find(|dir| is_importable && dir.is_dir());
-    let path = tests_dir
-        .as_deref()
-        .unwrap_or(import_root)
-        .join(format!("test_whitewater_{}.py", subject.kind.key()));
+    let path = subject.test_path(|word| {
+        tests_dir.as_deref().unwrap_or(import_root).join(format!("test_whitewater_{word}.py"))
+    });
     let (class, import) = match subject.type_name {
         Some(class) => (class, format!("from {} import {class}", module_name(&file.path, import_root))),
         None => ("YourClass", "# TODO: import your class.".to_owned()),
