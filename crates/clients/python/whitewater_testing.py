@@ -11,11 +11,14 @@ The code under test runs in child processes, which repeat the test, with its fix
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
+import re
 import shlex
 import shutil
 import sys
+import traceback
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import FrameType
@@ -32,6 +35,12 @@ __tracebackhide__ = __unittest = True
 
 _KINDS = ("machine", "store", "program")
 _ROOT_MARKERS = ("whitewater.toml", "pyproject.toml", "setup.py", "setup.cfg", ".git")
+_NOTHING_RAN = 4
+# These options of pytest and its usual plugins select tests or report on them, and so are not for a child process.
+_PARENT_OPTIONS = re.compile(
+    r"-[fklmnqrsvx]|--(basetemp|cache|capture|color|cov|deselect|dist|durations|exitfirst|failed-first|ff|html|ignore"
+    r"|junit|junitxml|last-failed|lf|log|maxfail|numprocesses|pdb|quiet|reruns|stepwise|sw|tb|timeout|trace|verbose)\b"
+)
 
 # In a child process, the descriptors of standard input and output, which the test runner must not use.
 _protocol_streams: list[int] = []
@@ -85,12 +94,16 @@ def find_command() -> str:
     )
 
 
-def _test(kind: str, args: Sequence[str], serve: Callable[[], None]) -> None:
+def _test(kind: str, args: Sequence[str], serve: functools.partial[None]) -> None:
+    subject = getattr(serve.args[0], "__qualname__", "")
+    parent_test, _, parent_subject = os.environ.get("WHITEWATER_SUBJECT", "").rpartition(" ")
     wanted = [other for other in _KINDS if os.environ.get(f"WHITEWATER_{other.upper()}")]
     if not wanted:
-        _run_command(kind, shlex.split(args) if isinstance(args, str) else args)
+        _run_command(kind, subject, shlex.split(args) if isinstance(args, str) else args)
     elif kind not in wanted:
         sys.exit(f"this test needs the option --{kind}, not --{wanted[0]}")
+    elif sys.argv[1:] == [parent_test] and subject != parent_subject:
+        sys.exit(f"this test got {parent_subject} at first, but now {subject}; give its parameters a fixed order")
     elif _protocol_streams:
         _serve_in_runner(serve)
     elif sys.stdin is not sys.__stdin__ and "WHITEWATER_CALLS" not in os.environ:
@@ -99,7 +112,7 @@ def _test(kind: str, args: Sequence[str], serve: Callable[[], None]) -> None:
         serve()
 
 
-def _run_command(kind: str, args: Sequence[str]) -> None:
+def _run_command(kind: str, subject: str, args: Sequence[str]) -> None:
     import subprocess
 
     file, name = _current_test()
@@ -115,10 +128,14 @@ def _run_command(kind: str, args: Sequence[str]) -> None:
     # The children start in another folder, and must still import the same modules.
     installed = tuple(os.path.join(prefix, "lib").lower() for prefix in (sys.prefix, sys.base_prefix))
     path = [os.path.abspath(folder) for folder in sys.path if not folder.lower().startswith(installed)]
+    env = {"WHITEWATER_PYTHON": sys.executable, "WHITEWATER_SUBJECT": f"{test_id} {subject}"}
+    if options := _pytest_options():
+        env.update(PYTEST_ADDOPTS=options, WHITEWATER_SETTING=f"PYTEST_ADDOPTS={shlex.quote(options)}")
+    command += shlex.split(os.environ.get("WHITEWATER_ARGS", ""))
     result = subprocess.run(
-        [*command, *shlex.split(os.environ.get("WHITEWATER_ARGS", ""))],
+        command,
         cwd=root,
-        env={**os.environ, "WHITEWATER_PYTHON": sys.executable, "PYTHONPATH": os.pathsep.join(path)},
+        env={**os.environ, **env, "PYTHONPATH": os.pathsep.join(path)},
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
@@ -126,6 +143,8 @@ def _run_command(kind: str, args: Sequence[str]) -> None:
         errors="replace",
         check=False,
     )
+    if result.returncode == _NOTHING_RAN and "--regressions" in command:
+        _skip("this test has no regressions")
     if result.returncode != 0:
         _fail(f"Whitewater exited with {result.returncode}; paths start at {root}\n{result.stdout}")
     print(result.stdout, end="")
@@ -137,28 +156,49 @@ def _fail(message: str) -> NoReturn:
     raise AssertionError(message)
 
 
+def _skip(reason: str) -> NoReturn:
+    from unittest import SkipTest
+
+    raise SkipTest(reason)
+
+
+def _runner_frames(module: str, variable: str) -> list[FrameType]:
+    """The calling frames in a module that have this local variable, innermost first."""
+    frames = (frame for frame, _ in traceback.walk_stack(sys._getframe()))
+    return [frame for frame in frames if frame.f_globals.get("__name__") == module and variable in frame.f_locals]
+
+
 def _current_test() -> tuple[Path, str]:
     """Returns the file of the running test, and its name there."""
-    item_class = getattr(sys.modules.get("pytest"), "Item", ())
-    case_class = getattr(sys.modules.get("unittest"), "TestCase", ())
-    frame: FrameType | None = sys._getframe()
-    while frame:
-        item: Any = frame.f_locals.get("item")
-        case: Any = frame.f_locals.get("self")
-        if frame.f_code.co_name == "pytest_runtest_call" and isinstance(item, item_class):
-            file, name = item.getparent(sys.modules["pytest"].Module).obj.__file__, item.nodeid.partition("::")[2]
-        elif frame.f_globals.get("__name__") == "unittest.case" and isinstance(case, case_class):
-            file = sys.modules[type(case).__module__].__file__
-            name = f"{type(case).__name__}::{case.id().rpartition('.')[2]}"
-        else:
-            frame = frame.f_back
-            continue
-        # A child process stops at the first call, so a second would test the first one's code again.
-        if frame in _last_test:
-            _fail(f"{name} calls Whitewater twice; give each call a test of its own, or parametrize the test")
-        _last_test[:] = [frame]
-        return Path(file).resolve(), name
-    raise RuntimeError("call this in the body of a test, and run pytest or unittest; in a project, run `whitewater test`")
+    if frames := _runner_frames("_pytest.runner", "item"):
+        item = frames[0].f_locals["item"]
+        file, name = item.getparent(sys.modules["pytest"].Module).obj.__file__, item.nodeid.partition("::")[2]
+    elif frames := _runner_frames("unittest.case", "self"):
+        case = frames[-1].f_locals["self"]
+        file = sys.modules[type(case).__module__].__file__
+        name = f"{type(case).__name__}::{case.id().rpartition('.')[2]}"
+    else:
+        raise RuntimeError("call this in a test, and run pytest or unittest; in a project, run `whitewater test`")
+    # A child process stops at the first call, so a second would test the first one's code again.
+    if frames[0] in _last_test:
+        _fail(f"{name} calls Whitewater twice; give each call a test of its own, or parametrize the test")
+    _last_test[:] = frames[:1]
+    return Path(file).resolve(), name
+
+
+def _pytest_options() -> str:
+    """The options of this run of pytest that could change what a test does."""
+    frames = _runner_frames("_pytest.runner", "item")
+    if not frames:
+        return ""
+    config, words, is_wanted = frames[0].f_locals["item"].config, [], False
+    for word in [*shlex.split(os.environ.get("PYTEST_ADDOPTS", "")), *map(str, config.invocation_params.args)]:
+        if word.startswith("-"):
+            is_wanted = word != "--" and not _PARENT_OPTIONS.match(word)
+        if is_wanted and word not in config.args:
+            path = config.invocation_params.dir / word
+            words.append(str(path) if os.path.isfile(path) else word)
+    return shlex.join(words)
 
 
 def _serve_in_runner(serve: Callable[[], None]) -> None:
@@ -168,12 +208,12 @@ def _serve_in_runner(serve: Callable[[], None]) -> None:
     for number, descriptor in enumerate(_protocol_streams):
         os.dup2(descriptor, number)
     serve()
-    # The rest of the test is for the parent. Both runners stop at this exception, and pytest tears down its fixtures.
+    # The rest of the test is for the parent. A skip is the quickest way to its teardown.
     with open(os.devnull, "wb") as nothing:
         print(end="", flush=True)
         os.dup2(nothing.fileno(), 1)
         os.dup2(nothing.fileno(), 2)
-    raise KeyboardInterrupt
+    _skip("Whitewater has finished")
 
 
 class _ChildPlugin:
@@ -193,26 +233,28 @@ class _ChildPlugin:
 
 def _run_child(test_id: str) -> None:
     """Runs one test up to its call of Whitewater."""
+    import unittest
+
     _protocol_streams.extend(os.dup(number) for number in range(3))
     os.dup2(2, 1)
     file, _, name = test_id.partition("::")
     # A machine without a class is named after its script.
-    sys.argv = [file]
+    sys.argv = [file, test_id]
+    # A subtest would keep a failed assertion from Whitewater.
+    unittest.TestCase.subTest = lambda *_, **__: contextlib.nullcontext()  # type: ignore[method-assign]
     try:
         import pytest
     except ModuleNotFoundError:
-        import unittest
-
         module = Path(file).with_suffix("")
         sys.path.append(str(module.parent.resolve()))
-        unittest.main(".".join(module.parts), name.replace("::", "."), exit=False, verbosity=0)
+        unittest.main(".".join(module.parts), name.replace("::", "."), [file], exit=False, verbosity=0)
     else:
         pytest.hookimpl(tryfirst=True)(_ChildPlugin.pytest_configure)
         pytest.hookimpl(tryfirst=True)(_ChildPlugin.pytest_load_initial_conftests)
         # The parent has selected this test, whatever the project's default selection is.
-        options = ["-k", "", "-m", "", "-qq", "--capture=no", "--tb=short", "-o", "faulthandler_timeout=0"]
+        options = ["-k", "", "-m", "", "-qq", "-rs", "--capture=no", "--tb=short", "-o", "faulthandler_timeout=0"]
         pytest.main([test_id, *options, "-o", "cache_dir=.whitewater/pytest"], plugins=[_ChildPlugin()])
-    sys.exit(f"{test_id} has ended before it served Whitewater; run it alone with its test runner to see why")
+    sys.exit(f"{test_id} was skipped or has failed in a child process, before its call of Whitewater")
 
 
 if __name__ == "__main__":

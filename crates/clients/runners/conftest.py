@@ -14,10 +14,10 @@ CLIENTS = Path(__file__).resolve().parents[1]
 class Repository:
     def __init__(self, folder):
         self.folder = folder
-        self.env = {**os.environ, "WHITEWATER_ARGS": "--budget 15000 --only replicas -j 1"}
+        self.env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+        self.env["WHITEWATER_ARGS"] = "--budget 15000 --only replicas -j 1"
         # A planted bug can leave a file's size and its time in seconds unchanged.
         self.env["PYTHONDONTWRITEBYTECODE"] = "1"
-        del self.env["PYTEST_CURRENT_TEST"]
         self.run("git init --quiet")
 
     def run(self, command, code=0, folder="", typed="", **env):
@@ -71,11 +71,10 @@ def repository(tmp_path):
 
 
 @pytest.fixture
-def require(capsys):
+def require():
     def skip_unless_installed(tool):
         if not shutil.which(tool) and not os.path.exists(tool):
-            with capsys.disabled():
-                print(f"\nskipped: runners: {tool} is not installed")
-            pytest.skip(tool)
+            # On a line of its own, `.ci/step` counts this.
+            pytest.skip(f"\nskipped: runners: {tool} is not installed")
 
     return skip_unless_installed

@@ -131,3 +131,12 @@ def test_raft(module):
     assert "PASSED" in module.run("go test -v", folder="lib")
     module.edit(test, "Vote: state.VotedFor, ", "")
     module.run(module.replay_command(module.run("go test", 1, "lib")), 1, "lib")
+
+
+def test_build_tags_and_soft_errors_are_not_lost(counter):
+    counter.write("lib/store/slow.go", "package store\n\nvar isFast bool\n")
+    counter.write("lib/store/fast.go", "//go:build fast\n\npackage store\n\nfunc init() { isFast = true }\n")
+    counter.edit(TEST, "m.Apply();", 'm.Apply(); if isFast { t.Error("too fast") };')
+    assert "SKIP" in counter.run("go test -v ./...", 0, "lib", WHITEWATER_ARGS="--regressions")
+    report = counter.run("go test -tags fast ./...", 1, "lib")
+    assert "too fast" in counter.run(f"env {counter.replay_command(report)}", 1, "lib")

@@ -66,8 +66,9 @@ def test_unittest_needs_no_pytest(bank):
     bank.write("pytest.py", "raise ModuleNotFoundError")
     bank.edit(TEST, "def test_machine():", "import unittest\nclass Case(unittest.TestCase):\n  def test_machine(self):")
     assert "PASSED" in bank.run("python -m unittest")
-    bank.edit("shop/bank.py", *BUG)
-    assert "do not preserve the state" in bank.run("python -m unittest", 1)
+    check = "def check(bank):\n      with self.subTest(): self.assertEqual(bank.deposited, 0)\n    "
+    bank.edit(TEST, "assert_machine(Bank, command", check + "assert_machine(Bank, command, invariant=check")
+    assert "1 != 0" in bank.run("python -m unittest", 1)
 
 
 def test_serve_at_import_does_not_abort_pytest(repository):
@@ -96,3 +97,20 @@ def test_store(repository):
     assert "PASSED log store wal" in repository.run("pytest -s")
     repository.edit("wal.py", "os.fsync(", "id(")
     assert "power failure" in repository.run("pytest", 1)
+
+
+def test_options_reach_the_children_and_the_replay(bank):
+    bank.write("conftest.py", "def pytest_addoption(parser): parser.addoption('--variant')")
+    setup = '(request):\n    if request.config.getoption("variant"): Bank.restore = lambda self, data: None'
+    bank.edit(TEST, "():", setup)
+    report = bank.run("pytest -v --variant broken tests -n 1", 1)
+    bank.run(f"env {bank.replay_command(report)}", 1)
+
+
+def test_known_failure_belongs_to_one_test(bank):
+    bank.write("whitewater.toml", "profile.default = { machine_runs = 20, skip = ['machine/long-log', 'machine/clock'] }")
+    bank.edit(TEST, "def test_machine():", "def test_other(): test_machine()\ndef test_machine():")
+    assert "2 skipped" in bank.run("pytest", WHITEWATER_ARGS="--regressions")
+    bank.edit("shop/bank.py", *BUG)
+    bank.run("pytest -k other", WHITEWATER_ARGS="--record-known-failures -j 1")
+    assert "1 failed, 1 passed" in bank.run("pytest", 1, WHITEWATER_ARGS="--no-shrink -j 1")

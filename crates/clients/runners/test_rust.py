@@ -31,3 +31,14 @@ def test_private_machine_fails_cargo_test_and_stops_in_gdb(repository, require):
     replay = repository.replay_command(repository.run("cargo test", 101))
     typed = "break main.rs:8\nrun\nprint total\nkill\nquit\n"
     assert "$1 = 1" in repository.run(replay, 101, typed=typed, WHITEWATER_ARGS="--debugger gdb")
+
+
+def test_unfinished_tests_compile_in_unusual_places(repository, require):
+    require("cargo")
+    repository.write("Cargo.toml", '[package]\nname = "places"\nedition = "2021"\n\n[workspace]\n')
+    repository.write("src/lib.rs", '#![no_std]\n#![deny(warnings)]\n#[path = "other.rs"]\nmod moved;\n')
+    repository.write("src/other.rs", "")
+    repository.write("src/bin/server.rs", COUNTER)
+    repository.run("whitewater new src/bin/server.rs")
+    repository.run("whitewater new src/other.rs --kit store")
+    repository.run("cargo test --no-run --all-targets")

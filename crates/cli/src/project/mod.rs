@@ -69,14 +69,14 @@ pub(crate) struct TestProfile {
 }
 
 impl Project {
-    /// Reads and parses a project file.
+    /// Reads and parses a project file, for the runner's test with this name, if any.
     ///
     /// # Errors
     ///
     /// Returns every error in the file, ordered by position.
-    pub(crate) fn read(file: &Path) -> Result<Self, Vec<FileError>> {
+    pub(crate) fn read(file: &Path, test_name: Option<&str>) -> Result<Self, Vec<FileError>> {
         let text = read(file).map_err(|error| vec![*error])?;
-        parse::parse_project(file, text.trim_start_matches('\u{feff}')).map_err(|errors| {
+        parse::parse_project(file, text.trim_start_matches('\u{feff}'), test_name).map_err(|errors| {
             errors.iter().map(|error| FileError::from_diagnostic(&error.file, error)).collect()
         })
     }

@@ -40,12 +40,16 @@ const FAILURE_FREQUENCY_KEYS: [&str; 3] = ["runs", "budget", "suite"];
 /// The default folder for regression tests.
 const DEFAULT_REGRESSIONS_DIR: &str = "whitewater-regressions";
 
-/// Parses `text`, the content of `file`.
-pub(super) fn parse_project(file: &Path, text: &str) -> Result<Project, Vec<Diagnostic>> {
+/// Parses `text`, the content of `file`. It leaves out the known failures of tests other than `test_name`.
+pub(super) fn parse_project(
+    file: &Path,
+    text: &str,
+    test_name: Option<&str>,
+) -> Result<Project, Vec<Diagnostic>> {
     let name = file.display().to_string();
     let keys = Vec::from_iter(["program", "system"].into_iter().chain(component_keys()).chain(SETTING_KEYS));
     let mut reader = TomlReader { file: &name, text, top_level_keys: &keys, errors: Vec::new() };
-    let project = reader.read_project(file).filter(|_| reader.errors.is_empty());
+    let project = reader.read_project(file, test_name).filter(|_| reader.errors.is_empty());
     reader.errors.sort_by_key(|error| (error.line, error.column));
     project.ok_or(reader.errors)
 }
@@ -55,7 +59,7 @@ fn component_keys() -> impl Iterator<Item = &'static str> {
 }
 
 impl<'a> TomlReader<'a> {
-    fn read_project(&mut self, file: &Path) -> Option<Project> {
+    fn read_project(&mut self, file: &Path, test_name: Option<&str>) -> Option<Project> {
         let document = self.parse_document()?;
         let table = self.read_table(&document, self.top_level_keys)?;
         if let (Some(_), Some(system)) = (table.get("program"), table.get("system")) {
@@ -77,8 +81,9 @@ impl<'a> TomlReader<'a> {
         let waivers =
             self.read_list(table.get("waiver"), "`[[waiver]]`, with double brackets", Self::read_waiver);
         let expected_syntax = "`[[known_failure]]`, with double brackets";
-        let known_failures =
-            self.read_list(table.get("known_failure"), expected_syntax, Self::read_known_failure);
+        let known_failures = self.read_list(table.get("known_failure"), expected_syntax, |reader, item| {
+            reader.read_known_failure(item, test_name)
+        });
         let mut spans = BTreeMap::new();
         collect_spans(&document, "", &mut spans);
         let [ordered_links, ordered_writes, atomic_writes] =
@@ -208,14 +213,18 @@ impl<'a> TomlReader<'a> {
             .ok()
     }
 
-    fn read_known_failure(&mut self, item: &TomlItem<'a>) -> Option<KnownFailure> {
-        let [property, cause, reason] =
-            self.read_string_fields(item, ["property", "cause", "reason"], &FAILURE_FREQUENCY_KEYS)?;
+    fn read_known_failure(&mut self, item: &TomlItem<'a>, test_name: Option<&str>) -> Option<KnownFailure> {
+        let [property, cause, reason] = self.read_string_fields(
+            item,
+            ["property", "cause", "reason"],
+            &[&FAILURE_FREQUENCY_KEYS[..], &["test"]].concat(),
+        )?;
         let recorded_frequency = self.read_frequency(item);
         let failure = KnownFailure::new(&property?, &cause?, &reason?, ExemptionSource::Project);
         let mut failure = failure.map_err(|error| self.record_invalid_exemption(item, &error)).ok()?;
         failure.recorded = recorded_frequency;
-        Some(failure)
+        let owner = item.get_ref().get("test").and_then(|name| self.read_string(name));
+        (owner.is_none() || owner.as_deref() == test_name).then_some(failure)
     }
 
     /// Reads how often a known failure occurs. The keys `runs` and `budget` must be both present or

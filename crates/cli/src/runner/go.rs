@@ -10,6 +10,9 @@ use std::{env, fs, io};
 use whitewater_clients::internal::GO_PARTS;
 use whitewater_components::internal::STORE;
 
+/// What each call of the client prints if `WHITEWATER_ANNOUNCE` is set.
+const ANNOUNCEMENT: &str = "serving Whitewater";
+
 pub(super) struct GoTest<'a> {
     pub(super) file: &'a Path,
     /// May be omitted if the file has only one test function.
@@ -51,8 +54,16 @@ impl GoTest<'_> {
         command.args((self.part == TestedPart::Component(&STORE)).then_some("-plain"));
         self.run(command.args(self.is_for_debugger.then_some("-debug")))?;
         let argv = vec![executable.to_string_lossy().into_owned(), format!("-test.run=^{function}$")];
+        let output = self.run_without_input(&argv);
+        if output.contains("--- SKIP") && !output.contains(ANNOUNCEMENT) {
+            return Err(CliError::usage(format!(
+                "{function} skips itself, so nothing was tested:\n{}",
+                output.trim_end()
+            ))
+            .with_help("to skip it on some machines, skip TestWhitewater instead"));
+        }
         // Whitewater would talk only to the first call, and the others would seem to pass.
-        if self.count_calls(&argv) > 1 {
+        if output.matches(ANNOUNCEMENT).count() > 1 {
             return Err(CliError::usage(format!(
                 "{function} in {} calls Whitewater twice",
                 self.file.display()
@@ -63,15 +74,17 @@ impl GoTest<'_> {
     }
 
     /// Runs the test without input, so that each call of the client announces itself and returns.
-    fn count_calls(&self, argv: &[String]) -> usize {
+    fn run_without_input(&self, argv: &[String]) -> String {
         let mut command = Command::new(&argv[0]);
-        command.args(&argv[1..]).arg("-test.timeout=1m").current_dir(self.file.with_file_name("."));
+        command
+            .args(&argv[1..])
+            .args(["-test.timeout=1m", "-test.v"])
+            .current_dir(self.file.with_file_name("."));
         command
             .envs(["WHITEWATER_MACHINE", "WHITEWATER_STORE", "WHITEWATER_ANNOUNCE"].map(|name| (name, "1")));
         // The real start reports any error.
-        command
-            .output()
-            .map_or(0, |output| String::from_utf8_lossy(&output.stderr).matches("serving Whitewater").count())
+        let output = command.output().map(|output| [output.stdout, output.stderr].concat());
+        String::from_utf8_lossy(&output.unwrap_or_default()).into_owned()
     }
 
     fn select_function(&self) -> Result<String, CliError> {

@@ -45,6 +45,12 @@ pub(crate) fn prepare(invocation: &mut Invocation, stop_flag: &AtomicBool) -> Re
         command.report_dir().into_iter().for_each(|folder| folder.clone_from(&report_dir));
         command.failure_selector().into_iter().for_each(|selector| selector.file.clone_from(&report_dir));
     }
+    // Without the options that the runner has passed on, a replay could run other code.
+    if let Some(setting) =
+        std::env::var("WHITEWATER_SETTING").ok().filter(|_| global_args.test_name.is_some())
+    {
+        invocation.program_name.insert_str(0, &format!("{setting} "));
+    }
     open_project(invocation, stop_flag)?;
     let CliArgs { command, common: global_args } = &mut invocation.args;
     let is_paused = matches!(command, CliCommand::Replay(replay) if replay.pause_at.is_some());
@@ -68,8 +74,9 @@ fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) -> Result<(
     {
         *report_dir = file.with_file_name(&*report_dir);
     }
-    let project =
-        file.map_err(|error| vec![*error]).and_then(|file| file.as_deref().map(Project::read).transpose());
+    let project = file.map_err(|error| vec![*error]).and_then(|file| {
+        file.as_deref().map(|file| Project::read(file, global_args.test_name.as_deref())).transpose()
+    });
     // Invalidate the previous report first, so that a failure during startup does not leave an old
     // passing report behind.
     invalidate_report(command, project.is_ok(), &invocation.program_name);
@@ -290,6 +297,12 @@ fn apply_project(CliArgs { command, common: global_args }: &mut CliArgs, mut pro
     } else if project.program.is_some() && command.needs_system() && global_args.covers_cluster() {
         global_args.program.clone_from(&project.program);
         global_args.program_folder = Some(project.folder.clone());
+    }
+    // The project's old build belongs to its own machine, and a test may have another.
+    if global_args.test_name.is_some() && project.component_commands.remove("old_machine").is_some() {
+        eprint(
+            "note: a test does not use `old_machine`; to test upgrades, add --old-machine to its arguments",
+        );
     }
     if matches!(command, CliCommand::Test(test_args) if test_args.record_known_failures) {
         project.exemptions = project.exemptions.accepting_all_causes();

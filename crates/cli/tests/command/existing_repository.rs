@@ -106,3 +106,12 @@ fn unsupported_openraft_gets_no_conflicting_dependency() {
     assert_contains(&project.run(&["new", "."], 0), "no adapter for openraft 0.10.0-alpha.9");
     assert!(!project.read("Cargo.toml").contains("features"));
 }
+
+#[test]
+fn java_client_is_not_copied_where_it_would_not_compile() {
+    let project = repository("java", &[("src/main/java/Kv.java", "class Kv {}")]);
+    project.write("pom.xml", "<source>1.8</source>\n");
+    assert_contains(&project.run(&["new", ".", "--kit", "machine"], 2), "for Java 8");
+    project.write("pom.xml", "<source>1.8</source>\n<testRelease>17</testRelease>");
+    project.run(&["new", ".", "--kit", "machine"], 0);
+}

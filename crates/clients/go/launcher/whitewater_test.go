@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -39,14 +40,29 @@ func TestWhitewater(t *testing.T) {
 			}
 			run := exec.Command(command, "test", "--progress=none", option, path)
 			run.Args, run.Dir = append(run.Args, strings.Fields(os.Getenv("WHITEWATER_ARGS"))...), root
+			run.Env = append(os.Environ(), whitewaterBuildTags()...)
 			report, err := run.CombinedOutput()
-			if err != nil {
+			if run.ProcessState.ExitCode() == 4 && strings.Contains(run.String(), " --regressions") {
+				defer t.Skip("it has no regressions")
+			} else if err != nil {
 				t.Fatalf("%v; paths start at %s\n%s", err, root, report)
 			}
 			t.Logf("\n%s", report)
 			whitewaterDisableCache(t, filepath.Join(root, ".whitewater", "uncached"))
 		})
 	}
+}
+
+// whitewaterBuildTags passes the tags of this test on to the build, and to the suggested commands.
+func whitewaterBuildTags() []string {
+	if build, ok := debug.ReadBuildInfo(); ok {
+		for _, setting := range build.Settings {
+			if flag := "-tags=" + setting.Value; setting.Key == "-tags" {
+				return []string{"GOFLAGS=" + flag + " " + os.Getenv("GOFLAGS"), "WHITEWATER_SETTING=GOFLAGS=" + flag}
+			}
+		}
+	}
+	return nil
 }
 
 // whitewaterModuleRoot returns the module's folder, and the path from there to this package.

@@ -4,6 +4,9 @@ use std::cell::Cell;
 use std::process::Command;
 use std::{env, thread};
 
+/// An exit code of the command.
+const NOTHING_RAN: i32 = 4;
+
 thread_local!(static HAS_RUN: Cell<bool> = const { Cell::new(false) });
 
 /// Quotes a word so that the command splits it off unchanged, on every platform.
@@ -43,16 +46,18 @@ impl CargoTest {
         // The test harness takes these words as further name filters, and leaves them in the arguments.
         let is_subcommand = |arg: &String| ["replay", "why", "shrink"].contains(&arg.as_str());
         let single_run = Vec::from_iter(env::args().skip_while(|arg| !is_subcommand(arg)).take(2));
-        let args = match &single_run[..] {
-            [subcommand, file] if !file.starts_with('-') => {
-                let old_machine = args.iter().copied().skip_while(|arg| *arg != "--old-machine").take(2);
-                [subcommand.as_str(), file].into_iter().chain(old_machine).collect()
-            }
-            _ => [&["test"], args].concat(),
-        };
         let further_args = env::var("WHITEWATER_ARGS").unwrap_or_default();
-        let mut args =
-            Vec::from_iter(args.into_iter().chain(further_args.split_whitespace()).map(str::to_owned));
+        let args = Vec::from_iter(args.iter().copied().chain(further_args.split_whitespace()));
+        let args = match &single_run[..] {
+            // The other options exist only for `test`.
+            [subcommand, file] if !file.starts_with('-') => {
+                let options =
+                    ["--old-machine", "--debugger"].into_iter().flat_map(|name| find_option(&args, name));
+                [subcommand.as_str(), file].into_iter().chain(options).collect()
+            }
+            _ => [&["test"], &args[..]].concat(),
+        };
+        let mut args = Vec::from_iter(args.into_iter().map(str::to_owned));
         args.extend([format!("--{key}"), program.map(quote_word).join(" ")]);
         Self { name, args }
     }
@@ -83,7 +88,9 @@ impl CargoTest {
                 executable.display()
             ),
         };
-        assert!(status.success(), "Whitewater did not pass ({status})\n{report}");
+        let has_no_regressions =
+            status.code() == Some(NOTHING_RAN) && self.args.iter().any(|arg| arg == "--regressions");
+        assert!(status.success() || has_no_regressions, "Whitewater did not pass ({status})\n{report}");
         print!("{report}");
     }
 
@@ -93,4 +100,10 @@ impl CargoTest {
         let stem = executable.file_stem().unwrap_or_default().to_string_lossy();
         format!("{}::{}", stem.rsplit_once('-').map_or(&*stem, |(target, _hash)| target), self.name)
     }
+}
+
+/// Returns an option with its value, as one word or two.
+fn find_option<'a>(args: &[&'a str], name: &str) -> Vec<&'a str> {
+    let words = args.iter().copied().skip_while(|arg| !arg.starts_with(name));
+    words.take(if args.contains(&name) { 2 } else { 1 }).collect()
 }

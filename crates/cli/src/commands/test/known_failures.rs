@@ -20,7 +20,11 @@ const DEFAULT_REASON: &str = "not fixed yet";
 
 /// Records the report's failure causes as known failures in the project file, and prints each
 /// change.
-pub(super) fn record_known_failures(report: &TestReport, project: &Project) -> Result<(), CliError> {
+pub(super) fn record_known_failures(
+    report: &TestReport,
+    project: &Project,
+    test_name: Option<&str>,
+) -> Result<(), CliError> {
     let file = project.file.display().to_string();
     // Do not record failure counts from an incomplete test run, because they would be too low.
     let has_component_stopped =
@@ -32,8 +36,10 @@ pub(super) fn record_known_failures(report: &TestReport, project: &Project) -> R
     // Read the project file again: it may have been edited while the suite ran, which can take hours.
     let text = read(&project.file).map_err(|error| CliError::diagnostics([error]))?;
     let (text, change_messages) =
-        update_known_failure_tables(&text, &report.causes, |cause, runs| report.frequency_of(cause, runs))
-            .map_err(|error| CliError::usage(format!("cannot update {file}: {error}")))?;
+        update_known_failure_tables(&text, test_name, &report.causes, |cause, runs| {
+            report.frequency_of(cause, runs)
+        })
+        .map_err(|error| CliError::usage(format!("cannot update {file}: {error}")))?;
     // If the project file is a symbolic link, write to its target, so that the link is not replaced.
     let resolved_path = project.file.canonicalize().unwrap_or_else(|_| project.file.clone());
     atomic_file::write(&resolved_path, text).map_err(|error| write_error(&file, &error))?;
@@ -46,6 +52,7 @@ pub(super) fn record_known_failures(report: &TestReport, project: &Project) -> R
 /// and one line describing each change. Comments and other keys are preserved.
 fn update_known_failure_tables(
     text: &str,
+    test_name: Option<&str>,
     cause_counts: &CauseCounts,
     frequency_of: impl Fn(&Cause, u64) -> Option<FailureFrequency>,
 ) -> Result<(String, Vec<String>), String> {
@@ -70,7 +77,7 @@ fn update_known_failure_tables(
     let runs_by_cause = unlisted_causes.clone();
     let has_only_new_tables = tables.iter().all(|table| table.position().is_none());
     for table in tables.iter_mut() {
-        let Some(cause) = parse_cause(table) else { continue };
+        let Some(cause) = parse_cause(table, test_name) else { continue };
         unlisted_causes.remove(&cause);
         // The command may have tested only the cluster, or only a component.
         let runs = runs_by_cause.get(&cause).copied();
@@ -89,7 +96,9 @@ fn update_known_failure_tables(
             .push(format!("updated {cause} ({}{removal_hint})", pluralize(runs.unwrap_or(0), "run")));
         set_frequency(table, frequency);
     }
-    tables.retain(|table| parse_cause(table).is_none_or(|cause| !superseded_causes.contains(&cause)));
+    tables.retain(|table| {
+        parse_cause(table, test_name).is_none_or(|cause| !superseded_causes.contains(&cause))
+    });
     for (cause, runs) in unlisted_causes.into_iter().filter(|(cause, _)| !superseded_causes.contains(cause)) {
         let old_reasons = cause_counts
             .replaces
@@ -98,7 +107,7 @@ fn update_known_failure_tables(
             .flatten()
             .filter_map(|old_cause| superseded_reasons.get(old_cause));
         let reason = Vec::from_iter(BTreeSet::from_iter(old_reasons.map(String::as_str))).join("; ");
-        let mut table = Table::new();
+        let mut table = Table::from_iter(test_name.map(|name| ("test", name)));
         table["property"] = cause.property().name().into();
         table["cause"] = cause.text().into();
         table["reason"] = if reason.is_empty() { DEFAULT_REASON } else { &reason }.into();
@@ -135,7 +144,9 @@ fn inline_list_comments(document: &DocumentMut) -> String {
     lines.filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect()
 }
 
-fn parse_cause(table: &Table) -> Option<Cause> {
+/// Returns `None` for the entry of another test, whose runs this command has not counted.
+fn parse_cause(table: &Table, test_name: Option<&str>) -> Option<Cause> {
+    let table = Some(table).filter(|table| table.get("test").and_then(Item::as_str) == test_name)?;
     Cause::parse(table.get("property")?.as_str()?, table.get("cause")?.as_str()?).ok()
 }
 
@@ -177,6 +188,7 @@ mod tests {
                     reason = 'mine'\nruns = 1 # rare\nbudget = 5_000\n\n[options]\npre_vote = true\n";
         let (new_text, change_messages) = update_known_failure_tables(
             &text.replace('\n', "\r\n"),
+            None,
             &cause_counts(&[("a", 4), ("say \"b\"", 2)]),
             |_, runs| Some(FailureFrequency::new(runs, 5_000)),
         )
@@ -194,7 +206,7 @@ mod tests {
     fn converting_inline_known_failure_list_to_tables_keeps_its_comments() {
         let text = "# one\nknown_failure = [\n  # two\n  { property = 'progress', cause = 'a', reason = 'r' }, # three\n]\n\
                     [options]\n# pre_vote = 1\n";
-        let (new_text, _) = update_known_failure_tables(text, &cause_counts(&[]), |_, runs| {
+        let (new_text, _) = update_known_failure_tables(text, None, &cause_counts(&[]), |_, runs| {
             Some(FailureFrequency::new(runs, 7))
         })
         .unwrap();
@@ -208,10 +220,11 @@ mod tests {
     fn known_failure_that_did_not_occur_is_kept_with_zero_runs() {
         let text =
             "known_failure = [{ property = 'progress', cause = 'a', reason = 'mine' }]\nprogram = 'x'\n";
-        let (new_text, change_messages) = update_known_failure_tables(text, &cause_counts(&[]), |_, runs| {
-            Some(FailureFrequency::new(runs, 7))
-        })
-        .unwrap();
+        let (new_text, change_messages) =
+            update_known_failure_tables(text, None, &cause_counts(&[]), |_, runs| {
+                Some(FailureFrequency::new(runs, 7))
+            })
+            .unwrap();
         let document: DocumentMut = new_text.parse().unwrap();
         assert_eq!(
             (document["program"].as_str(), document[KNOWN_FAILURE_KEY][0]["runs"].as_integer()),

@@ -110,7 +110,7 @@ pub(crate) fn test(
         [&mut regressions as &mut dyn Part].into_iter().chain(parts.iter_mut().map(|part| part as _));
     campaign.run(first_parts.collect(), |report| {
         if let Some(project) = project.filter(|_| test_args.record_known_failures) {
-            record_known_failures(report, project)?;
+            record_known_failures(report, project, global_args.test_name.as_deref())?;
         }
         save_regressions(report, global_args)
     })

@@ -150,7 +150,7 @@ func Serve[M any](t T, spec Spec[M], calls Calls[M]) {
 		t.Skip("Whitewater drives this state machine test; run `whitewater test`")
 		return
 	}
-	responses, err := program.Begin()
+	responses, err := program.Begin(t)
 	if err == nil {
 		err = newServer(spec, calls).serve(os.Stdin, responses)
 	}

@@ -178,7 +178,7 @@ func Serve[S Store](t T, spec Spec[S]) {
 		t.Skip("Whitewater drives this log store test; run `whitewater test`, with `store = \"COMMAND\"` in whitewater.toml")
 		return
 	}
-	responses, err := program.Begin()
+	responses, err := program.Begin(t)
 	if err == nil {
 		err = (&server[S]{spec: spec}).serve(os.Stdin, responses)
 	}

@@ -12,6 +12,7 @@ import java.util.stream.Stream;
 
 /** Runs {@code whitewater test} for a test method, and turns its result into that of the test. */
 final class MachineCheck {
+    private static final int NOTHING_RAN = 4;
     private static final Set<CallingMethod> PASSED = ConcurrentHashMap.newKeySet();
 
     private MachineCheck() { }
@@ -19,7 +20,8 @@ final class MachineCheck {
     static void run(CallingMethod test, List<String> jvmOptions, List<String> arguments) {
         // A replica's JVM stops at the first call, so a second would pass untested. A failed test may be retried.
         if (PASSED.contains(test)) {
-            throw new Misuse(test.name() + " has already tested a machine; give each call to test() its own method");
+            throw new Misuse(test.name() + " has already tested a machine; give each call to test() its own method, "
+                    + "and override an inherited one");
         }
         String program = MachineServer.variable("WHITEWATER");
         try {
@@ -32,6 +34,8 @@ final class MachineCheck {
         } catch (IOException error) {
             throw new AssertionError("cannot write to .whitewater: " + error + "; run in a writable folder", error);
         }
+        System.out.println("not tested: the effects of rules, extensions, system properties and subclasses; "
+                + "replicas ran only " + test.name() + " and its @Before methods");
         PASSED.add(test);
     }
 
@@ -42,7 +46,7 @@ final class MachineCheck {
             process.getOutputStream().close();
             int status = process.waitFor();
             String report = new String(Files.readAllBytes(log), StandardCharsets.UTF_8);
-            if (status != 0) {
+            if (status != 0 && !(status == NOTHING_RAN && command.contains("--regressions"))) {
                 throw new AssertionError("whitewater test exited with status " + status + "\n" + report);
             }
             // A pass says what was not tested.

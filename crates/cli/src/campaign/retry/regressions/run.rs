@@ -6,7 +6,7 @@ use crate::campaign::retry::attempts::{
     RetryOutcome, RetryStrategy, SavedFailure, default_plan, plan_for_original_seed, retry_failures,
 };
 use crate::campaign::retry::regressions::folder::{
-    DEFAULT_REGRESSIONS_DIR, RegressionContent, StoredRegression, load_regressions, owning_test,
+    BY_TEST_DIR, DEFAULT_REGRESSIONS_DIR, RegressionContent, StoredRegression, load_regressions, owning_test,
     regressions_dir,
 };
 use crate::campaign::retry::rerun::RerunResult;
@@ -82,19 +82,7 @@ pub(crate) fn run_regressions(
     stop_flag: &AtomicBool,
 ) -> RegressionResults {
     let (folder, regressions_only) = (regressions_dir(target.global_args), target.regressions_only);
-    let mut tests = load_regressions(folder);
-    tests.retain(|test| is_selected(test, target.global_args));
-    // A folder configured in the project file may not exist yet, or may be misspelt.
-    let has_custom_folder =
-        target.global_args.project.is_some() && !folder.ends_with(DEFAULT_REGRESSIONS_DIR);
-    if tests.is_empty() && (regressions_only || has_custom_folder) {
-        let (folder, program) = (folder.display(), &target.command_options.program);
-        eprint(format_args!(
-            "note: no regression tests in {folder}; `{program} test` saves its failures there"
-        ));
-    } else if !tests.is_empty() && !target.global_args.quiet {
-        eprint(format_args!("Found {} in {}", pluralize(tests.len() as u64, "regression"), folder.display()));
-    }
+    let tests = find_regressions(target, folder);
     let system_name = target.system.map_or("", |system| system.name);
     let mut regressions =
         Regressions::new(system_name, target.global_args.program.as_deref(), target.command_options);
@@ -138,6 +126,30 @@ pub(crate) fn run_regressions(
     }
     regressions.checksum = checksum.finalize();
     RegressionResults { regressions, causes, exemptions: target.exemptions() }
+}
+
+/// Loads the regressions that the command covers, and says how many there are.
+fn find_regressions(target: &RegressionTarget<'_>, folder: &Path) -> Vec<StoredRegression> {
+    let (tests, others): (Vec<_>, Vec<_>) =
+        load_regressions(folder).into_iter().partition(|test| is_selected(test, target.global_args));
+    // A folder configured in the project file may not exist yet, or may be misspelt.
+    let has_custom_folder =
+        target.global_args.project.is_some() && !folder.ends_with(DEFAULT_REGRESSIONS_DIR);
+    let has_other_owners = others.iter().any(|test| owning_test(&test.name).is_some());
+    let (folder, program) = (folder.display(), &target.command_options.program);
+    if let Some(name) = target.global_args.test_name.as_ref().filter(|_| tests.is_empty() && has_other_owners)
+    {
+        eprint(format_args!(
+            "note: only other tests have regressions; after a rename, move this one's to {folder}/{BY_TEST_DIR}/{name}"
+        ));
+    } else if tests.is_empty() && (target.regressions_only || has_custom_folder) {
+        eprint(format_args!(
+            "note: no regression tests in {folder}; `{program} test` saves its failures there"
+        ));
+    } else if !tests.is_empty() && !target.global_args.quiet {
+        eprint(format_args!("Found {} in {folder}", pluralize(tests.len() as u64, "regression")));
+    }
+    tests
 }
 
 /// A test function leaves out the regressions of other parts and of other test functions.

@@ -9,6 +9,8 @@ use whitewater_clients::internal as clients;
 
 const BUILD_FILES: [&str; 3] = ["pom.xml", "build.gradle", "build.gradle.kts"];
 
+const CLIENT_RELEASE: u32 = 17;
+
 pub(super) fn find_subjects(files: &[SourceFile]) -> Vec<Subject<'_>> {
     let subjects = files.iter().filter_map(|file| {
         let name = file.path.file_stem()?.to_str()?;
@@ -41,6 +43,10 @@ pub(super) fn addition(subject: &Subject<'_>) -> Result<Addition, CliError> {
     })?;
     let package = subject.file.text.lines().find_map(|line| line.strip_prefix("package ")?.split(';').next());
     let package = package.unwrap_or_default().trim();
+    if let Some(release) = highest_release(root).filter(|release| *release < CLIENT_RELEASE) {
+        return Err(CliError::usage(format!("{} compiles for Java {release}, so the client would break its tests", root.display()))
+            .with_help(format!("compile the tests for Java {CLIENT_RELEASE}, as with Maven's property maven.compiler.testRelease, and run this again")));
+    }
     let tests_dir = root.join("src").join("test").join("java");
     let annotation =
         if uses_junit_4(root, &tests_dir) { "org.junit.Test" } else { "org.junit.jupiter.api.Test" };
@@ -73,4 +79,17 @@ fn uses_junit_4(root: &Path, tests_dir: &Path) -> bool {
     let tests = walk_files(tests_dir, MAX_DIR_ENTRIES_TO_SCAN).map(|file| file.path);
     let mut texts = tests.chain(BUILD_FILES.map(|name| root.join(name))).filter_map(|file| read(&file).ok());
     texts.find(|text| text.contains("junit")).is_some_and(|text| !text.contains("jupiter"))
+}
+
+/// The highest version of Java that the project's build files name.
+fn highest_release(root: &Path) -> Option<u32> {
+    let settings =
+        ["source>", "elease>", "java.version>", "Compatibility", "JavaLanguageVersion", "options.release"];
+    let files = root.ancestors().flat_map(|folder| BUILD_FILES.map(|name| folder.join(name)));
+    let text = String::from_iter(files.filter_map(|file| read(&file).ok()));
+    let lines = text.lines().filter(|line| settings.iter().any(|setting| line.contains(setting)));
+    lines
+        .flat_map(|line| line.split(|c: char| !c.is_ascii_digit()))
+        .filter_map(|number| number.parse().ok())
+        .max()
 }

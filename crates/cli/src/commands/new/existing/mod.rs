@@ -8,6 +8,7 @@ macro_rules! template {
 
 mod go;
 mod java;
+mod manifest;
 mod python;
 mod rust;
 mod subject;

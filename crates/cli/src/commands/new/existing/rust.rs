@@ -1,19 +1,19 @@
 //! Adds a test, and one development dependency, to a Rust package.
 
+use super::manifest::{add_dev_dependency, documents, is_supported, openraft_dependency, openraft_version};
 use super::subject::{Addition, Kind, SourceFile, Subject, guess_kind, identifier, path_segments};
 use crate::args::DependencyArgs;
 use crate::error::CliError;
 use crate::source::dependency_source;
 use std::fs;
-use std::path::{Path, PathBuf};
-use toml_edit::{DocumentMut, Item, Value};
+use std::path::Path;
 
 const OPENRAFT_0_9: &str = "openraft 0.9";
 const OPENRAFT_0_10: &str = "openraft 0.10";
 
 pub(super) fn find_subjects(files: &[SourceFile]) -> Vec<Subject<'_>> {
     let blocks = files.iter().flat_map(|file| impl_blocks(&file.text).map(move |block| (file, block)));
-    let subjects = blocks.filter_map(|(file, ImplBlock { trait_name, type_name, body })| {
+    let subjects = blocks.filter_map(|(file, ImplBlock { trait_name, type_name, body, .. })| {
         let methods = Vec::from_iter(body.split("fn ").skip(1).map(identifier));
         let (kind, is_openraft) = match trait_name {
             _ if trait_name.contains("RaftStateMachine<") => (Kind::Machine, true),
@@ -32,10 +32,12 @@ pub(super) fn find_subjects(files: &[SourceFile]) -> Vec<Subject<'_>> {
 }
 
 struct ImplBlock<'a> {
-    /// With its generic arguments. Empty for a type's own methods.
+    /// All between `impl` and the type: generic parameters, and any trait.
     trait_name: &'a str,
     type_name: &'a str,
     body: &'a str,
+    /// The inline module around it.
+    module: Option<&'a str>,
 }
 
 fn impl_blocks(text: &str) -> impl Iterator<Item = ImplBlock<'_>> {
@@ -44,9 +46,15 @@ fn impl_blocks(text: &str) -> impl Iterator<Item = ImplBlock<'_>> {
         let indent = text[..at].rsplit('\n').next().filter(|indent| indent.trim().is_empty())?;
         let (header, rest) = text[at + keyword.len()..].split_once('{')?;
         let header = header.split("where").next()?.trim();
-        let (trait_name, type_name) = header.rsplit_once(" for ").unwrap_or(("", header));
+        let (trait_name, type_name) =
+            header.rsplit_once(" for ").or_else(|| header.rsplit_once("> ")).unwrap_or(("", header));
         let body = rest.split(&format!("\n{indent}}}")).next()?;
-        (!type_name.starts_with('<')).then_some(ImplBlock { trait_name, type_name, body })
+        let outer_item = text[..at]
+            .lines()
+            .rfind(|line| line.starts_with(char::is_alphabetic))
+            .filter(|_| !indent.is_empty());
+        let module = outer_item.and_then(|line| line.split_once("mod ")).map(|(_, rest)| identifier(rest));
+        Some(ImplBlock { trait_name, type_name, body, module })
     })
 }
 
@@ -92,69 +100,55 @@ pub(super) fn addition(subject: &Subject<'_>, source: &DependencyArgs) -> Result
         );
     }
     if source.starts_with("path") {
-        notes.push("the dependency is a path on this machine; before you commit, point it at a Git repository with Whitewater".to_owned());
+        notes.push("the dependency is a path on this machine, so Cargo fails on others; before you commit, replace it with `git = URL`, as --git does".to_owned());
     }
-    // As a child of the type's module, the test sees its imports and its private fields, also in a binary crate.
-    let module = format!("whitewater_{key}_test");
+    let mut addition = test_module(subject, template, root);
+    addition.extended.extend(manifest.map(|text| (manifest_path, text)));
+    addition.notes.extend(notes);
+    Ok(addition)
+}
+
+/// As a child of the type's module, the test sees its imports and its private fields, also in a binary crate.
+fn test_module(subject: &Subject<'_>, template: &str, root: &Path) -> Addition {
+    let (file, module, mut notes) =
+        (subject.file, format!("whitewater_{}_test", subject.kind.key()), Vec::new());
+    let block = impl_blocks(&file.text).find(|block| Some(block.type_name) == subject.type_name);
     let (type_name, config) = type_and_config(subject);
-    let test = template.replace("CONFIG", config).replace("TYPE", &type_name).replacen(
-        "\nuse ",
-        "\nuse super::*;\nuse ",
-        1,
-    );
-    if impl_blocks(&file.text).any(|block| block.type_name == type_name && block.trait_name.starts_with('<'))
-    {
+    if block.as_ref().is_some_and(|block| block.trait_name.starts_with('<')) {
         notes.push(format!("`{type_name}` is generic; in the test, replace its parameters with types"));
     }
-    // That module may have its own `Result`.
-    let test = test.replace("-> Result<", "-> std::result::Result<");
+    if documents(file, "Cargo.toml").next().is_some_and(|manifest| manifest.contains_key("features")) {
+        notes.push(
+            "if a feature enables this code, pass --features; otherwise Cargo runs 0 tests and says ok"
+                .to_owned(),
+        );
+    }
+    let inline_module =
+        block.and_then(|block| block.module).map(|name| format!("{name}::")).unwrap_or_default();
+    let is_no_std = fs::read_to_string(root.join("src/lib.rs")).is_ok_and(|text| text.contains("no_std"));
+    let prelude = if is_no_std { "extern crate std;\nuse std::{prelude::v1::*, vec};\n" } else { "" };
+    // A crate may deny warnings, and the module may have its own `Result`.
+    let header = format!("#![allow(unused)]\n\n{prelude}use super::{inline_module}*;\nuse ");
+    let test = template.replacen("\nuse ", &header, 1).replace("-> Result<", "-> std::result::Result<");
+    // Whether Rust looks beside a file or in its folder depends on how that file was included. Beside a file of
+    // `src/bin` or `examples`, the test would be one more program.
+    let (path, attribute) = match file.path.file_stem().unwrap_or_default().to_string_lossy() {
+        stem if ["lib", "main", "mod"].contains(&&*stem) && !file.folder().ends_with("bin") => {
+            (format!("{module}.rs"), String::new())
+        }
+        stem => (format!("{stem}/{module}.rs"), format!("#[path = \"{stem}/{module}.rs\"]\n")),
+    };
     let newline = if file.text.contains("\r\n") { "\r\n" } else { "\n" };
-    let declaration = format!("\n#[cfg(test)]\nmod {module};\n").replace('\n', newline);
+    let declaration = format!("\n#[cfg(test)]\n{attribute}mod {module};\n").replace('\n', newline);
     let original =
         fs::read_to_string(&file.path).ok().filter(|text| !text.contains(&format!("mod {module};")));
-    let extended = manifest.map(|text| (manifest_path, text)).into_iter();
-    Ok(Addition {
-        test: (module_folder(file, root).join(format!("{module}.rs")), test),
-        extended: extended.chain(original.map(|text| (file.path.clone(), text + &declaration))).collect(),
+    let targets = if path_segments(&file.path, root).starts_with(&["examples"]) { " --examples" } else { "" };
+    Addition {
+        test: (file.folder().join(path), test.replace("CONFIG", config).replace("TYPE", &type_name)),
+        extended: Vec::from_iter(original.map(|text| (file.path.clone(), text + &declaration))),
         notes,
-        command: (root.to_owned(), "cargo test whitewater".to_owned()),
+        command: (root.to_owned(), format!("cargo test{targets} whitewater")),
         ..Addition::default()
-    })
-}
-
-/// The files of this name around a source file, nearest first.
-fn documents<'a>(file: &'a SourceFile, name: &'a str) -> impl Iterator<Item = DocumentMut> + 'a {
-    file.folder()
-        .ancestors()
-        .filter_map(move |folder| fs::read_to_string(folder.join(name)).ok()?.parse().ok())
-}
-
-fn openraft_dependency(file: &SourceFile) -> Option<Item> {
-    documents(file, "Cargo.toml").find_map(|manifest| {
-        let tables = [Some(manifest.as_item()), manifest.get("workspace")].into_iter().flatten();
-        let mut dependencies = tables.filter_map(|table| table.get("dependencies")?.get("openraft"));
-        dependencies.find(|item| item.get("workspace").is_none()).cloned()
-    })
-}
-
-/// The locked version, or else the required one.
-fn openraft_version(file: &SourceFile) -> Option<String> {
-    let locked = documents(file, "Cargo.lock").next().and_then(|lock| {
-        let mut packages = lock.get("package")?.as_array_of_tables()?.iter();
-        packages
-            .find(|package| package.get("name").and_then(Item::as_str) == Some("openraft"))?
-            .get("version")
-            .cloned()
-    });
-    let item = locked.or_else(|| openraft_dependency(file))?;
-    Some(item.get("version").unwrap_or(&item).as_str()?.trim_start_matches(['=', '^', '~', ' ']).to_owned())
-}
-
-fn is_supported(version: &str) -> bool {
-    const FIRST_SUPPORTED_ALPHA: u32 = 33;
-    match version.strip_prefix("0.10.0-alpha.") {
-        Some(alpha) => alpha.parse().is_ok_and(|alpha: u32| alpha >= FIRST_SUPPORTED_ALPHA),
-        None => version.starts_with("0.9") || version.starts_with("0.10"),
     }
 }
 
@@ -170,29 +164,4 @@ fn type_and_config<'a>(subject: &Subject<'a>) -> (String, &'a str) {
         }
         (config, _) => (type_name.to_owned(), config.unwrap_or_default()),
     }
-}
-
-/// The folder in which Rust looks for the submodules of a file.
-fn module_folder(file: &SourceFile, root: &Path) -> PathBuf {
-    match path_segments(&file.path, root)[..] {
-        [.., "lib.rs" | "main.rs" | "mod.rs"] | ["src", "bin", _] | ["examples", _] => {
-            file.folder().to_owned()
-        }
-        _ => file.path.with_extension(""),
-    }
-}
-
-/// Returns the manifest's new text, or `None` if it has the dependency.
-fn add_dev_dependency(manifest: &Path, name: &str, source: &str) -> Result<Option<String>, String> {
-    let text = fs::read_to_string(manifest).map_err(|error| error.to_string())?;
-    let mut document = text.parse::<DocumentMut>().map_err(|error| error.to_string())?;
-    let has_dependency = |table| document.get(table).is_some_and(|table| table.get(name).is_some());
-    if has_dependency("dependencies") || has_dependency("dev-dependencies") {
-        return Ok(None);
-    }
-    let table = document.entry("dev-dependencies").or_insert_with(toml_edit::table).as_table_like_mut();
-    let source = source.parse::<Value>().map_err(|error| error.to_string())?.decorated(" ", "");
-    table.ok_or("`dev-dependencies` is not a table")?.insert(name, Item::Value(source));
-    let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
-    Ok(Some(document.to_string().replace("\r\n", "\n").replace('\n', newline)))
 }

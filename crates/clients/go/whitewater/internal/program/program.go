@@ -3,7 +3,10 @@
 package program
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 )
 
@@ -19,10 +22,32 @@ func (Main) Fatal(args ...any) {
 }
 
 // Begin returns the stream for responses.
-func Begin() (*os.File, error) {
+func Begin(t any) (io.Writer, error) {
 	// The command counts these lines, because it can drive only one call in a test.
 	if os.Getenv("WHITEWATER_ANNOUNCE") != "" {
 		fmt.Fprintln(os.Stderr, "serving Whitewater")
 	}
-	return TakeStdout()
+	stream, err := TakeStdout()
+	test, _ := t.(failable)
+	return &responses{stream: stream, test: test}, err
+}
+
+type failable interface{ Failed() bool }
+
+// responses refuses to answer once the user's code has called t.Error, which would otherwise go unnoticed. The test
+// then ends, and so prints the message.
+type responses struct {
+	stream io.Writer
+	test   failable
+}
+
+func (r *responses) Write(line []byte) (int, error) {
+	if r.test != nil && r.test.Failed() {
+		if !bytes.Contains(line, []byte(goexitMessage)) {
+			return 0, errors.New("the test has reported an error during this call")
+		}
+		// This response fails the run already, and the mark of t.Fatal says nothing about later ones.
+		r.test = nil
+	}
+	return r.stream.Write(line)
 }

@@ -11,6 +11,8 @@ import (
 
 const maxFrames = 5
 
+const goexitMessage = "the call ended its goroutine, as t.Fatal does"
+
 var hiddenPrefixes = []string{
 	"whitewater/internal/", "whitewater/machine.", "whitewater/machine/", "whitewater/store.", "whitewater/store/",
 	// With -trimpath, only its name identifies a function of the standard library.
@@ -24,7 +26,7 @@ func PanicError(value any) error {
 
 // GoexitError describes a call of runtime.Goexit. It must be called on the exiting goroutine.
 func GoexitError() error {
-	return fmt.Errorf("the call ended its goroutine, as t.Fatal does%s", UserFrames(string(debug.Stack())))
+	return fmt.Errorf("%s%s", goexitMessage, UserFrames(string(debug.Stack())))
 }
 
 // UserFrames lists the top frames outside the standard library and the clients, each after a newline. It drops
