@@ -16,6 +16,9 @@ const whitewaterTests = "whitewater_*_test.go"
 // TestWhitewater has the whitewater command compile and run each file. WHITEWATER_ARGS adds arguments, such as
 // "--profile ci".
 func TestWhitewater(t *testing.T) {
+	if os.Getenv("WHITEWATER_STEP_TIMEOUT_MS") != "" {
+		t.Skip("Whitewater has started this process")
+	}
 	command := os.Getenv("WHITEWATER")
 	if command == "" {
 		command = "whitewater"
