@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 const FOLLOW_UP_BYTES: u32 = 20;
 
 /// The max number of characters that are quoted from corrupt data.
-const MAX_QUOTED_CHARS: usize = 48;
+const MAX_QUOTED_CHARS: usize = 28;
 
 /// What is written after a recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
