@@ -15,7 +15,8 @@ pub(super) fn find_subjects(files: &[SourceFile]) -> Vec<Subject<'_>> {
     let subjects = files.iter().filter_map(|file| {
         let name = file.path.file_stem()?.to_str()?;
         let (modifiers, body) = file.text.split_once(&format!("class {name}"))?;
-        let declarations = body.lines().map(str::trim).filter(|line| line.starts_with("public "));
+        let declarations =
+            body.lines().map(str::trim).filter(|line| line.starts_with("public ") || line.ends_with('{'));
         let methods = declarations.filter_map(|line| line.split_once('(')?.0.rsplit(' ').next());
         let methods = Vec::from_iter(methods.map(identifier));
         let library = ["runOperation", "installSnapshot"]
