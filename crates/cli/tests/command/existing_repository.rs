@@ -41,6 +41,7 @@ fn library_and_type_are_recognized() {
             "src/kv/whitewater_machine_test.rs",
             "Types;\n    type StateMachine = Arc<Kv>;",
         ),
+        ("src/lib.rs", openraft, "src/whitewater_machine_test.rs", "whitewater_machine::{Openraft,"),
         ("src/lib.rs", new_openraft, "src/whitewater_store_test.rs", "whitewater_store::openraft_0_10"),
         (
             "src/main/java/Kv.java",

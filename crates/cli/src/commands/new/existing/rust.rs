@@ -67,11 +67,11 @@ pub(super) fn addition(subject: &Subject<'_>, source: &DependencyArgs) -> Result
         format!("there is no adapter for openraft {version}, so the test must make the calls itself")
     }));
     let (template, feature) = match (subject.kind, subject.library.filter(|_| unsupported.is_none())) {
-        (Kind::Machine, Some(OPENRAFT_0_9)) => (template!("openraft-0.9-machine.rs"), Some("openraft")),
-        (Kind::Machine, Some(_)) => (template!("openraft-0.10-machine.rs"), Some("openraft-0-10")),
+        (Kind::Machine, Some(OPENRAFT_0_9)) => (template!("openraft-machine.rs"), Some("openraft")),
+        (Kind::Machine, Some(_)) => (template!("openraft-machine.rs"), Some("openraft-0-10")),
         (Kind::Machine, None) => (template!("machine.rs.txt"), None),
-        (Kind::Store, Some(OPENRAFT_0_9)) => (template!("openraft-0.9-store.rs"), Some("openraft")),
-        (Kind::Store, Some(_)) => (template!("openraft-0.10-store.rs"), Some("openraft-0-10")),
+        (Kind::Store, Some(OPENRAFT_0_9)) => (template!("openraft-store.rs"), Some("openraft")),
+        (Kind::Store, Some(_)) => (template!("openraft-store.rs"), Some("openraft-0-10")),
         (Kind::Store, None) => (template!("store.rs.txt"), None),
         (Kind::Raft, _) => {
             return Err(CliError::usage("a Raft in Rust is tested from a crate of its own")
@@ -102,7 +102,13 @@ pub(super) fn addition(subject: &Subject<'_>, source: &DependencyArgs) -> Result
     if source.starts_with("path") {
         notes.push("the dependency is a path on this machine, so Cargo fails on others; before you commit, replace it with `git = URL`, as --git does".to_owned());
     }
-    let mut addition = test_module(subject, template, root);
+    // The adapter for 0.9 has the same names, at the root of its crate.
+    let template = if feature == Some("openraft") {
+        template.replace("openraft_0_10::", "")
+    } else {
+        template.to_owned()
+    };
+    let mut addition = test_module(subject, &template, root);
     addition.extended.extend(manifest.map(|text| (manifest_path, text)));
     addition.notes.extend(notes);
     Ok(addition)
