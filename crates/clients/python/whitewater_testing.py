@@ -148,6 +148,8 @@ def _run_command(kind: str, subject: str, args: Sequence[str]) -> None:
     if result.returncode != 0:
         _fail(f"Whitewater exited with {result.returncode}; paths start at {root}\n{result.stdout}")
     print(result.stdout, end="")
+    if "pytest" in sys.modules:
+        print("not tested: checks that fail without raising, as those of pytest-check and `subtests` do")
 
 
 def _fail(message: str) -> NoReturn:

@@ -51,6 +51,12 @@ func TestWhitewater(t *testing.T) {
 				t.Fatalf("%v; paths start at %s\n%s", err, root, report)
 			}
 			t.Logf("\n%s", report)
+			if kind == "raft" {
+				t.Log("not tested: errors that a Raft reports with t.Error; panic instead")
+			}
+			if build, ok := debug.ReadBuildInfo(); !ok || len(build.Settings) == 0 {
+				t.Log("not tested: code that needs the flag -tags, which this Go hides; put it in GOFLAGS")
+			}
 			whitewaterDisableCache(t, filepath.Join(root, ".whitewater", "uncached"))
 		})
 	}
