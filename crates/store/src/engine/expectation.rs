@@ -217,7 +217,13 @@ impl Expectation<'_> {
             (Part::Log, _) => {
                 let is_intact = loaded.log.iter().all(|entry| self.has_written(*entry));
                 let symptom = if is_intact { self.log_symptom(loaded, floor) } else { Symptom::EntryCorrupt };
-                self.comparison(symptom, part, loaded, &|state| log_text(state.log_after(floor)))
+                let logs =
+                    [loaded, &self.allowed(part)[0], self.newest()].map(|state| state.log_after(floor));
+                let start = common_start_to_omit(logs);
+                let ellipsis = if start > 0 { "… " } else { "" };
+                let text =
+                    |state: &State| format!("{ellipsis}{}", log_text(&state.log_after(floor)[start..]));
+                self.comparison(symptom, part, loaded, &text)
             }
         }
     }
@@ -271,6 +277,13 @@ impl Expectation<'_> {
             ..State::default()
         }
     }
+}
+
+/// The number of entries to omit from the start of each log, so that a line has room for their first difference.
+fn common_start_to_omit(logs: [&[EntryId]; 3]) -> usize {
+    let common_len = |log: &[EntryId]| log.iter().zip(logs[0]).take_while(|(a, b)| a == b).count();
+    let common = &logs[0][..common_len(logs[1]).min(common_len(logs[2]))];
+    if common.chunk_by(|a, b| a.term() == b.term()).count() > 2 { common.len() - 1 } else { 0 }
 }
 
 fn vote_text(state: &State) -> String {

@@ -3,6 +3,7 @@
 use crate::disk::Model;
 use crate::disk::crash_point::WHOLE;
 use crate::disk::image::Change;
+use crate::engine::abridge::{Role, Row, abridge};
 use crate::engine::diagnose::{diagnose, waiver};
 use crate::engine::failure::{Failure, Flip};
 use crate::engine::history::request_text;
@@ -12,13 +13,14 @@ use crate::protocol::{EntryId, Request, log_text};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The rows that a small terminal has for the requests.
-const MAX_ROWS: usize = 10;
+/// The rows that a small terminal has for the requests and the facts together.
+const MAX_ROWS: usize = 14;
 
-/// A request with more operations shows only its last ones, unless earlier ones are lost.
-const MAX_ROWS_PER_REQUEST: usize = 5;
+/// The facts get this many of them. The rest of a stack trace says less than the requests do.
+const MIN_FACT_ROWS: usize = 4;
+const MAX_FACT_ROWS: usize = 6;
 
-/// The columns that it has for one of them.
+/// The columns that it has for one row.
 const MAX_COLUMNS: usize = 74;
 
 /// The marks of file operations start at this column, unless the operation is longer.
@@ -76,12 +78,14 @@ pub fn explain(failure: &Failure, is_shrunk: bool) -> Explanation {
         diagnose(failure).filter(|_| is_shrunk || (lost_events.len() <= 1 && session.restart.is_none()));
     let mut facts = fact_lines(&violation.facts, !violation.symptom.needs_no_folder());
     facts.extend(waiver(failure).filter(|_| is_shrunk).map(str::to_owned));
+    let fact_rows: usize = facts.iter().map(|fact| fact.chars().count().div_ceil(MAX_COLUMNS)).sum();
+    let max_rows = MAX_ROWS - fact_rows.clamp(MIN_FACT_ROWS, MAX_FACT_ROWS);
     Explanation {
         heading: failure.title(),
         cause: diagnosis.map(|(cause, _)| cause.to_owned()),
         remedy: diagnosis.map(|(_, remedy)| remedy.to_owned()),
         trace: blocks.iter().flat_map(Block::full_lines).collect(),
-        why: abridge(&blocks),
+        why: abridge(&fold(&blocks, max_rows, !failure.needs_no_fault()), max_rows),
         facts,
         model: ((needs_crash && !failure.needs_no_fault()) || session.restart.is_some())
             .then(|| failure.model().description().to_owned()),
@@ -116,8 +120,7 @@ struct OperationLine {
     details: String,
     /// What became of its changes, unless they were durable.
     mark: String,
-    /// Whether it lost something or had an injected error.
-    is_essential: bool,
+    role: Role,
 }
 
 impl OperationLine {
@@ -148,27 +151,16 @@ impl Block {
         [self.title.clone()].into_iter().chain(operations).collect()
     }
 
-    /// One line for each run of similar operations.
-    fn operation_lines(&self) -> Vec<String> {
+    /// One row for each run of similar operations.
+    fn operation_rows(&self) -> Vec<Row> {
         let is_similar =
             |a: &OperationLine, b: &OperationLine| (a.call, &a.path, &a.mark) == (b.call, &b.path, &b.mark);
-        let run_text = |run: &[OperationLine]| {
+        let row = |run: &[OperationLine]| {
             let details =
                 if run.len() > 1 { format!(", {} times", run.len()) } else { run[0].details.clone() };
-            OperationLine { details, ..run[0].clone() }.text(true)
+            Row { role: run[0].role, text: OperationLine { details, ..run[0].clone() }.text(true) }
         };
-        let runs = Vec::from_iter(self.operations.chunk_by(is_similar));
-        // What matters is the first loss, or else the last operations.
-        let first_loss = runs.iter().position(|run| run[0].is_essential).unwrap_or(usize::MAX);
-        let hidden_runs = first_loss.saturating_sub(1).min(runs.len().saturating_sub(MAX_ROWS_PER_REQUEST));
-        let (hidden, shown) = runs.split_at(if hidden_runs > 1 { hidden_runs } else { 0 });
-        let hidden_line =
-            (!hidden.is_empty()).then(|| format!("  … {} earlier operations", hidden.concat().len()));
-        // A request that removes or writes many segments can go on long after that loss.
-        let (shown, later) = shown.split_at(shown.len().min(MAX_ROWS));
-        let later_line =
-            (!later.is_empty()).then(|| format!("  … {} later operations", later.concat().len()));
-        hidden_line.into_iter().chain(shown.iter().copied().map(run_text)).chain(later_line).collect()
+        self.operations.chunk_by(is_similar).map(row).collect()
     }
 }
 
@@ -187,40 +179,33 @@ fn shorten(text: &str, max_chars: usize) -> String {
 }
 
 /// Hides the file operations of the earliest requests that lost nothing, until the rest fits.
-fn abridge(blocks: &[Block]) -> Vec<String> {
-    let last_with_operations = blocks.iter().rposition(|block| !block.operations.is_empty());
-    let lines = |hidden_count: usize| {
-        let (mut lines, mut can_join) = (Vec::<String>::new(), false);
+fn fold(blocks: &[Block], max_rows: usize, has_fault: bool) -> Vec<Row> {
+    // Without a fault, the last operations matter no more than any others.
+    let last_with_operations = blocks.iter().rposition(|block| has_fault && !block.operations.is_empty());
+    let rows = |hidden_count: usize| {
+        let (mut rows, mut can_join) = (Vec::<Row>::new(), false);
         for (position, block) in blocks.iter().enumerate() {
             let is_essential = Some(position) == last_with_operations
-                || block.operations.iter().any(|line| line.is_essential);
+                || block.operations.iter().any(|line| line.role != Role::Operation);
             let operations =
-                if position < hidden_count && !is_essential { Vec::new() } else { block.operation_lines() };
+                if position < hidden_count && !is_essential { Vec::new() } else { block.operation_rows() };
             // An operation belongs to the last request of the line above it, so only bare requests share a line.
             let is_bare = position < hidden_count && operations.is_empty() && !block.is_marker;
-            match lines
+            let role = if block.is_marker { Role::Marker } else { Role::Request };
+            match rows
                 .last_mut()
-                .filter(|line| can_join && is_bare && line.len() + block.title.len() + 2 <= MAX_COLUMNS)
+                .filter(|row| can_join && is_bare && row.text.len() + block.title.len() + 2 <= MAX_COLUMNS)
             {
-                Some(line) => line.extend(["; ", &block.title]),
-                None => lines.push(block.title.clone()),
+                Some(row) => row.text.extend(["; ", &block.title]),
+                None => rows.push(Row { role, text: block.title.clone() }),
             }
-            lines.extend(operations);
+            rows.extend(operations);
             can_join = is_bare;
         }
-        lines
+        rows
     };
-    let fitting = (blocks.len().saturating_sub(MAX_ROWS)..blocks.len())
-        .map(lines)
-        .find(|lines| lines.len() <= MAX_ROWS);
-    let mut lines = fitting.unwrap_or_else(|| lines(blocks.len()));
-    // Of a long workload, the start and the requests before the failure say the most.
-    let bare_count = lines.iter().take_while(|line| !line.starts_with([' ', '-'])).count();
-    let hidden_count = (lines.len() + 1).saturating_sub(MAX_ROWS).min(bare_count.saturating_sub(4));
-    if hidden_count > 1 {
-        lines.splice(1..=hidden_count, [format!("… {hidden_count} lines of requests, which `replay` lists")]);
-    }
-    lines
+    let mut candidates = (blocks.len().saturating_sub(max_rows)..blocks.len()).map(rows);
+    candidates.find(|rows| rows.len() <= max_rows).unwrap_or_else(|| rows(blocks.len()))
 }
 
 /// Joins the answered requests of each fill into one block.
@@ -301,14 +286,13 @@ fn operation_line(
         }
         (None, _) => format!("LOST: {}", lost_parts(&lost, &operation.changes)),
     };
+    let role = match (operation.injected, &lost[..]) {
+        (Some(_), _) => Role::Error,
+        (None, []) => Role::Operation,
+        (None, _) => Role::Loss,
+    };
     let Operation { call, path, details, .. } = operation.clone();
-    OperationLine {
-        call,
-        path,
-        details,
-        mark,
-        is_essential: operation.injected.is_some() || !lost.is_empty(),
-    }
+    OperationLine { call, path, details, mark, role }
 }
 
 fn lost_parts(lost: &[(&Change, u8)], changes: &[Change]) -> String {

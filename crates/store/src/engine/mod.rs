@@ -12,9 +12,10 @@
 //! | `run`, `effort` | running a seed or a saved script, and how thoroughly |
 //! | `explore`, `faults`, `restarts`, `large_runs`, `mapped` | choosing the crash states, failed calls and flipped bits of a run |
 //! | `violation`, `failure`, `evidence` | the failures of a run, and what it exercised |
-//! | `shrink`, `simplify`, `diagnose`, `explain` | making a failure small and readable |
+//! | `shrink`, `simplify`, `diagnose`, `explain`, `abridge` | making a failure small and readable |
 //! | `capsule`, `saved_folder` | the file of a failure |
 
+mod abridge;
 pub(crate) mod capsule;
 mod content;
 mod diagnose;

@@ -115,6 +115,12 @@ fn describe_corruption(loaded: &Loaded, state: &State, expectation: &Expectation
     });
     let original = versions.copied().find(|id: &EntryId| (id.index(), id.term()) == (*index, *term));
     let start = data.chars().take(MAX_QUOTED_CHARS).collect::<String>();
+    // An adapter reports a wrong field, such as the entry's kind, in parentheses before the data.
+    let remark = data.strip_prefix('(').and_then(|rest| Some(rest.split_once(") ")?.0));
+    if let Some(remark) = remark.filter(|remark| remark.contains(" instead of ") || remark.contains(", not "))
+    {
+        return Some(format!("{noun} {index}:{term} has a wrong field ({remark})"));
+    }
     let problem = match (original.map(EntryId::len), data.find("\0\0\0\0")) {
         (None, _) => "was never written".to_owned(),
         (Some(len), _) if len as usize != data.chars().count() => {
