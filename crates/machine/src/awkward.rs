@@ -79,7 +79,7 @@ const FLOATS: [f64; 10] = [-0.0, 0.0, 1.0, 0.1, 0.1 + 0.2, -1.0 / 3.0, 16_777_21
 
 impl Random {
     /// Draws an awkward string: empty, or with separators, quotes, control characters or other scripts. In a few
-    /// runs it is large, up to just over 1 MiB.
+    /// runs it is random instead, with a size from 8 bytes to just over 1 MiB.
     pub fn text(&mut self) -> String {
         match self.draw_size() {
             Some(size) => (0..size).map(|_| char::from(b'a' + self.below(26) as u8)).collect(),

@@ -176,7 +176,13 @@ impl MachineDetails {
         let [command, snapshot] = [largest_command, largest_snapshot].map(|size| pluralize(size, "byte"));
         let snapshot =
             if largest_snapshot > 0 { format!(", largest snapshot {snapshot}") } else { String::new() };
-        format!("longest log {entries} entries, highest index {index}, largest command {command}{snapshot}")
+        let collection = self.evidence.largest_collection.filter(|items| *items > 0);
+        let collection = collection
+            .map(|items| format!(", largest collection {}", pluralize(items, "item")))
+            .unwrap_or_default();
+        format!(
+            "longest log {entries} entries, highest index {index}, largest command {command}{snapshot}{collection}"
+        )
     }
 
     fn warnings(&self, results: &ComponentResults) -> impl Iterator<Item = String> {

@@ -127,12 +127,7 @@ fn from_hazard(hazard: Hazard, outcome: &Outcome, failure: &Failure) -> Diagnosi
 fn scale_hint(outcome: &Outcome) -> Option<&'static str> {
     let commits = Vec::from_iter(outcome.script.steps.iter().filter_map(Step::commit));
     let (count, last) = (commits.len() as u64, commits.last()?);
-    let has_large_value = commits.iter().any(|commit| {
-        commit
-            .value_size
-            .zip(commit.command.as_ref())
-            .is_some_and(|(size, command)| command.0.len() >= size as usize)
-    });
+    let has_large_value = commits.iter().any(|commit| commit.has_large_value());
     if count >= MIN_LARGE_NUMBER {
         Some("It needs a long log: look for limits, eviction and chunking.")
     } else if last.index >= MIN_LARGE_NUMBER || last.term >= MIN_LARGE_NUMBER {

@@ -5,6 +5,9 @@ use whitewater_machine::internal::{Declarations, Evidence, Exclusion};
 /// A common limit for lines and buffers. A generator that stays below it has not tested large values.
 const LARGE_COMMAND_BYTES: u64 = 64 << 10;
 
+/// A state whose collections stay below this size has a fixed set of keys.
+const LARGE_COLLECTION_ITEMS: u64 = 100;
+
 pub(super) fn coverage_gaps(
     declared: &Declarations,
     evidence: &Evidence,
@@ -32,6 +35,11 @@ pub(super) fn coverage_gaps(
         (
             declared.is_current() && evidence.largest_command < LARGE_COMMAND_BYTES,
             "large values; draw them with the random source's `text` or `bytes`",
+        ),
+        (
+            declared.is_current()
+                && evidence.largest_collection.is_some_and(|items| items < LARGE_COLLECTION_ITEMS),
+            "states with many keys; draw keys with the random source's `text`, and commands that clear them rarely",
         ),
         (
             !declared.is_current(),

@@ -61,6 +61,9 @@ pub struct Evidence {
     pub largest_command: u64,
     /// The max size of a snapshot, in bytes.
     pub largest_snapshot: u64,
+    /// The max number of items in a collection of a state. `None` if no run tried to make them grow.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub largest_collection: Option<u64>,
     /// An example of a result that differs between the builds only in its error text or in new fields.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reworded_result: Option<String>,
@@ -109,6 +112,7 @@ impl Evidence {
         self.highest_index = self.highest_index.max(other.highest_index);
         self.largest_command = self.largest_command.max(other.largest_command);
         self.largest_snapshot = self.largest_snapshot.max(other.largest_snapshot);
+        self.largest_collection = self.largest_collection.max(other.largest_collection);
         self.reworded_result = self.reworded_result.take().into_iter().chain(other.reworded_result).min();
         self.omitted_fields.extend(other.omitted_fields);
         self.declined_reason = self.declined_reason.take().into_iter().chain(other.declined_reason).min();

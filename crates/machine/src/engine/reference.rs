@@ -4,9 +4,10 @@
 
 use crate::engine::builds::{compare_results, compare_states};
 use crate::engine::outcome::{EventKind, Symptom, Verdict};
-use crate::engine::script::{Action, Commit, REFERENCE_NODE, Script, Step};
+use crate::engine::script::{Action, Commit, KEY_SIZE, REFERENCE_NODE, Script, Step};
 use crate::engine::session::{CallOptions, RunResult, Session, request_seed};
 use crate::engine::state::diff::{differences, is_bookkeeping, unchanged_fields};
+use crate::engine::state::tree::Node;
 use crate::engine::state::{ExpectedText, is_rejection};
 use crate::protocol::{Call, Entry};
 use std::borrow::Cow;
@@ -27,10 +28,14 @@ const STATE_INTERVAL: usize = 256;
 const MAX_LONG_STATE_BYTES: usize = 1 << 20;
 const MAX_TOTAL_STATE_BYTES: usize = 16 << 20;
 
+/// The total for a log that adds keys. It lets the collections of a durable machine outgrow a page of 1,024 items.
+const MAX_TOTAL_STATE_BYTES_WITH_KEYS: usize = 128 << 20;
+
 /// The committed entries, and what each build made of them.
 #[derive(Default)]
 pub(super) struct Log {
     pub(super) entries: Vec<Entry>,
+    command_bytes: usize,
     /// The index that the script gives each entry. It differs if the machine needs consecutive indexes.
     script_indexes: Vec<u64>,
     /// For a long log, the script's indexes at which other replicas are compared.
@@ -60,10 +65,10 @@ impl Reference {
         self.states[0].as_ref().expect("a start reports its state")
     }
 
-    fn is_full(&self) -> bool {
+    fn is_full(&self, adds_keys: bool) -> bool {
+        let max_total = if adds_keys { MAX_TOTAL_STATE_BYTES_WITH_KEYS } else { MAX_TOTAL_STATE_BYTES };
         self.states.last().is_some_and(Option::is_some)
-            && (self.last_state_bytes > MAX_LONG_STATE_BYTES
-                || self.total_state_bytes > MAX_TOTAL_STATE_BYTES)
+            && (self.last_state_bytes > MAX_LONG_STATE_BYTES || self.total_state_bytes > max_total)
     }
 
     fn push(&mut self, state: Option<String>, result: String, is_durable: bool) {
@@ -101,6 +106,13 @@ impl Log {
         if session.script_seed.is_multiple_of(FIELD_SAMPLING_ODDS) && log.compared_indexes.is_none() {
             let later_states = log.new.states.iter().flatten().rev().step_by(3).map(ExpectedText::as_str);
             session.evidence.unchanged_fields = Some(unchanged_fields(&session.initial_state, later_states));
+        }
+        // In other runs, the bytes of a large value would count as a list.
+        if steps.iter().find_map(Step::commit).is_some_and(adds_keys) {
+            let state =
+                log.new.states.iter().flatten().map(ExpectedText::as_str).max_by_key(|text| text.len());
+            session.evidence.largest_collection =
+                state.map(|text| Node::parse(text).largest_collection() as u64);
         }
         if log.is_rolling {
             let new_initial_state = session.initial_state.clone();
@@ -158,7 +170,10 @@ impl Log {
             session.current_step = position;
             if let Action::Commit(commit) = &mut steps[position].action {
                 // A saved script has its commands, and must run whole.
-                if may_end_early && commit.command.is_none() && commit.voters.is_none() && reference.is_full()
+                if may_end_early
+                    && commit.command.is_none()
+                    && commit.voters.is_none()
+                    && reference.is_full(adds_keys(commit))
                 {
                     steps.drain(position..end);
                     break;
@@ -264,15 +279,15 @@ impl Log {
                 (u64::from(number % CLIENT_COUNT + 1), u64::from(number / CLIENT_COUNT + 1));
             // Not every command stores a value, so each is asked until the state has one. A long log gets more of them.
             let is_wanted = |size: &u32| {
-                let log_bytes: usize = self.entries.iter().map(|entry| entry.command().len()).sum();
-                log_bytes
-                    < if self.compared_indexes.is_some() {
-                        MAX_LONG_STATE_BYTES
-                    } else if *size as usize > state_bytes.min(MAX_LONG_STATE_BYTES) {
-                        MAX_TOTAL_STATE_BYTES / 2
-                    } else {
-                        2 * *size as usize
-                    }
+                *size == KEY_SIZE
+                    || self.command_bytes
+                        < if self.compared_indexes.is_some() {
+                            MAX_LONG_STATE_BYTES
+                        } else if *size as usize > state_bytes.min(MAX_LONG_STATE_BYTES) {
+                            MAX_TOTAL_STATE_BYTES / 2
+                        } else {
+                            2 * *size as usize
+                        }
             };
             let call = Call::Generate {
                 client,
@@ -290,6 +305,7 @@ impl Log {
             commit.text = response.text;
         }
         let is_consecutive = session.all_declarations().any(|build| build.consecutive_indexes);
+        self.command_bytes += commit.command.as_ref().map_or(0, |command| command.0.len());
         self.script_indexes.push(commit.index);
         self.entries.push(Entry {
             index: if is_consecutive { self.entries.len() as u64 + 1 } else { commit.index },
@@ -300,6 +316,10 @@ impl Log {
         });
         Ok(())
     }
+}
+
+fn adds_keys(commit: &Commit) -> bool {
+    commit.value_size == Some(KEY_SIZE)
 }
 
 fn check_retry(session: &mut Session<'_, '_>, before: &ExpectedText, after: &str) -> RunResult {

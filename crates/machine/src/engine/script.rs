@@ -17,6 +17,9 @@ pub(super) const MAX_DENSE_LOG: u64 = 200;
 /// The largest value that a generator is asked for. It is just above a common limit.
 pub(super) const MAX_VALUE_SIZE: u32 = (1 << 20) + 1;
 
+/// Values of this size are small, but all different. Used as keys, they make collections grow.
+pub(super) const KEY_SIZE: u32 = 8;
+
 /// Libraries limit their batches too, and a longer one might not finish within the time limit of a call.
 pub const MAX_BATCH: usize = 256;
 
@@ -145,6 +148,13 @@ fn is_zero(number: &u32) -> bool {
 }
 
 impl Commit {
+    /// Returns true if the generator was asked for a large value, and has drawn one.
+    #[must_use]
+    pub fn has_large_value(&self) -> bool {
+        let command_size = self.command.as_ref().map_or(0, |command| command.0.len());
+        self.value_size.is_some_and(|size| size > KEY_SIZE && command_size >= size as usize)
+    }
+
     /// Returns why the entry cannot follow `previous`, or an empty text.
     fn problem_after(&self, previous: &Self) -> &'static str {
         if self.index <= previous.index {

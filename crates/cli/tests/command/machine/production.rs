@@ -43,6 +43,18 @@ fn bugs_at_large_sizes_and_numbers_are_found() {
 
 #[test]
 #[ignore = "slow"]
+fn state_gets_many_keys_or_the_pass_says_that_it_did_not() {
+    let run = |variants, exit| {
+        project(variants, None).run(&["fuzz", "machine/long-log", "--seeds", "6", "--no-shrink"], exit)
+    };
+    assert_contains(&run("any-key+one-page", 1), "FAIL replica states differ");
+    assert_contains(&run("one-page", 0), "not tested: states with many keys");
+    let text = run("any-key", 0);
+    assert!(text.contains("largest collection") && !text.contains("many keys"), "{text}");
+}
+
+#[test]
+#[ignore = "slow"]
 fn bugs_in_the_rest_of_a_replicas_life_are_found() {
     for (variants, expected) in [
         ("disk+marks-first", "crashes inside that start"),

@@ -108,7 +108,8 @@ impl<const KIND: u8> Machine for Registry<KIND> {
     fn command(&self, random: &mut Random) -> Vec<u8> {
         let may_clear = is("clears") && (is("ignores-gate") || !random.is_upgrading());
         let op = random.pick(&["set", "set", if may_clear { "clear" } else { "delete" }]);
-        serde_json::to_vec(&(op, random.pick(&["a", "b", "c"]), random.text())).unwrap()
+        let key = if is("any-key") { random.text() } else { random.pick(&["a", "b", "c"]).to_owned() };
+        serde_json::to_vec(&(op, key, random.text())).unwrap()
     }
 
     fn apply(&mut self, entry: &Entry) -> impl Debug {
@@ -131,6 +132,9 @@ impl<const KIND: u8> Machine for Registry<KIND> {
         }
         let (mut state, guard) = (self.state.clone(), Arc::clone(&self.snapshot_guard));
         state.count %= if is("10-bit-count") { 1 << 10 } else { u64::MAX };
+        while is("one-page") && state.values.len() > 1_024 {
+            state.values.pop_last();
+        }
         for (value, index) in state.values.values_mut() {
             *index %= if is("16-bit-index") { 1 << 16 } else { u64::MAX };
             value.truncate(if is("16-bit-length") { value.len() % (1 << 16) } else { value.len() });

@@ -7,7 +7,7 @@ mod surroundings;
 
 use crate::declarations::{Declarations, Exclusion};
 use crate::engine::script::{
-    Action, Commit, LAST_NODE, MAX_DENSE_LOG, MAX_VALUE_SIZE, REFERENCE_NODE, Script, Step,
+    Action, Commit, KEY_SIZE, LAST_NODE, MAX_DENSE_LOG, MAX_VALUE_SIZE, REFERENCE_NODE, Script, Step,
 };
 use crate::random::{Random, mix};
 use serde::{Deserialize, Serialize};
@@ -18,8 +18,20 @@ const MAX_SHORT_LOG: u64 = 28;
 /// One log in this many is longer, up to [`MAX_DENSE_LOG`]. With disk faults, four times as many are, to age the files.
 const MEDIUM_LOG_ODDS: u64 = 32;
 
-/// The lengths of long logs, by seed. Each is well above a number at which caches evict and batches split.
-const LONG_LOGS: [u64; 10] = [400, 1_300, 600, 400, 2_500, 600, 400, 1_300, 11_000, 400];
+/// The length of each long log and the size of its values, by seed. Each length is well above a number at which
+/// caches evict and batches split. The longest log that adds keys has a seed whose choices are not skewed.
+const LONG_LOGS: [(u64, Option<u32>); 10] = [
+    (400, None),
+    (1_300, None),
+    (600, Some(KEY_SIZE)),
+    (400, Some(2_049)),
+    (400, None),
+    (600, None),
+    (4_500, Some(KEY_SIZE)),
+    (1_300, None),
+    (11_000, None),
+    (400, None),
+];
 
 /// One seed in this many asks for large values. Its log is tiny, because every later state may contain them.
 const LARGE_VALUE_PERIOD: u64 = 20;
@@ -30,10 +42,6 @@ const VALUE_SIZES: [u32; 12] = [65_537, 129, 4_097, 257, 1_025, 129, 16_385, 257
 
 /// One seed in this many asks for [`MAX_VALUE_SIZE`] instead. Its log ends once the state holds such a value.
 const HUGE_VALUE_PERIOD: u64 = 2_000;
-
-/// The long log at this position has many values of this size, so that the state grows large.
-const GROWING_LOG: u64 = 3;
-const GROWING_VALUE_SIZE: u32 = 2_049;
 
 /// A retry repeats one of this many latest requests, so it may follow a later request of its client.
 const RETRY_WINDOW: u64 = 6;
@@ -136,10 +144,14 @@ pub fn generate(kind: ScriptKind, seed: u64, new: &Declarations, old: Option<&De
     Script { seed: mix(seed, kind as u64), variation: 0, steps }
 }
 
+fn long_log_of(seed: u64) -> (u64, Option<u32>) {
+    LONG_LOGS[(seed % LONG_LOGS.len() as u64) as usize]
+}
+
 fn value_size_of(kind: ScriptKind, seed: u64) -> Option<u32> {
     match kind {
         ScriptKind::Clock => None,
-        ScriptKind::LongLog => (seed % LONG_LOGS.len() as u64 == GROWING_LOG).then_some(GROWING_VALUE_SIZE),
+        ScriptKind::LongLog => long_log_of(seed).1,
         ScriptKind::Replicas if seed % HUGE_VALUE_PERIOD == HUGE_VALUE_PERIOD / 4 => Some(MAX_VALUE_SIZE),
         ScriptKind::Replicas | ScriptKind::Disk | ScriptKind::Upgrade | ScriptKind::Rolling => {
             let turn = (seed / LARGE_VALUE_PERIOD)
@@ -189,7 +201,7 @@ impl Generator {
         if kind == ScriptKind::Clock {
             MAX_DENSE_LOG
         } else if kind == ScriptKind::LongLog {
-            LONG_LOGS[(seed % LONG_LOGS.len() as u64) as usize]
+            long_log_of(seed).0
         } else if self.value_size == Some(MAX_VALUE_SIZE) {
             MAX_SHORT_LOG
         } else if self.value_size > Some(u16::MAX.into()) {

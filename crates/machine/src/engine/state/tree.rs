@@ -57,6 +57,18 @@ impl<'a> Node<'a> {
         }
     }
 
+    /// The max number of items in a list, map or set, at any depth.
+    pub(crate) fn largest_collection(&self) -> usize {
+        match &self.content {
+            Content::Atom => 0,
+            Content::List(items) => items.iter().map(Self::largest_collection).fold(items.len(), usize::max),
+            Content::Map(entries) => {
+                let values = entries.iter().map(|(key, value)| value.as_ref().unwrap_or(key));
+                values.map(Self::largest_collection).fold(entries.len(), usize::max)
+            }
+        }
+    }
+
     /// The value inside wrappers such as `Some(..)` and newtypes.
     pub(crate) fn unwrapped(&self) -> &Self {
         match &self.content {
