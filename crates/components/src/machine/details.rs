@@ -19,6 +19,9 @@ pub(super) struct MachineDetails {
     /// What the machine declares, including its name.
     pub(super) declared: Declarations,
     pub(super) has_old_build: bool,
+    /// Whether one command starts both builds.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_equal_builds: bool,
     /// What the runs exercised.
     pub(super) evidence: Evidence,
     /// How the old build failed in a run that was skipped for that reason.
@@ -202,6 +205,9 @@ impl MachineDetails {
                 ScriptKind::Rolling.name()
             )
         });
-        live_snapshot.into_iter().chain(ungated)
+        let equal_builds = self.has_equal_builds.then(|| {
+            "`old_machine` is the same command as `machine`, so no upgrade is tested; name your previous release".to_owned()
+        });
+        live_snapshot.into_iter().chain(ungated).chain(equal_builds)
     }
 }

@@ -17,11 +17,22 @@ const BASELINE_FAILURES: u32 = 10;
 /// A failure that needs more runs than this is too rare for experiments.
 const MAX_EXPERIMENT_RUNS: u32 = 400;
 
+/// The runs of an experiment that starts processes, which is slow.
+const PROCESS_EXPERIMENT_RUNS: u32 = 4;
+
 /// A shrunk script with this many entries, or with such an index or term, probably needs them.
 const MIN_LARGE_NUMBER: u64 = 64;
 
+/// A failure that needs more large values than this does not depend on the size of one.
+const MAX_LARGE_VALUES: usize = 3;
+
 /// A likely cause, and a remedy that is empty if the cause implies it. Each fits one line of a report.
 pub(super) type Diagnosis = (&'static str, &'static str);
+
+const GLOBAL_VARIABLE: Diagnosis = (
+    "state in a global variable leaks from one replica to the next",
+    "Reset it when a replica starts, or declare the machine isolated.",
+);
 
 /// Names the cause of a failure. `hosts` is `None` if the script was not shrunk, so that its steps prove
 /// nothing.
@@ -36,6 +47,9 @@ pub(super) fn diagnose(
     let hosts = hosts?;
     if failure.follows_upgrade {
         return Some(from_upgrade(outcome, failure, hosts));
+    }
+    if let Some(diagnosis) = from_processes(outcome, failure, hosts) {
+        return Some(diagnosis);
     }
     let (cause, remedy) = from_crash(outcome, failure)
         .or_else(|| from_steps(outcome, failure))
@@ -127,13 +141,15 @@ fn from_hazard(hazard: Hazard, outcome: &Outcome, failure: &Failure) -> Diagnosi
 fn scale_hint(outcome: &Outcome) -> Option<&'static str> {
     let commits = Vec::from_iter(outcome.script.steps.iter().filter_map(Step::commit));
     let (count, last) = (commits.len() as u64, commits.last()?);
-    let has_large_value = commits.iter().any(|commit| commit.has_large_value());
+    let large_values = commits.iter().filter(|commit| commit.has_large_value()).count();
     if count >= MIN_LARGE_NUMBER {
         Some("It needs a long log: look for limits, eviction and chunking.")
     } else if last.index >= MIN_LARGE_NUMBER || last.term >= MIN_LARGE_NUMBER {
         Some("It passes with small indexes and terms: look at how they are encoded.")
+    } else if large_values > MAX_LARGE_VALUES {
+        Some("It needs many distinct or large values: look for limits and chunking.")
     } else {
-        has_large_value.then_some("A value is large: look for length fields and fixed buffers.")
+        (large_values > 0).then_some("A value is large: look for length fields and fixed buffers.")
     }
 }
 
@@ -177,6 +193,34 @@ fn has_old_builds_values(outcome: &Outcome, failure: &Failure, hosts: &mut Hosts
         .is_some_and(|old| differences_of(failure).iter().all(|difference| old.contains(difference)))
 }
 
+/// The causes that depend on which replicas share a process.
+fn from_processes(outcome: &Outcome, failure: &Failure, hosts: &mut Hosts<'_>) -> Option<Diagnosis> {
+    let mut passes = |conditions| {
+        (0..PROCESS_EXPERIMENT_RUNS)
+            .all(|attempt| run(hosts, vary(&outcome.script, attempt), conditions).failure().is_none())
+    };
+    let starts_with_state = failure.call == CallKind::Start
+        && matches!(failure.symptom, Symptom::State { .. })
+        && outcome.evidence.restarts_with_files == 0;
+    if starts_with_state && passes(Conditions { is_isolated: true, ..Conditions::default() }) {
+        Some(GLOBAL_VARIABLE)
+    } else if outcome.evidence.other_processes == 0 {
+        None
+    } else if outcome.evidence.other_zones > 0
+        && passes(Conditions { same_zone: true, ..Conditions::default() })
+    {
+        Some((
+            "the state or a result depends on the local time zone",
+            "Use UTC, or put the zone in the command.",
+        ))
+    } else {
+        Some((
+            "the state or a result differs from one process to the next",
+            "Look for a global variable that is set once, such as a salt or a hash seed.",
+        ))
+    }
+}
+
 fn from_crash(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
     let crashed_call = |kind: &EventKind| {
         if let EventKind::Crashed { call, .. } | EventKind::Cut { call: Some(call), .. } = kind {
@@ -216,8 +260,6 @@ fn from_steps(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
         )
     } else if has(|kind| *kind == EventKind::AbandonedSnapshot) {
         ("a snapshot relies on an earlier one that was never stored", "")
-    } else if has(|kind| *kind == EventKind::MovedZone) {
-        ("the state or a result depends on the local time zone", "Use UTC, or put the zone in the command.")
     } else if has(|kind| matches!(kind, EventKind::ChangedLeadership { .. })) {
         (
             "the state or a result depends on which node leads",
@@ -239,7 +281,10 @@ fn from_steps(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
     } else if is_error && failure.call == CallKind::Start && has_restarted {
         ("the machine cannot start from its own files", "")
     } else if has_restored_over_state {
-        ("restore keeps state that the snapshot does not have", "")
+        (
+            "restore keeps state that the snapshot does not have",
+            "It works on a new replica. Replace everything, including caches.",
+        )
     } else if has(|kind| matches!(kind, EventKind::Restored { .. })) {
         (
             "a snapshot and a restore do not preserve the state",
@@ -247,7 +292,7 @@ fn from_steps(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
         )
     } else if has(|kind| matches!(kind, EventKind::Restarted { applied: Some(1..), .. })) {
         ("a restart loses state that the applied index covers", "")
-    } else if has_restarted && failure.call == CallKind::Start {
+    } else if outcome.evidence.restarts_with_files > 0 && failure.call == CallKind::Start {
         ("a restart does not recover the state from the files", "")
     } else if has_restarted && outcome.evidence.restarts_with_files > 0 {
         (
@@ -257,7 +302,10 @@ fn from_steps(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
     } else if has(|kind| matches!(kind, EventKind::BeganSnapshot { .. })) {
         ("taking a snapshot changes the state", "")
     } else if has(|kind| matches!(kind, EventKind::Applied { count: 2.., .. })) {
-        ("a batch is not applied like its entries one by one", "")
+        (
+            "a batch is not applied like its entries one by one",
+            "If you have no code for batches, look for work that outlasts apply.",
+        )
     } else {
         return None;
     })
@@ -275,10 +323,7 @@ fn from_experiments(outcome: &Outcome, failure: &Failure, hosts: &mut Hosts<'_>)
         |conditions| last_attempt.is_some_and(|last| !(0..=last).any(|attempt| fails(attempt, conditions)));
     // Starting processes is slow, so that experiment is made only if few runs are enough.
     if last_attempt == Some(BASELINE_FAILURES - 1) && passes(Conditions { is_isolated: true, ..normal }) {
-        (
-            "state in a global variable leaks from one replica to the next",
-            "Reset it when a replica starts, or declare the machine isolated.",
-        )
+        GLOBAL_VARIABLE
     } else if failure.index == 0 && matches!(failure.symptom, Symptom::State { .. }) {
         (
             "new replicas start with different states",

@@ -8,6 +8,8 @@ const LARGE_COMMAND_BYTES: u64 = 64 << 10;
 /// A state whose collections stay below this size has a fixed set of keys.
 const LARGE_COLLECTION_ITEMS: u64 = 100;
 
+const PERMANENT_GAPS: &str = "caches and side effects outside the compared state, and dependence on the host's name or speed; see \"Limits\" in state-machines.md";
+
 pub(super) fn coverage_gaps(
     declared: &Declarations,
     evidence: &Evidence,
@@ -67,6 +69,7 @@ pub(super) fn coverage_gaps(
     ];
     let mut gaps =
         Vec::from_iter(gaps.into_iter().filter(|(is_gap, _)| *is_gap).map(|(_, text)| text.to_owned()));
+    gaps.push(PERMANENT_GAPS.to_owned());
     if !declared.excludes.is_empty() {
         let names = declared.excludes.iter().map(|name| serde_json::json!(name).to_string().replace('"', ""));
         gaps.push(format!("what the machine or its adapter excludes: {}", Vec::from_iter(names).join(", ")));

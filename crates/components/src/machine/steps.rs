@@ -77,9 +77,13 @@ pub(super) fn step_lines(outcome: &Outcome) -> Vec<String> {
 
 fn describe_group(outcome: &Outcome, group: &[Event]) -> String {
     let (first, last) = (&group[0], &group[group.len() - 1]);
+    // Each build has its own reference, and the old one runs twice in a rolling upgrade.
+    let is_new_reference = matches!(first.kind, EventKind::Committed { is_repeat: true, .. })
+        && outcome.script.steps.iter().position(|step| step.commit().is_some()) == Some(first.step);
+    let start = if is_new_reference { "starts empty, and " } else { "" };
     match (single_entry(first).zip(single_entry(last)), first.kind, last.kind) {
-        (Some((first, last)), ..) if first == last => format!("applies entry {last}"),
-        (Some((first, last)), ..) => format!("applies entries {first} to {last}"),
+        (Some((first, last)), ..) if first == last => format!("{start}applies entry {last}"),
+        (Some((first, last)), ..) => format!("{start}applies entries {first} to {last}"),
         (None, EventKind::BeganSnapshot { .. }, EventKind::Persisted { index, .. }) => {
             format!("takes a snapshot at index {index}")
         }
@@ -161,7 +165,10 @@ pub(super) fn describe_event(outcome: &Outcome, event: &Event) -> String {
         }
         EventKind::ChangedLeadership { is_leader: true } => "becomes the leader".to_owned(),
         EventKind::ChangedLeadership { is_leader: false } => "stops being the leader".to_owned(),
-        EventKind::MovedZone => format!("has the time zone {OTHER_TIME_ZONE}"),
+        EventKind::Moved { has_other_zone: true } => {
+            format!("runs in another process, with TZ={OTHER_TIME_ZONE}")
+        }
+        EventKind::Moved { has_other_zone: false } => "runs in another process".to_owned(),
         EventKind::Waited { ms } => format!("waits for {} of simulated time", describe_wait(ms)),
         EventKind::Slept => "waits for one real second".to_owned(),
     }

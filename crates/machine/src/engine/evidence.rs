@@ -49,6 +49,8 @@ pub struct Evidence {
     pub interrupts: u64,
     /// The times that a replica gained or lost the leadership.
     pub leadership_changes: u64,
+    /// The replicas that were moved out of the reference's process.
+    pub other_processes: u64,
     /// The replicas in another time zone.
     pub other_zones: u64,
     /// The replicas for which the host had no other time zone.
@@ -103,6 +105,7 @@ impl Evidence {
             (&mut self.stream_errors, other.stream_errors),
             (&mut self.interrupts, other.interrupts),
             (&mut self.leadership_changes, other.leadership_changes),
+            (&mut self.other_processes, other.other_processes),
             (&mut self.other_zones, other.other_zones),
             (&mut self.missing_zones, other.missing_zones),
         ] {

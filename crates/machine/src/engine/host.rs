@@ -67,6 +67,8 @@ pub trait Host {
 pub enum Placement<'a> {
     /// Like the reference's.
     Plain,
+    /// Like the reference's, but never the same.
+    OtherProcess,
     /// One in [`OTHER_TIME_ZONE`].
     OtherZone,
     /// One whose operations on `dir` are recorded.

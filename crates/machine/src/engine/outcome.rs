@@ -156,8 +156,8 @@ pub enum EventKind {
     KeptDeclining { count: usize },
     /// Gains or loses the leadership.
     ChangedLeadership { is_leader: bool },
-    /// The replica runs in another time zone.
-    MovedZone,
+    /// The replica runs in another process than the reference.
+    Moved { has_other_zone: bool },
     /// The simulated clock advances.
     Waited { ms: u64 },
     /// A real second passes.

@@ -32,6 +32,8 @@ pub struct Conditions {
     pub same_node_id: bool,
     /// Experiment: every replica has the reference's random numbers and map order.
     pub same_seed: bool,
+    /// Experiment: every replica has the reference's time zone.
+    pub same_zone: bool,
     /// Experiment: every start gets a new process.
     pub is_isolated: bool,
     /// Experiment: the old build runs every replica.
@@ -85,7 +87,7 @@ pub(super) struct CurrentReplica {
     next_full_disk: Option<u32>,
     /// Whether writes of the current process may fail.
     pub(super) has_full_disk: bool,
-    is_in_other_zone: bool,
+    placement: Option<Placement<'static>>,
     start_count: u64,
     last_call: Option<CallKind>,
     is_running: bool,
@@ -170,14 +172,16 @@ impl<'s, 'h> Session<'s, 'h> {
         Ok(())
     }
 
+    /// Without another zone the replica still gets another process, whose global variables may differ.
     pub(super) fn move_to_other_zone(&mut self) {
-        if self.allows(Exclusion::TimeZones) && self.host().has_other_zone() {
-            self.replica.is_in_other_zone = true;
-            self.evidence.other_zones += 1;
-            self.record(EventKind::MovedZone);
-        } else if self.allows(Exclusion::TimeZones) {
-            self.evidence.missing_zones += 1;
-        }
+        let wants_zone = self.allows(Exclusion::TimeZones) && !self.conditions.same_zone;
+        let has_other_zone = wants_zone && self.host().has_other_zone();
+        self.replica.placement =
+            Some(if has_other_zone { Placement::OtherZone } else { Placement::OtherProcess });
+        self.evidence.other_processes += 1;
+        self.evidence.other_zones += u64::from(has_other_zone);
+        self.evidence.missing_zones += u64::from(wants_zone && !has_other_zone);
+        self.record(EventKind::Moved { has_other_zone });
     }
 
     pub(super) fn plan_full_disk(&mut self, write: u32) {
@@ -193,8 +197,7 @@ impl<'s, 'h> Session<'s, 'h> {
         let dir = self.declarations().durable.then(|| self.hosts.sandbox.replica_dir());
         let placement = match dir.as_deref().filter(|_| self.replica.is_recorded) {
             Some(dir) => Placement::Recorded { dir, is_first_start: self.replica.start_count == 0 },
-            None if self.replica.is_in_other_zone => Placement::OtherZone,
-            None => Placement::Plain,
+            None => self.replica.placement.unwrap_or(Placement::Plain),
         };
         self.host().place(placement).map_err(|reason| skip_disk_faults(&reason))?;
         self.replica.start_count += 1;

@@ -55,12 +55,32 @@ fn state_gets_many_keys_or_the_pass_says_that_it_did_not() {
 
 #[test]
 #[ignore = "slow"]
+fn old_state_is_migrated_and_a_follower_installs_many_snapshots() {
+    let migration = project("any-key+new-format+migrates-one-page", Some("any-key"));
+    let text = migration.run(&["fuzz", "machine/upgrade", "--seeds", "1000", "--fail-fast"], 1);
+    assert_contains(&text, "the new build misreads the old build's snapshot");
+    let text = project("leaks-in-restore", None)
+        .run(&["fuzz", "machine/long-log", "--seeds", "10", "--no-shrink"], 1);
+    assert_contains(&text, "too many open files");
+}
+
+#[test]
+#[ignore = "slow"]
+fn upgrade_from_the_same_command_gets_a_warning() {
+    let text = project("same", Some("same")).run(&["test", "--only", "upgrade"], 0);
+    assert_contains(&text, "warning: `old_machine` is the same command as `machine`");
+}
+
+#[test]
+#[ignore = "slow"]
 fn bugs_in_the_rest_of_a_replicas_life_are_found() {
     for (variants, expected) in [
         ("disk+marks-first", "crashes inside that start"),
         ("disk+rewrites", "crashes inside that snapshot"),
         ("disk+skips-at-shutdown", "a shutdown inside a call"),
         ("clears-on-step-down", "depends on which node leads"),
+        ("salt", "differs from one process to the next"),
+        ("sheltered+salt", "differs from one process to the next"),
     ] {
         assert_found(&project(variants, None), "replicas", expected);
     }

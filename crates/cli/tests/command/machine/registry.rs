@@ -41,6 +41,7 @@ struct Registry<const KIND: u8> {
     env: Env,
     /// A pending snapshot holds a clone.
     snapshot_guard: Arc<()>,
+    restore_count: u32,
 }
 
 impl<const KIND: u8> Registry<KIND> {
@@ -66,6 +67,8 @@ impl<const KIND: u8> Registry<KIND> {
         state.count += 1;
         if is("zone") {
             value = std::env::var("TZ").unwrap_or_default();
+        } else if is("salt") {
+            value = std::process::id().to_string();
         } else if is("clock") {
             value = format!("{:?}", self.env.now().duration_since(SystemTime::UNIX_EPOCH));
         }
@@ -94,7 +97,12 @@ impl<const KIND: u8> Machine for Registry<KIND> {
     };
 
     fn start(env: &Env) -> Self {
-        let mut registry = Self { state: State::default(), env: env.clone(), snapshot_guard: Arc::default() };
+        let mut registry = Self {
+            state: State::default(),
+            env: env.clone(),
+            snapshot_guard: Arc::default(),
+            restore_count: 0,
+        };
         if Self::DURABLE {
             let marker = env.dir().join(if is("marks-first") { "ready" } else { "db" });
             if !marker.exists() {
@@ -148,8 +156,13 @@ impl<const KIND: u8> Machine for Registry<KIND> {
 
     fn restore(&mut self, data: &[u8]) -> Result<(), BoxError> {
         assert!(!is("exclusive") || Arc::strong_count(&self.snapshot_guard) == 1, "a snapshot is open");
+        self.restore_count += 1;
+        assert!(!is("leaks-in-restore") || self.restore_count <= 16, "too many open files");
         self.state =
             serde_json::from_slice(data.strip_prefix(b"2").filter(|_| is("new-format")).unwrap_or(data))?;
+        while is("migrates-one-page") && !data.starts_with(b"2") && self.state.values.len() > 100 {
+            self.state.values.pop_last();
+        }
         Ok(self.save(&self.state)?)
     }
 

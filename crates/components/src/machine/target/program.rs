@@ -47,6 +47,11 @@ impl MachineProgram {
         Ok(Self { declarations, can_run_seeds, ..program })
     }
 
+    pub(super) fn has_same_command(&self, other: &Self) -> bool {
+        (&self.launcher.argv, &self.launcher.working_dir)
+            == (&other.launcher.argv, &other.launcher.working_dir)
+    }
+
     /// Starts the process for a position in [`ProgramHost::connections`].
     fn spawn(&self, position: usize) -> Result<(Connection, Declarations), String> {
         self.launcher.greet(environment(position), PROTOCOL_VERSION)
@@ -107,8 +112,8 @@ impl<'a> ProgramHost<'a> {
         let outcome: Outcome =
             connection.ask_json(&json!({ "call": "run", "kind": kind, "seed": seed })).ok()?;
         *self.connection() = Some(connection);
-        // The program cannot change its own time zone.
-        Some(outcome).filter(|outcome| outcome.evidence.missing_zones == 0)
+        // The program has only one process, and one time zone.
+        Some(outcome).filter(|outcome| outcome.evidence.other_processes == 0)
     }
 
     /// How to repeat the calls in `file`, in a process like that of the last replica.
@@ -193,7 +198,12 @@ impl Host for ProgramHost<'_> {
         if self.recorded.is_recording() || self.is_isolated() {
             self.recorded.end_process();
         }
-        self.current = if matches!(placement, Placement::OtherZone) { HASH_SEED_COUNT } else { 0 };
+        self.current = match placement {
+            Placement::OtherZone => HASH_SEED_COUNT,
+            // With hash seeds, each start already chooses among several processes.
+            Placement::OtherProcess => usize::from(!self.declarations().hash_seeds),
+            Placement::Plain | Placement::Recorded { .. } => 0,
+        };
         let Placement::Recorded { dir, is_first_start } = placement else { return Ok(()) };
         self.recorded.begin(dir, is_first_start, || self.program.spawn_for_recorder())
     }

@@ -36,7 +36,8 @@ const RUNS_PER_UNGATED_RUN: u64 = 20;
 impl MachineTarget {
     fn details_with(&self, evidence: Evidence) -> MachineDetails {
         let (declared, has_old_build) = (self.declarations().clone(), self.has_old_build());
-        MachineDetails { declared, has_old_build, evidence, ..MachineDetails::default() }
+        let has_equal_builds = self.old.as_ref().is_some_and(|old| old.has_same_command(&self.new));
+        MachineDetails { declared, has_old_build, has_equal_builds, evidence, ..MachineDetails::default() }
     }
 }
 

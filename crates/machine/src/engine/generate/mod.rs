@@ -3,51 +3,30 @@
 //! Each seed enables a random subset of the kinds of step (swarm testing), so that a bug in one kind
 //! does not end every run before the others are reached.
 
+mod sizes;
 mod surroundings;
 
 use crate::declarations::{Declarations, Exclusion};
 use crate::engine::script::{
-    Action, Commit, KEY_SIZE, LAST_NODE, MAX_DENSE_LOG, MAX_VALUE_SIZE, REFERENCE_NODE, Script, Step,
+    Action, Commit, LAST_NODE, MAX_DENSE_LOG, MAX_VALUE_SIZE, REFERENCE_NODE, Script, Step,
 };
 use crate::random::{Random, mix};
 use serde::{Deserialize, Serialize};
 
-/// The max number of entries in most logs.
-const MAX_SHORT_LOG: u64 = 28;
+/// A follower that keeps falling behind misses up to one of these numbers of entries each time.
+const MAX_MISSED_ENTRIES: [u64; 3] = [4, 24, 64];
 
-/// One log in this many is longer, up to [`MAX_DENSE_LOG`]. With disk faults, four times as many are, to age the files.
-const MEDIUM_LOG_ODDS: u64 = 32;
-
-/// The length of each long log and the size of its values, by seed. Each length is well above a number at which
-/// caches evict and batches split. The longest log that adds keys has a seed whose choices are not skewed.
-const LONG_LOGS: [(u64, Option<u32>); 10] = [
-    (400, None),
-    (1_300, None),
-    (600, Some(KEY_SIZE)),
-    (400, Some(2_049)),
-    (400, None),
-    (600, None),
-    (4_500, Some(KEY_SIZE)),
-    (1_300, None),
-    (11_000, None),
-    (400, None),
-];
-
-/// One seed in this many asks for large values. Its log is tiny, because every later state may contain them.
-const LARGE_VALUE_PERIOD: u64 = 20;
-const MAX_LOG_WITH_LARGE_VALUES: u64 = 5;
-
-/// The sizes of those values, by seed. Each is just above what a length field or a usual buffer holds.
-const VALUE_SIZES: [u32; 12] = [65_537, 129, 4_097, 257, 1_025, 129, 16_385, 257, 513, 4_097, 1_025, 8_193];
-
-/// One seed in this many asks for [`MAX_VALUE_SIZE`] instead. Its log ends once the state holds such a value.
-const HUGE_VALUE_PERIOD: u64 = 2_000;
+/// In between, it applies up to this many.
+const MAX_ENTRIES_BETWEEN_INSTALLS: u64 = 24;
 
 /// A retry repeats one of this many latest requests, so it may follow a later request of its client.
 const RETRY_WINDOW: u64 = 6;
 
 /// Waits on each side of common timeouts, from a millisecond to 40 days.
 const WAITS_MS: [u64; 7] = [1, 1_000, 45_000, 600_000, 7_200_000, 172_800_000, 3_456_000_000];
+
+/// 400 days, after which certificates and yearly retention periods have expired.
+const LONGEST_WAIT_MS: u64 = 34_560_000_000;
 
 /// A family of scripts, each with its own seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -98,7 +77,10 @@ pub fn engine_fingerprint() -> String {
     let declarations = Declarations { deduplicates: true, configurations: true, ..Declarations::default() };
     let scripts =
         (1..=4).map(|seed| format!("{:?}", generate(ScriptKind::Replicas, seed, &declarations, None)));
-    let digest = scripts.flat_map(String::into_bytes).fold(0, |digest, byte| mix(digest, byte.into()));
+    let digest = scripts
+        .chain([format!("{:?}", sizes::LONG_LOGS)])
+        .flat_map(String::into_bytes)
+        .fold(0, |digest, byte| mix(digest, byte.into()));
     format!("{}+{digest:016x}", env!("CARGO_PKG_VERSION"))
 }
 
@@ -118,17 +100,25 @@ pub fn generate(kind: ScriptKind, seed: u64, new: &Declarations, old: Option<&De
         restarts: enabled(true),
         crashes: enabled(new.durable),
         rollbacks: kind == ScriptKind::Rolling && enabled(new.rollbacks),
+        lagging_follower: false,
     };
     // After a crash, restoring a snapshot would overwrite the damage before it shows.
     features.snapshots &= !features.crashes || random.one_in(2);
     // The recorder has crash points of its own.
     features.crashes &= kind != ScriptKind::Disk;
-    let value_size = value_size_of(kind, seed);
+    let value_size = sizes::value_size_of(kind, seed);
     // These runs are few, and most bugs that depend on a size are in snapshots.
     features.snapshots |=
         !new.no_snapshots && (value_size.is_some() || kind == ScriptKind::LongLog && !features.crashes);
     let mut generator = Generator { random, features, value_size, ..Generator::default() };
-    let entry_count = generator.draw_entry_count(kind, seed);
+    let entry_count = sizes::draw_entry_count(kind, seed, &mut generator.random);
+    // So many snapshots would be slow with a large state, or with the longest logs, whose seeds are even. A small
+    // budget has only the first long log, which keeps its random paths.
+    generator.features.lagging_follower = features.snapshots
+        && value_size.is_none()
+        && (kind == ScriptKind::Replicas && entry_count > sizes::MAX_SHORT_LOG
+            || kind == ScriptKind::LongLog && seed > 1)
+        && seed % 2 == 1;
     generator.draw_script(kind, entry_count, old.is_some());
     let Generator { mut random, mut steps, .. } = generator;
     // An adapter of the first revision may fill every gap with entries.
@@ -144,24 +134,6 @@ pub fn generate(kind: ScriptKind, seed: u64, new: &Declarations, old: Option<&De
     Script { seed: mix(seed, kind as u64), variation: 0, steps }
 }
 
-fn long_log_of(seed: u64) -> (u64, Option<u32>) {
-    LONG_LOGS[(seed % LONG_LOGS.len() as u64) as usize]
-}
-
-fn value_size_of(kind: ScriptKind, seed: u64) -> Option<u32> {
-    match kind {
-        ScriptKind::Clock => None,
-        ScriptKind::LongLog => long_log_of(seed).1,
-        ScriptKind::Replicas if seed % HUGE_VALUE_PERIOD == HUGE_VALUE_PERIOD / 4 => Some(MAX_VALUE_SIZE),
-        ScriptKind::Replicas | ScriptKind::Disk | ScriptKind::Upgrade | ScriptKind::Rolling => {
-            let turn = (seed / LARGE_VALUE_PERIOD)
-                .checked_sub(1)
-                .filter(|_| seed.is_multiple_of(LARGE_VALUE_PERIOD))?;
-            Some(VALUE_SIZES[(turn % VALUE_SIZES.len() as u64) as usize])
-        }
-    }
-}
-
 /// The kinds of step that one script may contain.
 #[derive(Clone, Copy, Default)]
 struct Features {
@@ -173,6 +145,7 @@ struct Features {
     restarts: bool,
     crashes: bool,
     rollbacks: bool,
+    lagging_follower: bool,
 }
 
 /// A position is a number of entries from the start of the log.
@@ -197,24 +170,6 @@ struct Generator {
 }
 
 impl Generator {
-    fn draw_entry_count(&mut self, kind: ScriptKind, seed: u64) -> u64 {
-        if kind == ScriptKind::Clock {
-            MAX_DENSE_LOG
-        } else if kind == ScriptKind::LongLog {
-            long_log_of(seed).0
-        } else if self.value_size == Some(MAX_VALUE_SIZE) {
-            MAX_SHORT_LOG
-        } else if self.value_size > Some(u16::MAX.into()) {
-            MAX_LOG_WITH_LARGE_VALUES
-        } else if self.value_size.is_some() {
-            self.between(3, MAX_LOG_WITH_LARGE_VALUES)
-        } else if self.random.one_in(MEDIUM_LOG_ODDS / if kind == ScriptKind::Disk { 4 } else { 1 }) {
-            self.between(MAX_SHORT_LOG, MAX_DENSE_LOG)
-        } else {
-            self.between(2, MAX_SHORT_LOG)
-        }
-    }
-
     fn draw_script(&mut self, kind: ScriptKind, entry_count: u64, has_old_build: bool) {
         if has_old_build && kind == ScriptKind::Rolling {
             self.upgrade_end = self.between(entry_count.div_ceil(2), entry_count);
@@ -240,6 +195,9 @@ impl Generator {
             self.node += 1;
             return (1..=entry_count).for_each(|position| self.save_and_restart_at(position));
         }
+        if self.features.lagging_follower {
+            return self.draw_lagging_follower(entry_count);
+        }
         for node in REFERENCE_NODE + 1..=LAST_NODE {
             // The last replica installs the other's snapshots. Those of the new build can reach the old one only in a
             // rolling upgrade.
@@ -261,12 +219,37 @@ impl Generator {
             } else if self.upgrade_end > self.old_log_end && self.random.one_in(2) {
                 self.draw_install(foreign_snapshot_count);
             }
+            // A migration must cope with all that the old build has stored, and a random path upgrades too early for that.
+            if is_old && entry_count > MAX_DENSE_LOG {
+                self.save_and_restart_at(self.old_log_end);
+            }
             self.draw_path(foreign_snapshot_count);
             // The state is largest at the end, where a random path rarely saves it.
             if (kind == ScriptKind::LongLog || self.value_size.is_some()) && node < LAST_NODE {
                 self.save_and_restart_at(entry_count);
             }
         }
+    }
+
+    /// One process installs many snapshots, and applies entries in between. Whatever a restore forgets to reset, such
+    /// as a cache, then goes stale in a state that took many commands to reach.
+    fn draw_lagging_follower(&mut self, entry_count: u64) {
+        let mut stale_positions = Vec::new();
+        self.node = REFERENCE_NODE + 1;
+        while self.position + MAX_ENTRIES_BETWEEN_INSTALLS < entry_count {
+            let stale_position = self.position + self.between(1, MAX_ENTRIES_BETWEEN_INSTALLS);
+            let max_missed = self.random.pick(&MAX_MISSED_ENTRIES).min(entry_count - stale_position);
+            let position = stale_position + self.between(1, max_missed);
+            self.take_snapshot_at(position);
+            stale_positions.push(stale_position);
+        }
+        self.save_and_restart_at(entry_count);
+        (self.node, self.position) = (LAST_NODE, 0);
+        for (snapshot, stale_position) in (0..).zip(stale_positions) {
+            self.apply_up_to(stale_position);
+            self.push(Action::Install { snapshot, crash_at: 0 });
+        }
+        self.save_and_restart_at(entry_count);
     }
 
     fn save_and_restart_at(&mut self, position: u64) {
@@ -344,7 +327,11 @@ impl Generator {
 
     fn draw_wait(&mut self) {
         if self.features.waits {
-            let ms = self.random.pick(&WAITS_MS);
+            let mut ms = self.random.pick(&WAITS_MS);
+            // Only one replica waits so long, because the reference waits often, and would leave plausible dates.
+            if self.node == LAST_NODE && Some(&ms) == WAITS_MS.last() {
+                ms = LONGEST_WAIT_MS;
+            }
             self.push(Action::Wait { ms });
         }
     }
