@@ -10,6 +10,9 @@ use whitewater_campaign::internal::{format_number, pluralize, printable};
 use whitewater_store::Part;
 use whitewater_store::internal::{Declarations, Evidence, Scenario, Warning, untested_lines};
 
+const COMPACTION_GAPS: &str =
+    "compactions out of order; whether one survives a crash, or frees space inside a file";
+
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct StoreDetails {
     /// What the store declares, including its name.
@@ -102,6 +105,8 @@ impl Details for StoreDetails {
                 "a kill between two writes through mmap, except in a few requests".to_owned(),
             ));
         }
+        lines.extend(declared.keeps(Part::Log).then(|| ("not tested", COMPACTION_GAPS.to_owned())));
+        lines.push(("not tested", "requests that overlap, such as two snapshots at once".to_owned()));
         lines.extend(disk_mode_lines(self, is_whole));
         lines.extend(evidence.warnings.iter().map(|(text, Warning { scenario, seed, .. })| {
             (
@@ -154,7 +159,7 @@ fn disk_mode_lines(details: &StoreDetails, is_whole: bool) -> Vec<(&'static str,
     if lines.is_empty() && is_whole {
         lines.push((
             "disk mode",
-            "the store kept only whole writes, in order, so the default suits your Raft".to_owned(),
+            "the store kept only whole writes, in order, so it needs no setting under [assume]".to_owned(),
         ));
     }
     lines

@@ -61,6 +61,11 @@ pub static STORE: Descriptor = Descriptor {
             about: "Thousands of entries, and many compactions.",
             waits: false,
         },
+        ScenarioInfo {
+            name: "store/cleanup",
+            about: "Old snapshots and segments are deleted, also after a kill.",
+            waits: false,
+        },
     ],
     default_runs: 48,
     protocol: whitewater_clients::internal::STORE_PROTOCOL,

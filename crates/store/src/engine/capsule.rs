@@ -77,10 +77,8 @@ impl CrashedFolder {
     pub fn check(&self, host: &mut dyn Host) -> Result<Option<Explanation>, Aborted> {
         let recovery = Recovery::run(host, &self.image(), &self.allowed, self.follow_up)?;
         let violation = recovery.judge(&self.allowed, host.declarations()).err();
-        Ok(violation.map(|violation| Explanation {
-            facts: fact_lines(&violation.facts, true),
-            ..self.explanation.clone()
-        }))
+        Ok(violation
+            .map(|violation| Explanation { facts: fact_lines(&violation), ..self.explanation.clone() }))
     }
 
     fn validate(&self) -> Result<(), String> {

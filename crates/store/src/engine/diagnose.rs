@@ -79,6 +79,14 @@ const DAMAGED_SYNCED_DATA: Diagnosis = (
     "a write that is not yet durable replaces synced data",
     "Fsync the new data before overwriting or removing the old.",
 );
+const NO_CLEANUP: Diagnosis = (
+    "old snapshots or segments are not deleted",
+    "That is harmless if a timer or your application deletes them.",
+);
+const BLOCKED_CLEANUP: Diagnosis = (
+    "what a crash has left stops the deletion of old files",
+    "Delete incomplete files too, and continue after one that is missing.",
+);
 
 /// Returns `None` if the failure needs no fault, so that only the store's message explains it.
 pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
@@ -86,6 +94,8 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
     let has_continued = |event| session.answered(crash.point) > session.answered(event);
     Some(match (session.fault.zip(session.fault_event()), &session.restart) {
         _ if failure.flip.is_some() => UNDETECTED_CORRUPTION,
+        (_, None) if violation.symptom == Symptom::FilesPileUp => NO_CLEANUP,
+        (_, Some(_)) if violation.symptom == Symptom::FilesPileUp => BLOCKED_CLEANUP,
         _ if failure.loses_only_loaded_data => UNSYNCED_LOAD,
         (Some(_), _) | (None, None) if violation.symptom == Symptom::RequestFails => return None,
         (None, _) if violation.symptom == Symptom::WrongOpen => return None,
@@ -156,7 +166,7 @@ fn diagnose_loss(failure: &Failure, lost: &TimedChange) -> Diagnosis {
         }
         _ if is_renamed => EARLY_RENAME,
         _ if was_promised => MISSING_SYNC,
-        (_, Symptom::WrongAfterWrites | Symptom::RejectsWrites) => LEFTOVER_DATA,
+        (_, Symptom::WrongAfterWrites | Symptom::RejectsWrites | Symptom::FilesPileUp) => LEFTOVER_DATA,
         (_, Symptom::DoesNotOpen | Symptom::RequestFails | Symptom::WrongOpen) => REJECTED_TORN_WRITE,
         (_, Symptom::EntriesLost | Symptom::VoteLost | Symptom::SnapshotLost) => DAMAGED_SYNCED_DATA,
         (

@@ -52,7 +52,8 @@ impl Effort {
             | Scenario::SecondCrash
             | Scenario::FailedFsync
             | Scenario::FullDisk
-            | Scenario::FlippedBit => return Self::SAMPLE,
+            | Scenario::FlippedBit
+            | Scenario::Cleanup => return Self::SAMPLE,
             Scenario::Aged => (16, 6),
             Scenario::Segments => (100, 12),
             Scenario::Values | Scenario::Long => (6, 4),

@@ -9,6 +9,7 @@ use crate::engine::failure::{Failure, Flip};
 use crate::engine::history::request_text;
 use crate::engine::host::{Event, Operation, WRITEBACK_CALL};
 use crate::engine::session::{Crash, Session};
+use crate::engine::violation::{Symptom, Violation};
 use crate::protocol::{EntryId, Request, log_text};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -76,7 +77,7 @@ pub fn explain(failure: &Failure, is_shrunk: bool) -> Explanation {
         BTreeSet::from_iter(crash.loss.keys().map(|position| session.timeline.changes[*position].event));
     let diagnosis =
         diagnose(failure).filter(|_| is_shrunk || (lost_events.len() <= 1 && session.restart.is_none()));
-    let mut facts = fact_lines(&violation.facts, !violation.symptom.needs_no_folder());
+    let mut facts = fact_lines(violation);
     facts.extend(waiver(failure).filter(|_| is_shrunk).map(str::to_owned));
     let fact_rows: usize = facts.iter().map(|fact| fact.chars().count().div_ceil(MAX_COLUMNS)).sum();
     let max_rows = MAX_ROWS - fact_rows.clamp(MIN_FACT_ROWS, MAX_FACT_ROWS);
@@ -92,8 +93,12 @@ pub fn explain(failure: &Failure, is_shrunk: bool) -> Explanation {
     }
 }
 
-pub(super) fn fact_lines(facts: &[String], follows_restart: bool) -> Vec<String> {
-    let caption = if follows_restart { "After the restart:" } else { "The last request:" };
+pub(super) fn fact_lines(Violation { symptom, facts, .. }: &Violation) -> Vec<String> {
+    let caption = match symptom.needs_no_folder() {
+        true if *symptom == Symptom::FilesPileUp => "In the folder:",
+        true => "The last request:",
+        false => "After the restart:",
+    };
     let lines = facts.iter().take(MAX_MESSAGE_LINES).map(|fact| format!("  {fact}"));
     [caption.to_owned()].into_iter().chain(lines).collect()
 }

@@ -105,7 +105,9 @@ impl<'a> Explorer<'a> {
         if !self.check_end(&session)? {
             return Ok(());
         }
-        if self.script.restarts {
+        if self.script.scenario == Scenario::Cleanup {
+            return self.check_cleanup(&session);
+        } else if self.script.restarts {
             return self.restart_after_crashes(&session);
         }
         self.apply_faults(&session, self.effort.strongest_model)?;
@@ -348,20 +350,8 @@ impl<'a> Explorer<'a> {
         if is_too_slow { Err(Stop::Done) } else { Ok(()) }
     }
 
-    fn add_failure(
-        &mut self,
-        session: &Arc<Session>,
-        state: CrashState<'_>,
-        violation: Violation,
-        loses_only_loaded_data: bool,
-    ) -> Result<(), Stop> {
-        if session.fault.is_none() {
-            self.ordinary_signatures.insert(violation.signature());
-        } else if self.ordinary_signatures.contains(&violation.signature()) {
-            return Ok(());
-        }
-        let follow_up = self.follow_up(session, &state);
-        let CrashState { crash, image, flip, expectation } = state;
+    /// The part of the script that leads to a crash.
+    fn script_until(&self, session: &Session, crash: &Crash, has_flip: bool) -> Script {
         let mut script = self.script.clone();
         // Steps that had not begun at a crash do not matter.
         match &session.restart {
@@ -377,9 +367,30 @@ impl<'a> Explorer<'a> {
         // The failure may have come before the scenario's own fault.
         script.restarts = session.restart.is_some();
         script.watches_mappings = session.recording.stepped_instructions > 0;
-        if session.fault.is_none() && flip.is_none() {
+        if session.fault.is_none() && !has_flip {
             script.scenario = if script.restarts { Scenario::SecondCrash } else { Scenario::Crash };
         }
+        script
+    }
+
+    pub(crate) fn add_failure(
+        &mut self,
+        session: &Arc<Session>,
+        state: CrashState<'_>,
+        violation: Violation,
+        loses_only_loaded_data: bool,
+    ) -> Result<(), Stop> {
+        if session.fault.is_none() {
+            self.ordinary_signatures.insert(violation.signature());
+        } else if self.ordinary_signatures.contains(&violation.signature()) {
+            return Ok(());
+        }
+        let follow_up = self.follow_up(session, &state);
+        let CrashState { crash, image, flip, expectation } = state;
+        let script = match violation.symptom == Symptom::FilesPileUp {
+            true => self.script.clone(),
+            false => self.script_until(session, &crash, flip.is_some()),
+        };
         let (session, expectation) = (Arc::clone(session), expectation.into_owned());
         let mut failure = Failure {
             violation,

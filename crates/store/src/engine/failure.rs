@@ -50,7 +50,9 @@ impl Failure {
     /// Returns true if the failure does not fail the test.
     #[must_use]
     pub fn is_warning(&self) -> bool {
-        self.model() == Model::Posix || self.loses_only_loaded_data
+        self.model() == Model::Posix
+            || self.loses_only_loaded_data
+            || self.violation.symptom == Symptom::FilesPileUp && self.needs_no_fault()
     }
 
     /// The name of the violated property.

@@ -11,12 +11,14 @@
 //! | `recovery`, `recoveries` | opening one crashed folder, and writing to it again |
 //! | `run`, `effort` | running a seed or a saved script, and how thoroughly |
 //! | `explore`, `faults`, `restarts`, `large_runs`, `mapped` | choosing the crash states, failed calls and flipped bits of a run |
+//! | `cleanup` | checking that old files are deleted |
 //! | `violation`, `failure`, `evidence` | the failures of a run, and what it exercised |
 //! | `shrink`, `simplify`, `diagnose`, `explain`, `abridge` | making a failure small and readable |
 //! | `capsule`, `saved_folder` | the file of a failure |
 
 mod abridge;
 pub(crate) mod capsule;
+mod cleanup;
 mod content;
 mod diagnose;
 mod effort;

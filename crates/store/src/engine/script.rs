@@ -41,11 +41,13 @@ pub enum Scenario {
     Values,
     /// Thousands of entries.
     Long,
+    /// Many snapshots, before and after a kill inside one.
+    Cleanup,
 }
 
 impl Scenario {
     /// Every scenario, the simplest first.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Crash,
         Self::SecondCrash,
         Self::FailedFsync,
@@ -55,6 +57,7 @@ impl Scenario {
         Self::Segments,
         Self::Values,
         Self::Long,
+        Self::Cleanup,
     ];
 
     /// The name under which commands accept it.
@@ -70,6 +73,7 @@ impl Scenario {
             Self::Segments => "store/segments",
             Self::Values => "store/values",
             Self::Long => "store/long",
+            Self::Cleanup => "store/cleanup",
         }
     }
 }

@@ -74,8 +74,8 @@ pub fn shrink(
     explorer.goal = Some(&goal);
     let max_work = if failure.script.is_long() { MAX_WORK_FOR_LONG_SCRIPT } else { MAX_WORK };
     let mut shrinker = Shrinker { explorer, max_work, best: failure.clone() };
-    // Every attempt that still hangs would cost a timeout.
-    if failure.error_kind() != Some(ErrorKind::Hang) {
+    // Every attempt that still hangs would cost a timeout. Files pile up only with all of the snapshots.
+    if failure.error_kind() != Some(ErrorKind::Hang) && failure.script.scenario != Scenario::Cleanup {
         shrinker.run()?;
     }
     Ok(shrinker.best)

@@ -8,6 +8,7 @@ const MAX_ERROR_WORDS: usize = 6;
 /// What is wrong with a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Symptom {
+    FilesPileUp,
     RejectsWrites,
     DoesNotOpen,
     RequestFails,
@@ -27,6 +28,7 @@ pub(crate) enum Symptom {
 impl Symptom {
     pub(crate) fn name(self) -> &'static str {
         match self {
+            Self::FilesPileUp => "old files pile up",
             Self::RejectsWrites => "store is unusable",
             Self::DoesNotOpen => "store does not open",
             Self::RequestFails => "request fails",
@@ -46,14 +48,14 @@ impl Symptom {
 
     /// Returns true if it shows while the store is recorded, so that no crashed folder reproduces it.
     pub(crate) fn needs_no_folder(self) -> bool {
-        matches!(self, Self::RequestFails | Self::WrongOpen)
+        matches!(self, Self::RequestFails | Self::WrongOpen | Self::FilesPileUp)
     }
 
     /// The name of the property that a cluster on this store can violate. Reports rank failures by it, so lost
     /// data comes before a refusal to start.
     pub(crate) fn property(self) -> &'static str {
         match self {
-            Self::RejectsWrites | Self::DoesNotOpen => "progress",
+            Self::FilesPileUp | Self::RejectsWrites | Self::DoesNotOpen => "progress",
             Self::RequestFails => "panicked",
             Self::WrongAfterWrites
             | Self::NotAtomic

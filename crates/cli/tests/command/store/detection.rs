@@ -54,7 +54,7 @@ fn every_planted_bug_is_found_and_explained_on_one_screen() {
 fn correct_log_passes_every_scenario() {
     let project = Project::new("correct", "wal", 12);
     let output = project.run(&["test"], 0);
-    assert_contains(&output, "PASSED log store Wal: 21 runs passed");
+    assert_contains(&output, "PASSED log store Wal: 22 runs passed");
     assert!(!output.contains("warning") && !output.contains("not reached"), "{output}");
     let evidence = &project.summary()["store"]["evidence"];
     for count in [

@@ -72,3 +72,19 @@ fn unsynced_file_multiplies_the_crash_states_only_if_recovery_opens_it() {
     });
     assert!(2 * unread < read, "{unread} {read}");
 }
+
+#[test]
+#[ignore = "slow"]
+fn files_that_pile_up_fail_only_if_a_crash_is_the_reason() {
+    let project = Project::new("cleanup", "segmented+archives+stops-at-missing-file", 1);
+    let output = project.run(&["test", "--only", "cleanup"], 1);
+    for text in ["FAIL old files pile up after a kill", "remove 000000000027.data", "never removed: "] {
+        assert_contains(&output, text);
+    }
+    assert_contains(&project.run(&["test", "--regressions"], 3), "the saved steps still fail");
+    for (store, has_warning) in [("segmented+archives", false), ("segmented+archives+keeps-all", true)] {
+        project.set_store(store, 1, "");
+        let output = project.run(&["test", "--only", "cleanup"], 0);
+        assert_eq!(output.contains("warning: old files pile up without any fault"), has_warning, "{output}");
+    }
+}

@@ -65,6 +65,23 @@ impl<const STRICT: bool> Segmented<STRICT> {
         Ok(File::open(&self.dir)?.sync_all()?)
     }
 
+    /// Keeps a copy of the last three snapshots, each in two files.
+    fn archive(&self, snapshot: &Entry) -> Result<(), BoxError> {
+        self.save(&format!("{:012}.meta", snapshot.index), &snapshot.term)?;
+        self.save(&format!("{:012}.data", snapshot.index), &snapshot.data)?;
+        let mut paths = Vec::from_iter(fs::read_dir(&self.dir)?.flatten().map(|file| file.path()));
+        paths
+            .retain(|path| path.extension().is_some_and(|extension| extension == "meta") && !is("keeps-all"));
+        paths.sort();
+        for path in &paths[..paths.len().saturating_sub(3)] {
+            if fs::remove_file(path.with_extension("data")).is_err() && is("stops-at-missing-file") {
+                break;
+            }
+            fs::remove_file(path)?;
+        }
+        Ok(())
+    }
+
     fn remove(&mut self, number: u64) -> Result<(), BoxError> {
         self.segments.remove(&number);
         fs::remove_file(self.dir.join(number.to_string()))?;
@@ -159,6 +176,9 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
 
     fn snapshot(&mut self, snapshot: &Entry) -> Result<(), BoxError> {
         self.head.snapshot = Some(snapshot.clone());
+        if is("archives") {
+            self.archive(snapshot)?;
+        }
         self.save("head", &self.head)
     }
 

@@ -47,9 +47,12 @@ pub(crate) fn preferred_failure(
 
 fn has_injected_fault(scenario: Scenario, evidence: &Evidence) -> bool {
     let count = match scenario {
-        Scenario::Crash | Scenario::Aged | Scenario::Segments | Scenario::Values | Scenario::Long => {
-            evidence.crash_states
-        }
+        Scenario::Crash
+        | Scenario::Aged
+        | Scenario::Segments
+        | Scenario::Values
+        | Scenario::Long
+        | Scenario::Cleanup => evidence.crash_states,
         Scenario::SecondCrash => evidence.second_crashes,
         Scenario::FailedFsync => evidence.failed_fsyncs,
         Scenario::FullDisk => evidence.full_disks + evidence.failed_renames,

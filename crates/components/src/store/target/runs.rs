@@ -19,7 +19,7 @@ use whitewater_store::Part;
 use whitewater_store::internal::{ErrorKind, Evidence, Failure, Scenario, StoreCapsule, run_seed};
 
 /// The runs of each scenario in the default profile. The first four add up to `store_runs`, and the others come on top.
-const SHARES: [(Scenario, u64); 9] = [
+const SHARES: [(Scenario, u64); 10] = [
     (Scenario::Crash, 16),
     (Scenario::SecondCrash, 16),
     (Scenario::FailedFsync, 8),
@@ -29,6 +29,7 @@ const SHARES: [(Scenario, u64); 9] = [
     (Scenario::Segments, 6),
     (Scenario::Values, 8),
     (Scenario::Long, 2),
+    (Scenario::Cleanup, 1),
 ];
 const TOTAL_SHARES: u64 = 48;
 
@@ -56,6 +57,9 @@ impl Component for StoreTarget<'_> {
         let applies = |scenario| {
             (scenario != Scenario::FlippedBit || declared.detects_corruption)
                 && (scenario != Scenario::Segments || declared.keeps(Part::Log))
+                && (scenario != Scenario::Cleanup
+                    || declared.keeps(Part::Log)
+                    || declared.keeps(Part::Snapshot))
         };
         // The tolerance of a known failure's recorded count grows with the square root of the runs. If the large
         // scenarios grew faster, they would exceed a count that was recorded without them.

@@ -1,8 +1,8 @@
 //! The workloads that age a store, give it large values, or make its log long.
 
 use super::generator::Generator;
-use crate::engine::script::Step;
-use crate::protocol::{LARGEST_BYTES, Part};
+use crate::engine::script::{Scenario, Script, Step};
+use crate::protocol::{LARGEST_BYTES, ORDINARY_BYTES, Part};
 
 /// Sizes at which a length needs another byte, or a record another sector. They keep an aged folder small.
 const AGED_SIZES: [u32; 10] = [0, 1, 7, 127, 128, 255, 256, 511, 1_001, 2_048];
@@ -22,6 +22,9 @@ const LONG_BATCH: u32 = 1_100;
 
 /// The length of a long workload for a store without a log.
 const LONG_WRITES: usize = 100;
+
+/// More snapshots than stores commonly retain.
+const CLEANUP_SNAPSHOTS: usize = 12;
 
 pub(super) fn aged(generator: &mut Generator<'_>, seed: u64) -> Vec<Step> {
     generator.sizes = (0..3).map(|_| generator.random.pick(&AGED_SIZES)).collect();
@@ -148,4 +151,18 @@ pub(super) fn long(generator: &mut Generator<'_>, seed: u64) -> Vec<Step> {
         steps.extend(round.is_multiple_of(reopen_period).then_some(Step::Reopen));
     }
     steps
+}
+
+/// Each snapshot covers enough entries to fill a small segment.
+pub(super) fn cleanup(generator: &mut Generator<'_>, seed: u64) -> Script {
+    let append =
+        Step::Append { sizes: vec![ORDINARY_BYTES; generator.batch_len(3, ORDINARY_BYTES) as usize] };
+    let size = generator.snapshot_size();
+    let snapshot = if seed % 2 == 1 {
+        Step::Snapshot { size, back: 0, keep: 0 }
+    } else {
+        Step::Install { size, ahead: 0 }
+    };
+    let steps = vec![[append, snapshot]; CLEANUP_SNAPSHOTS].concat();
+    Script { later_steps: steps.clone(), ..Script::new(Scenario::Cleanup, seed, steps) }
 }

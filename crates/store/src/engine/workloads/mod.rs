@@ -3,7 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | `generator` | the ordinary writes of a node |
-//! | `large` | aged stores, large values and long logs |
+//! | `large` | aged stores, large values, long logs and many snapshots |
 //! | `segments` | finding where a store's segments end, and cutting the log there |
 
 mod generator;
@@ -84,6 +84,7 @@ pub(crate) fn generate(scenario: Scenario, seed: u64, declared: &Declarations) -
         Scenario::Segments => vec![segments::first_fill(seed)],
         Scenario::Values => large::values(&mut generator, seed),
         Scenario::Long => large::long(&mut generator, seed),
+        Scenario::Cleanup => return large::cleanup(&mut generator, seed),
     };
     let later_steps = if restarts { generator.steps(if is_error { 1 } else { 3 }) } else { Vec::new() };
     let mut script = Script { restarts, later_steps, ..Script::new(scenario, seed, steps) };
