@@ -73,7 +73,9 @@ fn simpler_actions(action: &Action, last_index: u64) -> Vec<Vec<Action>> {
                 .collect()
         }
         // An earlier write lets the entries before it go.
-        Action::FullDisk { at } => (1..at.min(32)).map(|at| vec![Action::FullDisk { at }]).collect(),
+        Action::FullDisk { at, brief } => {
+            (1..at.min(32)).map(|at| vec![Action::FullDisk { at, brief }]).collect()
+        }
         Action::StreamError { at: 1.. } => vec![vec![Action::StreamError { at: 0 }]],
         Action::Restart { .. }
         | Action::StreamError { .. }

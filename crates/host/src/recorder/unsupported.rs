@@ -25,7 +25,7 @@ impl Recorder {
         match *self {}
     }
 
-    pub fn fill_disk(&self, _: usize) {
+    pub fn fill_disk(&self, _: usize, _: bool) {
         match *self {}
     }
 

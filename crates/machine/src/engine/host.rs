@@ -45,8 +45,8 @@ pub trait Host {
         if matches!(placement, Placement::Recorded { .. }) { Err(NO_RECORDER.to_owned()) } else { Ok(()) }
     }
 
-    /// Makes a few writes of a recorded replica fail, after this many more have succeeded.
-    fn fill_disk(&mut self, _good_writes: usize) {}
+    /// Makes a few writes of a recorded replica fail, or only one, after this many more have succeeded.
+    fn fill_disk(&mut self, _good_writes: usize, _is_brief: bool) {}
 
     /// Replaces the files of a recorded replica with what its next process finds.
     ///

@@ -77,7 +77,12 @@ pub enum Action {
     /// If the next step persists or installs a snapshot, its stream fails after this many bytes.
     StreamError { at: u64 },
     /// The disk is full for a few writes, from the one with this number. The next write has number 1.
-    FullDisk { at: u32 },
+    /// With `brief`, only one fails.
+    FullDisk {
+        at: u32,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        brief: bool,
+    },
     /// The replica loses power and restarts. `Ending::Crash` explains the numbers.
     PowerFailure { point: u32, loss: u32 },
     /// The replica becomes the leader, or stops being it.

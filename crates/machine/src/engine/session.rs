@@ -83,8 +83,8 @@ pub(super) struct CurrentReplica {
     pub(super) index: u64,
     pub(super) now_ms: u64,
     pub(super) is_recorded: bool,
-    /// The first write that fails, counted from the next call.
-    next_full_disk: Option<u32>,
+    /// The first write that fails, counted from the next call, and whether it is the only one.
+    next_full_disk: Option<(u32, bool)>,
     /// Whether writes of the current process may fail.
     pub(super) has_full_disk: bool,
     placement: Option<Placement<'static>>,
@@ -184,9 +184,9 @@ impl<'s, 'h> Session<'s, 'h> {
         self.record(EventKind::Moved { has_other_zone });
     }
 
-    pub(super) fn plan_full_disk(&mut self, write: u32) {
+    pub(super) fn plan_full_disk(&mut self, write: u32, is_brief: bool) {
         if self.replica.is_recorded && self.allows(Exclusion::FullDisk) {
-            self.replica.next_full_disk = Some(write);
+            self.replica.next_full_disk = Some((write, is_brief));
             self.record(EventKind::DiskFills { write });
         }
     }
@@ -250,9 +250,11 @@ impl<'s, 'h> Session<'s, 'h> {
     ) -> RunResult<Response> {
         self.replica.last_call = Some(call.kind());
         // Before a restart, the fault is meant for the new process.
-        if let Some(write) = self.replica.next_full_disk.take_if(|_| call.kind() != CallKind::Stop) {
+        if let Some((write, is_brief)) =
+            self.replica.next_full_disk.take_if(|_| call.kind() != CallKind::Stop)
+        {
             self.replica.has_full_disk = true;
-            self.host().fill_disk(write.saturating_sub(1) as usize);
+            self.host().fill_disk(write.saturating_sub(1) as usize, is_brief);
         }
         let request = self.request(call, options, seed);
         let result = self.host().call(&request);

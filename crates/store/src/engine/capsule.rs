@@ -115,9 +115,23 @@ impl Script {
     /// Formats the field `script` of a capsule, with one step on each line.
     #[must_use]
     pub fn to_json(&self) -> String {
-        let Self { scenario, seed, steps, restarts, model, later_steps, binary, watches_mappings } = self;
+        let Self {
+            scenario,
+            seed,
+            steps,
+            restarts,
+            model,
+            later_steps,
+            binary,
+            watches_mappings,
+            brief_full_disk,
+        } = self;
         // A file's name has a hash of its text, so a script without these keeps the name under which it was saved.
-        let flags = [(binary, " \"binary\": true,"), (watches_mappings, " \"watches_mappings\": true,")];
+        let flags = [
+            (binary, " \"binary\": true,"),
+            (watches_mappings, " \"watches_mappings\": true,"),
+            (brief_full_disk, " \"brief_full_disk\": true,"),
+        ];
         let flags = flags.map(|(is_set, text)| if *is_set { text } else { "" }).concat();
         let step_lines = |steps: &[Step]| {
             Vec::from_iter(steps.iter().map(|step| format!("\n    {}", to_json(step)))).join(",")

@@ -106,7 +106,9 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
         _ if failure.needs_no_fault() => WRONG_RECOVERY,
         (Some(_), _) if !session.recording.retried.is_empty() => UNSAFE_RETRY,
         (Some((Fault::FailedSync(_), event)), _) if has_continued(event) => IGNORED_SYNC_ERROR,
-        (Some((Fault::FullDisk(_), event)), _) if has_continued(event) => IGNORED_WRITE_ERROR,
+        (Some((Fault::FullDisk(_) | Fault::BriefFullDisk(_), event)), _) if has_continued(event) => {
+            IGNORED_WRITE_ERROR
+        }
         (Some((Fault::FailedRename(_), event)), _) if has_continued(event) => IGNORED_RENAME_ERROR,
         (Some(_), _) => PARTIAL_WRITE,
         (None, _) if failure.is_during_creation() => INCOMPLETE_CREATION,

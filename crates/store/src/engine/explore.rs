@@ -366,6 +366,7 @@ impl<'a> Explorer<'a> {
         }
         // The failure may have come before the scenario's own fault.
         script.restarts = session.restart.is_some();
+        script.brief_full_disk &= session.fault.is_some();
         script.watches_mappings = session.recording.stepped_instructions > 0;
         if session.fault.is_none() && !has_flip {
             script.scenario = if script.restarts { Scenario::SecondCrash } else { Scenario::Crash };

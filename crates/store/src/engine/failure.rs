@@ -91,7 +91,7 @@ impl Failure {
             _ if self.flip.is_some() => "after a flipped bit",
             _ if self.loses_only_loaded_data => "after a kill and a power failure",
             (Some(Fault::FailedSync(_)), _) => "after a failed fsync",
-            (Some(Fault::FullDisk(_)), _) => "after a full disk",
+            (Some(Fault::FullDisk(_) | Fault::BriefFullDisk(_)), _) => "after a full disk",
             (Some(Fault::FailedRename(_)), _) => "after a failed rename",
             (None, _) if self.needs_no_fault() => "without any fault",
             (None, Model::Kill) => "after a kill",

@@ -28,7 +28,8 @@ impl Explorer<'_> {
                 strongest,
             );
         }
-        self.fail_calls(plain_session, Fault::FullDisk, (recording.allocation_count, max_calls), strongest)?;
+        let full_disk = if self.script.brief_full_disk { Fault::BriefFullDisk } else { Fault::FullDisk };
+        self.fail_calls(plain_session, full_disk, (recording.allocation_count, max_calls), strongest)?;
         // A store has far fewer kinds of renames than of writes.
         self.fail_calls(
             plain_session,
@@ -62,7 +63,7 @@ impl Explorer<'_> {
             if session.fault_event().is_some() && session.has_expected_start() {
                 *match fault {
                     Fault::FailedSync(_) => &mut self.evidence.failed_fsyncs,
-                    Fault::FullDisk(_) => &mut self.evidence.full_disks,
+                    Fault::FullDisk(_) | Fault::BriefFullDisk(_) => &mut self.evidence.full_disks,
                     Fault::FailedRename(_) => &mut self.evidence.failed_renames,
                 } += 1;
                 self.crash_everywhere(&session, strongest)?;

@@ -90,6 +90,8 @@ pub enum Fault {
     /// From the call with this number among those that need space, they return `ENOSPC`. If the first is a
     /// write that crosses a page boundary, it is cut short there.
     FullDisk(usize),
+    /// The same, but only one call returns `ENOSPC`. A later error then cannot make up for one that is ignored.
+    BriefFullDisk(usize),
     /// The rename or link with this number returns `ENOSPC`, as it does if its folder cannot grow.
     FailedRename(usize),
 }

@@ -193,6 +193,9 @@ pub struct Script {
     /// Whether kills are also tried between two writes through a mapping.
     #[serde(default)]
     pub(crate) watches_mappings: bool,
+    /// Whether a full disk fails only one call.
+    #[serde(default)]
+    pub(crate) brief_full_disk: bool,
 }
 
 impl Script {
@@ -206,6 +209,7 @@ impl Script {
             later_steps: Vec::new(),
             binary: false,
             watches_mappings: false,
+            brief_full_disk: false,
         }
     }
 

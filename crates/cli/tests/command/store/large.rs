@@ -4,7 +4,7 @@ use super::Project;
 use crate::component::assert_contains;
 
 /// For each variant of the segmented store: a scenario, one of its default seeds, and a part of the report.
-const DETECTIONS: [(&str, &str, u64, &str); 13] = [
+const DETECTIONS: [(&str, &str, u64, &str); 14] = [
     ("sorts-as-text", "segments", 4, "FAIL log has a gap without any fault"),
     ("removes-forwards", "segments", 4, "FAIL log has a gap after a kill"),
     ("compacts-too-far", "segments", 4, "returns wrong entries"),
@@ -17,6 +17,7 @@ const DETECTIONS: [(&str, &str, u64, &str); 13] = [
     ("strict", "aged", 1, "the entry is out of order"),
     ("strict+refuses-large", "values", 1, "the entry is too large"),
     ("ignores-short-writev", "full-disk", 2, "cut short: the disk is full"),
+    ("checks-last-write", "full-disk", 1, "after a full disk"),
     ("ignores-failed-rename", "full-disk", 1, "Likely cause: a failed rename is ignored"),
 ];
 

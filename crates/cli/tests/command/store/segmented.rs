@@ -45,7 +45,10 @@ struct Segmented<const STRICT: bool> {
 
 impl<const STRICT: bool> Segmented<STRICT> {
     fn save(&self, name: &str, value: &impl Serialize) -> Result<(), BoxError> {
-        let (bytes, mut file) = (serde_json::to_vec(value)?, File::create(self.dir.join("draft"))?);
+        let (mut bytes, mut file) = (serde_json::to_vec(value)?, File::create(self.dir.join("draft"))?);
+        if is("checks-last-write") {
+            _ = file.write_all(&std::mem::replace(&mut bytes, b"\n".to_vec()));
+        }
         let count = file.write_vectored(&[IoSlice::new(&bytes[..1]), IoSlice::new(&bytes[1..])])?;
         if !is("ignores-short-writev") {
             file.write_all(&bytes[count..])?;

@@ -17,6 +17,7 @@ CASES = [
     ("clears_mapping", "crash", 1, 1, "is lost after a kill"),
     ("repeats_synchronous_write", "failed-fsync", 1, 0, "PASSED"),
     ("has_fallbacks", "crash", 1, 0, "not tested: io_uring"),
+    ("has_fallbacks", "full-disk", 1, 0, "1 run passed"),
     ("overrides_append", "crash", 1, 0, "PASSED"),
     ("waits_for_pipe", "crash", 1, 0, "PASSED"),
     ("trusts_reservation", "full-disk", 18, 0, "PASSED"),

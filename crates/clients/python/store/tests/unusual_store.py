@@ -46,6 +46,8 @@ def repeats_synchronous_write(file: int, slot: bytes) -> None:
 def has_fallbacks(file: int, slot: bytes) -> None:
     LIBC.syscall(IO_URING_SETUP, 0, None)
     LIBC.fallocate(file, ZERO_RANGE, ctypes.c_long(SLOT_BYTES), ctypes.c_long(1))
+    # A full disk fails this write, and that error is not due to the missing features.
+    os.pwrite(file, b"\0", os.fstat(file).st_size)
     signal.signal(signal.SIGRTMIN, lambda *_: os.pwrite(file, slot, 0))
     signal.raise_signal(signal.SIGRTMIN)
     os.fsync(file)

@@ -208,8 +208,8 @@ impl Host for ProgramHost<'_> {
         self.recorded.begin(dir, is_first_start, || self.program.spawn_for_recorder())
     }
 
-    fn fill_disk(&mut self, good_writes: usize) {
-        self.recorded.fill_disk(good_writes);
+    fn fill_disk(&mut self, good_writes: usize, is_brief: bool) {
+        self.recorded.fill_disk(good_writes, is_brief);
     }
 
     fn end_recording(&mut self, ending: Ending) -> Result<DiskReport, String> {

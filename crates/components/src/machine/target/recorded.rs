@@ -47,8 +47,8 @@ impl RecordedReplica {
         Ok(())
     }
 
-    pub(super) fn fill_disk(&self, good_writes: usize) {
-        self.recorder.iter().for_each(|recorder| recorder.fill_disk(good_writes));
+    pub(super) fn fill_disk(&self, good_writes: usize, is_brief: bool) {
+        self.recorder.iter().for_each(|recorder| recorder.fill_disk(good_writes, is_brief));
     }
 
     pub(super) fn note_response(&self) {

@@ -93,8 +93,8 @@ impl Recorder {
     }
 
     /// Fills the disk after this many more writes. Overwrites fail too, as they can on a copy-on-write file system.
-    pub fn fill_disk(&self, good_writes: usize) {
-        self.shared.lock().session.iter_mut().for_each(|session| session.fill_disk(good_writes));
+    pub fn fill_disk(&self, good_writes: usize, is_brief: bool) {
+        self.shared.lock().session.iter_mut().for_each(|session| session.fill_disk(good_writes, is_brief));
     }
 
     /// Records that the program's last output was a response.

@@ -69,6 +69,8 @@ pub(super) struct Session {
     has_failed_journal: bool,
     /// Whether an overwrite needs space too.
     is_copy_on_write: bool,
+    /// Whether a brief full disk has had its one error.
+    has_space_again: bool,
 }
 
 impl Session {
@@ -90,13 +92,15 @@ impl Session {
             reserved_ends: image.reserved_ends.clone(),
             has_failed_journal: false,
             is_copy_on_write: false,
+            has_space_again: false,
             last_writer: None,
         })
     }
 
-    pub(super) fn fill_disk(&mut self, good_writes: usize) {
-        self.fault = Some(Fault::FullDisk(self.recording.allocation_count + good_writes));
-        self.is_copy_on_write = true;
+    pub(super) fn fill_disk(&mut self, good_writes: usize, is_brief: bool) {
+        let full_disk = if is_brief { Fault::BriefFullDisk } else { Fault::FullDisk };
+        self.fault = Some(full_disk(self.recording.allocation_count + good_writes));
+        (self.is_copy_on_write, self.has_space_again) = (true, false);
     }
 
     pub(super) fn note_response(&mut self) {
@@ -324,8 +328,10 @@ impl Session {
     /// Counts a call that needs space. If the disk is full, returns how many calls have failed before.
     fn count_allocation(&mut self) -> Option<usize> {
         self.recording.allocation_count += 1;
-        let Some(Fault::FullDisk(first)) = self.fault else { return None };
-        (self.recording.allocation_count - 1).checked_sub(first).filter(|count| *count < MAX_FULL_DISK_ERRORS)
+        let Some(Fault::FullDisk(first) | Fault::BriefFullDisk(first)) = self.fault else { return None };
+        (self.recording.allocation_count - 1)
+            .checked_sub(first)
+            .filter(|count| *count < MAX_FULL_DISK_ERRORS && !self.has_space_again)
     }
 
     /// Records a call after it has run, and sets its result if it must fail.
@@ -335,6 +341,7 @@ impl Session {
         let operation = |call, inode| Operation::new(call, Some(inode), self.mirror.path(inode));
         match effect {
             Effect::NoSpace(inode, call) => {
+                self.has_space_again = matches!(self.fault, Some(Fault::BriefFullDisk(_)));
                 result = (-libc::ENOSPC).into();
                 self.push(Operation { injected: Some("ENOSPC"), ..operation(call, inode) });
             }

@@ -86,7 +86,7 @@ pub(super) fn add_disk_faults(steps: Vec<Step>, random: &mut Random, machine: &D
             // Installs are much rarer than the other steps.
             let odds = if matches!(action, Action::Install { .. }) { 1 } else { 2 * FAULT_ODDS };
             if is_full_disk && random.one_in(odds) {
-                path.push(Action::FullDisk { at: draw_point(random) });
+                path.push(Action::FullDisk { at: draw_point(random), brief: random.one_in(2) });
             } else if !is_full_disk && random.one_in(FAULT_ODDS + 1) {
                 let point = if random.one_in(2) { draw_point(random) } else { 0 };
                 let max_loss = random.pick(&[3, 1_000]);

@@ -133,7 +133,7 @@ impl<'r, 's, 'h> Replica<'r, 's, 'h> {
             Action::Crash { at } => self.next_fault.crash_at = at,
             Action::Interrupt { at } => self.next_fault.interrupt_at = Some(at),
             Action::StreamError { at } => self.next_fault.stream_error_at = Some(at),
-            Action::FullDisk { at } => self.session.plan_full_disk(at),
+            Action::FullDisk { at, brief } => self.session.plan_full_disk(at, brief),
             Action::Wait { ms } if self.allows(Exclusion::ClockSkew) => self.session.wait(ms),
             Action::Sleep => self.session.sleep(),
             Action::Wait { .. }

@@ -90,6 +90,7 @@ pub(crate) fn generate(scenario: Scenario, seed: u64, declared: &Declarations) -
     let mut script = Script { restarts, later_steps, ..Script::new(scenario, seed, steps) };
     script.watches_mappings =
         matches!(scenario, Scenario::Crash | Scenario::Aged) && seed % WATCH_PERIOD == 1;
+    script.brief_full_disk = scenario == Scenario::FullDisk && seed % 2 == 1;
     script.binary =
         declared.takes_binary() && matches!(scenario, Scenario::Aged | Scenario::Values) && seed % 2 == 1;
     limit_entries(&mut script.steps, declared);
