@@ -128,7 +128,7 @@ pub(crate) fn detail_lines(failure: &ComponentFailure, is_complete: bool) -> Vec
     let scenario = (!failure.scenario.is_main()).then(|| format!(" of {}", failure.scenario.name()));
     let size = match failure.shrunk_from {
         Some(original) if original > failure.steps => {
-            format!(", shrunk from {original} steps to {}", failure.steps)
+            format!(", shrunk from {} to {}", pluralize(original as u64, "step"), failure.steps)
         }
         Some(_) => String::new(),
         None => format!(", not shrunk, {}", pluralize(failure.steps as u64, "step")),

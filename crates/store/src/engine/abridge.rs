@@ -33,6 +33,8 @@ pub(super) fn abridge(rows: &[Row], max_lines: usize) -> Vec<String> {
     let by_importance = (with_role(Role::Marker).chain(causes.iter().copied()))
         .chain(with_role(Role::Request).next_back())
         .chain(rows.iter().rposition(|row| row.role.is_operation()))
+        .chain(with_role(Role::Marker).filter_map(|position| position.checked_sub(1)))
+        .chain(with_role(Role::Loss).next_back())
         .chain(with_role(Role::Request).next())
         // What follows an error or a loss usually shows what has relied on that operation.
         .chain((1..=2).flat_map(|distance| causes.iter().map(move |position| position + distance)))

@@ -110,15 +110,17 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
             IGNORED_WRITE_ERROR
         }
         (Some((Fault::FailedRename(_), event)), _) if has_continued(event) => IGNORED_RENAME_ERROR,
+        // An adapter's own retry does not show in the responses.
+        (Some((Fault::FailedSync(_), event)), _) if writes_after(session, event, crash) => UNSAFE_RETRY,
         (Some(_), _) => PARTIAL_WRITE,
-        (None, _) if failure.is_during_creation() => INCOMPLETE_CREATION,
-        (None, Some(_)) if session.answered(crash.point) == 0 => INTERRUPTED_RECOVERY,
-        (None, Some(restart)) if restart.crash.model != Model::Kill => LEFTOVER_DATA,
         (None, Some(restart))
             if first_loss(session, crash).is_some_and(|lost| lost.event < restart.crash.point) =>
         {
             UNSYNCED_LOAD
         }
+        (None, _) if failure.is_during_creation() => INCOMPLETE_CREATION,
+        (None, Some(_)) if session.answered(crash.point) == 0 => INTERRUPTED_RECOVERY,
+        (None, Some(restart)) if restart.crash.model != Model::Kill => LEFTOVER_DATA,
         (None, Some(_)) if crash.loss.is_empty() => LEFTOVER_DATA,
         (None, _) => match first_loss(session, crash) {
             Some(lost) => diagnose_loss(failure, lost),
@@ -147,6 +149,13 @@ pub(super) fn waiver(failure: &Failure) -> Option<&'static str> {
     } else {
         None
     }
+}
+
+/// Returns true if the file of the operation at `event` is written again before the crash.
+fn writes_after(session: &Session, event: usize, crash: &Crash) -> bool {
+    let mut operations = session.operations(crash.point).skip_while(|(number, _)| *number < event);
+    let file = operations.next().and_then(|(_, operation)| operation.inode);
+    operations.any(|(_, later)| later.call == "write" && later.inode == file)
 }
 
 fn first_loss<'a>(session: &'a Session, crash: &Crash) -> Option<&'a TimedChange> {

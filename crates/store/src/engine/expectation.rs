@@ -221,8 +221,9 @@ impl Expectation<'_> {
                     [loaded, &self.allowed(part)[0], self.newest()].map(|state| state.log_after(floor));
                 let start = common_start_to_omit(logs);
                 let ellipsis = if start > 0 { "… " } else { "" };
-                let text =
-                    |state: &State| format!("{ellipsis}{}", log_text(&state.log_after(floor)[start..]));
+                let text = |state: &State| {
+                    format!("{ellipsis}{}", log_text(state.log_after(floor).get(start..).unwrap_or_default()))
+                };
                 self.comparison(symptom, part, loaded, &text)
             }
         }
@@ -251,9 +252,11 @@ impl Expectation<'_> {
         loaded: &State,
         text: &dyn Fn(&State) -> String,
     ) -> Violation {
-        let (synced, written) = (text(&self.allowed(part)[0]), text(self.newest()));
+        let synced = text(&self.allowed(part)[0]);
+        // A truncation may have undone all that was written since the sync.
+        let written = self.allowed(part).iter().rev().map(text).find(|written| *written != synced);
         let mut facts = vec![format!("synced   {synced}")];
-        facts.extend((written != synced).then(|| format!("written  {written}")));
+        facts.extend(written.map(|written| format!("written  {written}")));
         facts.push(format!("loaded   {}", text(loaded)));
         Violation { symptom, facts, error: None }
     }

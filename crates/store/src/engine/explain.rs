@@ -27,9 +27,6 @@ const MAX_COLUMNS: usize = 74;
 /// The marks of file operations start at this column, unless the operation is longer.
 const MARK_COLUMN: usize = 44;
 
-/// A longer path loses its middle.
-const MAX_PATH_CHARS: usize = 19;
-
 const MAX_MESSAGE_LINES: usize = 12;
 
 /// The explanation of a failure.
@@ -130,17 +127,15 @@ struct OperationLine {
 
 impl OperationLine {
     fn text(&self, is_abridged: bool) -> String {
-        let path = if is_abridged { shorten(&self.path, MAX_PATH_CHARS) } else { self.path.clone() };
-        let mut operation = format!("  {} {path}{}", self.call, self.details);
+        let Self { call, path, details, .. } = self;
+        let mut operation = format!("  {call} {path}{details}");
         // The terminal must not cut off the mark.
-        if is_abridged && !self.mark.is_empty() {
-            let without_details = format!("  {} {path}", self.call);
-            let is_too_long = operation.chars().count() > MARK_COLUMN;
-            operation = if is_too_long && self.call != "rename" {
-                without_details
-            } else {
-                shorten(&operation, MARK_COLUMN)
-            };
+        let room = MAX_COLUMNS.saturating_sub(self.mark.len() + 2).max(MARK_COLUMN);
+        if is_abridged && operation.chars().count() > room {
+            let paths = Vec::from_iter([&path[..]].into_iter().chain(details.strip_prefix(" to ")));
+            let max_chars = (room - format!("  {call}  to ").len()) / paths.len();
+            let paths = Vec::from_iter(paths.into_iter().map(|path| shorten(path, max_chars)));
+            operation = format!("  {call} {}", paths.join(" to "));
         }
         format!("{operation:<MARK_COLUMN$}  {}", self.mark).trim_end().to_owned()
     }
@@ -185,12 +180,16 @@ fn shorten(text: &str, max_chars: usize) -> String {
 
 /// Hides the file operations of the earliest requests that lost nothing, until the rest fits.
 fn fold(blocks: &[Block], max_rows: usize, has_fault: bool) -> Vec<Row> {
-    // Without a fault, the last operations matter no more than any others.
-    let last_with_operations = blocks.iter().rposition(|block| has_fault && !block.operations.is_empty());
+    let mut ends = Vec::from_iter((0..blocks.len()).filter(|position| blocks[*position].is_marker));
+    ends.extend(ends.is_empty().then_some(blocks.len()));
+    // The operations before a crash matter most. Without a fault, the last ones matter no more than any others.
+    let last_before =
+        |end: usize| blocks[..end].iter().rposition(|block| has_fault && !block.operations.is_empty());
+    let last_with_operations = Vec::from_iter(ends.into_iter().filter_map(last_before));
     let rows = |hidden_count: usize| {
         let (mut rows, mut can_join) = (Vec::<Row>::new(), false);
         for (position, block) in blocks.iter().enumerate() {
-            let is_essential = Some(position) == last_with_operations
+            let is_essential = last_with_operations.contains(&position)
                 || block.operations.iter().any(|line| line.role != Role::Operation);
             let operations =
                 if position < hidden_count && !is_essential { Vec::new() } else { block.operation_rows() };
