@@ -2,3 +2,4 @@
 
 pub(crate) mod serve;
 pub(crate) mod store;
+pub(crate) mod wrong_read;

@@ -1,6 +1,7 @@
 //! Speaks the log store protocol on the standard streams.
 
 use crate::client::store::{BoxError, Store};
+use crate::client::wrong_read::DelayedError;
 use crate::protocol::{Declarations, Loaded, PROGRAM_ENV_VAR, REVISION, Request, Response};
 use std::io::{self, Write};
 use whitewater_machine::internal::{CargoTest, catch_panic};
@@ -29,9 +30,9 @@ pub fn serve<S: Store>() {
         eprintln!("error: name this program as `store` in whitewater.toml, and run `whitewater test`");
         std::process::exit(2);
     }
-    let mut store: Option<S> = None;
+    let (mut store, mut delayed) = (None::<S>, DelayedError::default());
     let respond = |line: io::Result<String>| {
-        let mut response = respond(&mut store, serde_json::from_str(&line?)?)?;
+        let mut response = respond(&mut store, &mut delayed, serde_json::from_str(&line?)?)?;
         response.push(b'\n');
         // The test harness captures `println!`, but not this.
         let mut stdout = io::stdout().lock();
@@ -43,7 +44,11 @@ pub fn serve<S: Store>() {
     }
 }
 
-fn respond<S: Store>(store: &mut Option<S>, request: Request) -> serde_json::Result<Vec<u8>> {
+fn respond<S: Store>(
+    store: &mut Option<S>,
+    delayed: &mut DelayedError,
+    request: Request,
+) -> serde_json::Result<Vec<u8>> {
     if let Request::Hello { .. } = request {
         let fields = serde_json::to_string(&Declarations {
             name: S::name(),
@@ -62,7 +67,9 @@ fn respond<S: Store>(store: &mut Option<S>, request: Request) -> serde_json::Res
         // Whitewater finds a response behind a test harness's output by its first field.
         return Ok(format!("{{\"reply\":\"hello\",{}", &fields[1..]).into_bytes());
     }
-    let result = catch_panic(|| execute(store, &request).map_err(|error| describe(error.as_ref())));
+    let result = catch_panic(|| {
+        delayed.filter(&request, execute(store, &request)).map_err(|error| describe(error.as_ref()))
+    });
     // An empty message would count as no error.
     let result = result
         .and_then(|result| result)

@@ -274,9 +274,9 @@ func TestChangedFieldIsWrongDataAfterARestart(t *testing.T) {
 func TestDroppedExtensionsNameTheOption(t *testing.T) {
 	n, s := start(t, 2)
 	s.edit = func(log *raft.Log) { log.Extensions = nil }
-	expectText(t, n.Append(entry(3)), "Spec.NoExtensions")
-	n.failure, n.extensions = nil, false
-	check(t, n.Append(entry(3)))
+	expectWrongRead(t, n, n.Append(entry(3)), "Spec.NoExtensions")
+	n.failure, n.wrongRead, n.extensions = nil, nil, false
+	check(t, n.Append(entry(3)), n.Close())
 }
 
 func TestSinkIsClosedAsTheLibraryClosesIt(t *testing.T) {
@@ -344,5 +344,5 @@ func (neverDeletes) DeleteRange(uint64, uint64) error { return nil }
 func TestTruncatedEntryMustNotBeReadable(t *testing.T) {
 	n, _ := start(t, 5)
 	n.logs = neverDeletes{n.logs}
-	expectText(t, n.Truncate(3), "GetLog still returns entry 5")
+	expectWrongRead(t, n, n.Truncate(3), "GetLog still returns entry 5")
 }

@@ -150,11 +150,8 @@ func (n *node) storeLogs(entries []store.Entry) error {
 	for _, entry := range entries {
 		n.lastIndex, n.lastTerm = entry.Index, entry.Term
 		// An error here would count as the refusal of a large value, so ReadBack checks those.
-		if len(entry.Data) > ordinarySize {
-			continue
-		}
-		if err := n.checkStored(entry); err != nil {
-			return err
+		if len(entry.Data) <= ordinarySize {
+			n.verify(n.checkStored(entry))
 		}
 	}
 	return nil
@@ -196,7 +193,7 @@ func (n *node) deleteSuffix(first uint64) error {
 		return err
 	}
 	if log, err := n.getLog(n.lastIndex); err == nil && log.Index == n.lastIndex {
-		return fmt.Errorf("GetLog still returns entry %d after DeleteRange(%d, %d)", log.Index, first, log.Index)
+		n.verify(fmt.Errorf("GetLog still returns entry %d after DeleteRange(%d, %d)", log.Index, first, log.Index))
 	}
 	return nil
 }
@@ -233,5 +230,17 @@ func (n *node) compactLogs(index, term uint64) (err error) {
 	if first > index {
 		return nil
 	}
-	return n.deleteRange(first, index)
+	if err = n.deleteRange(first, index); err == nil && index > 0 {
+		n.verify(n.checkCompacted(index))
+	}
+	return err
+}
+
+// checkCompacted reads a deleted entry, as a leader does for a slow follower. The store may still have it.
+func (n *node) checkCompacted(index uint64) error {
+	if _, err := n.getLog(index); err != nil && err != raft.ErrLogNotFound {
+		return fmt.Errorf("GetLog of a compacted entry returns another error: %w\n"+
+			"a leader sends its snapshot only for raft.ErrLogNotFound itself, unwrapped", err)
+	}
+	return nil
 }

@@ -29,6 +29,8 @@ type node struct {
 	hasWritten bool
 	// failure is the first error of a write. Sync does nothing, so without this it would acknowledge that write.
 	failure error
+	// wrongRead is the first write that could not be read back.
+	wrongRead error
 }
 
 // Load reads the stores in the order of raft.NewRaft.
@@ -93,6 +95,9 @@ func (n *node) Truncate(index uint64) error {
 }
 
 func (n *node) ReadBack(first, last uint64) (entries []store.Entry, _ error) {
+	if n.wrongRead != nil {
+		return nil, n.wrongRead
+	}
 	for index := first; index <= last; index++ {
 		log, err := n.getLog(index)
 		if err != nil {
@@ -118,9 +123,24 @@ func (n *node) Snapshot(snapshot store.Snapshot) error {
 }
 
 // Sync calls no store, because the library expects each write to be durable when it returns.
-func (n *node) Sync() error { return n.failure }
+func (n *node) Sync() error {
+	if n.failure != nil {
+		return n.failure
+	}
+	n.failure = n.wrongRead
+	return nil
+}
 
-func (n *node) Close() (err error) {
+// verify keeps the error of a read until its write is acknowledged. Returned at once, it would pass for the report of
+// a disk error that the store has in fact ignored.
+func (n *node) verify(err error) {
+	if n.wrongRead == nil {
+		n.wrongRead = err
+	}
+}
+
+func (n *node) Close() error {
+	err := n.wrongRead
 	for i := len(n.closers) - 1; i >= 0; i-- {
 		if closeErr := n.closers[i].Close(); err == nil {
 			err = callError("Close", closeErr)

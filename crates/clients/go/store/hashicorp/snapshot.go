@@ -1,6 +1,8 @@
 package hashicorp
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"reflect"
@@ -67,7 +69,32 @@ func (n *node) storeSnapshot(snapshot store.Snapshot) error {
 		_ = sink.Cancel()
 		return err
 	}
-	return callError("SnapshotSink.Close", sink.Close())
+	// An error for a large value would count as its refusal, so only a restart checks those.
+	if err = sink.Close(); err == nil && len(snapshot.Data) <= ordinarySize {
+		n.verify(n.checkSnapshot(snapshot, sink, installed || n.logs == nil))
+	}
+	return callError("SnapshotSink.Close", err)
+}
+
+// checkSnapshot reads a new snapshot. A leader sends the first that is listed, and a follower restores its sink's ID.
+func (n *node) checkSnapshot(want store.Snapshot, sink raft.SnapshotSink, usesSinkID bool) error {
+	listed, err := n.snapshots.List()
+	if err != nil {
+		return callError("List", err)
+	}
+	if len(listed) == 0 || listed[0].Index != want.Index {
+		return fmt.Errorf("after SnapshotSink.Close, List does not begin with snapshot %d", want.Index)
+	}
+	meta, source := *listed[0], "the first listed ID"
+	if usesSinkID {
+		meta.ID, source = sink.ID(), "the sink's ID"
+	}
+	got, err := n.readSnapshot(&meta)
+	// A changed field precedes the data, and the next restart reports it in detail.
+	if err == nil && !bytes.HasSuffix(got.Data, want.Data) {
+		err = errors.New("it has other data")
+	}
+	return callError("cannot read the new snapshot by "+source, err)
 }
 
 func writeAll(sink raft.SnapshotSink, data []byte) error {

@@ -1,6 +1,9 @@
 package hashicorp
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 const maxNode = 3
 
@@ -35,7 +38,20 @@ func (n *node) storeVote(term, vote uint64) error {
 	if err := n.stable.SetUint64(keyLastVoteTerm, term); err != nil {
 		return callError("SetUint64(LastVoteTerm)", err)
 	}
-	return callError("Set(LastVoteCand)", n.stable.Set(keyLastVoteCand, []byte(candidate(term, vote))))
+	if err := n.stable.Set(keyLastVoteCand, []byte(candidate(term, vote))); err != nil {
+		return callError("Set(LastVoteCand)", err)
+	}
+	n.verify(n.checkVote(vote))
+	return nil
+}
+
+// checkVote reads a new vote. The library keeps no copy, and asks the store whenever a candidate asks for a vote.
+func (n *node) checkVote(want uint64) error {
+	got, err := n.loadVote()
+	if err == nil && got != want {
+		return errors.New("the running store returns an old vote, so the node could vote twice")
+	}
+	return err
 }
 
 // loadVote returns the vote in the current term, or 0.

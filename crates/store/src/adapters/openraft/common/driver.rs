@@ -8,6 +8,7 @@ use super::spec::OpenraftSpec;
 use super::types::{self, LogIdOf};
 use crate::adapters::openraft::failed;
 use crate::client::store::BoxError;
+use crate::client::wrong_read::WrongRead;
 use crate::protocol::{Entry, EntryId, Loaded, ORDINARY_BYTES, log_text};
 use std::ops::Range;
 use std::path::Path;
@@ -116,9 +117,9 @@ impl<S: OpenraftSpec> Driver<S> {
         self.log.append(batch).await?;
         // An error here would count as the refusal of a large value, so `read` checks those.
         if entries.iter().all(|entry| entry.data.len() <= ORDINARY_BYTES as usize) {
-            self.check_readable(next_index..self.last().next_index(), &entries).await?;
+            self.check_readable(next_index..self.last().next_index(), &entries).await.map_err(WrongRead)?;
         }
-        self.check_log_state("append").await
+        Ok(self.check_log_state("append").await.map_err(WrongRead)?)
     }
 
     pub(super) async fn truncate(&mut self, index: u64) -> Result<(), BoxError> {

@@ -1,0 +1,59 @@
+package hashicorp
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+// expectWrongRead checks that a write is acknowledged, and that every later request fails.
+func expectWrongRead(t *testing.T, n *node, writeErr error, want string) {
+	t.Helper()
+	check(t, writeErr, n.Sync())
+	_, readErr := n.ReadBack(1, 1)
+	for _, err := range []error{readErr, n.Vote(9, 0), n.Close()} {
+		expectText(t, err, want)
+	}
+}
+
+func TestCorrectStoreIsReadBack(t *testing.T) {
+	n, _ := start(t, 5)
+	check(t, n.Vote(1, 2), n.Snapshot(snapshot(3)), n.Compact(3, 1), n.Snapshot(snapshot(9)), n.Close())
+}
+
+type staleTerm struct{ raft.StableStore }
+
+func (staleTerm) GetUint64([]byte) (uint64, error) { return 0, nil }
+
+func TestNewVoteMustBeReadable(t *testing.T) {
+	n, s := start(t, 0)
+	n.stable = staleTerm{s}
+	expectWrongRead(t, n, n.Vote(1, 2), "an old vote")
+}
+
+type staleList struct{ raft.SnapshotStore }
+
+func (staleList) List() ([]*raft.SnapshotMeta, error) { return nil, nil }
+
+func TestNewSnapshotMustBeListedAndReadable(t *testing.T) {
+	n, s := start(t, 0)
+	n.snapshots = staleList{s}
+	expectWrongRead(t, n, n.Snapshot(snapshot(1)), "List does not begin with snapshot 1")
+
+	n, s = start(t, 0)
+	s.unreadable = 1
+	expectWrongRead(t, n, n.Snapshot(snapshot(1)), "by the sink's ID: Open: CRC mismatch")
+}
+
+type wrapsErrors struct{ raft.LogStore }
+
+func (s wrapsErrors) GetLog(index uint64, log *raft.Log) error {
+	return callError(fmt.Sprint(index), s.LogStore.GetLog(index, log))
+}
+
+func TestCompactedEntryNeedsTheExactError(t *testing.T) {
+	n, s := start(t, 5)
+	n.logs = wrapsErrors{s}
+	expectWrongRead(t, n, n.Compact(3, 1), "raft.ErrLogNotFound itself")
+}
