@@ -92,6 +92,9 @@ const BLOCKED_CLEANUP: Diagnosis = (
 pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
     let Failure { session, crash, violation, .. } = failure;
     let has_continued = |event| session.answered(crash.point) > session.answered(event);
+    let renames_after = |event| {
+        session.operations(crash.point).any(|(later, operation)| later > event && operation.call == "rename")
+    };
     Some(match (session.fault.zip(session.fault_event()), &session.restart) {
         _ if failure.flip.is_some() => UNDETECTED_CORRUPTION,
         (_, None) if violation.symptom == Symptom::FilesPileUp => NO_CLEANUP,
@@ -106,7 +109,9 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
         _ if failure.needs_no_fault() => WRONG_RECOVERY,
         (Some(_), _) if !session.recording.retried.is_empty() => UNSAFE_RETRY,
         (Some((Fault::FailedSync(_), event)), _) if has_continued(event) => IGNORED_SYNC_ERROR,
-        (Some((Fault::FullDisk(_) | Fault::BriefFullDisk(_), event)), _) if has_continued(event) => {
+        (Some((Fault::FullDisk(_) | Fault::BriefFullDisk(_), event)), _)
+            if has_continued(event) || renames_after(event) =>
+        {
             IGNORED_WRITE_ERROR
         }
         (Some((Fault::FailedRename(_), event)), _) if has_continued(event) => IGNORED_RENAME_ERROR,

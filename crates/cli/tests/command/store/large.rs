@@ -17,7 +17,7 @@ const DETECTIONS: [(&str, &str, u64, &str); 14] = [
     ("strict", "aged", 1, "the entry is out of order"),
     ("strict+refuses-large", "values", 1, "the entry is too large"),
     ("ignores-short-writev", "full-disk", 2, "cut short: the disk is full"),
-    ("checks-last-write", "full-disk", 1, "after a full disk"),
+    ("checks-last-write", "full-disk", 1, "a failed or short write is ignored"),
     ("ignores-failed-rename", "full-disk", 1, "Likely cause: a failed rename is ignored"),
 ];
 
