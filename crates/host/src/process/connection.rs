@@ -22,6 +22,9 @@ pub struct Launcher {
     timeouts: Timeouts,
 }
 
+/// Tracing slows down every system call, which must not make a long request count as a hang.
+const TRACED_TIMEOUT_FACTOR: u32 = 4;
+
 impl Launcher {
     /// The same program below a shell, as the recorder needs it. A process cannot wait for its own child while another
     /// of its threads traces that child, because each would take the other's events.
@@ -29,6 +32,7 @@ impl Launcher {
     pub fn below_shell(&self) -> Self {
         let mut launcher = self.clone();
         launcher.argv.splice(..0, ["sh", "-c", r#""$@"; exit $?"#, "sh"].map(str::to_owned));
+        launcher.timeouts.step = self.timeouts.step.saturating_mul(TRACED_TIMEOUT_FACTOR);
         launcher
     }
 

@@ -35,6 +35,10 @@ const UNSYNCED_LOAD: Diagnosis =
     ("what is loaded after a kill is not synced", "Fsync the files and the folder when the store opens.");
 const WRONG_RECOVERY: Diagnosis =
     ("the store does not read back what it wrote", "It fails even after a clean close.");
+const HELD_LOCK: Diagnosis = (
+    "`close` keeps a lock for which the next `open` waits",
+    "Close every file. A wrapper must close the store that it wraps.",
+);
 const DAMAGED_BINARY: Diagnosis =
     ("the store does not read back binary data", "If it is only for text, declare that in its `limits`.");
 const DAMAGED_LARGE_VALUE: Diagnosis = (
@@ -69,7 +73,7 @@ const MISSING_SYNC: Diagnosis =
     ("a write is not fsynced before `sync` returns", "Fsync its file, and wait for the result.");
 const REJECTED_TORN_WRITE: Diagnosis = (
     "recovery rejects a write that was torn before its fsync",
-    "Any of its pages can be missing; discard it.",
+    "Any page can be missing. Discard the write, and keep what it replaces.",
 );
 const ACCEPTED_TORN_WRITE: Diagnosis = (
     "recovery accepts a write that was torn before its fsync",
@@ -95,6 +99,7 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
     let renames_after = |event| {
         session.operations(crash.point).any(|(later, operation)| later > event && operation.call == "rename")
     };
+    let hangs_in_open = violation.facts.first().is_some_and(|fact| fact.contains("open hangs"));
     Some(match (session.fault.zip(session.fault_event()), &session.restart) {
         _ if failure.flip.is_some() => UNDETECTED_CORRUPTION,
         (_, None) if violation.symptom == Symptom::FilesPileUp => NO_CLEANUP,
@@ -102,6 +107,7 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
         _ if failure.loses_only_loaded_data => UNSYNCED_LOAD,
         (Some(_), _) | (None, None) if violation.symptom == Symptom::RequestFails => return None,
         (None, _) if violation.symptom == Symptom::WrongOpen => return None,
+        _ if failure.needs_no_fault() && hangs_in_open => HELD_LOCK,
         _ if failure.needs_no_fault() && failure.script.binary => DAMAGED_BINARY,
         _ if failure.needs_no_fault() && session.history.largest_value() > ORDINARY_BYTES => {
             DAMAGED_LARGE_VALUE
