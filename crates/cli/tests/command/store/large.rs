@@ -4,7 +4,7 @@ use super::Project;
 use crate::component::assert_contains;
 
 /// For each variant of the segmented store: a scenario, one of its default seeds, and a part of the report.
-const DETECTIONS: [(&str, &str, u64, &str); 14] = [
+const DETECTIONS: [(&str, &str, u64, &str); 15] = [
     ("sorts-as-text", "segments", 4, "FAIL log has a gap without any fault"),
     ("removes-forwards", "segments", 4, "FAIL log has a gap after a kill"),
     ("compacts-too-far", "segments", 4, "returns wrong entries"),
@@ -13,6 +13,7 @@ const DETECTIONS: [(&str, &str, u64, &str); 14] = [
     ("short-term", "aged", 1, ":42949672"),
     ("drops-kind", "crash", 1, "(kind 0 instead of"),
     ("stale-cache", "aged", 1, "the running store returns wrong entries"),
+    ("bypasses-cache+unlimited", "values", 8, "the running store returns wrong entries"),
     ("forgets-compaction", "aged", 2, "declare `compacts_after_open`"),
     ("strict", "aged", 1, "the entry is out of order"),
     ("strict+refuses-large", "values", 1, "the entry is too large"),

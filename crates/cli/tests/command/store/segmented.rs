@@ -152,8 +152,12 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
         if entries[0].index != last_index.max(self.head.compacted) + 1 {
             return Err("the entry is out of order".into());
         }
-        if entries.iter().any(|entry| entry.data.len() > if is("refuses-large") { 20_000 } else { 200_000 }) {
+        let max_len = if is("refuses-large") { 20_000 } else { 200_000 };
+        if entries.iter().any(|entry| entry.data.len() > max_len) && !is("unlimited") {
             return Err("the entry is too large".into());
+        }
+        if is("bypasses-cache") && entries.iter().all(|entry| entry.data.len() < 100_000) {
+            self.cache.extend(entries.iter().map(|entry| (entry.index, entry.clone())));
         }
         for batch in entries.chunk_by(|a, b| a.index / SEGMENT_LEN == b.index / SEGMENT_LEN) {
             let number = batch[0].index / SEGMENT_LEN;
@@ -164,7 +168,7 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
     }
 
     fn truncate(&mut self, index: u64) -> Result<(), BoxError> {
-        if !is("stale-cache") {
+        if !is("stale-cache") && !is("bypasses-cache") {
             self.cache.clear();
         }
         let number = index / SEGMENT_LEN;

@@ -12,6 +12,9 @@ const AGED_WRITES: usize = 32;
 /// The sizes of common buffers, blocks and length fields. Each seed takes one.
 const SIZE_BOUNDARIES: [u32; 8] = [1 << 16, 1 << 12, 1 << 14, 1 << 20, 1 << 13, 1 << 15, 1 << 9, 1 << 17];
 
+/// The boundary that exceeds a small cache of entries.
+const CACHE_BYTES: u32 = 1 << 17;
+
 /// Records have headers of up to about this size.
 const MAX_HEADER_BYTES: u32 = 48;
 
@@ -96,6 +99,11 @@ pub(super) fn values(generator: &mut Generator<'_>, seed: u64) -> Vec<Step> {
             Step::Install { size: boundary, ahead: 0 },
             Step::Reopen,
         ]);
+    }
+    if generator.declared.reads && !has_limit && boundary == CACHE_BYTES {
+        // A batch that is too large for a cache must still invalidate the entries that it replaces.
+        let replacement = Step::Replace { count: 2, sizes: vec![above, 1] };
+        steps.extend([append(above), append(1), replacement, Step::Read { back: 0, count: 1 }]);
     }
     // A small value that replaces a large one must not keep its end.
     steps.extend([Step::Install { size: 1, ahead: 0 }, append(1), Step::Sync]);
