@@ -66,6 +66,7 @@ class Host:
             "detects_corruption": self._class.detects_corruption,
             "revision": _REVISION,
             "reads": self._class.read_back is not Store.read_back,
+            "late_compactions": self._class.late_compactions,
             "discards_conflicts": self._class.discards_conflicts,
             "compacts_after_open": self._class.compacts_after_open,
             "limits": {name: limit for name, limit in limits._asdict().items() if limit is not None},

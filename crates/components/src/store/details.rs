@@ -10,8 +10,12 @@ use whitewater_campaign::internal::{format_number, pluralize, printable};
 use whitewater_store::Part;
 use whitewater_store::internal::{Declarations, Evidence, Scenario, Warning, untested_lines};
 
-const COMPACTION_GAPS: &str =
-    "compactions out of order; whether one survives a crash, or frees space inside a file";
+const PERMANENT_GAPS: [&str; 2] = [
+    "overlapping requests, deleted files, and whether the store still works after it reports an error",
+    "compacted entries that stay or return, and leftover files of a crash; see \"Limits\" in log-stores.md",
+];
+
+const CLEANUP_GAP: &str = "deleting old files after a crash, because their number grows without one too; retain at most 5 snapshots";
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct StoreDetails {
@@ -105,8 +109,8 @@ impl Details for StoreDetails {
                 "a kill between two writes through mmap, except in a few requests".to_owned(),
             ));
         }
-        lines.extend(declared.keeps(Part::Log).then(|| ("not tested", COMPACTION_GAPS.to_owned())));
-        lines.push(("not tested", "requests that overlap, such as two snapshots at once".to_owned()));
+        let gaps = (evidence.skipped_cleanups > 0).then_some(CLEANUP_GAP).into_iter().chain(PERMANENT_GAPS);
+        lines.extend(gaps.map(|gap| ("not tested", gap.to_owned())));
         lines.extend(disk_mode_lines(self, is_whole));
         lines.extend(evidence.warnings.iter().map(|(text, Warning { scenario, seed, .. })| {
             (

@@ -63,7 +63,7 @@ pub static STORE: Descriptor = Descriptor {
         },
         ScenarioInfo {
             name: "store/cleanup",
-            about: "Old snapshots and segments are deleted, also after a kill.",
+            about: "Old files are deleted, also after a kill, and late compactions do no harm.",
             waits: false,
         },
     ],

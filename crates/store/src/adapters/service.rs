@@ -150,6 +150,7 @@ impl<S: ServiceSpec> Store for Service<S> {
     const DETECTS_CORRUPTION: bool = S::DETECTS_CORRUPTION;
     const LIMITS: Limits = S::LIMITS;
     const DISCARDS_CONFLICTS: bool = true;
+    const LATE_COMPACTIONS: Option<bool> = Some(false);
 
     fn name() -> String {
         whitewater_machine::internal::short_type_name::<S>()

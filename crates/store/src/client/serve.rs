@@ -60,6 +60,7 @@ fn respond<S: Store>(
             reads: S::READS,
             discards_conflicts: S::DISCARDS_CONFLICTS,
             compacts_after_open: S::COMPACTS_AFTER_OPEN,
+            late_compactions: S::LATE_COMPACTIONS,
             // A store that does not call `Entry::bytes` would get only valid UTF-8, so probing would prove nothing.
             limits: S::LIMITS.binary(S::LIMITS.binary == Some(true)),
             ..Declarations::default()

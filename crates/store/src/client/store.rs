@@ -40,6 +40,10 @@ pub trait Store: Sized {
     /// compaction was not synced.
     const COMPACTS_AFTER_OPEN: Option<bool> = None;
 
+    /// Whether your node can compact up to a lower index than before, because a leader's snapshot has overtaken its own.
+    /// With `None`, a failure after such a compaction is only a warning.
+    const LATE_COMPACTIONS: Option<bool> = None;
+
     /// The store's name in reports. The default is the name of the type.
     #[must_use]
     fn name() -> String {

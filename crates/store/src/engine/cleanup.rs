@@ -24,7 +24,11 @@ const ADAPTER_PREFIX: &str = "whitewater-";
 impl Explorer<'_> {
     /// Kills the store in the last snapshot of a session, and has it take many more.
     pub(crate) fn check_cleanup(&mut self, session: &Arc<Session>) -> Result<(), Stop> {
-        if self.count_increases(session)? > MAX_STEADY_INCREASES {
+        // A script with late compactions has no crash.
+        if self.script.later_steps.is_empty() {
+            return Ok(());
+        } else if self.count_increases(session)? > MAX_STEADY_INCREASES {
+            self.evidence.skipped_cleanups += 1;
             return Ok(());
         }
         let last_step = snapshot_ends(session).last().map(|point| session.steps_at(*point));
@@ -60,7 +64,7 @@ impl Explorer<'_> {
             let example =
                 listings[1].iter().find(|path| !listings[0].contains(path) && remaining.contains(path));
             let mut facts = vec![format!("files after each of the last snapshots: {counts}")];
-            facts.extend(example.map(|path| format!("never removed: {path}")));
+            facts.extend(example.map(|path| format!("still there: {path}")));
             let crash = session.kill_at_end();
             let (image, expectation) = (session.image(&crash), session.expectation(crash.point));
             let violation = Violation { symptom: Symptom::FilesPileUp, facts, error: None };

@@ -83,9 +83,13 @@ const DAMAGED_SYNCED_DATA: Diagnosis = (
     "a write that is not yet durable replaces synced data",
     "Fsync the new data before overwriting or removing the old.",
 );
+const LATE_COMPACTION: Diagnosis = (
+    "a compaction below the start of the log is not ignored",
+    "Declare `late_compactions` as true if your node sends one, or else as false.",
+);
 const NO_CLEANUP: Diagnosis = (
     "old snapshots or segments are not deleted",
-    "That is harmless if a timer or your application deletes them.",
+    "That is harmless if a timer deletes them, or if you retain 12 or more.",
 );
 const BLOCKED_CLEANUP: Diagnosis = (
     "what a crash has left stops the deletion of old files",
@@ -104,6 +108,7 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
         _ if failure.flip.is_some() => UNDETECTED_CORRUPTION,
         (_, None) if violation.symptom == Symptom::FilesPileUp => NO_CLEANUP,
         (_, Some(_)) if violation.symptom == Symptom::FilesPileUp => BLOCKED_CLEANUP,
+        _ if failure.follows_late_compaction() => LATE_COMPACTION,
         _ if failure.loses_only_loaded_data => UNSYNCED_LOAD,
         (Some(_), _) | (None, None) if violation.symptom == Symptom::RequestFails => return None,
         (None, _) if violation.symptom == Symptom::WrongOpen => return None,

@@ -21,6 +21,8 @@ pub struct Evidence {
     pub full_disks: u64,
     /// The sessions in which a rename failed.
     pub failed_renames: u64,
+    /// The runs that could not check the deletion of old files, because their number grew without a crash too.
+    pub skipped_cleanups: u64,
     /// The max number of entries after the snapshot.
     pub longest_log: u64,
     /// The size in bytes of the largest entry or snapshot.
@@ -61,6 +63,7 @@ impl Evidence {
             (&mut self.failed_fsyncs, other.failed_fsyncs),
             (&mut self.full_disks, other.full_disks),
             (&mut self.failed_renames, other.failed_renames),
+            (&mut self.skipped_cleanups, other.skipped_cleanups),
             (&mut self.mapped_writes, other.mapped_writes),
             (&mut self.flipped_bits, other.flipped_bits),
             (&mut self.partial_states, other.partial_states),

@@ -53,6 +53,14 @@ impl Failure {
         self.model() == Model::Posix
             || self.loses_only_loaded_data
             || self.violation.symptom == Symptom::FilesPileUp && self.needs_no_fault()
+            || self.follows_late_compaction() && self.session.history.declared.late_compactions.is_none()
+    }
+
+    /// Returns true if the only unusual event is a compaction with a lower index than an earlier one.
+    pub(crate) fn follows_late_compaction(&self) -> bool {
+        let answered = self.session.answered(self.crash.point);
+        self.needs_no_fault()
+            && self.session.history.late_compaction.is_some_and(|position| position <= answered)
     }
 
     /// The name of the violated property.
@@ -93,6 +101,7 @@ impl Failure {
             (Some(Fault::FailedSync(_)), _) => "after a failed fsync",
             (Some(Fault::FullDisk(_) | Fault::BriefFullDisk(_)), _) => "after a full disk",
             (Some(Fault::FailedRename(_)), _) => "after a failed rename",
+            (None, _) if self.follows_late_compaction() => "after a late compaction",
             (None, _) if self.needs_no_fault() => "without any fault",
             (None, Model::Kill) => "after a kill",
             (None, Model::InOrder | Model::Pages | Model::Sectors) => "after a power failure",

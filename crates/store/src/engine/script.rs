@@ -41,7 +41,7 @@ pub enum Scenario {
     Values,
     /// Thousands of entries.
     Long,
-    /// Many snapshots, before and after a kill inside one.
+    /// Many snapshots, before and after a kill inside one, or late compactions.
     Cleanup,
 }
 
@@ -133,6 +133,8 @@ pub(crate) enum Step {
         back: u32,
         count: u32,
     },
+    /// Compacts up to an earlier index than the last compaction, as a node does if a leader's snapshot overtakes its own.
+    LateCompaction,
     /// Syncs and closes the store, and opens it again.
     Reopen,
     Sync,
@@ -151,6 +153,7 @@ impl Step {
             | Self::Snapshot { .. }
             | Self::Install { .. }
             | Self::Read { .. }
+            | Self::LateCompaction
             | Self::Reopen
             | Self::Sync => 0,
         }
@@ -164,7 +167,12 @@ impl Step {
             | Self::Install { size, .. }
             | Self::Conflict { size, .. }
             | Self::CatchUp { size, .. } => *size,
-            Self::Term { .. } | Self::Vote | Self::Read { .. } | Self::Reopen | Self::Sync => 0,
+            Self::Term { .. }
+            | Self::Vote
+            | Self::Read { .. }
+            | Self::LateCompaction
+            | Self::Reopen
+            | Self::Sync => 0,
         }
     }
 }

@@ -67,7 +67,7 @@ pub(super) fn simplifications(step: &Step) -> Vec<Step> {
             Step::CatchUp { size, is_replaced: false },
         ],
         Step::Reopen => vec![Step::Sync],
-        Step::Read { .. } | Step::Vote | Step::Sync => Vec::new(),
+        Step::Read { .. } | Step::LateCompaction | Step::Vote | Step::Sync => Vec::new(),
     }
 }
 

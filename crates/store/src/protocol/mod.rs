@@ -74,6 +74,8 @@ pub struct Declarations {
     /// Whether a node compacts at startup if no entry follows its snapshot. By default, it does so only if the
     /// compaction was not synced.
     pub compacts_after_open: Option<bool>,
+    /// Whether a node can compact up to a lower index than before. By default, a failure after that is a warning.
+    pub late_compactions: Option<bool>,
     /// What the store accepts, including what probing has found.
     pub limits: Limits,
     /// The names of the limits that probing has found, each with the store's error.
@@ -92,6 +94,7 @@ impl Default for Declarations {
             reads: false,
             discards_conflicts: false,
             compacts_after_open: None,
+            late_compactions: None,
             limits: Limits::UNKNOWN,
             refusals: BTreeMap::new(),
         }

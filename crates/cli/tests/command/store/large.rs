@@ -4,7 +4,7 @@ use super::Project;
 use crate::component::assert_contains;
 
 /// For each variant of the segmented store: a scenario, one of its default seeds, and a part of the report.
-const DETECTIONS: [(&str, &str, u64, &str); 15] = [
+const DETECTIONS: [(&str, &str, u64, &str); 16] = [
     ("sorts-as-text", "segments", 4, "FAIL log has a gap without any fault"),
     ("removes-forwards", "segments", 4, "FAIL log has a gap after a kill"),
     ("compacts-too-far", "segments", 4, "returns wrong entries"),
@@ -14,6 +14,7 @@ const DETECTIONS: [(&str, &str, u64, &str); 15] = [
     ("drops-kind", "crash", 1, "(kind 0 instead of"),
     ("stale-cache", "aged", 1, "the running store returns wrong entries"),
     ("bypasses-cache+unlimited", "values", 8, "the running store returns wrong entries"),
+    ("strict+lowers-start", "cleanup", 2, "FAIL request fails after a late compaction"),
     ("forgets-compaction", "aged", 2, "declare `compacts_after_open`"),
     ("strict", "aged", 1, "the entry is out of order"),
     ("strict+refuses-large", "values", 1, "the entry is too large"),
@@ -80,13 +81,27 @@ fn unsynced_file_multiplies_the_crash_states_only_if_recovery_opens_it() {
 fn files_that_pile_up_fail_only_if_a_crash_is_the_reason() {
     let project = Project::new("cleanup", "segmented+archives+stops-at-missing-file", 1);
     let output = project.run(&["test", "--only", "cleanup"], 1);
-    for text in ["FAIL old files pile up after a kill", "remove 000000000027.data", "never removed: "] {
+    for text in ["FAIL old files pile up after a kill", "remove 000000000027.data", "still there: "] {
         assert_contains(&output, text);
     }
     assert_contains(&project.run(&["test", "--regressions"], 3), "the saved steps still fail");
     for (store, has_warning) in [("segmented+archives", false), ("segmented+archives+keeps-all", true)] {
         project.set_store(store, 1, "");
         let output = project.run(&["test", "--only", "cleanup"], 0);
+        assert_eq!(output.contains("not tested: deleting old files"), has_warning, "{output}");
         assert_eq!(output.contains("warning: old files pile up without any fault"), has_warning, "{output}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn late_compaction_is_only_a_warning_unless_it_is_declared() {
+    for (store, has_warning) in [("segmented", false), ("segmented+lowers-start", true)] {
+        let output = Project::new(&format!("late-{store}"), store, 48).run(&["test", "--only", "cleanup"], 0);
+        assert_eq!(
+            output.contains("warning: request fails after a late compaction"),
+            has_warning,
+            "{output}"
+        );
     }
 }

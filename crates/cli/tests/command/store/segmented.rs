@@ -113,6 +113,7 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
         if STRICT { Limits::UNLIMITED } else { Limits::UNKNOWN.binary(true).max_snapshot_bytes(70_000) };
     const READS: bool = true;
     const DISCARDS_CONFLICTS: bool = STRICT;
+    const LATE_COMPACTIONS: Option<bool> = if STRICT { Some(true) } else { None };
 
     fn open(dir: &Path) -> Result<(Self, Loaded), BoxError> {
         let (head, segments, cache) = Default::default();
@@ -190,7 +191,7 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
     }
 
     fn compact(&mut self, index: u64, _: u64) -> Result<(), BoxError> {
-        self.head.compacted = index;
+        self.head.compacted = if is("lowers-start") { index } else { index.max(self.head.compacted) };
         self.save("head", &self.head)?;
         let first_kept = (index + 1 + u64::from(is("compacts-too-far"))) / SEGMENT_LEN;
         let covered = Vec::from_iter(self.segments.range(..first_kept).map(|(number, _)| *number));

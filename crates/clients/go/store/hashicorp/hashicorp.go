@@ -63,6 +63,7 @@ func Serve[S any](t store.T, spec Spec[S]) {
 		Open:              spec.open,
 		Parts:             spec.parts(),
 		DetectsCorruption: spec.DetectsCorruption,
+		LateCompactions:   store.No,
 		Limits:            spec.limits(),
 	})
 }

@@ -33,6 +33,7 @@ type response struct {
 	Reads             bool    `json:"reads,omitempty"`
 	DiscardsConflicts bool    `json:"discards_conflicts,omitempty"`
 	CompactsAfterOpen Choice  `json:"compacts_after_open,omitempty"`
+	LateCompactions   Choice  `json:"late_compactions,omitempty"`
 	Limits            *Limits `json:"limits,omitempty"`
 
 	Term     uint64   `json:"term,omitempty"`

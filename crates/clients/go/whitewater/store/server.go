@@ -95,6 +95,7 @@ func (s *server[S]) hello(r *request, answer *response) error {
 	answer.Parts, answer.Atomic, answer.DetectsCorruption = parts, s.spec.Atomic, s.spec.DetectsCorruption
 	answer.Retries, answer.Revision, answer.Limits = s.spec.Retries, revision, &s.spec.Limits
 	answer.DiscardsConflicts, answer.CompactsAfterOpen = s.spec.DiscardsConflicts, s.spec.CompactsAfterOpen
+	answer.LateCompactions = s.spec.LateCompactions
 	answer.Reads = typeOf[S]().Implements(typeOf[LogReader]())
 	return nil
 }

@@ -38,6 +38,9 @@ type Spec[S Store] struct {
 	// CompactsAfterOpen tells whether the node compacts at startup if no entry follows its snapshot. By default, it does
 	// so only if that compaction was not synced.
 	CompactsAfterOpen Choice
+	// LateCompactions says whether the node can compact up to a lower index than before, because a leader's snapshot has
+	// overtaken its own. By default, a failure after such a compaction is only a warning.
+	LateCompactions Choice
 }
 
 // Choice is Yes, No, or zero for the default.

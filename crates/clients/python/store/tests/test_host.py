@@ -72,7 +72,7 @@ class HelloTest(unittest.TestCase):
                 Host(example).handle(HELLO),
                 {"reply": "hello", "name": "Example", "parts": parts, "atomic": True}
                 | {"retries": False, "detects_corruption": False, "revision": 2, "reads": False}
-                | {"discards_conflicts": False, "compacts_after_open": None, "limits": {}},
+                | {"discards_conflicts": False, "compacts_after_open": None, "late_compactions": None, "limits": {}},
             )
 
     def test_incomplete_class_is_refused(self) -> None:

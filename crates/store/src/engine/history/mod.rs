@@ -34,6 +34,8 @@ pub(crate) struct History {
     pub(crate) request_steps: Vec<usize>,
     /// The positions of the requests of each [`Step::Fill`]. The states in between are not noted.
     pub(crate) fills: Vec<Range<usize>>,
+    /// The position of the first request of a [`Step::LateCompaction`].
+    pub(crate) late_compaction: Option<usize>,
     /// One for each request, after one for the time before the first.
     bounds: Vec<Bounds>,
     states: Vec<State>,
@@ -111,6 +113,7 @@ impl History {
             declared: declared.clone(),
             content: Content { is_binary: content.is_binary && declared.takes_binary(), ..content },
             fills: Vec::new(),
+            late_compaction: None,
             step_count: 0,
             has_entered_term: false,
             // Most libraries do not sync what they load, so only an atomic store is held to that.
@@ -219,6 +222,7 @@ impl History {
             }
             Step::CatchUp { size, is_replaced } => self.catch_up(*size, *is_replaced),
             Step::Read { back, count } => self.read(*back as usize, *count as usize),
+            Step::LateCompaction => self.compact_late(),
             Step::Reopen => {
                 self.sync();
                 self.push(Request::Close, false);
@@ -354,6 +358,14 @@ impl History {
         (self.state.compacted, self.state.finished_compaction) = (last.index(), last.index());
         self.note_state(false);
         self.write(Part::Log, Request::Compact { index: last.index(), term: last.term() });
+    }
+
+    fn compact_late(&mut self) {
+        let last = self.state.log.iter().copied().rfind(|entry| entry.index() < self.state.compacted);
+        if let Some(last) = last.filter(|_| self.declared.late_compactions != Some(false)) {
+            self.late_compaction.get_or_insert(self.requests.len());
+            self.write(Part::Log, Request::Compact { index: last.index(), term: last.term() });
+        }
     }
 
     fn sync(&mut self) {

@@ -161,16 +161,33 @@ pub(super) fn long(generator: &mut Generator<'_>, seed: u64) -> Vec<Step> {
     steps
 }
 
-/// Each snapshot covers enough entries to fill a small segment.
+/// Each append has enough entries to fill a small segment.
 pub(super) fn cleanup(generator: &mut Generator<'_>, seed: u64) -> Script {
-    let append =
-        Step::Append { sizes: vec![ORDINARY_BYTES; generator.batch_len(3, ORDINARY_BYTES) as usize] };
-    let size = generator.snapshot_size();
-    let snapshot = if seed % 2 == 1 {
-        Step::Snapshot { size, back: 0, keep: 0 }
-    } else {
-        Step::Install { size, ahead: 0 }
-    };
-    let steps = vec![[append, snapshot]; CLEANUP_SNAPSHOTS].concat();
+    let batch_len = generator.batch_len(3, ORDINARY_BYTES);
+    let append = || Step::Append { sizes: vec![ORDINARY_BYTES; batch_len as usize] };
+    let (size, declared) = (generator.snapshot_size(), generator.declared);
+    let install = || Step::Install { size, ahead: 1 };
+    if seed.is_multiple_of(2) && declared.keeps(Part::Log) && declared.late_compactions != Some(false) {
+        // The late compaction meets an empty log, and then one of several segments.
+        let steps = [
+            [append(), install(), Step::LateCompaction, append(), install(), append()],
+            [
+                append(),
+                append(),
+                Step::LateCompaction,
+                Step::Read { back: 0, count: 9 },
+                Step::Reopen,
+                Step::Sync,
+            ],
+        ];
+        return Script::new(Scenario::Cleanup, seed, steps.concat());
+    }
+    let mut round = vec![append()];
+    // A truncation must delete its segments too, but a store with a fixed capacity has no room for them.
+    if declared.limits.max_entries.is_none() {
+        round.extend([append(), Step::Replace { count: batch_len + 1, sizes: vec![ORDINARY_BYTES] }]);
+    }
+    round.push(if seed % 4 == 1 { Step::Snapshot { size, back: 0, keep: 0 } } else { install() });
+    let steps = vec![round; CLEANUP_SNAPSHOTS].concat();
     Script { later_steps: steps.clone(), ..Script::new(Scenario::Cleanup, seed, steps) }
 }

@@ -45,6 +45,7 @@ impl<S: OpenraftSpec> Store for Openraft<S> {
     const DETECTS_CORRUPTION: bool = S::DETECTS_CORRUPTION;
     const LIMITS: Limits = S::LIMITS;
     const READS: bool = true;
+    const LATE_COMPACTIONS: Option<bool> = Some(false);
     // The driver decides whether to purge again, as `get_initial_state` does.
     const COMPACTS_AFTER_OPEN: Option<bool> = Some(true);
 
