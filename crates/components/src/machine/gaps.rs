@@ -36,12 +36,12 @@ pub(super) fn coverage_gaps(
         ),
         (
             declared.is_current() && evidence.largest_command < LARGE_COMMAND_BYTES,
-            "large values; draw them with the random source's `text` or `bytes`",
+            "large values; draw them with the random source's `text` or `bytes`, and run machine/replicas",
         ),
         (
             declared.is_current()
                 && evidence.largest_collection.is_some_and(|items| items < LARGE_COLLECTION_ITEMS),
-            "states with many keys; draw keys with the random source's `text`, and commands that clear them rarely",
+            "states with many keys; draw keys with the random source's `text`, and make any command that clears the state rare",
         ),
         (
             !declared.is_current(),
@@ -69,6 +69,9 @@ pub(super) fn coverage_gaps(
     ];
     let mut gaps =
         Vec::from_iter(gaps.into_iter().filter(|(is_gap, _)| *is_gap).map(|(_, text)| text.to_owned()));
+    gaps.extend(evidence.largest_upgraded_collection.filter(|items| *items >= LARGE_COLLECTION_ITEMS).map(|items| {
+        format!("upgrades of a collection with over {items} items; if a migration works in batches, make them smaller")
+    }));
     gaps.push(PERMANENT_GAPS.to_owned());
     if !declared.excludes.is_empty() {
         let names = declared.excludes.iter().map(|name| serde_json::json!(name).to_string().replace('"', ""));

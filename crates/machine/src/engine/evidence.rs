@@ -66,6 +66,9 @@ pub struct Evidence {
     /// The max number of items in a collection of a state. `None` if no run tried to make them grow.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub largest_collection: Option<u64>,
+    /// The same for the states of the old build.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub largest_upgraded_collection: Option<u64>,
     /// An example of a result that differs between the builds only in its error text or in new fields.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reworded_result: Option<String>,
@@ -116,6 +119,8 @@ impl Evidence {
         self.largest_command = self.largest_command.max(other.largest_command);
         self.largest_snapshot = self.largest_snapshot.max(other.largest_snapshot);
         self.largest_collection = self.largest_collection.max(other.largest_collection);
+        self.largest_upgraded_collection =
+            self.largest_upgraded_collection.max(other.largest_upgraded_collection);
         self.reworded_result = self.reworded_result.take().into_iter().chain(other.reworded_result).min();
         self.omitted_fields.extend(other.omitted_fields);
         self.declined_reason = self.declined_reason.take().into_iter().chain(other.declined_reason).min();

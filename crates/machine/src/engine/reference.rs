@@ -65,6 +65,11 @@ impl Reference {
         self.states[0].as_ref().expect("a start reports its state")
     }
 
+    fn largest_collection(&self) -> Option<u64> {
+        let state = self.states.iter().flatten().map(ExpectedText::as_str).max_by_key(|text| text.len())?;
+        Some(Node::parse(state).largest_collection() as u64)
+    }
+
     fn is_full(&self, adds_keys: bool) -> bool {
         let max_total = if adds_keys { MAX_TOTAL_STATE_BYTES_WITH_KEYS } else { MAX_TOTAL_STATE_BYTES };
         self.states.last().is_some_and(Option::is_some)
@@ -109,10 +114,10 @@ impl Log {
         }
         // In other runs, the bytes of a large value would count as a list.
         if steps.iter().find_map(Step::commit).is_some_and(adds_keys) {
-            let state =
-                log.new.states.iter().flatten().map(ExpectedText::as_str).max_by_key(|text| text.len());
-            session.evidence.largest_collection =
-                state.map(|text| Node::parse(text).largest_collection() as u64);
+            match old_end {
+                0 => session.evidence.largest_collection = log.new.largest_collection(),
+                _ => session.evidence.largest_upgraded_collection = log.old.largest_collection(),
+            }
         }
         if log.is_rolling {
             let new_initial_state = session.initial_state.clone();

@@ -59,6 +59,9 @@ fn old_state_is_migrated_and_a_follower_installs_many_snapshots() {
     let migration = project("any-key+new-format+migrates-one-page", Some("any-key"));
     let text = migration.run(&["fuzz", "machine/upgrade", "--seeds", "1000", "--fail-fast"], 1);
     assert_contains(&text, "the new build misreads the old build's snapshot");
+    let text =
+        project("any-key+new-format", Some("any-key")).run(&["fuzz", "machine/upgrade", "--seeds", "125"], 0);
+    assert_contains(&text, "not tested: upgrades of a collection with over ");
     let text = project("leaks-in-restore", None)
         .run(&["fuzz", "machine/long-log", "--seeds", "10", "--no-shrink"], 1);
     assert_contains(&text, "too many open files");
