@@ -20,7 +20,7 @@ impl ServiceSpec for KvExample {
     }
 
     fn command(_: &Sessions<Store>, random: &mut Random) -> Command {
-        let (key, value) = (random.pick(&["", "a", "b", "ключ"]), random.pick(&["", "x", "y\0\n"]));
+        let (key, value) = (random.text(), random.text());
         let session = Session::new(random.client(), 0).with_serial(random.serial());
         Command::new(Some(session), Put { key: key.into(), value: value.into() })
     }

@@ -35,6 +35,7 @@ fn bugs_at_large_sizes_and_numbers_are_found() {
         ("outgrows-snapshots", "machine/long-log", "snapshots fail for good"),
         ("16-bit-index", "replicas", "It passes with small indexes"),
         ("16-bit-length", "replicas", "A value is large"),
+        ("expires-in-a-year", "replicas", "waits for 400 d"),
         ("ascii", "replicas", "do not preserve the state"),
     ] {
         assert_found(&project(variants, None), scenario, expected);

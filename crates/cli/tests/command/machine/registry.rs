@@ -42,6 +42,7 @@ struct Registry<const KIND: u8> {
     /// A pending snapshot holds a clone.
     snapshot_guard: Arc<()>,
     restore_count: u32,
+    last_use: SystemTime,
 }
 
 impl<const KIND: u8> Registry<KIND> {
@@ -69,6 +70,9 @@ impl<const KIND: u8> Registry<KIND> {
             value = std::env::var("TZ").unwrap_or_default();
         } else if is("salt") {
             value = std::process::id().to_string();
+        } else if is("expires-in-a-year") {
+            let idle = self.env.now().duration_since(self.last_use).unwrap_or_default();
+            state.values.retain(|_, _| idle.as_secs() < 365 * 86_400);
         } else if is("clock") {
             value = format!("{:?}", self.env.now().duration_since(SystemTime::UNIX_EPOCH));
         }
@@ -102,6 +106,7 @@ impl<const KIND: u8> Machine for Registry<KIND> {
             env: env.clone(),
             snapshot_guard: Arc::default(),
             restore_count: 0,
+            last_use: env.now(),
         };
         if Self::DURABLE {
             let marker = env.dir().join(if is("marks-first") { "ready" } else { "db" });
@@ -128,7 +133,7 @@ impl<const KIND: u8> Machine for Registry<KIND> {
             assert!(is("returns-io-error"), "{error}");
             return Err("cannot write");
         }
-        self.state = state;
+        (self.state, self.last_use) = (state, self.env.now());
         result
     }
 
