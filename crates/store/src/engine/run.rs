@@ -5,7 +5,7 @@ use crate::engine::evidence::{Evidence, Warning};
 use crate::engine::explore::{Explorer, Stop};
 use crate::engine::failure::Failure;
 use crate::engine::host::Host;
-use crate::engine::script::{Scenario, Script};
+use crate::engine::script::{Scenario, Script, Step};
 use crate::engine::workloads::{aim_at_segments, generate};
 
 /// The number of times that a saved script runs if its recordings differ, as they do with threads.
@@ -74,6 +74,16 @@ impl Explorer<'_> {
                 // Without segments, the workload is much like that of an aged store.
                 self.effort = Effort::for_seed(Scenario::Aged);
             }
+        }
+        // A failure after a late compaction may be only a warning, which must not cover a bug that needs none.
+        if self.script.steps.contains(&Step::LateCompaction) {
+            let steps = self.script.steps.clone();
+            self.script.steps.retain(|step| *step != Step::LateCompaction);
+            self.run()?;
+            if !self.failures.is_empty() {
+                return Ok(());
+            }
+            self.script.steps = steps;
         }
         self.run()
     }

@@ -4,7 +4,7 @@ use super::Project;
 use crate::component::assert_contains;
 
 /// For each variant of the segmented store: a scenario, one of its default seeds, and a part of the report.
-const DETECTIONS: [(&str, &str, u64, &str); 16] = [
+const DETECTIONS: [(&str, &str, u64, &str); 17] = [
     ("sorts-as-text", "segments", 4, "FAIL log has a gap without any fault"),
     ("removes-forwards", "segments", 4, "FAIL log has a gap after a kill"),
     ("compacts-too-far", "segments", 4, "returns wrong entries"),
@@ -15,6 +15,7 @@ const DETECTIONS: [(&str, &str, u64, &str); 16] = [
     ("stale-cache", "aged", 1, "the running store returns wrong entries"),
     ("bypasses-cache+unlimited", "values", 8, "the running store returns wrong entries"),
     ("strict+lowers-start", "cleanup", 2, "FAIL request fails after a late compaction"),
+    ("reads-one-page", "cleanup", 2, "FAIL request fails without any fault"),
     ("forgets-compaction", "aged", 2, "declare `compacts_after_open`"),
     ("strict", "aged", 1, "the entry is out of order"),
     ("strict+refuses-large", "values", 1, "the entry is too large"),
@@ -104,4 +105,14 @@ fn late_compaction_is_only_a_warning_unless_it_is_declared() {
             "{output}"
         );
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn kept_lock_is_a_hang_but_the_cost_of_tracing_is_not() {
+    let (project, timeout) = (Project::new("timeouts", "segmented", 1), "step_timeout = '2s'");
+    project.set_store("segmented+slow-when-traced", 1, timeout);
+    project.run(&["check"], 0);
+    project.set_store("segmented+keeps-lock", 1, timeout);
+    assert_contains(&project.run(&["check"], 2), "`close` keeps a lock");
 }

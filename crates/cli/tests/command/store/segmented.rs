@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{IoSlice, Write};
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Once, OnceLock};
+use std::time::Duration;
 use whitewater_store::{BoxError, Entry, Limits, Loaded, Store};
 
 const SEGMENT_LEN: u64 = 8;
@@ -116,6 +117,9 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
     const LATE_COMPACTIONS: Option<bool> = if STRICT { Some(true) } else { None };
 
     fn open(dir: &Path) -> Result<(Self, Loaded), BoxError> {
+        if is("keeps-lock") {
+            Box::leak(Box::new(File::open(dir)?)).lock()?;
+        }
         let (head, segments, cache) = Default::default();
         let mut store = Self { dir: dir.to_owned(), head, segments, cache };
         for file in fs::read_dir(dir)?.flatten() {
@@ -144,6 +148,10 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
     }
 
     fn vote(&mut self, term: u64, vote: u64) -> Result<(), BoxError> {
+        static DELAY: Once = Once::new();
+        if is("slow-when-traced") && !fs::read_to_string("/proc/self/status")?.contains("TracerPid:\t0") {
+            DELAY.call_once(|| std::thread::sleep(Duration::from_millis(2_200)));
+        }
         (self.head.term, self.head.vote) = (term, vote);
         self.save("head", &self.head)
     }
@@ -199,6 +207,7 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
     }
 
     fn read_back(&mut self, first: u64, last: u64) -> Result<Vec<Entry>, BoxError> {
+        let last = if is("reads-one-page") { last.min(first + 3) } else { last };
         let entries = self.segments.values().flatten().filter(|entry| (first..=last).contains(&entry.index));
         Ok(entries
             .map(|entry| self.cache.entry(entry.index).or_insert_with(|| entry.clone()).clone())

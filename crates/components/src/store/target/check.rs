@@ -18,8 +18,10 @@ pub(super) fn check_store(target: &StoreTarget<'_>) -> Result<String, ComponentE
         }
         if let Some(failure) = outcome.failures.first() {
             let explanation = explain(failure, false);
+            let cause = explanation.cause.map(|cause| format!("Likely cause: {cause}."));
             let lines =
-                Vec::from_iter(explanation.why.iter().chain(&explanation.facts).map(|line| printable(line)));
+                cause.iter().chain(&explanation.remedy).chain(&explanation.why).chain(&explanation.facts);
+            let lines = Vec::from_iter(lines.map(|line| printable(line)));
             let message = format!("the log store fails without any fault:\n  {}", lines.join("\n  "));
             return Err(
                 ComponentError::usage(message).with_help("`whitewater schema store` describes the protocol")
