@@ -98,7 +98,7 @@ impl Connection {
         &mut self,
         mut request: &[u8],
         call: &str,
-        parse: impl Fn(&str) -> serde_json::Result<(String, T)>,
+        mut parse: impl FnMut(&str) -> serde_json::Result<(String, T)>,
     ) -> Result<T, HostError> {
         let start_time = Instant::now();
         let time_limit = if call == "hello" { self.timeouts.start } else { self.timeouts.step };

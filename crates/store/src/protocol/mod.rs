@@ -218,12 +218,15 @@ impl Request {
 }
 
 /// The response to any request but `hello`. A null is the same as an omitted field.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Response {
     /// The request's `call`.
     pub reply: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
+    /// Whether the error is an adapter's finding about the store's reads, which no injected error excuses.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub wrong_read: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     term: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"whitewater/internal/program"
 	"whitewater/store"
 )
 
@@ -143,18 +144,44 @@ func (n *node) storeLogs(entries []store.Entry) error {
 		}
 		return callError("StoreLogs", n.logs.StoreLogs(logs))
 	}
+	verify := n.verify
 	// A follower survives an error and its leader sends the entries again, so a retry that succeeds is acknowledged.
-	if err := attempt(); err != nil && attempt() != nil {
-		return err
+	if err := attempt(); err != nil {
+		unstored := n.checkUnstored(entries[len(entries)-1])
+		if attempt() != nil {
+			return err
+		}
+		// The store has got over the disk error, so that no longer excuses its reads.
+		verify = func(err error) {
+			if err != nil {
+				n.verify(program.WrongRead{Err: err})
+			}
+		}
+		verify(unstored)
 	}
 	for _, entry := range entries {
 		n.lastIndex, n.lastTerm = entry.Index, entry.Term
 		// An error here would count as the refusal of a large value, so ReadBack checks those.
 		if len(entry.Data) <= ordinarySize {
-			n.verify(n.checkStored(entry))
+			verify(n.checkStored(entry))
 		}
 	}
 	return nil
+}
+
+// checkUnstored looks for the last entry of a failed batch, as a follower does if the next batch is already on its way.
+func (n *node) checkUnstored(entry store.Entry) error {
+	// A monotonic store would reject that next batch.
+	if log, err := n.getLog(entry.Index); err != nil || log.Term != entry.Term || n.isMonotonic() {
+		return nil
+	}
+	// A write can take effect although it reports an error.
+	if last, err := n.logs.LastIndex(); err != nil || last >= entry.Index {
+		return nil
+	}
+	return fmt.Errorf("GetLog returned entry %d after its StoreLogs had failed\n"+
+		"a follower would accept the next batch, and leave a gap in its log\n"+
+		"cache entries only after they are stored", entry.Index)
 }
 
 // checkStored reads a new entry, as the library does to replicate it and to apply it.

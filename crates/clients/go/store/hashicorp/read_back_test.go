@@ -1,10 +1,13 @@
 package hashicorp
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"whitewater/internal/program"
 )
 
 // expectWrongRead checks that a write is acknowledged, and that every later request fails.
@@ -56,4 +59,15 @@ func TestCompactedEntryNeedsTheExactError(t *testing.T) {
 	n, s := start(t, 5)
 	n.logs = wrapsErrors{s}
 	expectWrongRead(t, n, n.Compact(3, 1), "raft.ErrLogNotFound itself")
+}
+
+func TestWrongReadAfterARetryIsNoDiskError(t *testing.T) {
+	for failures := 0; failures <= 1; failures++ {
+		n, s := start(t, 1)
+		s.failures, s.edit = map[string]int{"StoreLogs 2": failures}, func(log *raft.Log) { log.Term++ }
+		check(t, n.Append(entry(2)))
+		if err := n.Close(); err == nil || errors.As(err, new(program.WrongRead)) != (failures == 1) {
+			t.Errorf("after %d failures: %#v", failures, err)
+		}
+	}
 }

@@ -24,6 +24,8 @@ type fileStore struct {
 	Values map[string][]byte
 	Commit uint64
 	dir    string
+	// unstored has the entries of the last StoreLogs, if that has failed.
+	unstored map[uint64]raft.Log
 }
 
 func main() {
@@ -89,6 +91,9 @@ func (s *fileStore) LastIndex() (last uint64, _ error) {
 
 func (s *fileStore) GetLog(index uint64, log *raft.Log) error {
 	stored, found := s.Logs[index]
+	if !found && bug == "cache-early" {
+		stored, found = s.unstored[index]
+	}
 	if !found {
 		return raft.ErrLogNotFound
 	}
@@ -105,7 +110,16 @@ func (s *fileStore) StoreLogs(logs []*raft.Log) error {
 	for _, log := range logs {
 		s.Logs[log.Index] = *log
 	}
-	return s.save()
+	s.unstored = map[uint64]raft.Log{}
+	err := s.save()
+	// The other variants keep a failed batch, which their next write makes durable.
+	if err != nil && strings.HasPrefix(bug, "cache-") {
+		for _, log := range logs {
+			s.unstored[log.Index] = *log
+			delete(s.Logs, log.Index)
+		}
+	}
+	return err
 }
 
 func (s *fileStore) DeleteRange(min, max uint64) error {

@@ -21,8 +21,9 @@ type request struct {
 
 // response has the fields of all replies.
 type response struct {
-	Reply string `json:"reply"`
-	Error string `json:"error,omitempty"`
+	Reply     string `json:"reply"`
+	Error     string `json:"error,omitempty"`
+	WrongRead bool   `json:"wrong_read,omitempty"`
 
 	Name              string  `json:"name,omitempty"`
 	Parts             []Part  `json:"parts,omitempty"`

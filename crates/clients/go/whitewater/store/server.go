@@ -24,6 +24,8 @@ type server[S Store] struct {
 	store Store
 	// panicked is the panic that ended the store. A real process would have died, so only Close is called after it.
 	panicked error
+	// call names the request in progress.
+	call string
 }
 
 func (s *server[S]) serve(in io.Reader, out io.Writer) error {
@@ -34,11 +36,28 @@ func (s *server[S]) serve(in io.Reader, out io.Writer) error {
 	}
 	lines, responses := bufio.NewScanner(in), json.NewEncoder(out)
 	lines.Buffer(make([]byte, 64<<10), math.MaxInt)
+	for {
+		// A goroutine for each request would wake a second thread each time, so one lasts until the store ends it.
+		result := <-start(func() error { return s.answerAll(lines, responses) })
+		if result.returned {
+			return result.err
+		}
+		if s.panicked = result.err; s.call == "open" {
+			s.discard()
+		}
+		if err := responses.Encode(response{Reply: s.call, Error: result.err.Error()}); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *server[S]) answerAll(lines *bufio.Scanner, responses *json.Encoder) error {
 	for lines.Scan() {
 		var r request
 		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
 			return fmt.Errorf("standard input: %w; only `whitewater test` should start this program", err)
 		}
+		s.call = r.Call
 		if err := responses.Encode(s.answer(&r)); err != nil {
 			return err
 		}
@@ -49,6 +68,7 @@ func (s *server[S]) serve(in io.Reader, out io.Writer) error {
 func (s *server[S]) answer(r *request) response {
 	answer := response{Reply: r.Call}
 	if err := s.dispatch(r, &answer); err != nil {
+		answer.WrongRead = errors.As(err, new(program.WrongRead))
 		// An empty message would be omitted, and read as success.
 		if answer.Error = err.Error(); answer.Error == "" {
 			answer.Error = fmt.Sprintf("%T without a message", err)
@@ -67,14 +87,14 @@ func (s *server[S]) dispatch(r *request, answer *response) error {
 		return s.close()
 	case s.store == nil:
 		return fmt.Errorf("received %q, but the store is not open", r.Call)
+	case s.panicked != nil:
+		return s.panicked
 	case r.Call == "read":
-		return s.run(func() error {
-			entries, err := s.store.(LogReader).ReadBack(r.First, r.Last)
-			answer.setState(State{Log: entries})
-			return err
-		})
+		entries, err := s.store.(LogReader).ReadBack(r.First, r.Last)
+		answer.setState(State{Log: entries})
+		return err
 	}
-	return s.run(func() error { return write(s.store, r) })
+	return write(s.store, r)
 }
 
 func (s *server[S]) hello(r *request, answer *response) error {
@@ -102,23 +122,19 @@ func (s *server[S]) hello(r *request, answer *response) error {
 
 func (s *server[S]) open(dir string, answer *response) error {
 	s.discard()
-	err := s.run(func() error {
-		store, err := s.spec.Open(dir)
-		if err != nil {
-			return err
-		}
-		s.store = store
-		state, err := store.Load()
-		if err == nil {
-			answer.setState(state)
-		}
+	store, err := s.spec.Open(dir)
+	if err != nil {
 		return err
-	})
+	}
+	s.store = store
+	state, err := store.Load()
 	if err != nil {
 		// One process opens thousands of folders, so a store that refuses must not keep its files open.
 		s.discard()
+		return err
 	}
-	return err
+	answer.setState(state)
+	return nil
 }
 
 func write(store Store, r *request) error {
@@ -145,30 +161,22 @@ func (s *server[S]) close() error {
 	if store == nil {
 		return nil
 	}
-	closed := start(store.Close)
 	if panicked == nil {
-		return (<-closed).err
+		return store.Close()
 	}
 	select {
-	case <-closed:
+	case <-start(store.Close):
 	case <-time.After(closeTimeout):
 	}
 	return panicked
 }
 
 // discard ignores failures: the store may belong to an earlier run, so a replay would not reproduce them.
-func (s *server[S]) discard() { _ = s.close() }
-
-// run calls the user's code, unless it has panicked before.
-func (s *server[S]) run(call func() error) error {
-	if s.panicked != nil {
-		return s.panicked
+func (s *server[S]) discard() {
+	if s.store != nil {
+		<-start(s.close)
 	}
-	result := <-start(call)
-	if !result.returned {
-		s.panicked = result.err
-	}
-	return result.err
+	s.panicked = nil
 }
 
 type outcome struct {

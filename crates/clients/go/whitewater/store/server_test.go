@@ -159,3 +159,26 @@ func TestLockThatAPanicHoldsDoesNotBlockClose(t *testing.T) {
 	expectText(t, exchange(t, r.spec(), open, fsync, `{"call":"close"}`)[2], "panic: locked")
 	lock.Unlock()
 }
+
+func TestServerContinuesAfterAPanicInOpenOrClose(t *testing.T) {
+	for call, test := range map[string]struct {
+		failed int
+		calls  string
+	}{
+		"open d": {0, "open d open d load sync"},
+		"load":   {0, "open d load close open d load sync"},
+		"close":  {1, "open d load close open d load sync"},
+	} {
+		r := &recorder{}
+		r.fail = map[string]func() error{call: func() error { r.fail = nil; panic("once") }}
+		responses := exchange(t, r.spec(), open, `{"call":"close"}`, open, fsync)
+		expectText(t, responses[test.failed], "panic: once")
+		expect(t, responses[2:], `{"reply":"open"}`, `{"reply":"sync"}`)
+		expectText(t, strings.Join(r.calls, " "), test.calls)
+	}
+}
+
+func TestPanicOfAnEarlierStoreDoesNotFailOpen(t *testing.T) {
+	r := &recorder{fail: map[string]func() error{"close": func() error { panic("late") }}}
+	expect(t, exchange(t, r.spec(), open, open, fsync), `{"reply":"open"}`, `{"reply":"open"}`, `{"reply":"sync"}`)
+}

@@ -1,6 +1,7 @@
 //! Speaks the log store protocol with the user's program. One process runs the workloads while it is recorded,
 //! and another opens the crashed folders at full speed.
 
+use super::responses::ResponseParser;
 use crate::kind::component::ComponentError;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -83,6 +84,7 @@ pub(crate) struct StoreHost<'a> {
     /// The files of that folder of which the engine wants to know whether the store opens them.
     watched_files: Vec<String>,
     watcher: OpenWatcher,
+    parser: ResponseParser,
     /// Every folder gets a new name, so that a thread that outlives `close` cannot write to the next.
     folder_count: u64,
     /// Declared last, so that the processes end before their files are deleted.
@@ -100,6 +102,7 @@ impl<'a> StoreHost<'a> {
             current_root: None,
             watched_files: Vec::new(),
             watcher: OpenWatcher::default(),
+            parser: ResponseParser::default(),
             folder_count: 0,
             scratch: None,
         }
@@ -154,7 +157,7 @@ impl<'a> StoreHost<'a> {
         // One write saves a round trip for each request. Only short ones follow a long response, so no pipe stays full.
         let (mut lines, mut result) = (encode(requests, root), Ok(Loaded::default()));
         for (position, request) in requests.iter().enumerate() {
-            match ask(&mut connection, &std::mem::take(&mut lines), (request, root))? {
+            match ask(&mut connection, &mut self.parser, &std::mem::take(&mut lines), (request, root))? {
                 Ok(loaded) if matches!(request, Request::Open { .. }) => result = result.and(Ok(loaded)),
                 Ok(_) => {}
                 Err(error) if error.kind == ErrorKind::Reported => {
@@ -194,18 +197,20 @@ fn encode(requests: &[Request], root: &Path) -> Vec<u8> {
 /// Sends `lines`, which may be empty, and reads the response to `request`.
 fn ask(
     connection: &mut Connection,
+    parser: &mut ResponseParser,
     lines: &[u8],
     (request, root): (&Request, &Path),
 ) -> Result<Result<Loaded, StoreError>, Aborted> {
-    let parse = |line: &str| {
-        serde_json::from_str::<Response>(line)
-            .map(|mut response| (std::mem::take(&mut response.reply), response))
-    };
-    let (kind, message) = match connection.ask(lines, request.name(), parse).map(Response::into_result) {
+    let parse =
+        |line: &str| parser.parse(line).map(|mut response| (std::mem::take(&mut response.reply), response));
+    let response = connection.ask(lines, request.name(), parse);
+    let is_wrong_read = response.as_ref().is_ok_and(|response| response.wrong_read == Some(true));
+    let (kind, message) = match response.map(Response::into_result) {
         Ok(Ok(loaded)) => match request.wrong_read(&loaded) {
             Some(message) => (ErrorKind::WrongRead, message),
             None => return Ok(Ok(loaded)),
         },
+        Ok(Err(message)) if is_wrong_read => (ErrorKind::WrongRead, message),
         Ok(Err(message)) => (ErrorKind::Reported, message),
         Err(HostError::Exit(message)) => (ErrorKind::Exit, message),
         Err(HostError::Hang(message)) => (ErrorKind::Hang, message),
@@ -251,7 +256,7 @@ impl Host for StoreHost<'_> {
             );
             process.recorder.delay_syncs(fault.is_none() && is_in_burst(requests, position));
             let line = encode(std::slice::from_ref(request), &root);
-            let mut result = ask(&mut process.connection, &line, (request, &root))?;
+            let mut result = ask(&mut process.connection, &mut self.parser, &line, (request, &root))?;
             let is_write = !matches!(request, Request::Open { .. } | Request::Close);
             let has_reported_error = result.as_ref().is_err_and(|error| error.kind == ErrorKind::Reported);
             if has_reported_error && is_write && fault.is_some() && self.program.declarations.retries {
@@ -259,7 +264,7 @@ impl Host for StoreHost<'_> {
                 // A full disk stays so for a few calls.
                 for _ in 0..MAX_RETRIES {
                     if result.as_ref().is_err_and(|error| error.kind == ErrorKind::Reported) {
-                        result = ask(&mut process.connection, &line, (request, &root))?;
+                        result = ask(&mut process.connection, &mut self.parser, &line, (request, &root))?;
                     }
                 }
             }

@@ -13,6 +13,7 @@ mod example;
 mod host;
 mod regression;
 mod replay;
+mod responses;
 mod runs;
 
 use crate::kind::ClusterDisk;

@@ -51,3 +51,8 @@ func (r *responses) Write(line []byte) (int, error) {
 	}
 	return r.stream.Write(line)
 }
+
+// WrongRead is an adapter's finding about a running log store. Unlike the store's own errors, no disk fault excuses it.
+type WrongRead struct{ Err error }
+
+func (w WrongRead) Error() string { return w.Err.Error() }
