@@ -34,8 +34,12 @@ pub(crate) fn new_command(args: &NewArgs, program: &str, systems: &[SystemEntry]
     let is_existing = !is_scenario && Path::new(&args.name).exists();
     let is_name = match parse_scenario_name(&args.name) {
         Err(reason) if !is_existing => {
+            let help = match args.name.contains(std::path::is_separator) && !is_scenario {
+                true => "a path must exist; for a new project, go to its parent folder and give only a name",
+                false => reason,
+            };
             return Err(CliError::usage(format!("`{}` is neither a valid name nor a folder", args.name))
-                .with_help(reason));
+                .with_help(help));
         }
         result => result.is_ok(),
     };
