@@ -147,11 +147,16 @@ impl Expectation<'_> {
             Part::Log => state.allows_log(loaded, floor),
         };
         // A new write can complete the torn one that it overwrites, as in SQLite's WAL. If nothing was synced in
-        // between, the node has promised nothing that depends on the loss. Only a store with the term can show that.
+        // between, the node has promised nothing that depends on the loss. Only a store with the term can show that,
+        // but no promise is broken by entries that merely extend the synced log.
         let is_loaded =
             |state: &State| !state.is_partial && Part::ALL.into_iter().all(|part| matches(part, state));
-        if declared.keeps(Part::Vote)
-            && self.undone_states().iter().any(is_loaded)
+        let synced = &self.allowed(Part::Log)[0];
+        let extends_synced_log = || {
+            matches(Part::Snapshot, synced) && loaded.log_after(floor).starts_with(synced.log_after(floor))
+        };
+        if self.undone_states().iter().any(is_loaded)
+            && (declared.keeps(Part::Vote) || extends_synced_log())
             && loaded.log.iter().all(|entry| self.has_written(*entry))
             && !loaded.has_conflict()
         {

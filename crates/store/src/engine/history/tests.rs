@@ -185,3 +185,19 @@ fn write_that_a_crash_has_lost_may_return_until_a_later_one_is_synced() {
         assert_eq!([2, 3].map(is_allowed), [true, false]);
     }
 }
+
+#[test]
+fn store_without_the_vote_may_bring_back_a_lost_append_but_no_lost_truncation() {
+    let declared = Declarations { parts: [Part::Log].into(), ..current() };
+    for (count, log, expected) in [(0, &[(1, 1), (2, 2)][..], true), (1, &[(1, 2)], false)] {
+        let steps = [Step::Append { sizes: vec![5] }, Step::Sync, Step::Replace { count, sizes: vec![5] }];
+        let first = History::new(&declared, Content::LETTERS).run(&steps);
+        let before = first.expectation((first.requests.len(), first.requests.len()), false);
+        let second = History::resume(before, loaded((2, 0), &[(1, 1)]), (&declared, Content::LETTERS), true)
+            .run(&steps[..2]);
+        let is_allowed = |answered| {
+            second.expectation((answered, 3), false).judge(&loaded((0, 0), log), &declared).is_ok()
+        };
+        assert_eq!([2, 3].map(is_allowed), [expected, false]);
+    }
+}
