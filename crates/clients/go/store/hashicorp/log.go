@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -21,6 +23,9 @@ const configurationKind = 2
 
 // ordinarySize is the size of an entry that every store must accept.
 const ordinarySize = 6000
+
+// fullDiskMessage recognizes ENOSPC in an error that does not wrap its cause.
+var fullDiskMessage = regexp.MustCompile("(?i)no space left|disk is full")
 
 // monotonic is raft.MonotonicLogStore, which old versions of the library lack.
 type monotonic interface{ IsMonotonic() bool }
@@ -134,54 +139,68 @@ func markChanged(data []byte, change string) []byte {
 }
 
 func (n *node) storeLogs(entries []store.Entry) error {
-	attempt := func() error {
-		logs := make([]*raft.Log, len(entries))
-		for i, entry := range entries {
-			logs[i] = n.newLog(entry)
-		}
-		if err := n.commits.stage(logs, n.lastIndex); err != nil {
+	if err := n.storeBatch(entries, n.lastIndex); err != nil {
+		if err = n.retry(entries, err); err != nil {
 			return err
 		}
-		return callError("StoreLogs", n.logs.StoreLogs(logs))
-	}
-	verify := n.verify
-	// A follower survives an error and its leader sends the entries again, so a retry that succeeds is acknowledged.
-	if err := attempt(); err != nil {
-		unstored := n.checkUnstored(entries[len(entries)-1])
-		if attempt() != nil {
-			return err
-		}
-		// The store has got over the disk error, so that no longer excuses its reads.
-		verify = func(err error) {
-			if err != nil {
-				n.verify(program.WrongRead{Err: err})
-			}
-		}
-		verify(unstored)
+		n.hasRetried = true
 	}
 	for _, entry := range entries {
 		n.lastIndex, n.lastTerm = entry.Index, entry.Term
 		// An error here would count as the refusal of a large value, so ReadBack checks those.
 		if len(entry.Data) <= ordinarySize {
-			verify(n.checkStored(entry))
+			n.verify(n.readError(n.checkStored(entry)))
 		}
 	}
 	return nil
 }
 
-// checkUnstored looks for the last entry of a failed batch, as a follower does if the next batch is already on its way.
-func (n *node) checkUnstored(entry store.Entry) error {
-	// A monotonic store would reject that next batch.
-	if log, err := n.getLog(entry.Index); err != nil || log.Term != entry.Term || n.isMonotonic() {
-		return nil
+// storeBatch calls StoreLogs. lastIndex is the end of the log before it.
+func (n *node) storeBatch(entries []store.Entry, lastIndex uint64) error {
+	logs := make([]*raft.Log, len(entries))
+	for i, entry := range entries {
+		logs[i] = n.newLog(entry)
 	}
-	// A write can take effect although it reports an error.
-	if last, err := n.logs.LastIndex(); err != nil || last >= entry.Index {
-		return nil
+	if err := n.commits.stage(logs, lastIndex); err != nil {
+		return err
 	}
-	return fmt.Errorf("GetLog returned entry %d after its StoreLogs had failed\n"+
-		"a follower would accept the next batch, and leave a gap in its log\n"+
-		"cache entries only after they are stored", entry.Index)
+	return callError("StoreLogs", n.logs.StoreLogs(logs))
+}
+
+// retry continues after a failed batch, as a follower does. It returns nil if the entries are then acknowledged.
+func (n *node) retry(entries []store.Entry, cause error) error {
+	last, lastIndex := entries[len(entries)-1], n.lastIndex
+	// If GetLog and LastIndex disagree, only a restart shows which is right. After a failed fsync, that could do harm.
+	mayRestart := errors.Is(cause, syscall.ENOSPC) || fullDiskMessage.MatchString(cause.Error())
+	if end, err := n.logs.LastIndex(); mayRestart && err == nil && end < last.Index && n.findsEntry(last) {
+		if n.Close() != nil || n.construct() != nil || n.findsEntry(last) {
+			return cause
+		}
+		return program.WrongRead{Err: fmt.Errorf("GetLog returns entry %d after its StoreLogs has failed\n"+
+			"it is gone after a restart, but a follower would acknowledge it\n"+
+			"cache entries only after they are stored", last.Index)}
+	}
+	// A follower accepts whatever follows an entry that GetLog finds, and does not store that one again.
+	if len(entries) > 1 && n.findsEntry(entries[len(entries)-2]) {
+		entries, lastIndex = []store.Entry{last}, last.Index-1
+	}
+	if n.storeBatch(entries, lastIndex) != nil {
+		return cause
+	}
+	return nil
+}
+
+func (n *node) findsEntry(entry store.Entry) bool {
+	log, err := n.getLog(entry.Index)
+	return err == nil && log.Index == entry.Index && log.Term == entry.Term
+}
+
+// readError marks the error of a read if the store has got over its disk error, which then no longer excuses it.
+func (n *node) readError(err error) error {
+	if err != nil && n.hasRetried {
+		return program.WrongRead{Err: err}
+	}
+	return err
 }
 
 // checkStored reads a new entry, as the library does to replicate it and to apply it.

@@ -27,6 +27,8 @@ type node struct {
 	lastTerm uint64
 	// hasWritten is false until the first write after Load.
 	hasWritten bool
+	// hasRetried is true once a StoreLogs has succeeded at its second attempt.
+	hasRetried bool
 	// failure is the first error of a write. Sync does nothing, so without this it would acknowledge that write.
 	failure error
 	// wrongRead is the first write that could not be read back.
@@ -101,7 +103,7 @@ func (n *node) ReadBack(first, last uint64) (entries []store.Entry, _ error) {
 	for index := first; index <= last; index++ {
 		log, err := n.getLog(index)
 		if err != nil {
-			return nil, getLogError(index, err)
+			return nil, n.readError(getLogError(index, err))
 		}
 		entries = append(entries, n.newEntry(log))
 	}
@@ -146,6 +148,7 @@ func (n *node) Close() error {
 			err = callError("Close", closeErr)
 		}
 	}
+	n.closers = nil
 	return err
 }
 

@@ -71,3 +71,22 @@ func TestWrongReadAfterARetryIsNoDiskError(t *testing.T) {
 		}
 	}
 }
+
+// keepsFailedBatch stores a batch of several entries, and then reports an error.
+type keepsFailedBatch struct{ raft.LogStore }
+
+func (s keepsFailedBatch) StoreLogs(logs []*raft.Log) error {
+	if err := s.LogStore.StoreLogs(logs); err != nil || len(logs) == 1 {
+		return err
+	}
+	return errors.New("no space")
+}
+
+func TestRetryOmitsEntriesThatTheStoreReturns(t *testing.T) {
+	n, s := start(t, 1)
+	n.logs = keepsFailedBatch{s}
+	check(t, n.Append(append(entry(2), entry(3)...)), n.Close())
+	if calls := fmt.Sprint(s.calls); calls != "[StoreLogs 2 StoreLogs 3]" {
+		t.Error(calls)
+	}
+}
