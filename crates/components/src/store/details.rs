@@ -11,11 +11,12 @@ use whitewater_store::Part;
 use whitewater_store::internal::{Declarations, Evidence, Scenario, Warning, untested_lines};
 
 const PERMANENT_GAPS: [&str; 2] = [
-    "overlapping requests, deleted files, and whether the store still works after it reports an error",
+    "overlapping requests, files that disappear, and whether the store still works after it reports an error",
     "compacted entries that stay or return, and leftover files of a crash; see \"Limits\" in log-stores.md",
 ];
 
-const CLEANUP_GAP: &str = "deleting old files after a crash, because their number grows without one too; retain at most 5 snapshots";
+const CLEANUP_GAP: &str =
+    "deleting old files, because their number was still growing; retain fewer snapshots and segments";
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct StoreDetails {

@@ -4,12 +4,16 @@
 
 use crate::disk::image::{Change, display_path};
 use crate::engine::explore::{CrashState, Explorer, Stop};
+use crate::engine::script::Step;
 use crate::engine::session::{Crash, Restart, Session};
 use crate::engine::violation::{Symptom, Violation};
 use crate::protocol::{Part, Request};
 use std::sync::Arc;
 
-/// Files pile up if each of this many last snapshots adds one. Earlier ones may fill the store's retention.
+/// More snapshots than stores commonly retain.
+pub(super) const CLEANUP_SNAPSHOTS: usize = 12;
+
+/// Files are counted after this many last snapshots. Earlier ones may fill the store's retention.
 const COUNTED_SNAPSHOTS: usize = 6;
 
 /// If more of them add a file without a crash, the store deletes in bursts, and may just be between two.
@@ -24,11 +28,11 @@ const ADAPTER_PREFIX: &str = "whitewater-";
 impl Explorer<'_> {
     /// Kills the store in the last snapshot of a session, and has it take many more.
     pub(crate) fn check_cleanup(&mut self, session: &Arc<Session>) -> Result<(), Stop> {
-        // A script with late compactions has no crash.
-        if self.script.later_steps.is_empty() {
-            return Ok(());
-        } else if self.count_increases(session)? > MAX_STEADY_INCREASES {
-            self.evidence.skipped_cleanups += 1;
+        // A script with late compactions has too few snapshots to count.
+        if snapshot_ends(session).len() < CLEANUP_SNAPSHOTS
+            || !self.check_steady(session)?
+            || self.script.later_steps.is_empty()
+        {
             return Ok(());
         }
         let last_step = snapshot_ends(session).last().map(|point| session.steps_at(*point));
@@ -44,38 +48,71 @@ impl Explorer<'_> {
             let Some(loaded) = self.check(session, state)? else { continue };
             let restart = Restart { session: Arc::clone(session), crash, image, loaded };
             let later_session = self.record(&self.script.later_steps.clone(), Some(restart), None)?;
-            if later_session.has_expected_start() && self.check_end(&later_session)? {
-                self.count_increases(&later_session)?;
+            if later_session.has_expected_start()
+                && self.check_end(&later_session)?
+                && let Some(facts) = Growth::of(&later_session).pile_up
+            {
+                // The kill is not to blame if a pool of files has run out, or if any restart delays the deletion.
+                let steps = [&self.script.steps[..], &[Step::Reopen], &self.script.later_steps].concat();
+                let control = self.record(&steps, None, None)?;
+                return if self.check_steady(&control)? {
+                    self.report_pile_up(&later_session, facts)
+                } else {
+                    Ok(())
+                };
             }
         }
         Ok(())
     }
 
-    /// Returns how many of the last snapshots have added a file, and reports it if all have.
-    fn count_increases(&mut self, session: &Arc<Session>) -> Result<usize, Stop> {
+    /// Returns true if the number of files has levelled off in a session without a crash, and warns if they pile up.
+    fn check_steady(&mut self, session: &Arc<Session>) -> Result<bool, Stop> {
+        let Growth { increases, pile_up } = Growth::of(session);
+        let is_steady = increases <= MAX_STEADY_INCREASES;
+        self.evidence.skipped_cleanups += u64::from(!is_steady);
+        pile_up.into_iter().try_for_each(|facts| self.report_pile_up(session, facts))?;
+        Ok(is_steady)
+    }
+
+    fn report_pile_up(&mut self, session: &Arc<Session>, facts: Vec<String>) -> Result<(), Stop> {
+        let crash = session.kill_at_end();
+        let (image, expectation) = (session.image(&crash), session.expectation(crash.point));
+        let violation = Violation { symptom: Symptom::FilesPileUp, facts, error: None };
+        self.add_failure(session, CrashState { crash, image, flip: None, expectation }, violation, false)
+    }
+}
+
+/// How the number of files changes with the last snapshots of a session.
+struct Growth {
+    /// How many of those snapshots add a file.
+    increases: usize,
+    /// The facts for a report, if the number keeps growing and the files stay.
+    pile_up: Option<Vec<String>>,
+}
+
+impl Growth {
+    fn of(session: &Session) -> Self {
         let ends = snapshot_ends(session);
         let ends = &ends[ends.len().saturating_sub(COUNTED_SNAPSHOTS + 1)..];
         let listings = Vec::from_iter(ends.iter().map(|point| paths_at(session, *point)));
         let increases = listings.windows(2).filter(|pair| pair[1].len() > pair[0].len()).count();
-        // A background thread may be behind, and catch up before the store closes.
-        let remaining = paths_at(session, session.end());
-        if increases == COUNTED_SNAPSHOTS && remaining.len() >= listings[0].len() + COUNTED_SNAPSHOTS {
+        // A background thread may be behind, and catch up before the store closes. But `close` also removes locks
+        // and journals, so the files from the start do not count.
+        let [initial, remaining] =
+            [session.response_points[0], session.end()].map(|point| paths_at(session, point));
+        let count_new = |paths: &[String]| paths.iter().filter(|path| !initial.contains(path)).count();
+        // The end of a segment makes the number vary by one, which can hide what a single snapshot adds.
+        let piles_up = listings.windows(3).all(|three| three[2].len() > three[0].len())
+            && count_new(&remaining) + 1 >= count_new(&listings[0]) + COUNTED_SNAPSHOTS;
+        let pile_up = piles_up.then(|| {
             let counts = Vec::from_iter(listings.iter().map(|paths| paths.len().to_string())).join(", ");
             let example =
                 listings[1].iter().find(|path| !listings[0].contains(path) && remaining.contains(path));
             let mut facts = vec![format!("files after each of the last snapshots: {counts}")];
             facts.extend(example.map(|path| format!("still there: {path}")));
-            let crash = session.kill_at_end();
-            let (image, expectation) = (session.image(&crash), session.expectation(crash.point));
-            let violation = Violation { symptom: Symptom::FilesPileUp, facts, error: None };
-            self.add_failure(
-                session,
-                CrashState { crash, image, flip: None, expectation },
-                violation,
-                false,
-            )?;
-        }
-        Ok(increases)
+            facts
+        });
+        Self { increases, pile_up }
     }
 }
 

@@ -27,6 +27,10 @@ const UNSAFE_RETRY: Diagnosis = (
     "the store continues after an error, without repairing its files",
     "Undo the failed write, or fail every later request.",
 );
+const SKIPPED_ENTRIES: Diagnosis = (
+    "the entries of a failed write count as stored, so later ones follow them",
+    "Return the error, and remove those entries from memory and caches.",
+);
 const PARTIAL_WRITE: Diagnosis = (
     "recovery does not handle what a failed write leaves",
     "Treat it like a crash in the middle of that write.",
@@ -87,9 +91,11 @@ const LATE_COMPACTION: Diagnosis = (
     "a compaction below the start of the log is not ignored",
     "Declare `late_compactions` as true if your node sends one, or else as false.",
 );
+const DECLARED_LATE_COMPACTION: Diagnosis =
+    (LATE_COMPACTION.0, "Return at once, and leave the first index as it is.");
 const NO_CLEANUP: Diagnosis = (
     "old snapshots or segments are not deleted",
-    "That is harmless if a timer deletes them, or if you retain 12 or more.",
+    "That is harmless if a timer or a limit on their number deletes them later.",
 );
 const BLOCKED_CLEANUP: Diagnosis = (
     "what a crash has left stops the deletion of old files",
@@ -108,7 +114,8 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
         _ if failure.flip.is_some() => UNDETECTED_CORRUPTION,
         (_, None) if violation.symptom == Symptom::FilesPileUp => NO_CLEANUP,
         (_, Some(_)) if violation.symptom == Symptom::FilesPileUp => BLOCKED_CLEANUP,
-        _ if failure.follows_late_compaction() => LATE_COMPACTION,
+        _ if failure.follows_late_compaction() && failure.is_warning() => LATE_COMPACTION,
+        _ if failure.follows_late_compaction() => DECLARED_LATE_COMPACTION,
         _ if failure.loses_only_loaded_data => UNSYNCED_LOAD,
         (Some(_), _) | (None, None) if violation.symptom == Symptom::RequestFails => return None,
         (None, _) if violation.symptom == Symptom::WrongOpen => return None,
@@ -128,6 +135,11 @@ pub(super) fn diagnose(failure: &Failure) -> Option<Diagnosis> {
         (Some((Fault::FailedRename(_), event)), _) if has_continued(event) => IGNORED_RENAME_ERROR,
         // An adapter's own retry does not show in the responses.
         (Some((Fault::FailedSync(_), event)), _) if writes_after(session, event, crash) => UNSAFE_RETRY,
+        (Some((_, event)), _)
+            if violation.symptom == Symptom::LogGap && writes_after(session, event, crash) =>
+        {
+            SKIPPED_ENTRIES
+        }
         (Some(_), _) => PARTIAL_WRITE,
         (None, Some(restart))
             if first_loss(session, crash).is_some_and(|lost| lost.event < restart.crash.point) =>

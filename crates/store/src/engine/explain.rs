@@ -214,12 +214,14 @@ fn fold(blocks: &[Block], max_rows: usize, has_fault: bool) -> Vec<Row> {
 
 /// Joins the answered requests of each fill into one block.
 fn join_fills(session: &Session, answered: usize, blocks: &mut Vec<Block>) {
+    let is_truncation =
+        |position| matches!(session.history.requests.get(position), Some(Request::Truncate { .. }));
     for fill in session
         .history
         .fills
         .iter()
         .rev()
-        .map(|fill| fill.start..fill.end.min(answered))
+        .map(|fill| fill.start + usize::from(is_truncation(fill.start))..fill.end.min(answered))
         .filter(|fill| fill.len() > 2)
     {
         let entries = Vec::from_iter(

@@ -180,7 +180,7 @@ impl<'a> Explorer<'a> {
         }
         // After an injected error, a store may report it or exit, but it must not hang.
         let is_excused =
-            |kind| session.fault_event().is_some() && matches!(kind, ErrorKind::Reported | ErrorKind::Exit);
+            |kind| session.may_report_error() && matches!(kind, ErrorKind::Reported | ErrorKind::Exit);
         if let Some(error) = session
             .recording
             .error

@@ -119,8 +119,9 @@ pub fn untested_lines(declared: &Declarations) -> Vec<String> {
     let line = |(name, gap): (&str, Option<String>)| {
         Some(match declared.refusals.get(name) {
             Some(error) => format!(
-                "{}, because the store refused such a write ({error}); declare `{name}` in its `limits` to test up to its real limit",
-                gap?
+                "{}, because the store {} such a write ({error}); declare `{name}` in its `limits` to test up to its real limit",
+                gap?,
+                if error.starts_with("panic") { "crashed on" } else { "refused" }
             ),
             None => format!("{}; to test that, change `{name}` in the store's `limits`", gap?),
         })

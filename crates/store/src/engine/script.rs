@@ -127,6 +127,9 @@ pub(crate) enum Step {
         batch: u32,
         size: u32,
         spread: u32,
+        /// The number of last entries that the first batch replaces.
+        #[serde(default)]
+        replaces: u32,
     },
     /// Reads `count` entries that end `back` before the end of the log, or as near to that as the log allows.
     Read {

@@ -221,6 +221,15 @@ impl Session {
             .map(|(number, _)| number)
     }
 
+    /// Returns true if an injected error can explain why the last request has failed. It cannot for a read, once the
+    /// store has accepted the retry of the request that got that error.
+    pub(crate) fn may_report_error(&self) -> bool {
+        let is_read = matches!(self.request_at(self.end()), Some(Request::Read { .. }));
+        let last_fault = self.operations(self.end()).rfind(|(_, operation)| operation.injected.is_some());
+        last_fault
+            .is_some_and(|(event, _)| !is_read || !self.recording.retried.contains(&self.answered(event)))
+    }
+
     /// Returns true if the store was asked to write, but put no data in any file.
     pub(crate) fn lacks_writes(&self) -> bool {
         let is_write = |request: &Request| {

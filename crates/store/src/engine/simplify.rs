@@ -49,16 +49,18 @@ pub(super) fn simplifications(step: &Step) -> Vec<Step> {
             Step::Install { size, ahead: 0 },
             Step::Conflict { size: SMALL_SIZE.min(size), back: back.min(1) },
         ],
-        Step::Fill { count, batch, size, spread } => {
+        Step::Fill { count, batch, size, spread, replaces } => {
             let fewer = [count.div_ceil(2), count - count / 8, count.max(2) - 1].map(|count| Step::Fill {
                 count,
                 batch,
                 size,
                 spread,
+                replaces,
             });
             let others = [
                 Step::Append { sizes: vec![size] },
-                Step::Fill { count, batch, size: SMALL_SIZE.min(size), spread: 0 },
+                Step::Fill { count, batch, size: SMALL_SIZE.min(size), spread: 0, replaces },
+                Step::Fill { count, batch, size, spread, replaces: 0 },
             ];
             others.into_iter().chain(fewer).collect()
         }

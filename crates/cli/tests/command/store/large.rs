@@ -4,7 +4,7 @@ use super::Project;
 use crate::component::assert_contains;
 
 /// For each variant of the segmented store: a scenario, one of its default seeds, and a part of the report.
-const DETECTIONS: [(&str, &str, u64, &str); 17] = [
+const DETECTIONS: [(&str, &str, u64, &str); 19] = [
     ("sorts-as-text", "segments", 4, "FAIL log has a gap without any fault"),
     ("removes-forwards", "segments", 4, "FAIL log has a gap after a kill"),
     ("compacts-too-far", "segments", 4, "returns wrong entries"),
@@ -14,12 +14,14 @@ const DETECTIONS: [(&str, &str, u64, &str); 17] = [
     ("drops-kind", "crash", 1, "(kind 0 instead of"),
     ("stale-cache", "aged", 1, "the running store returns wrong entries"),
     ("bypasses-cache+unlimited", "values", 8, "the running store returns wrong entries"),
+    ("bypasses-cache", "long", 1, "truncate from "),
     ("strict+lowers-start", "cleanup", 2, "FAIL request fails after a late compaction"),
     ("reads-one-page", "cleanup", 2, "FAIL request fails without any fault"),
     ("forgets-compaction", "aged", 2, "declare `compacts_after_open`"),
     ("strict", "aged", 1, "the entry is out of order"),
     ("strict+refuses-large", "values", 1, "the entry is too large"),
     ("ignores-short-writev", "full-disk", 2, "cut short: the disk is full"),
+    ("strict+loses-index", "full-disk", 1, "read fails: no such entry"),
     ("checks-last-write", "full-disk", 1, "a failed or short write is ignored"),
     ("ignores-failed-rename", "full-disk", 1, "Likely cause: a failed rename is ignored"),
 ];
@@ -82,12 +84,19 @@ fn unsynced_file_multiplies_the_crash_states_only_if_recovery_opens_it() {
 fn files_that_pile_up_fail_only_if_a_crash_is_the_reason() {
     let project = Project::new("cleanup", "segmented+archives+stops-at-missing-file", 1);
     let output = project.run(&["test", "--only", "cleanup"], 1);
-    for text in ["FAIL old files pile up after a kill", "remove 000000000027.data", "still there: "] {
+    for text in ["FAIL old files pile up after a kill", "remove 000000000026.data", "still there: "] {
         assert_contains(&output, text);
     }
     assert_contains(&project.run(&["test", "--regressions"], 3), "the saved steps still fail");
-    for (store, has_warning) in [("segmented+archives", false), ("segmented+archives+keeps-all", true)] {
-        project.set_store(store, 1, "");
+    for (store, has_warning) in [
+        ("segmented+archives", false),
+        ("segmented+archives+keeps-all", true),
+        ("segmented+archives+pauses-after-restart", true),
+        ("segmented+leaks-if-Less", true),
+        ("segmented+leaks-if-Equal", true),
+        ("segmented+leaks-if-Greater+lock-file", true),
+    ] {
+        project.set_store(store, 48, "");
         let output = project.run(&["test", "--only", "cleanup"], 0);
         assert_eq!(output.contains("not tested: deleting old files"), has_warning, "{output}");
         assert_eq!(output.contains("warning: old files pile up without any fault"), has_warning, "{output}");

@@ -36,12 +36,14 @@ struct Head {
     compacted: u64,
 }
 
-/// With `STRICT`, it claims to have no limits, and to discard conflicting entries.
+/// With `STRICT`, it claims to have no limits, to discard conflicting entries, and to survive a retry.
 struct Segmented<const STRICT: bool> {
     dir: PathBuf,
     head: Head,
     segments: BTreeMap<u64, Vec<Entry>>,
     cache: BTreeMap<u64, Entry>,
+    is_reopened: bool,
+    has_failed: bool,
 }
 
 impl<const STRICT: bool> Segmented<STRICT> {
@@ -76,6 +78,7 @@ impl<const STRICT: bool> Segmented<STRICT> {
         let mut paths = Vec::from_iter(fs::read_dir(&self.dir)?.flatten().map(|file| file.path()));
         paths
             .retain(|path| path.extension().is_some_and(|extension| extension == "meta") && !is("keeps-all"));
+        paths.retain(|_| !(self.is_reopened && is("pauses-after-restart")));
         paths.sort();
         for path in &paths[..paths.len().saturating_sub(3)] {
             if fs::remove_file(path.with_extension("data")).is_err() && is("stops-at-missing-file") {
@@ -112,6 +115,7 @@ fn stored_form(entry: &Entry) -> Entry {
 impl<const STRICT: bool> Store for Segmented<STRICT> {
     const LIMITS: Limits =
         if STRICT { Limits::UNLIMITED } else { Limits::UNKNOWN.binary(true).max_snapshot_bytes(70_000) };
+    const RETRIES: bool = STRICT;
     const READS: bool = true;
     const DISCARDS_CONFLICTS: bool = STRICT;
     const LATE_COMPACTIONS: Option<bool> = if STRICT { Some(true) } else { None };
@@ -121,7 +125,17 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
             Box::leak(Box::new(File::open(dir)?)).lock()?;
         }
         let (head, segments, cache) = Default::default();
-        let mut store = Self { dir: dir.to_owned(), head, segments, cache };
+        let mut store = Self {
+            dir: dir.to_owned(),
+            head,
+            segments,
+            cache,
+            has_failed: false,
+            is_reopened: dir.join("head").exists(),
+        };
+        if is("lock-file") {
+            File::create(dir.join("lock"))?;
+        }
         for file in fs::read_dir(dir)?.flatten() {
             if let Ok(number) = file.file_name().to_string_lossy().parse() {
                 store.segments.insert(number, serde_json::from_slice(&fs::read(file.path())?)?);
@@ -153,7 +167,7 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
             DELAY.call_once(|| std::thread::sleep(Duration::from_millis(2_200)));
         }
         (self.head.term, self.head.vote) = (term, vote);
-        self.save("head", &self.head)
+        self.save("head", &self.head).inspect_err(|_| self.has_failed = true)
     }
 
     fn append(&mut self, entries: &[Entry]) -> Result<(), BoxError> {
@@ -165,7 +179,10 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
         if entries.iter().any(|entry| entry.data.len() > max_len) && !is("unlimited") {
             return Err("the entry is too large".into());
         }
-        if is("bypasses-cache") && entries.iter().all(|entry| entry.data.len() < 100_000) {
+        if is("bypasses-cache")
+            && entries.len() <= 1_024
+            && entries.iter().all(|entry| entry.data.len() < 100_000)
+        {
             self.cache.extend(entries.iter().map(|entry| (entry.index, entry.clone())));
         }
         for batch in entries.chunk_by(|a, b| a.index / SEGMENT_LEN == b.index / SEGMENT_LEN) {
@@ -199,6 +216,10 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
     }
 
     fn compact(&mut self, index: u64, _: u64) -> Result<(), BoxError> {
+        let last_index = self.segments.values().flatten().next_back().map_or(0, |entry| entry.index);
+        if is(&format!("leaks-if-{:?}", index.cmp(&last_index))) {
+            self.save(&format!("{index}.old"), &index)?;
+        }
         self.head.compacted = if is("lowers-start") { index } else { index.max(self.head.compacted) };
         self.save("head", &self.head)?;
         let first_kept = (index + 1 + u64::from(is("compacts-too-far"))) / SEGMENT_LEN;
@@ -207,11 +228,21 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
     }
 
     fn read_back(&mut self, first: u64, last: u64) -> Result<Vec<Entry>, BoxError> {
+        if self.has_failed && is("loses-index") {
+            return Err("no such entry".into());
+        }
         let last = if is("reads-one-page") { last.min(first + 3) } else { last };
         let entries = self.segments.values().flatten().filter(|entry| (first..=last).contains(&entry.index));
         Ok(entries
             .map(|entry| self.cache.entry(entry.index).or_insert_with(|| entry.clone()).clone())
             .collect())
+    }
+
+    fn close(self) -> Result<(), BoxError> {
+        if is("lock-file") {
+            fs::remove_file(self.dir.join("lock"))?;
+        }
+        Ok(())
     }
 
     fn sync(&mut self) -> Result<(), BoxError> {

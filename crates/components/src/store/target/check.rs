@@ -38,6 +38,8 @@ pub(super) fn check_store(target: &StoreTarget<'_>) -> Result<String, ComponentE
         ("retries", retries),
         ("reads", reads),
         ("discards_conflicts", discards_conflicts),
+        ("compacts_after_open", &(target.declarations().compacts_after_open == Some(true))),
+        ("late_compactions", &(target.declarations().late_compactions == Some(true))),
     ];
     let names = Vec::from_iter(
         parts.chain(flags.into_iter().filter(|(_, is_set)| **is_set).map(|(name, _)| name.to_owned())),

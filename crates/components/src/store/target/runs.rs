@@ -29,7 +29,7 @@ const SHARES: [(Scenario, u64); 10] = [
     (Scenario::Segments, 6),
     (Scenario::Values, 8),
     (Scenario::Long, 2),
-    (Scenario::Cleanup, 2),
+    (Scenario::Cleanup, 4),
 ];
 const TOTAL_SHARES: u64 = 48;
 

@@ -216,9 +216,9 @@ impl History {
                     self.snapshot(index, self.highest_term, *size, None);
                 }
             }
-            Step::Fill { count, batch, size, spread } => {
+            Step::Fill { count, batch, size, spread, replaces } => {
                 let sizes = Vec::from_iter((0..*count).map(|position| size + position % (spread + 1)));
-                self.fill(&sizes, *batch as usize);
+                self.fill(&sizes, *batch as usize, *replaces);
             }
             Step::CatchUp { size, is_replaced } => self.catch_up(*size, *is_replaced),
             Step::Read { back, count } => self.read(*back as usize, *count as usize),
@@ -233,12 +233,16 @@ impl History {
         }
     }
 
-    fn fill(&mut self, sizes: &[u32], batch_len: usize) {
+    fn fill(&mut self, sizes: &[u32], batch_len: usize, mut replaced_count: u32) {
+        if replaced_count > 0 {
+            self.vote(self.highest_term + 1, false);
+        }
         self.enter_term();
         self.sync();
         let start = self.requests.len();
         for batch in sizes.chunks(batch_len) {
             self.sync();
+            self.truncate(std::mem::take(&mut replaced_count).into());
             let entries = batch.iter().map(|size| self.add_entry(self.state.vote.0, *size)).collect();
             self.write(Part::Log, Request::Append { entries });
         }

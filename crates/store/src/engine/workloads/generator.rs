@@ -76,7 +76,7 @@ impl Generator<'_> {
     }
 
     pub(super) fn fill(&self, count: u32, batch: u32, size: u32, spread: u32) -> Step {
-        Step::Fill { count, batch: self.batch_len(batch, size + spread), size, spread }
+        Step::Fill { count, batch: self.batch_len(batch, size + spread), size, spread, replaces: 0 }
     }
 
     pub(super) fn below(&mut self, limit: u32) -> u32 {

@@ -1,6 +1,7 @@
 //! The workloads that age a store, give it large values, or make its log long.
 
 use super::generator::Generator;
+use crate::engine::cleanup::CLEANUP_SNAPSHOTS;
 use crate::engine::script::{Scenario, Script, Step};
 use crate::protocol::{LARGEST_BYTES, ORDINARY_BYTES, Part};
 
@@ -26,8 +27,8 @@ const LONG_BATCH: u32 = 1_100;
 /// The length of a long workload for a store without a log.
 const LONG_WRITES: usize = 100;
 
-/// More snapshots than stores commonly retain.
-const CLEANUP_SNAPSHOTS: usize = 12;
+/// Brings the last entry into a cache that only reads fill.
+const LAST_ENTRY: Step = Step::Read { back: 0, count: 1 };
 
 pub(super) fn aged(generator: &mut Generator<'_>, seed: u64) -> Vec<Step> {
     generator.sizes = (0..3).map(|_| generator.random.pick(&AGED_SIZES)).collect();
@@ -69,8 +70,16 @@ pub(super) fn values(generator: &mut Generator<'_>, seed: u64) -> Vec<Step> {
     generator.sizes = vec![0, 1, 33];
     // A store that splits a batch at some size must continue with the rest. One with a limit may apply it to the batch.
     let has_limit = generator.declared.limits.entry_bytes() < LARGEST_BYTES;
-    let large_batch = Step::Append { sizes: if has_limit { vec![above] } else { vec![1, above, 1, 1] } };
-    let mut steps = vec![Step::Vote, Step::Append { sizes: generator.batch() }, large_batch, Step::Sync];
+    let sizes = if has_limit { vec![above] } else { vec![1, above, 1, 1] };
+    let mut steps = vec![Step::Vote, Step::Append { sizes: generator.batch() }];
+    if generator.declared.reads {
+        // A batch that is too large for a cache must still invalidate the entries that it replaces.
+        let first_entry = Step::Read { back: sizes.len() as u32 - 1, count: 1 };
+        steps.extend([append(1), LAST_ENTRY, Step::Replace { count: 1, sizes }, first_entry]);
+    } else {
+        steps.push(Step::Append { sizes });
+    }
+    steps.push(Step::Sync);
     if boundary <= 1 << 12 {
         // One of these records fills a block exactly, whatever its header.
         steps.push(generator.fill(MAX_HEADER_BYTES + 1, 1, boundary - MAX_HEADER_BYTES, MAX_HEADER_BYTES));
@@ -101,9 +110,13 @@ pub(super) fn values(generator: &mut Generator<'_>, seed: u64) -> Vec<Step> {
         ]);
     }
     if generator.declared.reads && !has_limit && boundary == CACHE_BYTES {
-        // A batch that is too large for a cache must still invalidate the entries that it replaces.
-        let replacement = Step::Replace { count: 2, sizes: vec![above, 1] };
-        steps.extend([append(above), append(1), replacement, Step::Read { back: 0, count: 1 }]);
+        // The cache may also begin after the first replaced entry, which was too large for it.
+        steps.extend([
+            append(above),
+            append(1),
+            Step::Replace { count: 2, sizes: vec![above, 1] },
+            LAST_ENTRY,
+        ]);
     }
     // A small value that replaces a large one must not keep its end.
     steps.extend([Step::Install { size: 1, ahead: 0 }, append(1), Step::Sync]);
@@ -122,14 +135,15 @@ pub(super) fn long(generator: &mut Generator<'_>, seed: u64) -> Vec<Step> {
     let mut len = 270;
     let mut steps = vec![Step::Vote, generator.fill(len, 1, 0, spread)];
     if seed % 2 == 1 {
-        // A leader that was cut off has a long tail to discard, and stores delete in batches.
+        // A batch with more entries than a cache holds must still invalidate the one that it replaces.
+        let batch = generator.batch_len(LONG_BATCH, spread);
         steps.extend([
-            generator.fill(LONG_BATCH, LONG_BATCH, 0, spread),
-            Step::Replace { count: LONG_BATCH, sizes: vec![1] },
-            Step::Sync,
-            Step::Reopen,
+            LAST_ENTRY,
+            Step::Fill { count: LONG_BATCH, batch, size: 0, spread, replaces: 1 },
+            Step::Read { back: LONG_BATCH - 1, count: 1 },
         ]);
-        len += 1;
+        // A leader that was cut off has a long tail to discard, and stores delete in batches.
+        steps.extend([Step::Replace { count: LONG_BATCH, sizes: vec![1] }, Step::Sync, Step::Reopen]);
     }
     for round in 1..=LONG_ROUNDS {
         let (count, batch) = match round {
@@ -167,18 +181,16 @@ pub(super) fn cleanup(generator: &mut Generator<'_>, seed: u64) -> Script {
     let append = || Step::Append { sizes: vec![ORDINARY_BYTES; batch_len as usize] };
     let (size, declared) = (generator.snapshot_size(), generator.declared);
     let install = || Step::Install { size, ahead: 1 };
-    if seed.is_multiple_of(2) && declared.keeps(Part::Log) && declared.late_compactions != Some(false) {
-        // The late compaction meets an empty log, and then one of several segments.
+    let snapshot = |back| Step::Snapshot { size, back, keep: 0 };
+    if seed % 4 == 2 && declared.keeps(Part::Log) && declared.late_compactions != Some(false) {
+        // The late compaction meets an empty log, and then one of several segments. It can move the start of the log
+        // in memory or on the disk, so each kind of request follows it, with and without a restart.
+        let (replace, read) = (Step::Replace { count: 2, sizes: vec![1] }, Step::Read { back: 0, count: 9 });
         let steps = [
-            [append(), install(), Step::LateCompaction, append(), install(), append()],
-            [
-                append(),
-                append(),
-                Step::LateCompaction,
-                Step::Read { back: 0, count: 9 },
-                Step::Reopen,
-                Step::Sync,
-            ],
+            &[append(), install(), Step::LateCompaction, append(), read.clone()][..],
+            &[install(), Step::LateCompaction, Step::Reopen, append(), install(), append()],
+            &[append(), append(), Step::LateCompaction, read.clone(), replace, read.clone(), Step::Reopen],
+            &[Step::LateCompaction, snapshot(1), read, Step::Sync],
         ];
         return Script::new(Scenario::Cleanup, seed, steps.concat());
     }
@@ -187,7 +199,14 @@ pub(super) fn cleanup(generator: &mut Generator<'_>, seed: u64) -> Script {
     if declared.limits.max_entries.is_none() {
         round.extend([append(), Step::Replace { count: batch_len + 1, sizes: vec![ORDINARY_BYTES] }]);
     }
-    round.push(if seed % 4 == 1 { Step::Snapshot { size, back: 0, keep: 0 } } else { install() });
+    // Stores have separate code for a compaction inside the log, at its end, and past it.
+    round.push(match seed % 4 {
+        1 => snapshot(1),
+        2 => snapshot(batch_len),
+        3 => install(),
+        _ => snapshot(0),
+    });
     let steps = vec![round; CLEANUP_SNAPSHOTS].concat();
-    Script { later_steps: steps.clone(), ..Script::new(Scenario::Cleanup, seed, steps) }
+    let later_steps = if seed % 2 == 1 { steps.clone() } else { Vec::new() };
+    Script { later_steps, ..Script::new(Scenario::Cleanup, seed, steps) }
 }

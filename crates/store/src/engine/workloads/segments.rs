@@ -21,7 +21,7 @@ const OFFSET_COUNT: u64 = 4;
 
 pub(super) fn first_fill(seed: u64) -> Step {
     let (size, count) = FILLS[(seed.wrapping_sub(1) % FILLS.len() as u64) as usize];
-    Step::Fill { count, batch: 1, size, spread: 0 }
+    Step::Fill { count, batch: 1, size, spread: 0, replaces: 0 }
 }
 
 /// The numbers, from 1, of the entries of the fill during which a lasting file got a new name.
@@ -86,7 +86,7 @@ pub(crate) fn aim_at_segments(script: &mut Script, session: &Session, reads: boo
     }
     // The next segment may get the name or the file of one that was removed.
     let segment_len = boundaries[0];
-    add(Step::Fill { count: segment_len.min(UNSEGMENTED_COUNT * 6), batch: 2, size, spread: 0 });
+    add(Step::Fill { count: segment_len.min(UNSEGMENTED_COUNT * 6), batch: 2, size, spread: 0, replaces: 0 });
     add(match seed % 3 {
         0 => Step::Install { size: 16, ahead: 1 },
         1 => Step::Conflict { size: 16, back: segment_len },
