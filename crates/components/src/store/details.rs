@@ -11,7 +11,7 @@ use whitewater_store::Part;
 use whitewater_store::internal::{Declarations, Evidence, Scenario, Warning, untested_lines};
 
 const PERMANENT_GAPS: [&str; 2] = [
-    "overlapping requests, files that disappear, and whether the store still works after it reports an error",
+    "overlapping requests, timers, files that disappear, and whether the store still works after an error",
     "compacted entries that stay or return, and leftover files of a crash; see \"Limits\" in log-stores.md",
 ];
 
@@ -112,7 +112,7 @@ impl Details for StoreDetails {
         }
         let gaps = (evidence.skipped_cleanups > 0).then_some(CLEANUP_GAP).into_iter().chain(PERMANENT_GAPS);
         lines.extend(gaps.map(|gap| ("not tested", gap.to_owned())));
-        lines.extend(disk_mode_lines(self, is_whole));
+        lines.extend(disk_mode_lines(self, is_whole && has_run(Scenario::Crash)));
         lines.extend(evidence.warnings.iter().map(|(text, Warning { scenario, seed, .. })| {
             (
                 "warning",

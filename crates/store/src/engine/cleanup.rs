@@ -16,7 +16,7 @@ pub(super) const CLEANUP_SNAPSHOTS: usize = 12;
 /// Files are counted after this many last snapshots. Earlier ones may fill the store's retention.
 const COUNTED_SNAPSHOTS: usize = 6;
 
-/// If more of them add a file without a crash, the store deletes in bursts, and may just be between two.
+/// This many of them may add a file without a crash, as when a database starts a table.
 const MAX_STEADY_INCREASES: usize = 2;
 
 /// Few snapshots create, rename and remove more files than this.
@@ -50,16 +50,18 @@ impl Explorer<'_> {
             let later_session = self.record(&self.script.later_steps.clone(), Some(restart), None)?;
             if later_session.has_expected_start()
                 && self.check_end(&later_session)?
-                && let Some(facts) = Growth::of(&later_session).pile_up
+                && let Growth { pile_up: Some(facts), peak, .. } = Growth::of(&later_session)
             {
                 // The kill is not to blame if a pool of files has run out, or if any restart delays the deletion.
                 let steps = [&self.script.steps[..], &[Step::Reopen], &self.script.later_steps].concat();
                 let control = self.record(&steps, None, None)?;
-                return if self.check_steady(&control)? {
-                    self.report_pile_up(&later_session, facts)
-                } else {
-                    Ok(())
-                };
+                if !self.check_steady(&control)? {
+                    break;
+                }
+                // A store that deletes in bursts may just be between two.
+                if peak >= Growth::of(&control).peak + COUNTED_SNAPSHOTS {
+                    return self.report_pile_up(&later_session, facts);
+                }
             }
         }
         Ok(())
@@ -67,10 +69,11 @@ impl Explorer<'_> {
 
     /// Returns true if the number of files has levelled off in a session without a crash, and warns if they pile up.
     fn check_steady(&mut self, session: &Arc<Session>) -> Result<bool, Stop> {
-        let Growth { increases, pile_up } = Growth::of(session);
-        let is_steady = increases <= MAX_STEADY_INCREASES;
-        self.evidence.skipped_cleanups += u64::from(!is_steady);
-        pile_up.into_iter().try_for_each(|facts| self.report_pile_up(session, facts))?;
+        let Growth { is_steady, pile_up, .. } = Growth::of(session);
+        if !is_steady {
+            self.evidence.skipped_cleanups += 1;
+            pile_up.into_iter().try_for_each(|facts| self.report_pile_up(session, facts))?;
+        }
         Ok(is_steady)
     }
 
@@ -84,17 +87,25 @@ impl Explorer<'_> {
 
 /// How the number of files changes with the last snapshots of a session.
 struct Growth {
-    /// How many of those snapshots add a file.
-    increases: usize,
+    /// The highest number after any snapshot.
+    peak: usize,
+    /// Whether few of the last snapshots add a file, or the number stays within one of its earlier peak.
+    is_steady: bool,
     /// The facts for a report, if the number keeps growing and the files stay.
     pile_up: Option<Vec<String>>,
 }
 
 impl Growth {
     fn of(session: &Session) -> Self {
-        let ends = snapshot_ends(session);
-        let ends = &ends[ends.len().saturating_sub(COUNTED_SNAPSHOTS + 1)..];
-        let listings = Vec::from_iter(ends.iter().map(|point| paths_at(session, *point)));
+        let all_listings =
+            Vec::from_iter(snapshot_ends(session).into_iter().map(|point| paths_at(session, point)));
+        // A capsule that was edited by hand can have too few.
+        let Some(first) = all_listings.len().checked_sub(COUNTED_SNAPSHOTS + 1) else {
+            return Self { peak: 0, is_steady: false, pile_up: None };
+        };
+        let listings = &all_listings[first..];
+        let [earlier_peak, peak] = [&all_listings[..=first], &all_listings]
+            .map(|listings| listings.iter().map(Vec::len).max().unwrap_or(0));
         let increases = listings.windows(2).filter(|pair| pair[1].len() > pair[0].len()).count();
         // A background thread may be behind, and catch up before the store closes. But `close` also removes locks
         // and journals, so the files from the start do not count.
@@ -112,7 +123,7 @@ impl Growth {
             facts.extend(example.map(|path| format!("still there: {path}")));
             facts
         });
-        Self { increases, pile_up }
+        Self { peak, is_steady: increases <= MAX_STEADY_INCREASES || peak <= earlier_peak + 1, pile_up }
     }
 }
 

@@ -46,6 +46,10 @@ impl Effort {
         budget: None,
     };
 
+    /// For a first crash in the last step. Other runs have tried its torn pages.
+    pub(crate) const ROTATION: Self =
+        Self { strongest_model: Model::InOrder, is_script_cut: true, ..Self::SAMPLE };
+
     pub(crate) fn for_seed(scenario: Scenario) -> Self {
         let (kills, power_failures) = match scenario {
             Scenario::Crash

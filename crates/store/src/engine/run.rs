@@ -6,7 +6,7 @@ use crate::engine::explore::{Explorer, Stop};
 use crate::engine::failure::Failure;
 use crate::engine::host::Host;
 use crate::engine::script::{Scenario, Script, Step};
-use crate::engine::workloads::{aim_at_segments, generate};
+use crate::engine::workloads::{aim_at_segments, generate, rotation_after_crash};
 
 /// The number of times that a saved script runs if its recordings differ, as they do with threads.
 const MAX_ATTEMPTS: u32 = 4;
@@ -69,11 +69,7 @@ pub fn run_script(host: &mut dyn Host, script: &Script, heading: &str) -> (Outco
 impl Explorer<'_> {
     fn run_seed(&mut self) -> Result<(), Stop> {
         if self.script.scenario == Scenario::Segments {
-            let session = self.record(&self.script.steps.clone(), None, None)?;
-            if !aim_at_segments(&mut self.script, &session, self.host.declarations().reads) {
-                // Without segments, the workload is much like that of an aged store.
-                self.effort = Effort::for_seed(Scenario::Aged);
-            }
+            return self.run_on_segments();
         }
         // A failure after a late compaction may be only a warning, which must not cover a bug that needs none.
         if self.script.steps.contains(&Step::LateCompaction) {
@@ -85,6 +81,19 @@ impl Explorer<'_> {
             }
             self.script.steps = steps;
         }
+        self.run()
+    }
+
+    fn run_on_segments(&mut self) -> Result<(), Stop> {
+        let session = self.record(&self.script.steps.clone(), None, None)?;
+        let rotation = rotation_after_crash(&self.script, &session);
+        if !aim_at_segments(&mut self.script, &session, self.host.declarations().reads) {
+            // Without segments, the workload is much like that of an aged store.
+            self.effort = Effort::for_seed(Scenario::Aged);
+        }
+        self.run()?;
+        let Some(script) = rotation else { return Ok(()) };
+        (self.script, self.effort) = (script, Effort::ROTATION);
         self.run()
     }
 

@@ -226,8 +226,20 @@ impl Session {
     pub(crate) fn may_report_error(&self) -> bool {
         let is_read = matches!(self.request_at(self.end()), Some(Request::Read { .. }));
         let last_fault = self.operations(self.end()).rfind(|(_, operation)| operation.injected.is_some());
-        last_fault
-            .is_some_and(|(event, _)| !is_read || !self.recording.retried.contains(&self.answered(event)))
+        last_fault.is_some_and(|(event, _)| {
+            // A repeated compaction or truncation may find nothing left to do, and so proves nothing.
+            let has_recovered = self.recording.retried.contains(&self.answered(event))
+                && matches!(
+                    self.request_at(event),
+                    Some(
+                        Request::Vote { .. }
+                            | Request::Append { .. }
+                            | Request::Snapshot { .. }
+                            | Request::Sync
+                    )
+                );
+            !(is_read && has_recovered)
+        })
     }
 
     /// Returns true if the store was asked to write, but put no data in any file.

@@ -90,6 +90,7 @@ fn files_that_pile_up_fail_only_if_a_crash_is_the_reason() {
     assert_contains(&project.run(&["test", "--regressions"], 3), "the saved steps still fail");
     for (store, has_warning) in [
         ("segmented+archives", false),
+        ("segmented+archives+deletes-in-bursts", false),
         ("segmented+archives+keeps-all", true),
         ("segmented+archives+pauses-after-restart", true),
         ("segmented+leaks-if-Less", true),
@@ -124,4 +125,16 @@ fn kept_lock_is_a_hang_but_the_cost_of_tracing_is_not() {
     project.run(&["check"], 0);
     project.set_store("segmented+keeps-lock", 1, timeout);
     assert_contains(&project.run(&["check"], 2), "`close` keeps a lock");
+}
+
+#[test]
+#[ignore = "slow"]
+fn segment_that_is_loaded_after_a_kill_must_be_synced_before_the_next_begins() {
+    let project = Project::new("rotation", "appending", 1);
+    project.run(&["test", "--only", "segments"], 0);
+    project.set_store("appending+trusts-page-cache", 1, "");
+    assert_contains(
+        &project.run(&["test", "--only", "segments"], 1),
+        "what is loaded after a kill is not synced",
+    );
 }

@@ -1,5 +1,6 @@
 //! Tests of `whitewater test` on a log store.
 
+mod appending;
 mod detection;
 mod kv;
 mod large;

@@ -79,6 +79,9 @@ impl<const STRICT: bool> Segmented<STRICT> {
         paths
             .retain(|path| path.extension().is_some_and(|extension| extension == "meta") && !is("keeps-all"));
         paths.retain(|_| !(self.is_reopened && is("pauses-after-restart")));
+        if is("deletes-in-bursts") && paths.len() < 6 {
+            return Ok(());
+        }
         paths.sort();
         for path in &paths[..paths.len().saturating_sub(3)] {
             if fs::remove_file(path.with_extension("data")).is_err() && is("stops-at-missing-file") {

@@ -7,6 +7,7 @@ mod record;
 #[path = "../../../../store/examples/wal/wal.rs"]
 mod wal;
 
+use super::appending::Appending;
 use super::segmented;
 use nix::libc;
 use std::fs::{self, File};
@@ -29,7 +30,7 @@ fn words() -> Vec<String> {
     store.unwrap_or_default().split('+').map(str::to_owned).collect()
 }
 
-fn is(variant: &str) -> bool {
+pub(super) fn is(variant: &str) -> bool {
     words().iter().any(|word| word == variant)
 }
 
@@ -50,6 +51,7 @@ fn host() {
         Some((store, _)) if store == "retried-wal" => serve::<LogOnly<false, true>>(),
         Some((store, _)) if store == "vote" => serve::<VoteFile>(),
         Some((store, _)) if store == "segmented" => segmented::serve(words()),
+        Some((store, _)) if store == "appending" => serve::<Appending>(),
         Some(_) | None => {}
     }
 }

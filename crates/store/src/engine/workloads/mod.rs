@@ -10,7 +10,7 @@ mod generator;
 mod large;
 mod segments;
 
-pub(crate) use self::segments::aim_at_segments;
+pub(crate) use self::segments::{aim_at_segments, rotation_after_crash};
 
 use self::generator::Generator;
 use crate::engine::script::{Scenario, Script, Step};

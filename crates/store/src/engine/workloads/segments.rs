@@ -44,6 +44,18 @@ fn boundaries(session: &Session) -> Vec<u32> {
     numbers.into_iter().filter(|number| *number > 2).take(MAX_BOUNDARIES).collect()
 }
 
+/// From the same script and recording as [`aim_at_segments`]: one that crashes in the last append to the first segment,
+/// and starts the next segment right after the recovery.
+pub(crate) fn rotation_after_crash(script: &Script, session: &Session) -> Option<Script> {
+    let mut steps = script.steps.clone();
+    let Some(Step::Fill { count, size, .. }) = steps.last_mut() else { return None };
+    // Either the entry at the boundary has filled the segment, or the one before it.
+    *count = boundaries(session).first()? - 1 - (script.seed % 2) as u32;
+    let append = Step::Append { sizes: vec![*size] };
+    steps.push(append.clone());
+    Some(Script { steps, restarts: true, later_steps: vec![append, Step::Sync], ..script.clone() })
+}
+
 /// Completes a script that ends with its first fill, of which `session` is the recording. Returns false if
 /// the store has started no new file.
 pub(crate) fn aim_at_segments(script: &mut Script, session: &Session, reads: bool) -> bool {
