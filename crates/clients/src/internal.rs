@@ -188,6 +188,7 @@ pub const GO_MACHINE_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/machine/awkward.go",
     "whitewater/machine/copy.go",
     "whitewater/machine/crash.go",
+    "whitewater/machine/decode.go",
     "whitewater/machine/dragonboat/api.go",
     "whitewater/machine/dragonboat/dragonboat.go",
     "whitewater/machine/dragonboat/files.go",

@@ -2,7 +2,6 @@ package machine
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -34,7 +33,7 @@ func (s *server[M]) serve(in io.Reader, out io.Writer) error {
 	lines.Buffer(make([]byte, 64<<10), math.MaxInt)
 	for lines.Scan() {
 		var r request
-		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
+		if err := decodeRequest(lines.Bytes(), &r); err != nil {
 			return fmt.Errorf("standard input: %w; only `whitewater test` should start this program", err)
 		}
 		if _, err := out.Write(s.answer(&r)); err != nil {
