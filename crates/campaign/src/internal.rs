@@ -2,6 +2,7 @@
 
 pub use crate::recording::lean::{RecordedDetail, discard_explanation_data, record_lean};
 pub use crate::runner::fuzz::resume::Resumption;
+pub use crate::runner::worker::RunOutline;
 pub use crate::shrink::ddmin::ddmin;
 pub use crate::text::{format_number, pluralize, printable};
 pub use crate::why::single_run::{explain_single_run, explain_unless_contents_are_missing};
@@ -13,13 +14,18 @@ use crate::runner::run::{RunEvent, RunOptions, run_batches};
 use crate::runner::summary::Summary;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
-use whitewater_sim::internal::{CapacitySample, ExpectationKind};
-use whitewater_sim::trace::Record;
+use whitewater_sim::internal::{CapacitySample, ExpectationKind, Periods};
 
 /// The lags and queues of a run with `capacity`.
 #[must_use]
 pub fn capacity_samples(recording: &Recording) -> &[CapacitySample] {
     &recording.capacity_samples
+}
+
+/// The outages and faults of a run.
+#[must_use]
+pub fn periods(recording: &Recording) -> &Periods {
+    &recording.periods
 }
 
 /// The number of runs in which the linearizability search did not finish.
@@ -35,7 +41,7 @@ pub fn run_with_outline(
     options: &RunOptions,
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
-    outline: Option<&OnceLock<Vec<Record>>>,
+    outline: Option<&OnceLock<RunOutline>>,
 ) -> (Vec<Summary>, CauseCounts) {
     run_batches(batches, options, abort, on_event, outline)
 }

@@ -7,6 +7,7 @@ use crate::interleave::Interleaver;
 use crate::memory::{MemoryGuard, out_of_memory_message};
 use crate::net::payloads::Payloads;
 use crate::record::admin_requests::AdminCounts;
+use crate::record::periods::Periods;
 use crate::record::trace::{Record, TraceRetention};
 use crate::replica::{Message, System, Unsupported};
 use crate::verdict::{RecoveryOutcome, Verdict};
@@ -212,6 +213,12 @@ pub trait Runner {
         Vec::new()
     }
 
+    /// Takes the outages and faults of the last run, if it kept a trace or an outline. Empty by default.
+    #[doc(hidden)]
+    fn take_periods(&mut self) -> Periods {
+        Periods::default()
+    }
+
     /// Counts of the administrative requests in the last run. All zero by default.
     fn orders(&self) -> AdminCounts {
         AdminCounts::default()
@@ -330,6 +337,13 @@ impl<S: System> Runner for Simulation<S> {
         self.reusable_buffers
             .as_mut()
             .map_or_else(Vec::new, |(environment, _)| environment.trace.take_outline())
+    }
+
+    fn take_periods(&mut self) -> Periods {
+        let Some((environment, _)) = &mut self.reusable_buffers else { return Periods::default() };
+        let periods = environment.periods();
+        environment.trace.fault_log = None;
+        periods
     }
 
     fn orders(&self) -> AdminCounts {

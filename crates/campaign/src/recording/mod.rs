@@ -39,7 +39,7 @@ use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::{CrashMode, Plan};
 use whitewater_sim::contents::RecordContent;
 use whitewater_sim::internal::CapacitySample;
-use whitewater_sim::internal::ExpectationKind;
+use whitewater_sim::internal::{ExpectationKind, Periods};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::LeaseStatus;
@@ -104,6 +104,7 @@ pub struct Recording {
     record_contents: Vec<RecordContent>,
     log_positions: Vec<(u32, Index, Term)>,
     pub(crate) capacity_samples: Vec<CapacitySample>,
+    pub(crate) periods: Periods,
     node_log_output: NodeLog,
     /// For each node, every change to the number of events queued in its inbox, with the time point of the
     /// change.

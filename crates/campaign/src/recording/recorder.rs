@@ -19,7 +19,7 @@ use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::Quantifier;
 use whitewater_scenario::predicate::Condition;
 use whitewater_sim::contents::RecordContent;
-use whitewater_sim::internal::CapacitySample;
+use whitewater_sim::internal::{CapacitySample, Periods};
 use whitewater_sim::scene::{ClusterState, DiskContents, LeaseStatus, RunObserver};
 use whitewater_sim::trace::{NodeLog, Record};
 
@@ -77,6 +77,7 @@ impl RunObserver for RecordingObserver {
         recorder.lease_status = cluster.leases();
         recorder.log_positions = cluster.log_positions().to_vec();
         recorder.capacity_samples = cluster.capacity_samples().to_vec();
+        recorder.periods = cluster.periods();
         recorder.record_contents = cluster.contents().to_vec();
         recorder.node_log_output = cluster.log().cloned().unwrap_or_default();
         recorder.final_faults = node_ids(cluster).map(|node| node_faults(cluster, node)).collect();
@@ -110,6 +111,7 @@ pub(super) struct Recorder {
     record_contents: Vec<RecordContent>,
     log_positions: Vec<(u32, Index, Term)>,
     capacity_samples: Vec<CapacitySample>,
+    periods: Periods,
     node_log_output: NodeLog,
     condition_histories: Vec<ConditionHistory>,
 }
@@ -209,6 +211,7 @@ impl Recorder {
             record_contents: self.record_contents,
             log_positions: self.log_positions,
             capacity_samples: self.capacity_samples,
+            periods: self.periods,
             node_log_output: self.node_log_output,
             inbox_length_changes,
             leader_clock_readings,

@@ -9,7 +9,7 @@ use crate::runner::determinism::Difference;
 use crate::runner::exemptions::{CauseCounts, CauseLog};
 use crate::runner::finished::FinishedRun;
 use crate::runner::summary::Summary;
-use crate::runner::worker::{Worker, lock_ignoring_poison};
+use crate::runner::worker::{RunOutline, Worker, lock_ignoring_poison};
 use crate::why::{Explanation, Line, run_and_explain};
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,7 +20,7 @@ use std::time::Duration;
 use whitewater_check::types::{At, NodeId};
 use whitewater_sim::internal::memory;
 use whitewater_sim::run::{RunMonitor, Settings};
-use whitewater_sim::trace::{Record, TraceRetention};
+use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
 #[doc(hidden)]
@@ -101,7 +101,7 @@ pub(crate) fn run_batches(
     options: &RunOptions,
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
-    outline: Option<&OnceLock<Vec<Record>>>,
+    outline: Option<&OnceLock<RunOutline>>,
 ) -> (Vec<Summary>, CauseCounts) {
     let cause_log = CauseLog::default();
     let seed_queue = Mutex::new(SeedQueue::new(batches.iter().map(|batch| batch.seeds), Shard::WHOLE));

@@ -14,6 +14,7 @@ use crate::sections::scenario_line::{has_failed, status_label};
 use crate::subject::Subject;
 use crate::text::format::pluralize;
 use crate::text::styled::{Style, StyledText};
+use whitewater_campaign::internal::RunOutline;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::observe::Role;
 use whitewater_scenario::plan::{Action, MEMBERS_OPTION, Plan, Quantifier};
@@ -46,10 +47,10 @@ pub struct RunOverview<'a> {
 impl<'a> RunOverview<'a> {
     /// Returns `None` unless the scenario ran exactly once, on a runner that keeps outlines.
     #[must_use]
-    pub fn new(subject: &'a Subject, summary: &'a Summary, outline: &[Record]) -> Option<Self> {
-        let verdict = summary.only.as_deref().filter(|_| !outline.is_empty())?;
+    pub fn new(subject: &'a Subject, summary: &'a Summary, outline: &'a RunOutline) -> Option<Self> {
+        let verdict = summary.only.as_deref().filter(|_| !outline.records.is_empty())?;
         let (commits, records): (_, Vec<Record>) =
-            outline.iter().partition(|record| record.what == RecordKind::Committed);
+            outline.records.iter().partition(|record| record.what == RecordKind::Committed);
         let recovery_position =
             records.iter().take_while(|record| record.what != RecordKind::Settling).count();
         let plan = subject.scenario.plan(verdict.seed).without_annotations();

@@ -5,6 +5,7 @@ pub(crate) mod describe;
 pub(crate) mod event_fields;
 pub mod events;
 pub(crate) mod excerpt;
+pub(crate) mod faults;
 pub(crate) mod highlights;
 pub mod messages;
 pub(crate) mod node_states;

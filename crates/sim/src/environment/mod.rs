@@ -7,6 +7,7 @@
 mod capacity;
 pub(crate) mod client_messages;
 pub(crate) mod connection;
+mod fault_periods;
 pub(crate) mod lost_state;
 pub(crate) mod node_messages;
 pub(crate) mod step;

@@ -139,6 +139,7 @@ impl Environment {
         outcome: SendOutcome,
     ) -> (RecordKind, Nanos, DeliveryDecision) {
         let interception = self.interceptor.intercept(from, to, info);
+        self.note_intercepted_message(from, to, info);
         if let Some(action_log) = &mut self.action_log {
             action_log.record_send(from, to, info, outcome, interception != InterceptionResult::default());
         }

@@ -242,6 +242,29 @@ impl Interceptor {
         effect
     }
 
+    /// The IDs of the interceptions and late-message faults that selected the message which was last passed
+    /// to [`Self::intercept`].
+    pub(crate) fn faults_affecting_last_message(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        info: &MessageInfo,
+    ) -> impl Iterator<Item = u32> {
+        let interceptions = self.active_interceptions.iter().filter(move |interception| {
+            interception.filter.matches(from, to, info) && interception.applies_to_last_match()
+        });
+        let late_message_faults =
+            self.late_message_faults.active_faults.iter().filter(move |fault| fault.selects(from, to, info));
+        interceptions.map(|interception| interception.id).chain(late_message_faults.map(|fault| fault.id))
+    }
+
+    /// The IDs of all active faults.
+    pub(crate) fn fault_ids(&self) -> impl Iterator<Item = u32> {
+        let interceptions = self.active_interceptions.iter().map(|interception| interception.id);
+        let late_message_faults = self.late_message_faults.active_faults.iter().map(|fault| fault.id);
+        interceptions.chain(late_message_faults).chain(self.link_stalls.iter().map(|stall| stall.id))
+    }
+
     /// Holds back the arriving message in `slot` if its link is stalled. Returns true if it was held.
     #[cold]
     pub(crate) fn hold_if_stalled(&mut self, from: NodeId, to: NodeId, slot: u32) -> bool {

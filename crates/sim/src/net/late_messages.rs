@@ -45,9 +45,14 @@ impl LateMessageFault {
             || (include_votes || !is_vote) && self.delayed_links[from.slot()] & to.bit() != 0
     }
 
+    /// Returns true if this fault delays the message, or drops it as a retransmission.
+    pub(crate) fn selects(&self, from: NodeId, to: NodeId, info: &MessageInfo) -> bool {
+        self.filter.matches(from, to, info)
+    }
+
     /// Returns how this fault affects an outgoing message, or `None` if the message is unaffected.
     pub(crate) fn intercept(&mut self, from: NodeId, to: NodeId, info: &MessageInfo) -> Option<Interference> {
-        if !self.filter.matches(from, to, info) {
+        if !self.selects(from, to, info) {
             return (self.isolated_node_mask & (from.bit() | to.bit()) != 0).then_some(Interference::Drop);
         }
         // The first matching message decides which node is isolated. Narrow the filter, so that only that

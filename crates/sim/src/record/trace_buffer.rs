@@ -1,6 +1,7 @@
 //! Collects a run's trace records and its outline.
 
 use crate::record::outline::Outline;
+use crate::record::periods::FaultLog;
 use crate::record::trace::{Record, RecordDetail, RecordKind, TraceRetention, saturate_to_u32};
 use whitewater_check::types::At;
 
@@ -10,6 +11,8 @@ pub(crate) struct Trace {
     retention: TraceRetention,
     records: Vec<Record>,
     outline: Option<Outline>,
+    /// Kept along with the records or the outline.
+    pub(crate) fault_log: Option<FaultLog>,
     /// Whether `records` or `outline` is kept, so that a run that keeps neither tests one flag per event.
     is_enabled: bool,
 }
@@ -18,6 +21,7 @@ impl Trace {
     /// Clears the records, keeping their allocation, and sets the retention for the next run.
     pub(crate) fn reset(&mut self, retention: TraceRetention) {
         self.outline = None;
+        self.fault_log = (retention == TraceRetention::All).then(FaultLog::default);
         self.set_retention(retention);
         self.records.clear();
     }
@@ -25,6 +29,7 @@ impl Trace {
     /// Keeps the outline of this run, whatever the retention.
     pub(crate) fn keep_outline(&mut self) {
         (self.outline, self.is_enabled) = (Some(Outline::default()), true);
+        self.fault_log = Some(FaultLog::default());
     }
 
     pub(crate) fn take_outline(&mut self) -> Vec<Record> {

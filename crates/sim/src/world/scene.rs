@@ -13,6 +13,7 @@ use crate::node::disk::{Disk, DiskCondition};
 use crate::node::process::{Process, TimerState};
 use crate::queue::event::ScheduledEvent;
 use crate::record::contents::RecordContent;
+use crate::record::periods::Periods;
 use crate::record::trace::{DiskState, NodeLog};
 use crate::replica::{Replica, System};
 use crate::world::World;
@@ -171,6 +172,12 @@ pub trait ClusterState {
     #[doc(hidden)]
     fn capacity_samples(&self) -> &[CapacitySample] {
         &[]
+    }
+
+    /// The outages and faults so far, if the run keeps a trace. Not part of the stable API.
+    #[doc(hidden)]
+    fn periods(&self) -> Periods {
+        Periods::default()
     }
 
     /// The step, index and term of each [`Replica::log_position`] that a node has received. Not part of the stable API.
@@ -394,6 +401,10 @@ impl<R: Replica> ClusterState for LiveClusterView<'_, R> {
 
     fn capacity_samples(&self) -> &[CapacitySample] {
         &self.environment.capacity.series.samples
+    }
+
+    fn periods(&self) -> Periods {
+        self.environment.periods()
     }
 
     fn log_positions(&self) -> &[(u32, Index, Term)] {

@@ -19,13 +19,14 @@ use crate::net::network::{
 use crate::node::disk::DiskCondition;
 use crate::queue::event::ScheduledEvent;
 use crate::record::decoded::Partition;
+use crate::record::periods::{FaultEffect, FaultKey};
 use crate::record::trace::{PartitionShape, RecordDetail, RecordKind};
 use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::operator::is_operator_action;
 use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, uniform_between};
-use whitewater_scenario::plan::{Action, Direction, Target};
+use whitewater_scenario::plan::{Action, Direction, Nth, Target};
 use whitewater_scenario::predicate::StateDependencies;
 
 /// A scheduled operation that ends a fault or runs the next stage of an action. Sets of nodes are
@@ -267,6 +268,7 @@ impl<S: System> World<S> {
             Action::Ring => follow_up = self.partition_as_ring()?,
             Action::Heal => {
                 self.environment.network.heal(&[]);
+                self.environment.note_ended_link_faults();
                 self.environment.trace_cluster_event(RecordKind::Healed, 0, 0);
             }
             Action::Clog(_, direction) => follow_up = self.stall_links(nodes, *direction),
@@ -296,10 +298,17 @@ impl<S: System> World<S> {
             Action::Jump(_, offset) => {
                 self.for_each_node(nodes, |world, node| world.jump_clock_forward(node, *offset))
             }
-            Action::Timeout(_) => self.for_each_node(nodes, Self::force_election_timeout),
+            Action::Timeout(_) => self.for_each_node(nodes, |world, node| {
+                if world.can_force_election_timeout(node) {
+                    world.environment.note_instant_fault(node.bit(), FaultEffect::Timeout);
+                }
+                world.force_election_timeout(node);
+            }),
             Action::Intercept(selector, interference) => {
                 let id = self.nemesis.next_fault_id();
                 self.environment.interceptor.begin_interception(id, *selector, *interference);
+                let nth = selector.nth.map_or(Nth::Every, Nth::Only);
+                self.environment.note_interception(id, *selector, nth, *interference);
                 follow_up = FollowUp::EndInterception(id);
             }
             Action::Release => self.release_held_messages(Interceptor::release_all_held),
@@ -337,6 +346,7 @@ impl<S: System> World<S> {
         take_messages: impl FnOnce(&mut Interceptor) -> Vec<HeldMessage>,
     ) {
         let released_messages = take_messages(&mut self.environment.interceptor);
+        self.environment.note_ended_link_faults();
         if released_messages.is_empty() {
             return;
         }
@@ -366,6 +376,7 @@ impl<S: System> World<S> {
         if !self.environment.network.add_partition(id, reachable_from) {
             return None;
         }
+        self.environment.note_partition(id, partition_shape, groups);
         if self.environment.trace.is_enabled() {
             let at = At { time: self.environment.now, step: self.environment.step_count, node: NodeId(0) };
             for detail in Partition::encode(groups, self.plan.nodes) {
@@ -382,6 +393,7 @@ impl<S: System> World<S> {
         let partition_position = network.partition_ids().take_while(|cut_id| *cut_id != id).count();
         if network.remove_partition(id) {
             let remaining_partitions = network.partition_ids().len();
+            self.environment.note_fault_end(FaultKey::Id(id));
             self.environment.trace_cluster_event(
                 RecordKind::Healed,
                 remaining_partitions as u64,
@@ -401,6 +413,7 @@ impl<S: System> World<S> {
             partitions_to_heal.into_iter().for_each(|id| self.heal_partition(id));
         }
         self.environment.network.heal(permanent_ids);
+        self.environment.note_ended_link_faults();
         self.environment.network.partition_ids().len()
     }
 
@@ -413,6 +426,7 @@ impl<S: System> World<S> {
         if direction != Direction::Out {
             self.environment.interceptor.begin_link_stall(id, u64::MAX, nodes);
         }
+        self.environment.note_fault(FaultKey::Id(id), nodes, FaultEffect::Clog(direction));
         self.inject_on_each_node(nodes, FollowUp::EndLinkStall(nodes, id), |world, node| {
             world.environment.trace_node_event(node, RecordKind::Clogged(direction), RecordDetail::default());
         })

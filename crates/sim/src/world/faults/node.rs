@@ -7,6 +7,7 @@ use crate::environment::Environment;
 use crate::node::disk::DiskCondition;
 use crate::node::process::{DeferredEffect, InboxEvent, TimerState};
 use crate::queue::event::ScheduledEvent;
+use crate::record::periods::{FaultEffect, FaultKey};
 use crate::record::trace::{DiskState, RecordDetail, RecordKind};
 use crate::replica::{Ability, ElectionTimer, System};
 use crate::world::World;
@@ -37,6 +38,11 @@ impl<S: System> World<S> {
             return;
         }
         let unsynced_count = process.disk.unsynced_record_count();
+        // Neither a node that stops itself nor a crash of the recovery check is a fault of the scenario.
+        if !process.is_halting && self.recovery.is_none() {
+            environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Crash);
+        }
+        environment.note_fault_end(FaultKey::Pause(node));
         let surviving_count = environment.persist_crash_survivors(node);
         environment.processes[node.slot()].disk.discard_unsynced();
         // Read the node's role now, because discarding the volatile state resets it.
@@ -107,6 +113,7 @@ impl<S: System> World<S> {
                 // peers while it was down, so restart its CheckQuorum timeout.
                 world.step_down_monitor.on_resume(world.environment.current_step_of(node));
                 world.environment.discard_queues_of(node);
+                world.environment.note_fault_end(FaultKey::Crash(node));
                 world.start_node(node);
                 world.drain_inbox(node);
             }
@@ -118,6 +125,7 @@ impl<S: System> World<S> {
         let process = &mut self.environment.processes[node.slot()];
         if process.is_up {
             process.is_paused = true;
+            self.environment.note_fault(FaultKey::Pause(node), node.bit(), FaultEffect::Pause);
             self.environment.trace_node_event(node, RecordKind::Paused, RecordDetail::default());
         }
     }
@@ -130,6 +138,7 @@ impl<S: System> World<S> {
                 return;
             }
             let sync_completed = std::mem::take(&mut process.sync_done_while_paused);
+            world.environment.note_fault_end(FaultKey::Pause(node));
             world.environment.trace_node_event(node, RecordKind::Resumed, RecordDetail::default());
             // A paused leader could not hear from its peers, so its step-down timeout starts again.
             world.step_down_monitor.on_resume(world.environment.current_step_of(node));
@@ -244,12 +253,23 @@ impl<S: System> World<S> {
                 DiskCondition::Full => DiskState::Full,
                 DiskCondition::Failing => DiskState::Failing,
             };
+            let key = FaultKey::DiskErrors(node);
+            if condition == DiskCondition::Healthy {
+                self.environment.note_fault_end(key);
+            } else {
+                self.environment.note_fault(key, node.bit(), FaultEffect::Disk(disk_state));
+            }
             self.environment.trace_node_event(node, RecordKind::Disk(disk_state), RecordDetail::default());
         }
     }
 
     pub(crate) fn stall_disk(&mut self, node: NodeId) {
         self.environment.processes[node.slot()].disk.is_stalled = true;
+        self.environment.note_fault(
+            FaultKey::DiskStall(node),
+            node.bit(),
+            FaultEffect::Disk(DiskState::Stalled),
+        );
         self.environment.trace_node_event(
             node,
             RecordKind::Disk(DiskState::Stalled),
@@ -265,6 +285,7 @@ impl<S: System> World<S> {
         }
         let (stalled_syncs, incarnation) =
             (std::mem::take(&mut process.disk.stalled_sync_count), process.incarnation);
+        self.environment.note_fault_end(FaultKey::DiskStall(node));
         self.environment.trace_node_event(node, RecordKind::Disk(DiskState::Works), RecordDetail::default());
         for _ in 0..stalled_syncs {
             self.on_sync_done(node, incarnation);
@@ -275,6 +296,7 @@ impl<S: System> World<S> {
     pub(crate) fn corrupt_disk(&mut self, node: NodeId) {
         let disk = &mut self.environment.processes[node.slot()].disk;
         (disk.is_corrupted, disk.ever_lost_data) = (true, true);
+        self.environment.note_instant_fault(node.bit(), FaultEffect::Disk(DiskState::Damaged));
         self.environment.trace_node_event(
             node,
             RecordKind::Disk(DiskState::Damaged),
@@ -302,6 +324,7 @@ impl<S: System> World<S> {
             });
         }
         disk.wipe();
+        environment.note_instant_fault(node.bit(), FaultEffect::Disk(DiskState::Wiped));
         environment.trace_node_event(node, RecordKind::Disk(DiskState::Wiped), RecordDetail::default());
         if environment.checks_enabled {
             let at = environment.current_step_of(node);
@@ -315,6 +338,10 @@ impl<S: System> World<S> {
     /// Sets the rate of a node's clock. `None` restores the node's original rate.
     pub(crate) fn set_clock_rate(&mut self, node: NodeId, clock_rate: Option<u32>) {
         let environment = &mut self.environment;
+        match clock_rate {
+            Some(rate) => environment.note_fault(FaultKey::Drift(node), node.bit(), FaultEffect::Drift(rate)),
+            None => environment.note_fault_end(FaultKey::Drift(node)),
+        }
         let clock_rate = environment.processes[node.slot()].clock.set_rate(clock_rate, environment.now);
         let min_timeout = environment.processes[node.slot()]
             .clock
@@ -339,6 +366,7 @@ impl<S: System> World<S> {
         let clock = &mut environment.processes[node.slot()].clock;
         clock.jump_forward(jump_duration);
         let clock_rate = clock.rate_ppm();
+        environment.note_instant_fault(node.bit(), FaultEffect::Jump(jump_duration));
         environment.checks.set_min_election_timeout(node, 0);
         self.step_down_monitor.stop_tracking(node);
         let detail = RecordDetail {

@@ -4,6 +4,7 @@
 //! `liveness::lost_nodes` how the recovery phase treats such nodes.
 
 use crate::record::decoded::restored_disk_detail;
+use crate::record::periods::FaultEffect;
 use crate::record::trace::{DiskState, RecordKind};
 use crate::replica::{Ability, System};
 use crate::world::World;
@@ -175,6 +176,7 @@ impl<S: System> World<S> {
         }
         disk.restore(image);
         let detail = restored_disk_detail(disk.hard_state().term, disk.last_index());
+        environment.note_instant_fault(node.bit(), FaultEffect::Restore);
         environment.trace_node_event(node, RecordKind::Disk(DiskState::Wiped), detail);
         if environment.checks_enabled {
             if is_detected {

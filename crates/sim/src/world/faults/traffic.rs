@@ -6,6 +6,7 @@ use crate::environment::node_messages::Envelope;
 use crate::net::late_messages::LateMessageFault;
 use crate::net::network::partition_reachability;
 use crate::net::payloads::SentSlots;
+use crate::record::periods::{FaultEffect, FaultKey, FaultedMessages};
 use crate::record::trace::{PartitionShape, RecordKind};
 use crate::replica::System;
 use crate::world::World;
@@ -73,6 +74,7 @@ impl<S: System> World<S> {
                 let message_slots = self.matching_message_slots(&selector);
                 message_slots.iter().for_each(|slot| {
                     let copy_slot = self.copy_message(*slot);
+                    self.note_copied_message(*slot, &selector);
                     self.schedule_follow_up(0, FollowUp::DeliverMessage(copy_slot));
                 });
                 (!message_slots.is_empty())
@@ -117,6 +119,7 @@ impl<S: System> World<S> {
         let (id, has_duration) = (self.nemesis.next_fault_id(), duration.is_some());
         self.environment.capacity.throttles.push(ActiveThrottle { id, nodes, peers, has_duration, limits });
         self.environment.update_rates();
+        self.environment.note_fault(FaultKey::Id(id), nodes, FaultEffect::Throttle(limits));
         Some(FollowUp::EndThrottle(id))
     }
 
@@ -129,7 +132,16 @@ impl<S: System> World<S> {
 
     pub(crate) fn end_throttles(&mut self, has_ended: impl Fn(&ActiveThrottle) -> bool) {
         self.environment.capacity.throttles.retain(|throttle| !has_ended(throttle));
+        self.environment.note_ended_link_faults();
         self.environment.update_rates();
+    }
+
+    fn note_copied_message(&mut self, slot: u32, selector: &MessageSelector) {
+        let Envelope { from, to, .. } = self.environment.messages[slot];
+        let (from, to) = (from.bit(), to.bit());
+        let message = FaultedMessages { from, to, kind: selector.kind, term: selector.term, is_single: true };
+        self.environment
+            .note_instant_fault(from | to, FaultEffect::Intercept(message, Interference::Duplicate(0)));
     }
 
     /// Duplicates a held or in-flight message. Returns the duplicate's slot in the message pool.
@@ -190,8 +202,9 @@ impl<S: System> World<S> {
             .takes
             .unwrap_or_else(|| uniform_between(key.draw(LATENCY_RNG_STREAM), min_delay, max_delay));
         let id = self.nemesis.next_fault_id();
-        let late_message_rule =
-            LateMessageFault::new(id, selector.to_filter()?, delay, late_message_fault.isolate);
+        let filter = selector.to_filter()?;
+        let late_message_rule = LateMessageFault::new(id, filter, delay, late_message_fault.isolate);
+        self.environment.note_straggle(id, filter, late_message_fault.isolate);
         self.environment.interceptor.late_message_faults.active_faults.push(late_message_rule);
         // Store the randomly chosen values, so that the logged action replays without randomness.
         (late_message_fault.kind, late_message_fault.takes) = (selector.kind, Some(delay));
@@ -235,10 +248,12 @@ impl<S: System> World<S> {
             // n-th onward needs a separate interceptor call.
             let filter = MessageFilter { nth: Some(nth), ..filter_ignoring_nth(&selector)? };
             self.environment.interceptor.intercept_from_nth_match(id, filter, interference);
+            self.environment.note_interception(id, filter, selector.nth, interference);
             self.log_action(Action::Traffic(TrafficAction::Intercept(selector, interference)), duration);
         } else {
             let filter = selector.to_filter()?;
             self.environment.interceptor.begin_interception(id, filter, interference);
+            self.environment.note_interception(id, filter, selector.nth, interference);
             self.log_action(Action::Intercept(filter, interference), duration);
         }
         Some(FollowUp::EndInterception(id))

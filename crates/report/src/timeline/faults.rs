@@ -1,0 +1,83 @@
+//! Names a fault in a few words, for the bands and events of an overview.
+
+use crate::sections::activity::format_time;
+use whitewater_scenario::plan::{Direction, Endpoint, Interference};
+use whitewater_scenario::text::{format_rate, node_names};
+use whitewater_sim::internal::{FaultEffect, FaultPeriod, FaultedMessages};
+use whitewater_sim::trace::{DiskState, PartitionShape};
+
+/// A short label for a fault in a cluster of `node_count` nodes, such as `drop n1 to n3`.
+pub(crate) fn fault_label(fault: &FaultPeriod, node_count: u8) -> String {
+    let name = |nodes: u64| {
+        if node_count > 2 && nodes.count_ones() == u32::from(node_count) {
+            "all".to_owned()
+        } else {
+            node_names(nodes)
+        }
+    };
+    let describe_messages = |messages: &FaultedMessages| {
+        let kind = match (messages.is_single, messages.kind) {
+            (true, Some(kind)) => format!("one {} ", kind.name()),
+            (true, None) => "one message ".to_owned(),
+            (false, Some(kind)) => format!("{} ", kind.name()),
+            (false, None) => String::new(),
+        };
+        let term = messages.term.map_or_else(String::new, |term| format!(" in term {term}"));
+        if messages.from == messages.to {
+            format!("{kind}between {}{term}", name(messages.from))
+        } else {
+            format!("{kind}{} to {}{term}", name(messages.from), name(messages.to))
+        }
+    };
+    let nodes = name(fault.nodes);
+    match &fault.effect {
+        FaultEffect::Crash => format!("crash {nodes}"),
+        FaultEffect::Pause => format!("pause {nodes}"),
+        FaultEffect::Partition(PartitionShape::Isolated, _) => format!("isolate {nodes}"),
+        FaultEffect::Partition(PartitionShape::Deaf, _) => format!("block messages to {nodes}"),
+        FaultEffect::Partition(PartitionShape::Mute, _) => format!("block messages from {nodes}"),
+        FaultEffect::Partition(PartitionShape::Groups, sides) => {
+            format!("partition {}", Vec::from_iter(sides.iter().map(|side| node_names(*side))).join(" | "))
+        }
+        FaultEffect::Partition(PartitionShape::Bridge, _) => format!("bridge through {nodes}"),
+        FaultEffect::Partition(PartitionShape::Ring, _) => "ring partition".to_owned(),
+        FaultEffect::Clog(Direction::Both) => format!("clog {nodes}"),
+        FaultEffect::Clog(Direction::In) => format!("clog messages to {nodes}"),
+        FaultEffect::Clog(Direction::Out) => format!("clog messages from {nodes}"),
+        FaultEffect::Intercept(messages, interference) => {
+            let messages = describe_messages(messages);
+            match interference {
+                Interference::Drop => format!("drop {messages}"),
+                Interference::Hold => format!("hold {messages}"),
+                Interference::Delay(latency) if *latency >= 1_000_000 => {
+                    format!("delay {messages} ({})", format_time(*latency))
+                }
+                Interference::Delay(_) => format!("delay {messages}"),
+                Interference::Duplicate(_) => format!("duplicate {messages}"),
+            }
+        }
+        FaultEffect::Straggle(messages, endpoint) => {
+            let isolation = endpoint.map_or_else(String::new, |endpoint| {
+                let nodes = if endpoint == Endpoint::Sender { messages.from } else { messages.to };
+                format!(", isolate {}", name(nodes))
+            });
+            format!("straggle {}{isolation}", describe_messages(messages))
+        }
+        FaultEffect::Throttle(_) => format!("throttle {nodes}"),
+        FaultEffect::Disk(state) => {
+            let verb = match state {
+                DiskState::Stalled => "stall",
+                DiskState::Failing => "fail",
+                DiskState::Full => "fill",
+                DiskState::Damaged => "damage",
+                DiskState::Wiped => "wipe",
+                DiskState::Works => "repair",
+            };
+            format!("{verb} disk of {nodes}")
+        }
+        FaultEffect::Restore => format!("restore backup of {nodes}"),
+        FaultEffect::Drift(rate) => format!("clock of {nodes} at {}", format_rate(*rate)),
+        FaultEffect::Jump(offset) => format!("clock of {nodes} jumps {}", format_time(*offset)),
+        FaultEffect::Timeout => format!("force timeout on {nodes}"),
+    }
+}

@@ -1,0 +1,235 @@
+//! The periods of a run that an overview draws: its outages and its faults.
+//!
+//! A fault is noted where it takes effect, so scripted and random faults look the same, and roles are already
+//! resolved to nodes. `flap` and `swizzle` appear as the isolations and clogs that they cause.
+
+use crate::record::trace::{DiskState, PartitionShape};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use whitewater_check::observe::Kind;
+use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_scenario::family::Family;
+use whitewater_scenario::plan::{Direction, Endpoint, Interference, Nth, Throttle};
+
+/// The outages and faults of one run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Periods {
+    /// The periods above the scenario's threshold in which a client waited and no write was acknowledged, in order.
+    pub outages: Vec<Range<Nanos>>,
+    /// The faults, ordered by their start. The crashes of the recovery check are not among them.
+    pub faults: Vec<FaultPeriod>,
+}
+
+/// One fault, from when it took effect until it was undone or the run ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FaultPeriod {
+    /// When the fault took effect.
+    pub start: Nanos,
+    /// Equal to `start` for an instant fault, such as a clock jump or the loss of one message.
+    pub end: Nanos,
+    /// A bitmask of the nodes that the fault hit. For a fault of messages, these are the senders and receivers.
+    pub nodes: u64,
+    /// The kind of fault.
+    pub family: Family,
+    /// What the fault did.
+    pub effect: FaultEffect,
+}
+
+/// What a fault does to its nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FaultEffect {
+    /// The nodes are down.
+    Crash,
+    /// The processes are paused.
+    Pause,
+    /// Links are cut. For [`PartitionShape::Groups`] the list has every side, and for other shapes it is empty. The
+    /// nodes of a bridge are the bridge itself.
+    Partition(PartitionShape, Vec<u64>),
+    /// The nodes' messages are held back.
+    Clog(Direction),
+    /// Messages are dropped, held, delayed or duplicated.
+    Intercept(FaultedMessages, Interference),
+    /// One message on each link is late and its retries are dropped. One endpoint may lose all its other messages.
+    Straggle(FaultedMessages, Option<Endpoint>),
+    /// Links, disks or state machines are slowed down.
+    Throttle(Throttle),
+    /// The disks stall, fail or are full, or they were just damaged or wiped.
+    Disk(DiskState),
+    /// The disks were replaced by their backups.
+    Restore,
+    /// The clocks run at this rate, in parts per million.
+    Drift(u32),
+    /// The clocks jumped forward by this much.
+    Jump(Nanos),
+    /// The election timers fired early.
+    Timeout,
+}
+
+/// The messages that a fault affects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FaultedMessages {
+    /// A bitmask of the senders.
+    pub from: u64,
+    /// A bitmask of the receivers.
+    pub to: u64,
+    /// `None` stands for every type.
+    pub kind: Option<Kind>,
+    /// `None` stands for every term.
+    pub term: Option<Term>,
+    /// Whether the fault hit one message only.
+    pub is_single: bool,
+}
+
+impl FaultEffect {
+    fn family(&self) -> Family {
+        match self {
+            Self::Crash => Family::Crash,
+            Self::Pause => Family::Pause,
+            Self::Partition(PartitionShape::Isolated, _) => Family::Isolate,
+            Self::Partition(PartitionShape::Deaf | PartitionShape::Mute, _) => Family::OneWay,
+            Self::Partition(PartitionShape::Groups, _) => Family::Partition,
+            Self::Partition(PartitionShape::Bridge, _) => Family::Bridge,
+            Self::Partition(PartitionShape::Ring, _) => Family::Ring,
+            Self::Clog(_) | Self::Throttle(_) => Family::Clog,
+            Self::Intercept(..) | Self::Straggle(..) => Family::Intercept,
+            Self::Disk(DiskState::Stalled) => Family::StallDisk,
+            Self::Disk(DiskState::Failing | DiskState::Works) => Family::FailDisk,
+            Self::Disk(DiskState::Full) => Family::FillDisk,
+            Self::Disk(DiskState::Damaged) => Family::Damage,
+            Self::Disk(DiskState::Wiped) | Self::Restore => Family::Wipe,
+            Self::Drift(_) => Family::Drift,
+            Self::Jump(_) => Family::Jump,
+            Self::Timeout => Family::Timeout,
+        }
+    }
+}
+
+/// Identifies an active fault. A node has at most one of each kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum FaultKey {
+    Crash(NodeId),
+    Pause(NodeId),
+    DiskStall(NodeId),
+    DiskErrors(NodeId),
+    Drift(NodeId),
+    /// A partition, clog, interception or throttle, by its fault ID.
+    Id(u32),
+}
+
+/// Collects the faults of a run that keeps a trace or an outline.
+#[derive(Debug, Default)]
+pub(crate) struct FaultLog {
+    periods: Vec<FaultPeriod>,
+    /// The position in `periods` of each fault that has not ended.
+    active: BTreeMap<FaultKey, usize>,
+    /// By fault ID, the faults that take effect only when a message matches.
+    waiting: BTreeMap<u32, FaultEffect>,
+}
+
+impl FaultLog {
+    /// Notes a fault that has no duration.
+    pub(crate) fn add_instant(&mut self, now: Nanos, nodes: u64, effect: FaultEffect) {
+        self.periods.push(FaultPeriod { start: now, end: now, nodes, family: effect.family(), effect });
+    }
+
+    /// Starts a fault. It replaces an active fault with the same key, unless that has the same effect.
+    pub(crate) fn begin(&mut self, now: Nanos, key: FaultKey, nodes: u64, effect: FaultEffect) {
+        if self.active.get(&key).is_some_and(|position| self.periods[*position].effect == effect) {
+            return;
+        }
+        self.end(now, key);
+        self.active.insert(key, self.periods.len());
+        self.add_instant(now, nodes, effect);
+    }
+
+    /// Starts an interception. One that counts messages may match much later or never, so it waits for a match.
+    pub(crate) fn begin_interception(
+        &mut self,
+        now: Nanos,
+        id: u32,
+        messages: FaultedMessages,
+        nth: Nth,
+        interference: Interference,
+    ) {
+        let effect = FaultEffect::Intercept(messages, interference);
+        if nth == Nth::Every {
+            self.begin(now, FaultKey::Id(id), messages.from | messages.to, effect);
+        } else {
+            self.begin_on_match(id, effect);
+        }
+    }
+
+    /// Starts a fault when [`Self::on_match`] is first called for it.
+    pub(crate) fn begin_on_match(&mut self, id: u32, effect: FaultEffect) {
+        self.waiting.insert(id, effect);
+    }
+
+    /// Notes that the fault `id` has affected a message.
+    pub(crate) fn on_match(&mut self, now: Nanos, id: u32, sender: NodeId, receiver: NodeId) {
+        let (from, to) = (sender.bit(), receiver.bit());
+        let key = FaultKey::Id(id);
+        match self.waiting.remove(&id) {
+            Some(FaultEffect::Intercept(messages, interference)) if messages.is_single => {
+                let effect = FaultEffect::Intercept(FaultedMessages { from, to, ..messages }, interference);
+                self.add_instant(now, from | to, effect);
+            }
+            Some(effect @ FaultEffect::Intercept(messages, _)) => {
+                self.begin(now, key, messages.from | messages.to, effect);
+            }
+            Some(FaultEffect::Straggle(messages, endpoint)) => {
+                let effect = FaultEffect::Straggle(FaultedMessages { from, to, ..messages }, endpoint);
+                self.begin(now, key, from | to, effect);
+            }
+            Some(effect) => unreachable!("only a fault of messages waits for a match: {effect:?}"),
+            // A straggle spreads to each link on which a message of its type is sent.
+            None => {
+                if let Some(period) = self.active.get(&key).map(|position| &mut self.periods[*position])
+                    && let FaultEffect::Straggle(messages, _) = &mut period.effect
+                {
+                    messages.from |= from;
+                    messages.to |= to;
+                    period.nodes |= from | to;
+                }
+            }
+        }
+    }
+
+    /// Ends a fault, if it is active.
+    pub(crate) fn end(&mut self, now: Nanos, key: FaultKey) {
+        if let Some(position) = self.active.remove(&key) {
+            self.periods[position].end = now;
+        }
+    }
+
+    /// Ends each fault that has an ID, unless `is_active` accepts the ID.
+    pub(crate) fn end_all_except(&mut self, now: Nanos, is_active: impl Fn(u32) -> bool) {
+        self.active.retain(|key, position| {
+            let has_ended = matches!(key, FaultKey::Id(id) if !is_active(*id));
+            if has_ended {
+                self.periods[*position].end = now;
+            }
+            !has_ended
+        });
+    }
+
+    /// The faults so far, of which the active ones end at `now`.
+    pub(crate) fn periods(&self, now: Nanos) -> Vec<FaultPeriod> {
+        let mut periods = self.periods.clone();
+        for position in self.active.values() {
+            periods[*position].end = now;
+        }
+        // One action on several nodes was noted node by node.
+        let mut merged: Vec<FaultPeriod> = Vec::new();
+        for period in periods {
+            let is_per_node = !matches!(period.effect, FaultEffect::Partition(..));
+            let mut simultaneous = merged.iter_mut().rev().take_while(|other| other.start == period.start);
+            match simultaneous
+                .find(|other| is_per_node && other.end == period.end && other.effect == period.effect)
+            {
+                Some(other) => other.nodes |= period.nodes,
+                None => merged.push(period),
+            }
+        }
+        merged
+    }
+}
