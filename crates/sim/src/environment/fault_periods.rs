@@ -109,6 +109,6 @@ impl Environment {
     }
 
     fn all_nodes(&self) -> u64 {
-        u64::MAX >> (NodeId::MAX - self.processes.len())
+        (1 << self.processes.len()) - 1
     }
 }
