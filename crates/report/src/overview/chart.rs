@@ -1,12 +1,13 @@
-//! Draws one lane per node over virtual time, in ASCII.
+//! Draws one lane per node over virtual time, in ASCII, and below them the other faults, the commits and the outages.
 
+use crate::overview::bands::{Band, FaultMark, arrange};
 use crate::overview::layout::{LABEL_WIDTH, paragraph};
 use crate::overview::states::{Change, Mark};
 use crate::sections::activity::format_time;
 use crate::text::styled::{Style, StyledText};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use whitewater_check::types::Nanos;
 use whitewater_sim::trace::Record;
 
@@ -44,6 +45,19 @@ impl Panel {
         (time <= end).then(|| (columns.start + offset as usize).min(self.columns - 1))
     }
 
+    /// The columns that show a period. As for the state of a node, these are at least one, and exclude the column in
+    /// which the period ends, so that the gaps between periods stay visible.
+    fn span(&self, period: &Range<Nanos>) -> Option<Range<usize>> {
+        let (start, end) = (*self.times.start(), *self.times.end());
+        // The recovery check begins by ending most faults.
+        if period.start < start && period.end <= start {
+            return None;
+        }
+        let first = self.column(period.start.max(start))?;
+        let after_last = if period.end >= end { self.columns } else { self.column(period.end)? };
+        Some(first..after_last.max(first + 1))
+    }
+
     /// Chooses the state that each column shows. A state that lasts less than a column is still drawn.
     fn cells(&self, changes: &[Change]) -> Vec<Change> {
         let is_earlier = |change: &Change| match self.is_recovery {
@@ -77,6 +91,8 @@ struct Lane {
 pub(super) struct Chart<'a> {
     changes: Vec<Vec<Change>>,
     commits: &'a [Record],
+    faults: Vec<Band>,
+    outages: &'a [Range<Nanos>],
     panels: Vec<Panel>,
     pub(super) is_excerpt: bool,
 }
@@ -86,6 +102,8 @@ impl<'a> Chart<'a> {
     pub(super) fn new(
         changes: Vec<Vec<Change>>,
         commits: &'a [Record],
+        faults: Vec<Band>,
+        outages: &'a [Range<Nanos>],
         recovery_start: Option<Nanos>,
         end: Nanos,
         prefers_end: bool,
@@ -108,8 +126,12 @@ impl<'a> Chart<'a> {
             }
         };
         let is_excerpt = times != (0..=scenario_end);
-        let quiet_from = end_of_busy_start(changes.iter().flat_map(visible_times).collect(), scenario_end)
-            .filter(|_| !is_excerpt);
+        let periods = faults.iter().map(|fault| &fault.times).chain(outages);
+        let period_edges = periods
+            .flat_map(|period| [period.start, period.end])
+            .filter(|time| (1..scenario_end).contains(time));
+        let change_times = changes.iter().flat_map(visible_times).chain(period_edges).collect();
+        let quiet_from = end_of_busy_start(change_times, scenario_end).filter(|_| !is_excerpt);
         let mut panels = vec![Panel { times, columns: SCENARIO_COLUMNS, is_recovery: false, quiet_from }];
         panels.extend(recovery_start.map(|start| Panel {
             times: start..=end,
@@ -117,7 +139,7 @@ impl<'a> Chart<'a> {
             is_recovery: true,
             quiet_from: None,
         }));
-        Self { changes, commits, panels, is_excerpt }
+        Self { changes, commits, faults, outages, panels, is_excerpt }
     }
 
     /// The part of the scenario that is drawn.
@@ -125,7 +147,8 @@ impl<'a> Chart<'a> {
         self.panels[0].times.clone()
     }
 
-    pub(super) fn render(&self, max_lanes: usize) -> StyledText {
+    /// Draws at most `max_lanes` lanes for nodes and `max_fault_lanes` for other faults.
+    pub(super) fn render(&self, max_lanes: usize, max_fault_lanes: usize) -> StyledText {
         let (lanes, mut output) = (self.lanes(max_lanes), self.axis());
         for lane in &lanes {
             let others =
@@ -136,11 +159,25 @@ impl<'a> Chart<'a> {
                 &margin("term", lane.final_term),
             ));
         }
-        output.append(self.commit_row());
+        let fault_lanes = self.fault_lanes(max_fault_lanes);
+        for (position, lane) in fault_lanes.iter().enumerate() {
+            let cells = lane.iter().map(|cell| (Style::Notice, cell.map_or(' ', |mark| mark.appearance().0)));
+            let total = if position == 0 { total_margin(self.faults.len()) } else { String::new() };
+            output.append(row("faults", cells.collect(), &total));
+        }
+        output.append(self.commit_row()).append(self.outage_row());
         let mut marks = BTreeSet::from_iter(lanes.iter().flat_map(|lane| &lane.cells).map(|cell| cell.mark));
         // The entry for a leader also explains the terms of one that has a fault.
         marks.extend(marks.iter().any(|mark| mark.is_leader()).then_some(Mark::Leader));
         let mut legend = Vec::from_iter(marks.iter().map(|mark| mark.appearance().2.to_owned()));
+        for mark in BTreeSet::from_iter(fault_lanes.iter().flatten().flatten()) {
+            let entry = mark.appearance().1.to_owned();
+            // A clog and a `hold` look the same.
+            if !legend.contains(&entry) {
+                legend.push(entry);
+            }
+        }
+        legend.extend((!self.outages.is_empty()).then(|| "! writes unavailable".to_owned()));
         legend.extend(lanes.iter().find(|lane| lane.node_count > 1).map(|lane| {
             format!("n{0}+{1} is n{0} and {1} like it", lane.first_node + 1, lane.node_count - 1)
         }));
@@ -211,6 +248,34 @@ impl<'a> Chart<'a> {
         let index = self.commits.last().map_or(0, |commit| commit.b);
         row("commits", self.panels.iter().flat_map(draw_panel).collect(), &margin("index", index))
     }
+
+    /// Marks the outages, which the commits can hide: a column with one commit looks like a column with many.
+    fn outage_row(&self) -> StyledText {
+        if self.outages.is_empty() {
+            return StyledText::new();
+        }
+        let mut cells = vec![(Style::Plain, ' '); self.width()];
+        for columns in self.outages.iter().filter_map(|outage| self.panels[0].span(outage)) {
+            cells[columns].fill((Style::Bad, '!'));
+        }
+        row("outages", cells, &total_margin(self.outages.len()))
+    }
+
+    fn fault_lanes(&self, max_lanes: usize) -> Vec<Vec<Option<FaultMark>>> {
+        let mut spans = Vec::new();
+        for (panel, offset) in self.panels.iter().zip([0, SCENARIO_COLUMNS]) {
+            for fault in &self.faults {
+                if let Some(columns) = panel.span(&fault.times) {
+                    spans.push((fault.mark, offset + columns.start..offset + columns.end));
+                }
+            }
+        }
+        arrange(spans, self.width(), max_lanes)
+    }
+
+    fn width(&self) -> usize {
+        self.panels.iter().map(|panel| panel.columns).sum()
+    }
 }
 
 impl Lane {
@@ -249,12 +314,19 @@ fn row(label: &str, mut cells: Vec<(Style, char)>, margin: &str) -> StyledText {
     if cells.len() > SCENARIO_COLUMNS {
         cells.insert(SCENARIO_COLUMNS, (Style::Plain, '|'));
     }
+    // A lane without a margin must not end in spaces.
+    while margin.is_empty() && cells.last().is_some_and(|(_, character)| *character == ' ') {
+        cells.pop();
+    }
     let mut output = StyledText::new();
     output.plain(format!("{label:LABEL_WIDTH$}"));
     for stretch in cells.chunk_by(|a, b| a.0 == b.0) {
         output.add(stretch[0].0, String::from_iter(stretch.iter().map(|(_, character)| character)));
     }
-    output.add(Style::Dim, format!(" {margin}")).end_line();
+    if !margin.is_empty() {
+        output.add(Style::Dim, format!(" {margin}"));
+    }
+    output.end_line();
     output
 }
 
@@ -273,6 +345,13 @@ fn margin(noun: &str, number: u32) -> String {
     Some(format!("{noun} {number}"))
         .filter(|text| text.len() <= MARGIN_COLUMNS)
         .unwrap_or_else(|| number.to_string())
+}
+
+/// Formats the number of periods in the whole run for the right margin.
+fn total_margin(count: usize) -> String {
+    Some(format!("{count} in all"))
+        .filter(|text| text.len() <= MARGIN_COLUMNS)
+        .unwrap_or_else(|| count.to_string())
 }
 
 /// Rounds up to one significant digit, which gives the axis round ticks.

@@ -6,13 +6,16 @@ use crate::sections::activity::format_time;
 use crate::text::format::pluralize;
 use crate::text::styled::{Style, StyledText};
 use crate::timeline::describe::{describe_event, format_entry_count};
+use crate::timeline::faults::fault_label;
 use crate::timeline::highlights::select_key_events;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::family::Family;
-use whitewater_scenario::plan::{Action, TimelineEntry};
+use whitewater_scenario::plan::{Action, Plan, TimelineEntry};
 use whitewater_scenario::text::node_names;
+use whitewater_sim::internal::{FaultEffect, FaultPeriod, FaultedMessages};
 use whitewater_sim::trace::{PartitionShape, Record, RecordKind};
 
 /// The same event on several nodes is listed once if it happens within this time.
@@ -22,9 +25,10 @@ const MERGE_WINDOW: Nanos = 100_000_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
     Violation,
+    LongestOutage,
     /// A scripted fault, a crash, a partition, or the outcome of an election or an admin request.
     Plot,
-    /// A scripted fault of single messages, or what a fault did to a node's role or log.
+    /// A scripted fault of single messages, an outage, or what a fault did to a node's role or log.
     Consequence,
     Detail,
 }
@@ -77,6 +81,81 @@ pub(super) fn scenario_events(records: &[Record], mut timeline: Vec<TimelineEntr
         match recent.find(|earlier| earlier.text == event.text && earlier.nodes & event.nodes == 0) {
             Some(earlier) => earlier.nodes |= event.nodes,
             None => events.push(event),
+        }
+    }
+    events
+}
+
+/// Lists the outages. One that lasts until `scenario_end` was still going on.
+pub(super) fn outage_events(outages: &[Range<Nanos>], scenario_end: Nanos) -> Vec<Event> {
+    let longest = longest_outage(outages);
+    let to_event = |outage: &Range<Nanos>| {
+        let rank = if Some(outage) == longest { Rank::LongestOutage } else { Rank::Consequence };
+        let ending = if outage.end >= scenario_end { ", until the end" } else { "" };
+        Event::new(
+            outage.start,
+            rank,
+            format!("outage of {}{ending}", format_time(outage.end - outage.start)),
+        )
+    };
+    outages.iter().map(to_event).collect()
+}
+
+pub(super) fn longest_outage(outages: &[Range<Nanos>]) -> Option<&Range<Nanos>> {
+    outages.iter().max_by_key(|outage| outage.end - outage.start)
+}
+
+/// Lists the random faults that leave no record. One that keeps recurring is listed once, with its count.
+pub(super) fn random_fault_events<'a>(
+    faults: impl Iterator<Item = &'a FaultPeriod>,
+    records: &[Record],
+    plan: &Plan,
+) -> Vec<Event> {
+    const MAX_LISTED_REPEATS: usize = 2;
+    let is_random = |fault: &&FaultPeriod| {
+        let has_family = |action: &Action| action.fault_kind() == Some(fault.family);
+        let later_records = &records[records.partition_point(|record| record.time < fault.start)..];
+        let mut scripted_entries = later_records
+            .iter()
+            .take_while(|record| record.time == fault.start)
+            .filter_map(|record| entry_of(record, &plan.timeline));
+        plan.chaos.iter().flat_map(|rule| &rule.pick).any(|choice| has_family(&choice.act))
+            && !scripted_entries.any(|entry| has_family(&entry.act))
+    };
+    let leaves_no_record = |fault: &&FaultPeriod| {
+        matches!(
+            fault.effect,
+            FaultEffect::Intercept(..)
+                | FaultEffect::Straggle(..)
+                | FaultEffect::Throttle(_)
+                | FaultEffect::Timeout
+        )
+    };
+    let mut by_label: BTreeMap<String, Vec<&FaultPeriod>> = BTreeMap::new();
+    for fault in faults.filter(leaves_no_record).filter(is_random) {
+        by_label.entry(fault_label(fault, plan.nodes)).or_default().push(fault);
+    }
+    let mut events = Vec::new();
+    for (label, repeats) in by_label {
+        // Faults of one type of message are too many in a campaign, and seldom what decides the run.
+        let affects_whole_links = matches!(
+            repeats[0].effect,
+            FaultEffect::Intercept(FaultedMessages { kind: None, is_single: false, .. }, _)
+                | FaultEffect::Throttle(_)
+        );
+        let rank = if affects_whole_links { Rank::Plot } else { Rank::Detail };
+        if repeats.len() > MAX_LISTED_REPEATS {
+            let last_end = format_time(repeats[repeats.len() - 1].end);
+            let text = format!("{label}, {} times until {last_end}", repeats.len());
+            events.push(Event::new(repeats[0].start, rank, text));
+            continue;
+        }
+        for fault in repeats {
+            let mut text = label.clone();
+            text.extend(
+                (fault.end > fault.start).then(|| format!(" for {}", format_time(fault.end - fault.start))),
+            );
+            events.push(Event::new(fault.start, rank, text));
         }
     }
     events

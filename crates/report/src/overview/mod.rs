@@ -1,12 +1,16 @@
 //! Shows one run on one screen: a lane per node, the events that matter, the expectations and the checks.
 
+mod bands;
 mod chart;
 mod events;
 mod layout;
 mod states;
 
+use crate::overview::bands::fault_bands;
 use crate::overview::chart::Chart;
-use crate::overview::events::{Event, Rank, event_lines, scenario_events};
+use crate::overview::events::{
+    Event, Rank, event_lines, longest_outage, outage_events, random_fault_events, scenario_events,
+};
 use crate::overview::layout::{height, paragraph, shorten_node_lists};
 use crate::overview::states::node_changes;
 use crate::sections::activity::{event_counts, format_time, property_phrases};
@@ -17,9 +21,9 @@ use crate::text::styled::{Style, StyledText};
 use whitewater_campaign::internal::RunOutline;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::observe::Role;
-use whitewater_scenario::plan::{Action, MEMBERS_OPTION, Plan, Quantifier};
+use whitewater_scenario::plan::{MEMBERS_OPTION, Plan, Quantifier};
 use whitewater_scenario::text::node_names;
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, Periods};
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
 
@@ -27,6 +31,9 @@ use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
 const SCREEN_HEIGHT: usize = 23;
 const MAX_LANES: usize = 9;
 const MIN_LANES: usize = 7;
+/// The lanes that remain if the screen would otherwise overflow.
+const LAST_RESORT_LANES: usize = 3;
+const MAX_FAULT_LANES: usize = 2;
 const MIN_EVENT_LINES: usize = 4;
 const EVENT_LINES_IN_DETAIL: usize = 100;
 
@@ -40,6 +47,7 @@ pub struct RunOverview<'a> {
     /// The outline without its commits, which are most of it.
     records: Vec<Record>,
     commits: Vec<Record>,
+    periods: &'a Periods,
     /// The position in `records` at which the recovery check begins, or their number if it never does.
     recovery_position: usize,
 }
@@ -54,7 +62,16 @@ impl<'a> RunOverview<'a> {
         let recovery_position =
             records.iter().take_while(|record| record.what != RecordKind::Settling).count();
         let plan = subject.scenario.plan(verdict.seed).without_annotations();
-        Some(Self { subject, summary, verdict, plan, records, commits, recovery_position })
+        Some(Self {
+            subject,
+            summary,
+            verdict,
+            plan,
+            records,
+            commits,
+            periods: &outline.periods,
+            recovery_position,
+        })
     }
 
     /// Formats the overview so that `ending`, which is printed after it, still fits on the screen.
@@ -70,14 +87,21 @@ impl<'a> RunOverview<'a> {
         };
         let (mut output, mut results) = (self.heading(), format_results(true));
         let mut free_lines = room.saturating_sub(height(&output) + height(&results));
-        let mut lane_choices = (MIN_LANES..=MAX_LANES).rev().map(|max_lanes| chart.render(max_lanes));
-        let lanes = lane_choices
+        let fewer_lanes = (MIN_LANES..=MAX_LANES).rev().map(|max_lanes| chart.render(max_lanes, 1));
+        let mut lanes = [chart.render(MAX_LANES, MAX_FAULT_LANES)]
+            .into_iter()
+            .chain(fewer_lanes)
             .find(|lanes| height(lanes) + MIN_EVENT_LINES <= free_lines)
-            .unwrap_or_else(|| chart.render(MIN_LANES));
+            .unwrap_or_else(|| chart.render(MIN_LANES, 1));
         // A note in `ending` already covers the expectations that this seed cannot decide.
         if height(&lanes) + 2 > free_lines {
             results = format_results(false);
             free_lines = room.saturating_sub(height(&output) + height(&results));
+        }
+        if height(&lanes) + 2 > free_lines && !has_failed(self.subject, self.summary) {
+            let mut choices =
+                (LAST_RESORT_LANES..MIN_LANES).rev().map(|max_lanes| chart.render(max_lanes, 1));
+            lanes = choices.find(|lanes| height(lanes) + 2 <= free_lines).unwrap_or(lanes);
         }
         let event_height = free_lines.saturating_sub(height(&lanes));
         // The explanation of a failure has its own events, and matters more than the rest.
@@ -102,20 +126,21 @@ impl<'a> RunOverview<'a> {
     #[must_use]
     pub fn in_detail(&self) -> StyledText {
         let chart = self.chart();
-        let mut output = chart.render(usize::MAX);
+        let mut output = chart.render(usize::MAX, usize::MAX);
         output.append(event_lines(&self.events(&chart), EVENT_LINES_IN_DETAIL, "--trace short"));
         output.append(self.whole_run_line(&chart)).append(self.recovery_line());
         output
     }
 
     fn chart(&self) -> Chart<'_> {
-        let has_standing_clog =
-            self.plan.timeline.iter().any(|entry| entry.standing && matches!(entry.act, Action::Clog(..)));
-        let changes = node_changes(&self.records, self.verdict.nodes.into(), has_standing_clog);
+        let Periods { outages, faults } = self.periods;
+        let changes = node_changes(&self.records, faults, self.verdict.nodes.into(), self.verdict.time);
         let recovery_start = self.records.get(self.recovery_position).map(|record| record.time);
         Chart::new(
             changes,
             &self.commits,
+            fault_bands(faults, &self.records),
+            outages,
             recovery_start,
             self.verdict.time,
             self.verdict.violation.is_some(),
@@ -168,6 +193,9 @@ impl<'a> RunOverview<'a> {
         let records = &self.records[..self.recovery_position];
         let drawn_count = records.partition_point(|record| record.time <= *chart.times().end());
         let mut events = scenario_events(&records[..drawn_count], self.plan.timeline.clone());
+        let drawn_faults = self.periods.faults.iter().filter(|fault| chart.times().contains(&fault.start));
+        events.extend(random_fault_events(drawn_faults, records, &self.plan));
+        events.extend(outage_events(&self.periods.outages, self.verdict.time.min(self.plan.run_for)));
         events.retain(|event| chart.times().contains(&event.time));
         let violations = self.verdict.violations();
         events.extend(violations.map(|finding| {
@@ -196,7 +224,11 @@ impl<'a> RunOverview<'a> {
         );
         let times = || self.commits.iter().map(|commit| commit.time).take_while(|time| *time <= run_end);
         let gaps = [0].into_iter().chain(times()).zip(times().chain([run_end]));
-        if let Some((from, to)) =
+        if let Some(longest) = longest_outage(&self.periods.outages) {
+            // A gap in commits is not what a client sees, and would be a second answer to the same question.
+            let (length, start) = (format_time(longest.end - longest.start), format_time(longest.start));
+            text += &format!("; longest outage: {length} at {start}");
+        } else if let Some((from, to)) =
             gaps.max_by_key(|(from, to)| to - from).filter(|_| !self.plan.clients.is_empty())
         {
             text += &format!("; longest gap in commits: {} at {}", format_time(to - from), format_time(from));

@@ -3,7 +3,9 @@
 use crate::text::styled::Style;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::decoded::LinkState;
+use whitewater_sim::internal::{FaultEffect, FaultPeriod};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 /// What a lane shows of a node. If several begin within one column, the greatest is drawn.
@@ -51,7 +53,7 @@ pub(super) struct NodeState {
     pub(super) is_down: bool,
     is_paused: bool,
     has_disk_fault: bool,
-    clog_count: u32,
+    clog_count: i32,
     is_cut_off: bool,
 }
 
@@ -70,8 +72,6 @@ impl NodeState {
                 self.has_disk_fault = true
             }
             RecordKind::Disk(DiskState::Works) => self.has_disk_fault = false,
-            RecordKind::Clogged(_) => self.clog_count += 1,
-            RecordKind::Unclogged => self.clog_count = self.clog_count.saturating_sub(1),
             _ => {}
         }
     }
@@ -104,13 +104,31 @@ pub(super) struct Change {
 /// Lists the changes of each node, starting with its state at time 0.
 pub(super) fn node_changes(
     records: &[Record],
+    faults: &[FaultPeriod],
     node_count: usize,
-    has_standing_clog: bool,
+    run_end: Nanos,
 ) -> Vec<Vec<Change>> {
     let (mut states, mut changes) =
         (vec![NodeState::default(); node_count], vec![vec![Change::default()]; node_count]);
     let (mut links, mut is_in_recovery) = (LinkState::default(), false);
-    for (position, record) in records.iter().enumerate() {
+    let mut note_changes = |states: &[NodeState], time, is_in_recovery| {
+        for (state, changes) in states.iter().zip(&mut changes) {
+            let (mark, term) = (state.mark(), state.term);
+            if changes.last().is_some_and(|last| (last.mark, last.term) != (mark, term)) {
+                changes.push(Change { time, is_in_recovery, mark, term });
+            }
+        }
+    };
+    // A clog that lasts until the end of the run is never undone.
+    let mut clog_edges = clog_edges(faults).into_iter().filter(|(time, ..)| *time < run_end).peekable();
+    for (position, record) in records.iter().map(Some).chain([None]).enumerate() {
+        while let Some((time, nodes, step)) =
+            clog_edges.next_if(|(time, ..)| record.is_none_or(|record| *time < record.time))
+        {
+            nodes_in_mask(nodes).for_each(|node| states[node.slot()].clog_count += step);
+            note_changes(&states, time, is_in_recovery);
+        }
+        let Some(record) = record else { break };
         states[record.node.slot()].apply(record);
         links.apply(position, record);
         if matches!(record.what, RecordKind::Partitioned(_) | RecordKind::Healed | RecordKind::Settling) {
@@ -119,19 +137,20 @@ pub(super) fn node_changes(
                 .zip(cut_off_nodes(&links, node_count))
                 .for_each(|(state, is_cut_off)| state.is_cut_off = is_cut_off);
         }
-        if record.what == RecordKind::Settling {
-            is_in_recovery = true;
-            // The recovery check releases held messages without a record for each node.
-            states.iter_mut().filter(|_| !has_standing_clog).for_each(|state| state.clog_count = 0);
-        }
-        for (state, changes) in states.iter().zip(&mut changes) {
-            let (mark, term) = (state.mark(), state.term);
-            if changes.last().is_some_and(|last| (last.mark, last.term) != (mark, term)) {
-                changes.push(Change { time: record.time, is_in_recovery, mark, term });
-            }
-        }
+        is_in_recovery |= record.what == RecordKind::Settling;
+        note_changes(&states, record.time, is_in_recovery);
     }
     changes
+}
+
+/// The time and nodes of each start (1) and end (-1) of a clog, in order. The records lack the ends that `release` and
+/// the recovery check cause.
+fn clog_edges(faults: &[FaultPeriod]) -> Vec<(Nanos, u64, i32)> {
+    let clogs = faults.iter().filter(|fault| matches!(fault.effect, FaultEffect::Clog(_)));
+    let mut edges =
+        Vec::from_iter(clogs.flat_map(|clog| [(clog.start, clog.nodes, 1), (clog.end, clog.nodes, -1)]));
+    edges.sort_by_key(|(time, ..)| *time);
+    edges
 }
 
 /// Decides which nodes are drawn as cut off: all but the best connected, if those reach a majority.
