@@ -5,6 +5,7 @@
 #![expect(clippy::unwrap_used, reason = "whatever goes wrong here fails a test")]
 
 mod campaign;
+mod capsule;
 mod driver;
 mod escaping;
 mod layout;

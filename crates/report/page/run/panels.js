@@ -27,7 +27,7 @@ class Panels {
     const bug = head.bug ? ` (bug: ${head.bug})` : "";
     $("subject").textContent = $("subject").title = $("about").textContent = head.about;
     const later = this.run.lastStep > head.steps ? `, and ${grouped(this.run.lastStep - head.steps)} more after the violation` : "";
-    $("facts").textContent = `${head.system}${bug}, ${head.nodes} nodes, seed ${head.seed}, ${grouped(head.steps)} steps in ${seconds(head.time_ns)}${later}`;
+    $("facts").textContent = `${head.system}${bug}, ${head.nodes} nodes, ${head.seed_label}, ${grouped(head.steps)} steps in ${seconds(head.time_ns)}${later}`;
     $("replay").textContent = head.replay;
     const box = $("finding");
     box.hidden = false;
@@ -61,7 +61,9 @@ class Panels {
     $("why-title").textContent = this.run.events.size ? "faults and elections" : `what led to the ${this.run.head.finding ? "violation" : "failure"}`;
     $("story").replaceChildren(...story.map((line) => {
       const item = element("li", undefined, { "data-moment": line.moment, class: line.broken ? "broken" : undefined });
-      item.append(this.link(line.moment), ` ${line.text}`);
+      // An event between two steps may be shown with the later one, whose number is not that of the line.
+      const isStep = line.broken || this.run.c.moment_step[line.moment] === line.step && !EVERYWHERE.has(this.run.whats[line.place]);
+      item.append(this.link(line.moment, isStep && line.step ? `step ${grouped(line.step)}` : seconds(line.time)), ` ${line.text}`);
       if (line.section) item.append(element("b", ` ${line.broken ? "breaks " : ""}${line.section}`, { class: "section" }));
       return item;
     }));
@@ -96,7 +98,7 @@ class Panels {
   // To the step that is over at a moment, or to what was done to the cluster then.
   link(moment, text) {
     const step = this.run.c.moment_step[moment];
-    return step ? stepLink(step, text) : element("a", text || seconds(this.run.c.moment_time[moment]), { href: `#m=${moment}`, class: "step" });
+    return step ? stepLink(step, text) : element("a", text, { href: `#m=${moment}`, class: "step" });
   }
 
   show(moment) {
@@ -120,7 +122,7 @@ class Panels {
     links.replaceChildren();
     if (step) this.addLinks(links, step);
     // A step that waits for an fsync has no moment yet. Its records come after those of this step.
-    const isOther = (place) => step > 0 && run.c.step[place] !== step && !EVERYWHERE.has(run.whats[place]);
+    const isOther = (place) => step > 0 && run.c.step[place] !== step && (place < run.begin[step] || !EVERYWHERE.has(run.whats[place]));
     const shown = run.recordsAt(moment).sort((a, b) => isOther(a) - isOther(b));
     const items = shown.slice(0, 60).map((place) => {
       const what = run.whats[place];

@@ -35,6 +35,7 @@ use crate::timeline::trace::{
 use std::collections::VecDeque;
 use whitewater_campaign::recording::Recording;
 use whitewater_campaign::why::Explanation;
+use whitewater_check::property::Property;
 use whitewater_sim::verdict::Verdict;
 
 #[doc(hidden)]
@@ -89,8 +90,22 @@ const RUN_PLACEHOLDERS: [&str; 3] = ["@@TITLE@@", "@@TEXT@@", "@@DATA@@"];
 /// Returns the values for the placeholders of a run page: the escaped title, the escaped plain-text
 /// view and the compressed run data.
 fn page_parts(run: &RunView<'_>) -> [String; 3] {
-    let title = format!("{}, seed {}", run.subject.name, run.verdict.seed);
+    let title = format!("{}, {}", run.subject.name, seed_label(run));
     [escape_xml(&title), escape_xml(&plain_text_view(run)), run::encode_run(run)]
+}
+
+/// Names the seed as the terminal does. A shrunk run has a seed of its own, which the user never asked for.
+fn seed_label(run: &RunView<'_>) -> String {
+    match run.subject.scenario.recorded_failure().and_then(|failure| failure.shrunk_from.as_ref()) {
+        Some(original) => format!("shrunk from seed {}", original.seed),
+        None => format!("seed {}", run.verdict.seed),
+    }
+}
+
+/// Returns the property for whose failure the required faults were determined.
+fn failed_property(run: &RunView<'_>) -> Option<Property> {
+    let recorded = run.subject.scenario.recorded_failure().map(|failure| failure.property);
+    recorded.or_else(|| run.verdict.failures().next().map(|failure| failure.property))
 }
 
 fn render_page(parts: [&str; 3]) -> String {
@@ -121,9 +136,9 @@ fn plain_text_view(run: &RunView<'_>) -> String {
         let violation_prefix = if line.broken && !line.section.is_empty() { "breaks " } else { "" };
         text += &format!("  step {:>6}  {}  {violation_prefix}{}\n", line.at.step, line.text, line.section);
     }
-    if let Some(violation) = run.verdict.violations().next() {
+    if let Some(property) = failed_property(run) {
         let required_faults = describe_faults(&run.subject.scenario.plan(run.verdict.seed), run.needs);
-        text += &required_faults_text(&required_faults, violation.property).to_string();
+        text += &required_faults_text(&required_faults, property).to_string();
     }
     let timeline = run.subject.timeline(run.verdict.seed);
     let records = run.film.trace().records();

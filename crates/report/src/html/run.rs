@@ -3,13 +3,12 @@
 //!
 //! `page/run/model.js` reads this data and uses the same names.
 
-use crate::encoding::big_numbers::DecimalString;
 use crate::exemptions::notes;
-use crate::html::RunView;
 use crate::html::columns::{ColumnDescriptor, EncodedColumns};
 use crate::html::highlights::ViolationHighlights;
 use crate::html::plots::PlotsJson;
 use crate::html::records::{LookupTables, intern, node_numbers, values_by_id, write_records};
+use crate::html::{RunView, failed_property, seed_label};
 use crate::sections::headline::{property_heading, violation_heading};
 use crate::sections::shrunk::{describe_faults, result_without_fault};
 use crate::timeline::highlights::{KeyEvent, elections_as_explanation, select_key_events};
@@ -32,7 +31,7 @@ use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 struct RunHeaderJson<'a> {
     name: &'a str,
     about: &'a str,
-    seed: DecimalString,
+    seed_label: String,
     system: &'a str,
     bug: Option<&'a str>,
     nodes: u8,
@@ -56,6 +55,7 @@ struct RunHeaderJson<'a> {
     log: Vec<LogLineJson<'a>>,
     /// The faults without which the run does not fail.
     needs: Vec<RequiredFaultJson>,
+    /// How the run ends without any one of those faults.
     spared: Option<&'static str>,
     /// The step numbers that the page highlights as relevant to the failure.
     lit: BTreeSet<u32>,
@@ -110,6 +110,7 @@ struct ViolationDetailJson<'a> {
 struct ExplanationLineJson<'a> {
     moment: usize,
     step: u32,
+    time: u64,
     node: u8,
     text: &'a str,
     section: &'a str,
@@ -208,7 +209,7 @@ fn build_header<'a>(
     RunHeaderJson {
         name: &subject.name,
         about: subject.scenario.about(),
-        seed: DecimalString(verdict.seed),
+        seed_label: seed_label(run),
         system: &verdict.system,
         bug: verdict.bug.as_deref(),
         nodes: verdict.nodes,
@@ -229,7 +230,7 @@ fn build_header<'a>(
             .collect(),
         log: recording.log().lines().map(|line| LogLineJson::from_log_line(recording, line)).collect(),
         needs: required_faults(run),
-        spared: first_violation.map(|violation| result_without_fault(violation.property)),
+        spared: failed_property(run).map(result_without_fault),
         lit: if key_events.is_empty() {
             relevant_steps(recording, verdict, explanation)
         } else {
@@ -291,6 +292,7 @@ fn explanation_line_json<'a>(recording: &Recording, line: &'a Line) -> Explanati
     ExplanationLineJson {
         moment: moment_index,
         step: *step,
+        time: *time,
         node: node.0,
         text,
         section: paper_section,
@@ -301,10 +303,11 @@ fn explanation_line_json<'a>(recording: &Recording, line: &'a Line) -> Explanati
 
 fn key_event_json<'a>(recording: &Recording, event: &'a KeyEvent) -> ExplanationLineJson<'a> {
     let KeyEvent { record_index, node, text } = event;
-    let step = recording.trace().records()[*record_index].step;
+    let Record { step, time, .. } = recording.trace().records()[*record_index];
     ExplanationLineJson {
         moment: recording.moment_after(*record_index),
         step,
+        time,
         node: node.0,
         text,
         section: "",
