@@ -5,7 +5,6 @@ import { byId } from "./dom.js";
 import { acceptDrops, loadDraft } from "./files.js";
 import { fillCatalog, fillForm } from "./form.js";
 import { openLesson, updateGuide } from "./guide.js";
-import { drawLegend } from "./legend.js";
 import { openMenu } from "./menu.js";
 import { Overlay } from "./overlay.js";
 import { goBack, viewer } from "./session.js";
@@ -42,7 +41,8 @@ viewer.onLoad = (page, frame) => {
 };
 viewer.onChange = (page) => {
   updateGuide();
-  drawLegend(page);
+  const keys = '<li class="keyboard dim">keys: ← → step, Enter on the diagram for actions</li>';
+  byId("legend", HTMLElement).innerHTML = page.legend() + keys;
 };
 addEventListener("keydown", (event) => {
   const isForRun = ["ArrowLeft", "ArrowRight", "[", "]"].includes(event.key) && !event.altKey && !event.ctrlKey && !event.metaKey;

@@ -1,22 +1,9 @@
-// Makes the nodes and messages in a run's diagram targets for the pointer and the keyboard, and names the arrows.
+// Makes the nodes and messages in a run's diagram targets for the pointer and the keyboard.
 
-import { describeMessage, lastSimultaneous } from "./actions.js";
+import { lastSimultaneous } from "./actions.js";
 
 /** How far from a line, in pixels, a pointer still hits it. */
 const REACH = { mouse: 9, touch: 18 };
-/** With less of the diagram's area than this for each arrow, names would only add clutter. */
-const MIN_PIXELS_PER_NAME = 5000;
-const BUNDLE_PIXELS = 10;
-/** Short names for the paper's messages, by the words that describe them. The page names all others. @type {[RegExp, string][]} */
-const ARROW_NAMES = [
-  [/^RequestVote reply.*granted/, "vote"],
-  [/^RequestVote reply/, "no vote"],
-  [/^RequestVote /, "RequestVote"],
-  [/^AppendEntries reply.*rejected/, "rejected"],
-  [/^AppendEntries reply/, "ok"],
-  [/^AppendEntries .*heartbeat/, "heartbeat"],
-  [/^AppendEntries /, "AppendEntries"],
-];
 
 export class Overlay {
   /** @type {Target | undefined} */
@@ -111,17 +98,8 @@ export class Overlay {
 
   /** @returns {void} */
   #draw() {
-    const { diagram } = this.page;
     const target = this.#chosen ?? this.#hovered;
     if (target) this.#highlight(target);
-    const { sent, end } = this.page.run.flights;
-    // Messages that are lost at once are short, and their names would hide their crosses. One name serves each bundle.
-    const arrows = diagram.arrows.filter(({ alpha, flight, x0, y0 }, position, all) => {
-      const previous = all[position - 1];
-      const isBundled = previous && end[flight] === sent[flight] && previous.y0 === y0 && x0 - previous.x0 < BUNDLE_PIXELS;
-      return alpha > 0.5 && !isBundled;
-    });
-    if (arrows.length * MIN_PIXELS_PER_NAME <= diagram.width * diagram.height) arrows.forEach((arrow) => this.#name(arrow));
   }
 
   /** @param {Target} target @returns {void} */
@@ -137,20 +115,6 @@ export class Overlay {
     g.lineTo(line.x1, line.y1);
     g.stroke();
     g.restore();
-  }
-
-  /** @param {Arrow} arrow @returns {void} */
-  #name({ flight, x0, y0, x1, y1 }) {
-    const { run, diagram } = this.page;
-    const words = describeMessage(run, flight);
-    const name = ARROW_NAMES.find(([pattern]) => pattern.test(words))?.[1];
-    if (!name) return;
-    // Requests fan out from one node and replies converge on it, so a name is clearest between the lanes at the other end.
-    const isReply = words.includes(" reply ");
-    const height = Math.abs(y1 - y0);
-    const parts = [0.5, 0.3, 0.7].map((part) => part * Math.min(diagram.lane, height) / height).map((part) => isReply ? part : 1 - part);
-    const half = diagram.g.measureText(name).width / 2;
-    diagram.spacing.text(name, parts.map((part) => [x0 + (x1 - x0) * part - half, y0 + (y1 - y0) * part]), diagram.colours.dim, diagram.colours.ground);
   }
 }
 

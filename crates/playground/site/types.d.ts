@@ -150,6 +150,8 @@ interface RunPage {
   toggle(name: "lit" | "folded"): void;
   select(moment: number, reveal?: boolean): void;
   setAxis(mode: string): void;
+  /** The items of the legend, as fixed markup with no text from the run. */
+  legend(): string;
   play(): void;
   resize(): void;
   redraw(): void;

@@ -46,19 +46,20 @@ class Axis {
     return lastAtMost(this.pos, position, 0, this.pos.length);
   }
 
-  // Times for the upper edge: at places that are far enough from each other.
+  // Times for the upper edge: multiples of one round interval, each where the run reaches it.
   ticks(view, room) {
-    const ticks = [];
-    let last = -Infinity;
-    for (let x = room / 2; x < view.width; x += room) {
-      const place = Math.max(0, this.placeAt(view.from + x / view.scale));
-      const at = view.x(this.pos[place]);
-      if (at - last < room * 0.8 || at < 0) continue;
-      ticks.push({ x: at, time: this.run.c.time[place] });
-      last = at;
-    }
-    return ticks;
+    const { pos, run: { c: { time: times } } } = this;
+    if (!pos.length) return [];
+    const [from, to] = [view.from, view.to].map((position) => interpolate(pos, times, position));
+    return roundTicks(from, to, view.width / room).map(({ time, text }) => ({ x: view.x(interpolate(times, pos, time)), text }));
   }
+}
+
+// The value at which a column of keys that only grows first reaches `key`.
+function interpolate(keys, values, key) {
+  const row = lastAtMost(keys, key - 1e-3, 0, keys.length);
+  if (row < 0 || row === keys.length - 1) return values[Math.max(row, 0)];
+  return values[row] + (values[row + 1] - values[row]) * Math.min((key - keys[row]) / (keys[row + 1] - keys[row]), 1);
 }
 
 // A window on the axis: which position is at the left edge, and how many pixels one is wide.

@@ -1,13 +1,11 @@
-// The diagram: lanes, roles by thickness, terms by colour, messages and faults.
+// The diagram: lanes, roles by shape, terms by colour, messages and faults.
 
-const THICK = [0.2, 0.5, 1]; // of a leader's line
+const THICK = [0.2, 0.7, 1]; // of a leader's line
 const LANE_DASHES = { voter: [], learner: [6, 3], "non-member": [1, 4] };
 const DASHES = { plain: [], copy: [2, 3], late: [8, 3] };
 const TOP = 32;
 const SIGNS = { crashed: "†", halted: "†", did_not_start: "⚠", torn: "⚠", partial_write: "⚠", failed: "⚠", disk: "⚠", wrote_snapshot: "▣", committed: "◆" };
 const MOST_ARROWS = 2500;
-const MOST_NAMED_ARROWS = 200;
-const MOST_NAMES = 30;
 const MOST_MARKS = 12000;
 const APART = 4; // pixels between faded arrows
 const NOTABLE = new Set(["crashed", "started", "halted", "did_not_start"]);
@@ -89,7 +87,7 @@ class Diagram {
     this.run.nodes.forEach((_, node) => this.drawLane(node));
     this.drawArrows();
     this.drawMarks();
-    this.drawOmitted();
+    this.drawNotes(labelArrows(this.run, this));
     this.drawTicks();
     this.drawCursor();
     this.onDraw?.();
@@ -103,11 +101,13 @@ class Diagram {
     if (this.run.clients.rows) spacing.text("clients", [[3, this.height - this.run.clients.height + 9]], colours.text, colours.ground);
   }
 
-  drawOmitted() {
+  drawNotes(hasArrowLabels) {
     const counts = [[this.omitted, "message"], [this.run.clients.omitted, "operation"]].filter(([count]) => count);
-    const text = `not drawn: ${counts.map(([count, noun]) => `${grouped(count)} ${noun}${count > 1 ? "s" : ""}`).join(", ")}`;
+    const omitted = `not drawn: ${counts.map(([count, noun]) => `${grouped(count)} ${noun}${count > 1 ? "s" : ""}`).join(", ")}`;
+    const text = [counts.length && omitted, !hasArrowLabels && "zoom in for labels", this.axis.mode !== "time" && "time not to scale"].filter(Boolean).join("; ");
     const right = this.width - this.g.measureText(text).width - 4;
-    if (counts.length) this.spacing.text(text, [[right, 8], [4, 8], [right, 22]], this.colours.dim, this.colours.ground);
+    const bottom = this.height - this.run.clients.height - 7;
+    if (text) this.spacing.text(text, [[right, 22], [right, bottom], [4, 22], [4, bottom], [right, 8]], this.colours.dim, this.colours.ground);
   }
 
   x(place) {
@@ -122,8 +122,10 @@ class Diagram {
     const { g } = this;
     g.globalCompositeOperation = "destination-over";
     g.fillStyle = this.colours.rule;
-    for (const { x, time } of this.axis.ticks(this.view, 110)) {
-      if (this.spacing.text(seconds(time), [[x + 3, 8]], this.colours.dim)) g.fillRect(x, 2, 1, this.height);
+    // A tick without room for its label is drawn too, so that compressed time shows as crowded lines.
+    for (const { x, text } of this.axis.ticks(this.view, 80)) {
+      this.spacing.text(text + " ", [[x + 3, 8]], this.colours.dim, this.colours.ground);
+      g.fillRect(x, 2, 1, this.height);
     }
     g.globalCompositeOperation = "source-over";
   }
@@ -154,17 +156,18 @@ class Diagram {
       }
       const thick = Math.max(THICK[role] * this.thickness, 2);
       g.save();
-      Object.assign(g, { strokeStyle: colours[termHue(term)], lineWidth: thick, globalAlpha: this.lit ? 0.85 : 1 });
+      Object.assign(g, { strokeStyle: colours[termHue(term)], lineWidth: role === 1 ? 1.5 : thick, globalAlpha: this.lit ? 0.85 : 1 });
       g.setLineDash(role === 2 ? [] : LANE_DASHES[standing]);
       g.beginPath();
       g.moveTo(x, y);
       g.lineTo(end, y);
-      g.stroke();
+      if (role === 1) g.strokeRect(x, y - thick / 2, end - x, thick);
+      else g.stroke();
       g.restore();
       const left = Math.max(x, this.gutter) + 4;
       if (end - left < 30) continue;
       const words = [ROLES[role], standing].filter((word) => word !== "follower" && word !== "voter");
-      const label = [[...words, `term ${term}`].join(", "), standing === "voter" ? `term ${term}` : standing].find((text) => g.measureText(text).width < end - left - 4);
+      const label = [[...words, `term ${term}`].join(", "), words.join(", ") || `term ${term}`].find((text) => g.measureText(text).width < end - left - 4);
       if (!label) continue;
       const inside = thick >= 12;
       const lefts = [0, 12, 30, 60].map((by) => left + by).filter((at) => at + g.measureText(label).width < end);
@@ -214,7 +217,6 @@ class Diagram {
     if (wanted > MOST_ARROWS) flights = flights.filter((i) => this.lit || this.run.c.kind[this.run.flights.sent[i]] < 2);
     flights = flights.slice(0, MOST_ARROWS);
     this.omitted = wanted - flights.length;
-    this.names = flights.length > MOST_NAMED_ARROWS ? 0 : MOST_NAMES;
     flights.forEach((i) => this.drawArrow(i, this.lit ? 1 : 0.75));
   }
 
@@ -252,11 +254,6 @@ class Diagram {
     else if (fate[i] !== 6) this.cross(x1, y);
     g.lineWidth = 1;
     g.globalAlpha = 1;
-    const { message } = run.head.templates[c.template[place]];
-    if (message && alpha > 0.5 && this.names-- > 0) {
-      const along = [0.5, 0.3, 0.7].map((part) => [x0 + (x1 - x0) * part + 4, y0 + (y - y0) * part]);
-      this.spacing.text(message, along, colours.dim, colours.ground);
-    }
   }
 
   // Filled for what asks for something, open for an answer.

@@ -26,11 +26,16 @@ class Page {
     this.buildAxis(this.only ? "focus" : "order");
     this.listen();
     this.panels.fillAftermath(this.labels.all);
+    $("legend").innerHTML = this.legend();
     // The table of the nodes must be there before the diagram is measured.
     if (!this.followAddress()) this.select(this.opening(), false);
     this.resize();
     new ResizeObserver(() => this.resize()).observe($("stage"));
     fillSigns();
+  }
+
+  legend() {
+    return legendMarkup(this);
   }
 
   opening() {
@@ -330,13 +335,13 @@ class Page {
 }
 
 function fillSigns() {
-  const signs = ["thin, thick, thickest line: follower, candidate, leader; the colour is the term", "hatched: the node is down",
+  const signs = ["line, hollow bar, solid bar: follower, candidate, leader; the colour is the term", "hatched: the node is down",
     "dashed line: a learner; dotted line: not a member, in the node's own configuration; ⚙: a new configuration",
     "numbered circle: a line of the list; a filled one is the step that broke a rule; § and figure numbers are those of the Raft paper",
     "filled arrow: a request; open arrow: the reply; ×: the message was lost, dropped, blocked by a partition, or sent to a crashed node",
     "dotted arrow: a duplicate; dashed arrow: delivered out of order", "short line below a lane: fsync completed; ◆: commitIndex advanced",
     "○: an election timeout; ▴: a client request; ♛: a new leader", "✂: log truncated; †: a crash; ⚠: a disk fault; ≠: a partition, with a colour for each group",
-    "▣: a snapshot is written; bar below a lane: a leadership transfer; other messages, such as PreVote, have their names on the arrows",
+    "▣: a snapshot is written; bar below a lane: a leadership transfer",
     "clients: each operation from its request to its reply, dashed if none came; ✗ and red: those that the violation is about",
     "c2#1: the first request of client 2, and also the value that it writes; a key that was never written has the value 0",
     "settle phase: the liveness check; it ends the faults, and may crash a minority of the nodes for good",

@@ -2,6 +2,8 @@
 
 interface Box { left: number; right: number; top: number; bottom: number }
 interface Band { from: number; to: number; nodes: number[]; groups: number[][] }
+interface Arrow { flight: number; x0: number; y0: number; x1: number; y1: number; alpha: number }
+interface Segment { from: number; to: number; up: number; role: number; term: number; standing: string }
 interface Series { name: string; values: (number | null)[] }
 interface PlotData { times: number[]; lags: Series[]; queues: Series[] }
 
@@ -10,12 +12,17 @@ interface RunData {
   head: {
     configurations: { text: string; voters: number[]; learners: number[] }[];
     finding: object | null;
+    bands: Band[];
+    templates: { message: string }[];
+    contested_index: number | null;
     contested_operations: string[];
     operations: Record<string, string>;
   };
   c: Record<string, Float64Array>;
   whats: string[];
   records: number;
+  flights: Record<"sent" | "end" | "fate" | "copy" | "late", Float64Array>;
+  clients: Clients;
   nodes: { from: number; to: number }[];
   record(place: number): { client: number; serial: number };
   placeOf(moment: number): number;
@@ -26,6 +33,9 @@ interface Painter {
   g: CanvasRenderingContext2D;
   colours: Record<string, string>;
   spacing: Spacing;
+  segments: Segment[][];
+  /** The messages that were drawn last. */
+  arrows: Arrow[];
   width: number;
   height: number;
   /** The height of a lane, and of a leader's line in it. */
@@ -38,6 +48,15 @@ interface Painter {
   high: number;
   x(place: number): number;
   y(node: number): number;
+}
+
+/** `Page` in main.js. */
+interface RunPage {
+  run: RunData;
+  diagram: Painter;
+  labels: { all: { kind: string }[] };
+  /** Whether the steps that are not listed are dimmed. */
+  only: boolean;
 }
 
 declare function nodeName(node: number): string;

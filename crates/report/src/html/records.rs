@@ -13,7 +13,7 @@ use whitewater_campaign::recording::indexed_trace::is_sent;
 use whitewater_check::observe::Kind;
 use whitewater_scenario::plan::TimelineEntry;
 use whitewater_scenario::text::nodes_in_mask;
-use whitewater_sim::decoded::{LinkState, TraceEvent};
+use whitewater_sim::decoded::{LinkState, Payload, TraceEvent, TracedMessage};
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// The names of the columns that hold the numbers to insert into a record's text template.
@@ -40,7 +40,7 @@ struct RecordTemplate {
     peer: u8,
     /// Whether the record is routine, such as a heartbeat, so that the page may hide it.
     folded: bool,
-    /// The message type, if it is not RequestVote, AppendEntries or one of their replies.
+    /// The label of the message's arrow.
     #[serde(skip_serializing_if = "Option::is_none")]
     message: Option<&'static str>,
     /// The field names of the record's numeric values, as in the output of `--events`.
@@ -151,21 +151,31 @@ impl<'a> RecordEncoder<'a> {
         let event = record.event();
         let peer =
             if event.message().is_some() || kind_name.starts_with("transfer") { record.peer.0 } else { 0 };
-        let message_kind = event.message().map(|message| message.kind);
-        let message_name = message_kind
-            .filter(|kind| matches!(kind, Kind::Named(_) | Kind::InstallSnapshot))
-            .map(Kind::name);
         let kind_id = intern(&mut self.kind_ids, kind_name);
         let template = RecordTemplate {
             what: kind_id,
             kind: event_symbol_index(event),
             peer,
             folded: is_routine,
-            message: message_name,
+            message: event.message().map(arrow_label),
             text: template_parts(&self.describer.describe(index), &values[..field_names.len()]),
             fields: field_names,
         };
         EncodedRecord { kind_id, template_id: intern(&mut self.template_ids, template), values }
+    }
+}
+
+/// Returns a request's type, or a reply's result.
+fn arrow_label(message: TracedMessage) -> &'static str {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "any other message is labelled with its type")]
+    match message.payload {
+        Payload::RequestVoteReply { granted: Some(true) } => "vote",
+        Payload::RequestVoteReply { granted: Some(false) } => "no vote",
+        Payload::AppendEntriesReply { success: Some(true), .. } => "ok",
+        Payload::AppendEntriesReply { success: Some(false), .. } => "rejected",
+        Payload::RequestVoteReply { .. } | Payload::AppendEntriesReply { .. } => "reply",
+        payload if payload.is_heartbeat() => "heartbeat",
+        _ => message.kind.name(),
     }
 }
 
