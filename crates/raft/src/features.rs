@@ -39,8 +39,8 @@ pub struct Features {
     /// With `flow_control`, the max size of the entries that a leader keeps although its snapshot covers them.
     pub max_retained_bytes: u64,
     /// Enables membership changes (§6). A node that does not start as a voter knows no peers until a
-    /// leader sends it the log. Requires `check_quorum`, because a removed node may not know of its
-    /// removal and must not disrupt the cluster (thesis §4.2.3).
+    /// leader sends it the log. Enable `check_quorum` too: a removed node may not know of its removal, and
+    /// then deposes one leader after another (thesis §4.2.3).
     pub members: bool,
     /// Enables single-node changes (thesis §4.1): one voter is added or removed without joint consensus.
     pub single_changes: bool,
@@ -55,6 +55,15 @@ pub struct Features {
     pub election_timeout_min: Time,
     /// The max election timeout of the cluster. A leadership transfer that takes longer is aborted.
     pub election_timeout_max: Time,
+}
+
+impl Features {
+    /// Returns true if a leader needs to know when each peer last replied. With `members`, it promotes only
+    /// learners that are in contact.
+    #[inline]
+    pub(crate) fn tracks_replies(&self) -> bool {
+        self.check_quorum | self.flow_control | self.members
+    }
 }
 
 /// A quorum-confirmed heartbeat round, from which a leader derives its lease (thesis §6.4.1).

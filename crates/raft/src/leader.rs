@@ -17,7 +17,7 @@ impl<C: Clone> Node<C> {
         // Progress from an earlier term is invalid, because other leaders may have changed the logs.
         self.state.progress.fill(Progress::new(self.state.log.last_index()));
         // Give the followers a full timeout to reply before CheckQuorum can depose the new leader.
-        if self.features.check_quorum || self.features.flow_control {
+        if self.features.tracks_replies() {
             self.last_contact.reset(self.state.voters.len(), self.now);
         }
         self.reset_reads();

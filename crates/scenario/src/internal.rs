@@ -7,6 +7,7 @@ pub use crate::model::annotations::{
     set_capacity, set_partial_writes, timeline_actions, timeline_entries,
 };
 pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
+pub use crate::model::disruption::{DISRUPTION_OPTION, members_imply_check_quorum};
 pub use crate::scenario::from_plan::from_plan;
 
 use crate::model::per_node::split_node_prefix;

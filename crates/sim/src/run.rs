@@ -219,6 +219,12 @@ pub trait Runner {
         Periods::default()
     }
 
+    /// The options to which the system gave another value in the last run, each with that value. Empty by default.
+    #[doc(hidden)]
+    fn overridden_options(&self) -> Vec<(String, u64)> {
+        Vec::new()
+    }
+
     /// Counts of the administrative requests in the last run. All zero by default.
     fn orders(&self) -> AdminCounts {
         AdminCounts::default()
@@ -244,6 +250,7 @@ pub struct Simulation<S: System> {
     failure_causes: Vec<Cause>,
     exercised_checks: ExercisedChecks,
     keeps_outlines: bool,
+    overridden_options: Vec<(String, u64)>,
 }
 
 /// The former name of [`Simulation`].
@@ -261,6 +268,7 @@ impl<S: System> Simulation<S> {
             failure_causes: Vec::new(),
             exercised_checks: ExercisedChecks::default(),
             keeps_outlines: false,
+            overridden_options: Vec::new(),
         }
     }
 }
@@ -346,6 +354,10 @@ impl<S: System> Runner for Simulation<S> {
         periods
     }
 
+    fn overridden_options(&self) -> Vec<(String, u64)> {
+        self.overridden_options.clone()
+    }
+
     fn orders(&self) -> AdminCounts {
         self.reusable_buffers
             .as_ref()
@@ -364,7 +376,7 @@ impl<S: System> Runner for Simulation<S> {
 impl<S: System> Simulation<S> {
     fn simulate(
         &mut self,
-        plan: Plan,
+        mut plan: Plan,
         settings: &Settings,
         observer: Option<Box<dyn RunObserver>>,
     ) -> Result<Verdict, Unsupported> {
@@ -374,6 +386,8 @@ impl<S: System> Simulation<S> {
             expects_violation(&plan).then(|| self.exemptions.without_known_failures());
         let exemptions = without_known_failures.as_ref().unwrap_or(&self.exemptions);
         let systems = NodeSystems::<S>::configure(&plan)?;
+        self.overridden_options = systems.overridden_options(&plan.system);
+        correct_drawn_options(&mut plan, &self.overridden_options);
         self.monitor.iter().for_each(|monitor| _ = monitor.runs_started.fetch_add(1, Ordering::Relaxed));
         let needs_coverage_counts = plan.waits_for_coverage_marker();
         let mut world = World::new(systems, plan, self.reusable_buffers.take());
@@ -428,6 +442,16 @@ impl<S: System> Simulation<S> {
         let verdict = Verdict { trace: world.environment.trace.finish(), ..verdict };
         self.reusable_buffers = Some((world.environment, world.payloads));
         Ok(verdict)
+    }
+}
+
+/// Replaces the drawn value of each overridden option with the value in force, which is the one to report.
+fn correct_drawn_options(plan: &mut Plan, overridden_options: &[(String, u64)]) {
+    for (name, value) in overridden_options {
+        let path = format!("system.{}.{name}", plan.system.name);
+        if let Some((_, drawn_value)) = plan.drawn.iter_mut().find(|(drawn_path, _)| *drawn_path == path) {
+            *drawn_value = value.to_string();
+        }
     }
 }
 

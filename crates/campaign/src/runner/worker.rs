@@ -22,6 +22,8 @@ pub struct RunOutline {
     pub records: Vec<Record>,
     /// The outages and faults.
     pub periods: Periods,
+    /// The options to which the system gave another value than the scenario, each with that value.
+    pub overridden_options: Vec<(String, u64)>,
 }
 
 /// One thread of a campaign.
@@ -72,8 +74,11 @@ impl<'a> Worker<'a> {
                 // The per-step digests are only needed to compare the two runs.
                 verdict.ladder = Vec::new();
                 if let Some(outline) = self.outline {
-                    _ = outline
-                        .set(RunOutline { records: runner.take_outline(), periods: runner.take_periods() });
+                    _ = outline.set(RunOutline {
+                        records: runner.take_outline(),
+                        periods: runner.take_periods(),
+                        overridden_options: runner.overridden_options(),
+                    });
                 }
                 FinishedRun::new(job_index, seed, Ok((verdict, difference)), runner)
             }

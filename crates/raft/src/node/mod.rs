@@ -78,7 +78,7 @@ impl<C: Clone> Node<C> {
     /// # Panics
     ///
     /// Like [`Node::start`], except that the node need not be a voter if membership changes are enabled.
-    /// Also if a feature requires `check_quorum` and that is off.
+    /// Also if leases are enabled without `check_quorum`.
     pub fn start_with(
         features: Features,
         now: Time,
@@ -87,11 +87,7 @@ impl<C: Clone> Node<C> {
         stored: Stored<C>,
         out: &mut impl Effects<C>,
     ) -> Self {
-        let needs_check_quorum = features.lease_drift.is_some() || features.members;
-        assert!(
-            features.check_quorum || !needs_check_quorum,
-            "leases and changes of members need check_quorum"
-        );
+        assert!(features.check_quorum || features.lease_drift.is_none(), "leases need check_quorum");
         let Config { id, mut voters, entries_per_append, snapshot_every } = config;
         // Nodes are looked up by binary search, and a duplicate voter would inflate the quorum size.
         voters.sort_unstable();
@@ -244,7 +240,7 @@ impl<C: Clone> Node<C> {
             self.become_follower(message.term, None, out);
         }
         // For CheckQuorum, only replies in this term show that the peer still follows this leader.
-        if (self.features.check_quorum | self.features.flow_control)
+        if self.features.tracks_replies()
             && message.term == self.state.current_term
             && message.body.is_reply_to_leader()
         {

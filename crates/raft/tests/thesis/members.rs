@@ -250,9 +250,10 @@ fn requesting_current_or_pending_configuration_is_a_no_op() {
 }
 
 #[test]
-#[should_panic(expected = "changes of members need check_quorum")]
-fn enabling_membership_changes_without_check_quorum_panics() {
+#[should_panic(expected = "leases need check_quorum")]
+fn only_leases_require_check_quorum() {
     start_follower(3, &[], |features| features.members = true);
+    start_follower(3, &[], |features| features.lease_drift = Some(0));
 }
 
 // Learners.

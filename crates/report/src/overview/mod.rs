@@ -21,6 +21,7 @@ use crate::text::styled::{Style, StyledText};
 use whitewater_campaign::internal::RunOutline;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::observe::Role;
+use whitewater_scenario::internal::DISRUPTION_OPTION;
 use whitewater_scenario::plan::{MEMBERS_OPTION, Plan, Quantifier};
 use whitewater_scenario::text::node_names;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, Periods};
@@ -48,6 +49,7 @@ pub struct RunOverview<'a> {
     records: Vec<Record>,
     commits: Vec<Record>,
     periods: &'a Periods,
+    overridden_options: &'a [(String, u64)],
     /// The position in `records` at which the recovery check begins, or their number if it never does.
     recovery_position: usize,
 }
@@ -70,6 +72,7 @@ impl<'a> RunOverview<'a> {
             records,
             commits,
             periods: &outline.periods,
+            overridden_options: &outline.overridden_options,
             recovery_position,
         })
     }
@@ -173,10 +176,8 @@ impl<'a> RunOverview<'a> {
         settings.extend(traits.into_iter().filter(|(applies, _)| *applies).map(|(_, name)| name.to_owned()));
         // Options belong to the scenario's own system, and a campaign draws too many to list.
         if self.verdict.system == system.name && chaos.is_empty() {
-            settings.extend(system.options.iter().map(|(name, value)| match name.as_str() {
-                MEMBERS_OPTION => format!("the first {value} start as members"),
-                _ => format!("{name}={value}"),
-            }));
+            settings
+                .extend(system.options.iter().filter_map(|(name, value)| self.describe_option(name, *value)));
         }
         let (style, status) = status_label(self.summary.evaluate(&self.subject.scenario).status());
         let mut title = StyledText::new();
@@ -187,6 +188,19 @@ impl<'a> RunOverview<'a> {
         }
         title.end_line().append(paragraph("with", "", [(Style::Plain, settings.join(", "))]));
         title
+    }
+
+    fn describe_option(&self, name: &str, value: u64) -> Option<String> {
+        let overridden = self.overridden_options.iter().find(|(other_name, _)| other_name == name);
+        match (name, overridden) {
+            // Its only effect shows in the value of `check_quorum`.
+            (DISRUPTION_OPTION, _) => None,
+            (MEMBERS_OPTION, _) => Some(format!("the first {value} start as members")),
+            (_, Some((_, effective_value))) => {
+                Some(format!("{name}={effective_value} (implied, overrides {value})"))
+            }
+            (_, None) => Some(format!("{name}={value}")),
+        }
     }
 
     fn events(&self, chart: &Chart<'_>) -> Vec<Event> {

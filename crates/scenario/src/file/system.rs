@@ -11,8 +11,9 @@
 
 use crate::file::option_value::OptionValue;
 use crate::file::random_value::{MaybeRandom, Sampler};
+use crate::model::disruption::{DISRUPTION_OPTION, implies_check_quorum, is_check_quorum};
 use crate::model::per_node::{join_bugs, split_bugs, split_node_prefix, with_node_prefix};
-use crate::model::plan::SystemConfig;
+use crate::model::plan::{MEMBERS_OPTION, SystemConfig};
 use crate::syntax::lexer::{looks_like_node_name, parse_node_name};
 use crate::syntax::path::JsonPath;
 use serde::Deserialize;
@@ -94,6 +95,25 @@ impl SystemSpec {
     pub(crate) fn nodes_with_overrides(&self) -> BTreeSet<NodeId> {
         let names = self.settings.options.keys().map(String::as_str).chain(self.bugs());
         names.filter_map(|name| Some(split_node_prefix(name)?.0)).collect()
+    }
+
+    /// Adds [`DISRUPTION_OPTION`] if the file turns CheckQuorum off in spite of `members`.
+    pub(crate) fn decide_disruption(&mut self, is_capsule: bool) {
+        if !implies_check_quorum(&self.name) {
+            return;
+        }
+        let options = &mut self.settings.options;
+        let is_off = |value: &MaybeRandom<u64>| matches!(value, MaybeRandom::Constant(0));
+        let turns_off_check_quorum = options.contains_key(MEMBERS_OPTION)
+            && options.iter().any(|(name, value)| is_check_quorum(name) && is_off(value));
+        match options.get(DISRUPTION_OPTION) {
+            // A written file states the default, and must still give the plan that it was written from.
+            Some(value) if is_off(value) => _ = options.remove(DISRUPTION_OPTION),
+            None if turns_off_check_quorum && !is_capsule => {
+                options.insert(DISRUPTION_OPTION.to_owned(), MaybeRandom::Constant(1));
+            }
+            Some(_) | None => {}
+        }
     }
 
     /// Builds the system's configuration for one run, sampling its random options.

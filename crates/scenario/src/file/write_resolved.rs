@@ -4,6 +4,7 @@
 
 use crate::file::capsule::RecordedFailure;
 use crate::file::exemptions::write_exemptions;
+use crate::model::disruption::{DISRUPTION_OPTION, value_to_state};
 use crate::model::per_node::{join_bugs, split_node_prefix, with_node_prefix};
 use crate::model::plan::{Plan, SystemConfig};
 use crate::syntax::json::Json;
@@ -29,7 +30,7 @@ pub(crate) fn text_with_sampled_values(
     write_disabled_faults(&mut json, plan);
     json.set_field("seed", Json::Scalar(plan.seed.to_string()), "run_for");
     json.set_field("seeds", Json::string("fixed"), "run_for");
-    if *system != plan.system {
+    if *system != plan.system || value_to_state(system).is_some() {
         json.set_field("system", system_to_json(system), "run_for");
     }
     write_exemptions(&mut json, exemptions);
@@ -57,9 +58,11 @@ pub(crate) fn system_to_json(system: &SystemConfig) -> Json {
     }
     let bugs =
         bugs.into_iter().filter_map(|(field_name, bugs)| Some((field_name, Json::string(&join_bugs(bugs)?))));
+    let mut options = system.options.clone();
+    options.extend(value_to_state(system).map(|value| (DISRUPTION_OPTION.to_owned(), value)));
     let mut cluster_fields = Vec::new();
     let mut per_node_fields: BTreeMap<NodeId, Vec<(String, Json)>> = BTreeMap::new();
-    for (name, value) in system.options.iter().map(option_to_json).chain(bugs) {
+    for (name, value) in options.iter().map(option_to_json).chain(bugs) {
         match split_node_prefix(&name) {
             None => cluster_fields.push((name, value)),
             Some((node, name)) => per_node_fields.entry(node).or_default().push((name.to_owned(), value)),

@@ -4,5 +4,6 @@ pub(crate) mod action;
 pub(crate) mod annotations;
 mod bound;
 pub(crate) mod capacity;
+pub(crate) mod disruption;
 pub mod per_node;
 pub mod plan;

@@ -3,6 +3,7 @@
 //!
 //! In a plan, the name of such an option or bug has a node prefix: `n3.entries_per_append`.
 
+use crate::model::disruption::{DISRUPTION_OPTION, implies_check_quorum, is_check_quorum};
 use crate::model::plan::{FEATURE_OPTIONS, SystemConfig};
 use crate::syntax::lexer::parse_node_name;
 use std::borrow::Cow;
@@ -74,7 +75,13 @@ impl SystemConfig {
     pub fn for_system(&self, system_name: &str) -> Self {
         let is_feature =
             |option: &str| FEATURE_OPTIONS.contains(&option.rsplit('.').next().unwrap_or(option));
-        let options = self.options.iter().filter(|(option, value)| **value > 0 && is_feature(option));
+        // Without the explicit 0, `members` would turn CheckQuorum on again.
+        let allows_disruption = implies_check_quorum(system_name)
+            && self.options.get(DISRUPTION_OPTION).is_some_and(|value| *value != 0);
+        let options = self.options.iter().filter(|(option, value)| {
+            **value > 0 && is_feature(option)
+                || allows_disruption && (*option == DISRUPTION_OPTION || is_check_quorum(option))
+        });
         let options = options.map(|(option, value)| (option.clone(), *value)).collect();
         Self { name: system_name.to_owned(), options, bug: self.bug.clone() }
     }

@@ -62,7 +62,7 @@ pub(crate) fn parse(source: Source<'_>, overrides: &[Setting]) -> Result<ParsedF
     };
     let diagnostics = to_diagnostics(problems, &patched_text, source_by_index);
     match parsed_file.filter(|_| is_valid) {
-        Some((file, span_tree)) => {
+        Some((mut file, span_tree)) => {
             let timeline_entry_lines = find_timeline_entry_lines(source.text, &patched_text, &span_tree);
             let system_config_locations =
                 config_part_ranges(&file, &span_tree).into_iter().map(|(config_part, range)| {
@@ -70,6 +70,7 @@ pub(crate) fn parse(source: Source<'_>, overrides: &[Setting]) -> Result<ParsedF
                     (config_part, source_by_index(source_index).diagnostic(range, "", None))
                 });
             let system_config_locations = system_config_locations.collect();
+            file.system.decide_disruption(file.found.is_some());
             Ok(ParsedFile {
                 file,
                 text: patched_text.into_text(),

@@ -65,6 +65,13 @@ pub trait System: Sized {
         Self::configure(config)
     }
 
+    /// The value in force of an option that the system may override, for example because another option implies it.
+    /// `None` means that the configured value holds. Not part of the stable API.
+    #[doc(hidden)]
+    fn effective_option(&self, _name: &str) -> Option<u64> {
+        None
+    }
+
     /// Starts a node from its persisted state, at first boot and after every crash. This is the node's first
     /// step: restore its snapshot, if any, and start its timers.
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Self::Replica>) -> Self::Replica;

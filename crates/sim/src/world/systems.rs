@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::internal::{SystemConfigExt, chaos_actions, timeline_actions};
+use whitewater_scenario::per_node::split_node_prefix;
 use whitewater_scenario::plan::{
     Action, AdminRequest, LossDetection, MEMBERS_OPTION, Plan, SystemConfig, Target,
 };
@@ -111,6 +112,27 @@ impl<S: System> NodeSystems<S> {
             return Err(Unsupported(reason.to_owned()));
         }
         Ok(system)
+    }
+
+    /// The options of the plan that have another value in the configured systems, each with that value.
+    pub(crate) fn overridden_options(&self, config: &SystemConfig) -> Vec<(String, u64)> {
+        let mut overridden = Vec::new();
+        for (full_name, &value) in &config.options {
+            let effective_value = match split_node_prefix(full_name) {
+                Some((node, name)) => self.for_node(node).effective_option(name),
+                // The cluster's value is true as long as it is in force on some node.
+                None => self
+                    .distinct_systems
+                    .iter()
+                    .map(|system| system.effective_option(full_name).unwrap_or(value))
+                    .min_by_key(|effective_value| *effective_value != value),
+            };
+            if let Some(effective_value) = effective_value.filter(|effective_value| *effective_value != value)
+            {
+                overridden.push((full_name.clone(), effective_value));
+            }
+        }
+        overridden
     }
 
     /// Makes `node` run `system` from its next start on.

@@ -83,6 +83,10 @@ impl System for Whitewater {
         Ok(Self { rules, has_custom_rules: false, driver, options: Options::from_config(config)? })
     }
 
+    fn effective_option(&self, name: &str) -> Option<u64> {
+        self.options.effective_value(name)
+    }
+
     fn treats_nodes_alike(&self) -> bool {
         !self.has_custom_rules
     }

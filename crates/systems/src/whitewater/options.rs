@@ -5,6 +5,7 @@ use crate::whitewater::bugs;
 use whitewater_check::types::{Command, Nanos};
 use whitewater_raft::features::Features;
 use whitewater_raft::types::{Entry, NodeId};
+use whitewater_scenario::internal::{DISRUPTION_OPTION, members_imply_check_quorum};
 use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig};
 use whitewater_sim::effects::Sizes;
 use whitewater_sim::replica::{Ability, StartState, Unsupported};
@@ -80,7 +81,7 @@ impl Default for Options {
 }
 
 /// The valid option names, listed in the error for an unknown option.
-const OPTION_NAMES: [&str; 14] = [
+const OPTION_NAMES: [&str; 15] = [
     "entries_per_append",
     "snapshot_every",
     "pre_vote",
@@ -90,6 +91,7 @@ const OPTION_NAMES: [&str; 14] = [
     "lease_drift",
     "max_in_flight",
     "members",
+    DISRUPTION_OPTION,
     "single_changes",
     "snapshot_pieces",
     "recover_wiped",
@@ -109,8 +111,21 @@ impl Options {
             options.set_option(name, value.max(min_value))?;
         }
         options.read_index |= options.lease_reads;
-        options.check_quorum |= options.lease_reads || options.initial_voter_count > 0;
+        options.check_quorum |= options.lease_reads || members_imply_check_quorum(config);
         Ok(options)
+    }
+
+    /// The value in force of each option that another option or a planted bug can override.
+    pub(super) fn effective_value(&self, name: &str) -> Option<u64> {
+        match name {
+            "pre_vote" => Some(self.pre_vote.into()),
+            "check_quorum" => Some(self.check_quorum.into()),
+            "read_index" => Some(self.read_index.into()),
+            "lease_reads" => Some(self.lease_reads.into()),
+            "single_changes" => Some(self.uses_single_server_changes.into()),
+            "snapshot_pieces" => Some(self.chunks_per_snapshot.into()),
+            _ => None,
+        }
     }
 
     /// In a scenario with sizes, limits each message and each chunk to 1 MiB.
@@ -140,6 +155,7 @@ impl Options {
             ("lease_drift", 0..=10_000) => self.lease_drift_percent = value as u32,
             ("max_in_flight", _) => self.max_entries_in_flight = value,
             (MEMBERS_OPTION, _) => self.initial_voter_count = u8::try_from(value).unwrap_or(u8::MAX),
+            (DISRUPTION_OPTION, _) => _ = parse_bool()?,
             ("flow_control", _) => self.flow_control = Some(parse_bool()?),
             ("recover_wiped", _) => self.repairs_wiped_followers = parse_bool()?,
             ("single_changes", _) => self.uses_single_server_changes = parse_bool()?,
@@ -230,6 +246,10 @@ impl Options {
 
     /// Returns true if an enabled feature needs the node's clock.
     pub(super) fn needs_clock(&self) -> bool {
-        self.pre_vote || self.check_quorum || self.read_index || self.has_flow_control()
+        self.pre_vote
+            || self.check_quorum
+            || self.read_index
+            || self.initial_voter_count > 0
+            || self.has_flow_control()
     }
 }

@@ -42,7 +42,7 @@ pub const DESIGN_REASONS: [&str; 8] = [
 /// A case in which a correct cluster may do less than the liveness check otherwise requires.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Allowance {
-    /// A lasting fault or a wipe explains the stall, which is excused. `skip_reasons` names the fault.
+    /// A lasting fault, a wipe or a removed node explains the stall, which is excused. `skip_reasons` names the cause.
     InjectedFault,
     /// No write reaches the leader, so the loaded stage ends.
     NoLoad,

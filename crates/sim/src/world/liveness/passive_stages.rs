@@ -104,7 +104,11 @@ impl<S: System> World<S> {
         // A reason to skip the liveness check may be transient right after the faults end, so look for
         // one only after the grace period.
         if is_past_grace_period && self.allows(Allowance::InjectedFault) {
-            self.skip_to_write_stage("a fault kept the cluster from recovering before the simulator's write");
+            self.skip_to_write_stage(if self.explain_disruption_by_removed_nodes().is_some() {
+                "without CheckQuorum, a removed node disrupted the cluster before the simulator's write"
+            } else {
+                "a fault kept the cluster from recovering before the simulator's write"
+            });
         } else if recovery.stage == RecoveryStage::UnderLoad {
             self.poll_under_load_stage(is_past_grace_period);
         } else {

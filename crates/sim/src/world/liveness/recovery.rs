@@ -71,6 +71,8 @@ const MAX_STAGE_REPEATS: u8 = 8;
 pub(crate) struct RecoveryState {
     /// The virtual time at which the recovery phase began.
     started_at: Nanos,
+    /// The highest durable term of any node at that time.
+    pub(super) highest_term_at_start: Term,
     /// The write that the simulator sent to test liveness, which must complete. `None` before the
     /// `FirstWrite` stage.
     test_write: Option<Command>,
@@ -187,7 +189,13 @@ impl<S: System> World<S> {
             interceptor.end_interceptions_except(&permanent_faults.interception_ids)
         });
         self.environment.trace_cluster_event(RecordKind::Settling, remaining_cuts as u64, 0);
-        self.recovery = Some(RecoveryState { started_at: self.environment.now, ..RecoveryState::default() });
+        let terms = self.environment.processes.iter().map(|process| process.disk.hard_state().term);
+        let highest_term_at_start = terms.max().unwrap_or(0);
+        self.recovery = Some(RecoveryState {
+            started_at: self.environment.now,
+            highest_term_at_start,
+            ..RecoveryState::default()
+        });
         // Begin the first stage before restarting nodes, because a restarted node takes a step immediately.
         if self.environment.capacity.is_limited {
             self.begin_capacity_check();

@@ -8,8 +8,9 @@ use crate::world::World;
 use crate::world::faults::nemesis::DiskWipe;
 use crate::world::liveness::health::format_node_set;
 use whitewater_check::membership::Membership;
-use whitewater_check::observe::Observe;
+use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{NodeId, Term};
+use whitewater_scenario::internal::DISRUPTION_OPTION;
 use whitewater_scenario::text::nodes_in_mask;
 
 impl<S: System> World<S> {
@@ -19,11 +20,38 @@ impl<S: System> World<S> {
         let faults_text = self.describe_remaining_faults().join(", ");
         // No fault is active, but an earlier disk wipe may still prevent recovery.
         if faults_text.is_empty() {
-            return self.explain_stall_by_wipe();
+            return self.explain_stall_by_wipe().or_else(|| self.explain_disruption_by_removed_nodes());
         }
         self.explain_no_quorum(&faults_text)
             .or_else(|| self.explain_leader_blocking_elections(&faults_text))
             .or_else(|| self.explain_stall_by_wipe())
+            .or_else(|| self.explain_disruption_by_removed_nodes())
+    }
+
+    /// Explains a stall by removed nodes that keep starting elections, if the scenario has turned off the defence
+    /// against them (thesis §4.2.3).
+    pub(super) fn explain_disruption_by_removed_nodes(&self) -> Option<String> {
+        let term_at_start = self.recovery?.highest_term_at_start;
+        let members = self.membership.committed_configs.members().all_nodes();
+        let is_exposed =
+            |node| self.is_option_enabled(node, DISRUPTION_OPTION) && !self.has_check_quorum(node);
+        if !nodes_in_mask(members & self.live_nodes()).any(is_exposed) {
+            return None;
+        }
+        // No leader contacts a removed node, so only its own elections give it a new term.
+        let starts_elections = |node: NodeId| {
+            let state = &self.environment.observations[node.slot()];
+            let Membership { voters, outgoing, .. } = self.membership_of_node(node);
+            state.term > term_at_start
+                && (state.role == Role::Candidate || (voters | outgoing) & node.bit() != 0)
+        };
+        let disrupting_nodes = self.nodes_where(starts_elections) & !members;
+        (disrupting_nodes != 0).then(|| {
+            format!(
+                "without CheckQuorum, the elections of removed {} keep deposing the leader (thesis §4.2.3)",
+                format_node_set(disrupting_nodes)
+            )
+        })
     }
 
     fn explain_no_quorum(&self, faults_text: &str) -> Option<String> {

@@ -45,6 +45,7 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::draws::{mix, uniform_between};
+use whitewater_scenario::internal::{DISRUPTION_OPTION, members_imply_check_quorum};
 use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig};
 use whitewater_sim::contract_types::{HardState, Snapshot, Timer};
 use whitewater_sim::effects::Effects;
@@ -130,6 +131,7 @@ impl System for RaftRs {
                     system.initial_voter_count = u8::try_from(value).unwrap_or(u8::MAX);
                     continue;
                 }
+                DISRUPTION_OPTION if value <= 1 => continue,
                 "single_changes" => &mut system.uses_single_server_changes,
                 "step_down" => &mut system.steps_down_on_removal,
                 "follower_reads" => &mut system.follower_reads,
@@ -140,8 +142,8 @@ impl System for RaftRs {
                 _ => {
                     return Err(Unsupported(format!(
                         "raft-rs has no option `{name}`; valid options: progress, snapshot_every, \
-                         pre_vote, check_quorum, read_index, follower_reads, members, single_changes \
-                         and step_down"
+                         pre_vote, check_quorum, read_index, follower_reads, members, allow_disruption, \
+                         single_changes and step_down"
                     )));
                 }
             };
@@ -151,8 +153,12 @@ impl System for RaftRs {
             *bool_option = value == 1;
         }
         // A removed node may not know of its removal. CheckQuorum stops it from disrupting the rest.
-        system.check_quorum |= system.initial_voter_count > 0;
+        system.check_quorum |= members_imply_check_quorum(config);
         Ok(system)
+    }
+
+    fn effective_option(&self, name: &str) -> Option<u64> {
+        (name == "check_quorum").then_some(self.check_quorum.into())
     }
 
     fn abilities(&self) -> &'static [Ability] {

@@ -24,6 +24,7 @@ use crate::whitewater::service::storage::{RecordingStorage, recover_from_disk};
 use std::time::Duration;
 use whitewater_raft::service::{self as raft, Builder, ClusterId, Members};
 use whitewater_scenario::draws::mix;
+use whitewater_scenario::internal::DISRUPTION_OPTION;
 use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Ability, ElectionTimer, StartState, System, Unsupported};
@@ -50,7 +51,8 @@ impl System for ServiceApiSystem {
 
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
         let is_unsupported_option = |name: &&String| {
-            ["single_changes", "recover_wiped"].contains(&name.as_str()) || name.starts_with("honest_")
+            ["single_changes", "recover_wiped", DISRUPTION_OPTION].contains(&name.as_str())
+                || name.starts_with("honest_")
         };
         if let Some((name, _)) =
             config.options.iter().find(|(name, value)| is_unsupported_option(name) && **value > 0)
@@ -117,6 +119,10 @@ impl System for ServiceApiSystem {
             &start_state,
             effects,
         )
+    }
+
+    fn effective_option(&self, name: &str) -> Option<u64> {
+        if name == "check_quorum" { Some(1) } else { self.options.effective_value(name) }
     }
 
     fn abilities(&self) -> &[Ability] {
