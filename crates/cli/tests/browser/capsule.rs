@@ -32,11 +32,14 @@ fn page_of_a_shrunk_stall_has_the_seed_and_steps_of_the_terminal() {
         Some((step, time.parse::<f64>().ok()?))
     });
     let rows = Vec::from_iter(rows);
-    let links = browser.eval_text("return [...document.querySelectorAll('#story a')].map((a) => a.text).join()");
+    let links =
+        browser.eval_text("return [...document.querySelectorAll('#story a')].map((a) => a.text).join()");
     assert_eq!(links.split(',').count(), rows.len(), "{links}\n{printed}");
     for (link, (step, time)) in links.split(',').zip(rows) {
         match link.strip_suffix('s') {
-            Some(seconds) => assert!((seconds.parse::<f64>().unwrap() - time).abs() < 0.001, "{link}, {time}"),
+            Some(seconds) => {
+                assert!((seconds.parse::<f64>().unwrap() - time).abs() < 0.001, "{link}, {time}")
+            }
             None => assert_eq!(link, format!("step {step}")),
         }
     }

@@ -8,27 +8,7 @@ use whitewater_sim::trace::{DiskState, PartitionShape};
 
 /// A short label for a fault in a cluster of `node_count` nodes, such as `drop n1 to n3`.
 pub(crate) fn fault_label(fault: &FaultPeriod, node_count: u8) -> String {
-    let name = |nodes: u64| {
-        if node_count > 2 && nodes.count_ones() == u32::from(node_count) {
-            "all".to_owned()
-        } else {
-            node_names(nodes)
-        }
-    };
-    let describe_messages = |messages: &FaultedMessages| {
-        let kind = match (messages.is_single, messages.kind) {
-            (true, Some(kind)) => format!("one {} ", kind.name()),
-            (true, None) => "one message ".to_owned(),
-            (false, Some(kind)) => format!("{} ", kind.name()),
-            (false, None) => String::new(),
-        };
-        let term = messages.term.map_or_else(String::new, |term| format!(" in term {term}"));
-        if messages.from == messages.to {
-            format!("{kind}between {}{term}", name(messages.from))
-        } else {
-            format!("{kind}{} to {}{term}", name(messages.from), name(messages.to))
-        }
-    };
+    let name = |nodes| name_nodes(nodes, node_count);
     let nodes = name(fault.nodes);
     match &fault.effect {
         FaultEffect::Crash => format!("crash {nodes}"),
@@ -45,7 +25,7 @@ pub(crate) fn fault_label(fault: &FaultPeriod, node_count: u8) -> String {
         FaultEffect::Clog(Direction::In) => format!("clog messages to {nodes}"),
         FaultEffect::Clog(Direction::Out) => format!("clog messages from {nodes}"),
         FaultEffect::Intercept(messages, interference) => {
-            let messages = describe_messages(messages);
+            let messages = describe_messages(messages, node_count);
             match interference {
                 Interference::Drop => format!("drop {messages}"),
                 Interference::Hold => format!("hold {messages}"),
@@ -61,7 +41,7 @@ pub(crate) fn fault_label(fault: &FaultPeriod, node_count: u8) -> String {
                 let nodes = if endpoint == Endpoint::Sender { messages.from } else { messages.to };
                 format!(", isolate {}", name(nodes))
             });
-            format!("straggle {}{isolation}", describe_messages(messages))
+            format!("straggle {}{isolation}", describe_messages(messages, node_count))
         }
         FaultEffect::Throttle(_) => format!("throttle {nodes}"),
         FaultEffect::Disk(state) => {
@@ -80,4 +60,24 @@ pub(crate) fn fault_label(fault: &FaultPeriod, node_count: u8) -> String {
         FaultEffect::Jump(offset) => format!("clock of {nodes} jumps {}", format_time(*offset)),
         FaultEffect::Timeout => format!("force timeout on {nodes}"),
     }
+}
+
+fn name_nodes(nodes: u64, node_count: u8) -> String {
+    if node_count > 2 && nodes.count_ones() == u32::from(node_count) {
+        "all".to_owned()
+    } else {
+        node_names(nodes)
+    }
+}
+
+fn describe_messages(messages: &FaultedMessages, node_count: u8) -> String {
+    let kind = match (messages.is_single, messages.kind) {
+        (true, Some(kind)) => format!("one {} ", kind.name()),
+        (true, None) => "one message ".to_owned(),
+        (false, Some(kind)) => format!("{} ", kind.name()),
+        (false, None) => String::new(),
+    };
+    let term = messages.term.map_or_else(String::new, |term| format!(" in term {term}"));
+    let (from, to) = (name_nodes(messages.from, node_count), name_nodes(messages.to, node_count));
+    if from == to { format!("{kind}between {from}{term}") } else { format!("{kind}{from} to {to}{term}") }
 }

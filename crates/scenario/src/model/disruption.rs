@@ -46,7 +46,7 @@ mod tests {
     use whitewater_check::types::NodeId;
 
     const FOUND: &str =
-        r#", "seed": 1, "found": {"property": "progress", "step": 1, "digest": "0000000000000001"}"#;
+        r#", "seed": 1, "found": {"property": "progress", "step": 1, "digest": "0x0000000000000001"}"#;
 
     fn scenario(options: &str, rest: &str) -> Scenario {
         let text = format!(

@@ -26,7 +26,7 @@ use crate::world::World;
 use crate::world::faults::operator::is_operator_action;
 use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, uniform_between};
-use whitewater_scenario::plan::{Action, Direction, Nth, Target};
+use whitewater_scenario::plan::{Action, Direction, Interference, MessageFilter, Nth, Target};
 use whitewater_scenario::predicate::StateDependencies;
 
 /// A scheduled operation that ends a fault or runs the next stage of an action. Sets of nodes are
@@ -298,19 +298,8 @@ impl<S: System> World<S> {
             Action::Jump(_, offset) => {
                 self.for_each_node(nodes, |world, node| world.jump_clock_forward(node, *offset))
             }
-            Action::Timeout(_) => self.for_each_node(nodes, |world, node| {
-                if world.can_force_election_timeout(node) {
-                    world.environment.note_instant_fault(node.bit(), FaultEffect::Timeout);
-                }
-                world.force_election_timeout(node);
-            }),
-            Action::Intercept(selector, interference) => {
-                let id = self.nemesis.next_fault_id();
-                self.environment.interceptor.begin_interception(id, *selector, *interference);
-                let nth = selector.nth.map_or(Nth::Every, Nth::Only);
-                self.environment.note_interception(id, *selector, nth, *interference);
-                follow_up = FollowUp::EndInterception(id);
-            }
+            Action::Timeout(_) => self.for_each_node(nodes, Self::inject_election_timeout),
+            Action::Intercept(filter, interference) => follow_up = self.intercept(*filter, *interference),
             Action::Release => self.release_held_messages(Interceptor::release_all_held),
             Action::Request(_, count) => {
                 (0..*count).for_each(|_| self.for_each_node(nodes, Self::send_scripted_write))
@@ -325,6 +314,25 @@ impl<S: System> World<S> {
             Action::Nothing => {}
         }
         Some(follow_up)
+    }
+
+    fn inject_election_timeout(&mut self, node: NodeId) {
+        if self.can_force_election_timeout(node) {
+            self.environment.note_instant_fault(node.bit(), FaultEffect::Timeout);
+        }
+        self.force_election_timeout(node);
+    }
+
+    fn intercept(&mut self, filter: MessageFilter, interference: Interference) -> FollowUp {
+        let id = self.nemesis.next_fault_id();
+        self.environment.interceptor.begin_interception(id, filter, interference);
+        self.environment.note_interception(
+            id,
+            filter,
+            filter.nth.map_or(Nth::Every, Nth::Only),
+            interference,
+        );
+        FollowUp::EndInterception(id)
     }
 
     fn partition_into(&mut self, groups: &[u64]) -> Option<FollowUp> {
