@@ -12,8 +12,10 @@ use crate::recording::Recording;
 use crate::runner::fuzz::CauseCounts;
 use crate::runner::run::{RunEvent, RunOptions, run_batches};
 use crate::runner::summary::Summary;
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
+use whitewater_scenario::internal::MeasureBound;
 use whitewater_sim::internal::{CapacitySample, ExpectationKind, Periods};
 
 /// The lags and queues of a run with `capacity`.
@@ -34,8 +36,14 @@ pub fn undecided_runs(summary: &Summary) -> u64 {
     summary.runs_failing_expectation(ExpectationKind::SearchFinishes)
 }
 
-/// Like [`run_with_causes`](crate::run::run_with_causes). `outline` receives the faults, elections and commits of the
-/// first run that ends.
+/// The bounds that apply to all runs together, by the position of their expectation.
+#[must_use]
+pub fn pooled_bounds(summary: &Summary) -> BTreeMap<usize, MeasureBound> {
+    summary.pooled_bounds()
+}
+
+/// Like [`run_with_causes`](crate::run::run_with_causes).
+/// `outline` receives the faults, elections and commits of the first run that ends.
 pub fn run_with_outline(
     batches: &[Batch<'_>],
     options: &RunOptions,

@@ -7,6 +7,7 @@ use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::exemptions::ExemptionSource;
 use whitewater_components::internal::kinds;
+use whitewater_scenario::internal::ScenarioExt;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, TimelineEntry};
 use whitewater_scenario::scenario::{Scenario, is_terminal_control};
 
@@ -233,6 +234,10 @@ impl Subject {
             &self.asked;
         let mut command_line = format!("{program} run {} {seed_args}", shell_quote(&self.file));
         settings.iter().for_each(|setting| command_line += &format!(" --set {}", shell_quote(setting)));
+        // Otherwise `run` would compare the variants, none of which is this scenario.
+        if !self.scenario.variants().is_empty() {
+            command_line += " --set 'variants={}'";
+        }
         for (option, value) in [("--system", &overrides.system), ("--bug", &overrides.bug)] {
             // An external program is selected by `--program`, which precedes the subcommand.
             if let Some(value) = value.as_ref().filter(|value| *value != EXTERNAL_SYSTEM) {

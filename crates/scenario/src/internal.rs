@@ -3,15 +3,23 @@
 pub use crate::bytes::format_bytes;
 pub use crate::file::condition::ALWAYS_TRUE;
 pub use crate::model::annotations::{
-    DecodedAction, DecodedEntry, capacity_of, chaos_actions, has_partial_writes, restart_options_mut,
-    set_capacity, set_partial_writes, timeline_actions, timeline_entries,
+    DecodedAction, DecodedEntry, capacity_of, chaos_actions, client_settings_of, has_partial_writes,
+    restart_options_mut, set_capacity, set_client_settings, set_partial_writes, timeline_actions,
+    timeline_entries,
 };
 pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
+pub use crate::model::client_settings::{ClientRetries, ClientSettings};
 pub use crate::model::disruption::{DISRUPTION_OPTION, members_imply_check_quorum};
+pub use crate::model::measures::{
+    MeasureBound, MeasureDetails, MeasureName, Measurements, Quantity, RunMeasure, RunValue, Statistic,
+};
 pub use crate::scenario::from_plan::from_plan;
+pub use crate::scenario::overrides::VARIANT_PATH;
+pub use crate::validate::variants::MAX_VARIANTS;
 
 use crate::model::per_node::split_node_prefix;
 use crate::model::plan::SystemConfig;
+use crate::scenario::Scenario;
 use whitewater_check::types::NodeId;
 
 /// An option or a bug that applies to one node only.
@@ -36,6 +44,37 @@ impl SystemConfigExt for SystemConfig {
         self.names().filter_map(|full_name| {
             split_node_prefix(full_name).map(|(node, name)| NodeSetting { node, name, full_name })
         })
+    }
+}
+
+/// What comparisons need of a [`Scenario`].
+pub trait ScenarioExt {
+    /// The names of the variants, in the file's order. Empty once one is selected.
+    fn variants(&self) -> &[String];
+    /// Whether an override set an option of the system by its short name.
+    fn has_short_options(&self) -> bool;
+    /// How the clients look for the leader.
+    fn client_retries(&self) -> ClientRetries;
+    /// Records these measures too. The scenario's text stays as it is.
+    fn add_measures(&mut self, measures: &[MeasureName]);
+}
+
+impl ScenarioExt for Scenario {
+    fn variants(&self) -> &[String] {
+        &self.variants
+    }
+
+    fn has_short_options(&self) -> bool {
+        self.has_short_options
+    }
+
+    fn client_retries(&self) -> ClientRetries {
+        self.file.retries()
+    }
+
+    fn add_measures(&mut self, measures: &[MeasureName]) {
+        self.file.measure.retain(|measure| !measures.contains(measure));
+        self.file.measure.extend(measures);
     }
 }
 

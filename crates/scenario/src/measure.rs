@@ -4,24 +4,24 @@
 //! runs can be merged in any order to give the histogram of a multi-seed campaign. No floating point
 //! is used.
 
+use crate::model::measures::MeasureDetails;
 use std::fmt;
 
 /// A metric that a scenario can record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Measure {
-    /// The time from the first node becoming a candidate after the previous successful election until
-    /// the next leader is elected.
+    /// The time from the first candidacy after the leader's last contact with a quorum until the next
+    /// leader is elected.
     ElectionTime,
-    /// The time from a leader's crash until any node receives an AppendEntries from a leader with a later
-    /// term.
+    /// The time from the loss of a leader until any node hears from the next one. A leader is lost when it
+    /// crashes, is paused or steps down, or else when it was last in contact with a quorum.
     FailoverTime,
-    /// The time from a leader's crash until every other live node has received an AppendEntries from the
-    /// same new leader with a later term (§9.3). A new leader that crashes before reaching all of those
-    /// nodes does not end the measurement.
+    /// The time from the loss of a leader until every running member has heard from the same new leader
+    /// (§9.3). A new leader that is lost before reaching all of them does not end the measurement.
     ReplacementTime,
     /// The time from a client's request to its response, including retries.
     CommitLatency,
-    /// Periods longer than the min election timeout in which no waiting client got a response.
+    /// The length of each outage above the scenario's `outage_threshold`.
     Unavailability,
     /// Client responses per second while faults are injected, before the final recovery phase. One
     /// value per run.
@@ -69,19 +69,14 @@ impl Measure {
     pub fn description(self) -> &'static str {
         match self {
             Self::ElectionTime => {
-                "Time from the first candidacy after a successful election until the next leader is \
-                 elected."
+                "Time from the first candidacy in a cluster without a working leader until one is elected."
             }
-            Self::FailoverTime => {
-                "Time from a leader crash until any node hears from a leader of a later term."
-            }
+            Self::FailoverTime => "Time from the loss of a leader until any node hears from the next one.",
             Self::ReplacementTime => {
-                "Time from a leader crash until all live nodes have heard from the same new leader."
+                "Time from the loss of a leader until all running members have heard from the next one."
             }
             Self::CommitLatency => "Time from a client request to its response, including retries.",
-            Self::Unavailability => {
-                "Periods longer than the min election timeout in which no waiting client got a response."
-            }
+            Self::Unavailability => "The length of each outage that is longer than `outage_threshold`.",
             Self::Throughput => "Client responses per second before recovery begins; one value per run.",
         }
     }
@@ -118,7 +113,7 @@ const BUCKETS_PER_DOUBLING: u64 = 1 << PRECISION_BITS;
 
 /// A log-linear histogram with a relative error of at most 1/64. The min, max, sum and count are
 /// exact.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, Eq)]
 pub struct Histogram {
     /// The count per bucket, up to the last non-empty bucket.
     buckets: Vec<u32>,
@@ -126,6 +121,16 @@ pub struct Histogram {
     sum: u128,
     min: u64,
     max: u64,
+    /// The other results of the same runs, if this histogram carries them.
+    pub(crate) details: Option<Box<MeasureDetails>>,
+}
+
+/// Histograms with the same values are equal.
+impl PartialEq for Histogram {
+    fn eq(&self, other: &Self) -> bool {
+        let Self { buckets, count, sum, min, max, details: _ } = self;
+        (buckets, count, sum, min, max) == (&other.buckets, &other.count, &other.sum, &other.min, &other.max)
+    }
 }
 
 impl Histogram {
@@ -144,6 +149,9 @@ impl Histogram {
 
     /// Adds all values of another histogram.
     pub fn merge(&mut self, other: &Self) {
+        if let Some(details) = &other.details {
+            self.details.get_or_insert_default().merge(details);
+        }
         if other.count == 0 {
             return;
         }

@@ -1,6 +1,7 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
 pub use crate::capacity::series::CapacitySample;
+pub use crate::measures::bounds::{bound_key, check_measure_bound};
 pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedMessages, Periods};
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
 pub use crate::world::liveness::allowances::DESIGN_REASONS;

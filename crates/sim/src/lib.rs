@@ -19,6 +19,7 @@
 //! | Administrative requests | `world::admin_requests`, [`admin_requests`] |
 //! | Recovery and the liveness check | `world::liveness` |
 //! | Scenario conditions and expectations | `world::watch`, [`expectations`] |
+//! | Outages, latencies and changes of leader | `measures` |
 //! | Exhaustive schedule exploration | [`explore`] |
 //! | Cluster views for explanations and the debugger | [`scene`], [`actions`], [`contents`] |
 //! | Ending a run that memory cannot hold | `memory` |
@@ -35,6 +36,7 @@ pub mod explore;
 pub mod interleave;
 #[doc(hidden)]
 pub mod internal;
+mod measures;
 mod memory;
 mod net;
 mod node;

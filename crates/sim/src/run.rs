@@ -26,6 +26,7 @@ use whitewater_check::finding::{Finding, Findings};
 use whitewater_check::internal::exercised::{ExercisedChecks, OptionalCheck};
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
+use whitewater_scenario::internal::Measurements;
 use whitewater_scenario::plan::{Expect, Plan};
 
 #[doc(hidden)]
@@ -406,6 +407,9 @@ impl<S: System> Simulation<S> {
         if self.keeps_outlines {
             world.environment.trace.keep_outline();
         }
+        if world.environment.trace.is_enabled() || observer.is_some() {
+            world.environment.metrics.keep_periods();
+        }
         let wants_message_contents = observer.as_ref().is_some_and(|observer| observer.wants_contents());
         // Recorded message contents are indexed by trace position, so they need the full trace.
         world
@@ -581,8 +585,15 @@ impl<S: System> World<S> {
         let linearizability_result =
             if needs_linearizability_search { self.check_linearizability() } else { None };
         let exceeded_limit = self.describe_exceeded_limit(settings);
-        let ReportableFailures { violation, liveness_violation: stalled, mut expectations, causes } =
-            self.collect_failures(panic_finding, exceeded_limit.is_none(), exemptions);
+        self.environment.stop_measuring();
+        let measures = self.environment.metrics.results(&self.plan);
+        let ReportableFailures { violation, liveness_violation: stalled, mut expectations, causes } = self
+            .collect_failures(
+                panic_finding,
+                exceeded_limit.is_none(),
+                &Measurements::of_run(&measures),
+                exemptions,
+            );
         // Report an inconclusive linearizability search only if the run has not failed otherwise, and
         // the search was not caused by a Log Order violation that is a known failure.
         let has_log_order_violation = causes.iter().any(|cause| cause.property() == Property::LogOrder);
@@ -616,7 +627,7 @@ impl<S: System> World<S> {
             expected: expectations,
             not_observed: Property::ALL.into_iter().filter(is_property_unchecked).collect(),
             markers: *environment.checks.markers(),
-            measures: self.requested_metrics(),
+            measures,
             settling: self.recovery_outcome(),
             stalled,
             history: settings.history.then(|| environment.checks.history().clone()),

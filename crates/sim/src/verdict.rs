@@ -120,6 +120,7 @@ impl ExpectationResult {
             | ExpectationKind::CommittedAtLeast(_)
             | ExpectationKind::Condition(..)
             | ExpectationKind::Percentile(..)
+            | ExpectationKind::Measurement(_)
             | ExpectationKind::Other(_) => key,
         }
     }
@@ -177,6 +178,7 @@ impl ExpectationResult {
             }
             ExpectationKind::Condition(..)
             | ExpectationKind::Percentile(..)
+            | ExpectationKind::Measurement(_)
             | ExpectationKind::RecoverySkipped
             | ExpectationKind::ProbeOmitted
             | ExpectationKind::Other(_) => format!("expected {key}, measured {measured}"),

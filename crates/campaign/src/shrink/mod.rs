@@ -43,7 +43,10 @@ use std::sync::atomic::AtomicBool;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::{CapacityPlan, capacity_of, set_capacity, set_partial_writes};
+use whitewater_scenario::internal::{
+    CapacityPlan, ClientRetries, ClientSettings, capacity_of, client_settings_of, set_capacity,
+    set_client_settings, set_partial_writes,
+};
 use whitewater_scenario::plan::{Action, Plan};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::run::Settings;
@@ -158,6 +161,7 @@ pub fn shrink_with(
         cause_labels: Some(trail(&verdict.trace, violation)),
         cause,
         capacity,
+        client_retries: client_settings_of(&failing_case.plan).retries,
         // A run without a partial record is the same without the mode, and must not shrink into a
         // failure that needs one.
         has_partial_writes: verdict.trace.iter().any(is_partial_write),
@@ -221,6 +225,7 @@ fn first_candidate_plan(failing_plan: &Plan) -> Plan {
     let mut plan = failing_plan.clone().without_expectations();
     set_partial_writes(&mut plan, false);
     set_capacity(&mut plan, None);
+    set_client_settings(&mut plan, ClientSettings::default());
     Plan { measures: Vec::new(), free: false, drawn: Vec::new(), ..plan }
 }
 
@@ -404,7 +409,14 @@ impl RunnerPool<'_> {
 impl TargetFailure {
     /// The settings for a run that looks for any violation of this property.
     fn settings_for_property(property: Property) -> Settings {
-        Self { property, cause_labels: None, cause: None, capacity: None, has_partial_writes: false }
-            .run_settings(Settings::default().max_events)
+        Self {
+            property,
+            cause_labels: None,
+            cause: None,
+            capacity: None,
+            client_retries: ClientRetries::default(),
+            has_partial_writes: false,
+        }
+        .run_settings(Settings::default().max_events)
     }
 }

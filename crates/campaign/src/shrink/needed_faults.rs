@@ -6,7 +6,6 @@ use crate::shrink::pool::new_runner;
 use crate::shrink::simplify::default_setting_restorers;
 use crate::shrink::{Candidate, FailingCase, Shrinker};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_scenario::internal::{set_capacity, set_partial_writes};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::run::Settings;
@@ -122,10 +121,11 @@ impl Shrinker<'_> {
         if std::mem::take(&mut self.target_failure.has_partial_writes) {
             match self.check_equivalent_plan(&best_fault_checked, best_fault_checked.candidate.plan.clone()) {
                 Some(checked_candidate) => best_fault_checked = checked_candidate,
-                None => set_partial_writes(&mut best_fault_checked.candidate.plan, true),
+                None => self.target_failure.has_partial_writes = true,
             }
         }
-        set_capacity(&mut best_fault_checked.candidate.plan, self.target_failure.capacity.take());
+        best_fault_checked.candidate.plan =
+            self.target_failure.complete_plan(&best_fault_checked.candidate.plan);
         best_fault_checked
     }
 

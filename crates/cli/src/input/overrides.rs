@@ -6,7 +6,9 @@ use crate::files::names::resolve_name_in;
 use crate::input::project::ProjectAdaptation;
 use crate::input::selection::select_system;
 use crate::suite;
+use serde_json::json;
 use std::path::{Path, PathBuf};
+use whitewater_scenario::internal::ScenarioExt;
 use whitewater_scenario::scenario::setting::Setting;
 use whitewater_scenario::scenario::{Diagnostic, Scenario, top_level_fields};
 use whitewater_systems::SystemEntry;
@@ -83,7 +85,10 @@ impl ScenarioOverrides {
                 all_settings.collect::<Result<_, _>>().map_err(|error| vec![*error])?
             }
         };
-        let scenario = Scenario::parse_with(file, text, &settings)?;
+        let mut scenario = Scenario::parse_with(file, text, &settings)?;
+        if let Some(switch) = self.system_switch(&scenario) {
+            scenario = Scenario::parse_with(file, text, &[&[switch], &settings[..]].concat())?;
+        }
         let adaptation =
             adaptation.filter(|_| scenario.system_configs()[0].name == self.selected_system.name);
         let mut exemptions = self.args.exemptions.clone();
@@ -93,6 +98,22 @@ impl ScenarioOverrides {
         let skip_reason = adaptation.and_then(|adaptation| adaptation.skip_reason(&scenario));
         let program = self.args.project.as_ref().and_then(|project| project.program.clone());
         Ok((exemptions.apply_to_scenario(scenario).with_project_program(program), skip_reason))
+    }
+
+    /// Returns the override that puts the system of `--system` into the scenario, if options with short names are
+    /// meant for it. Otherwise they would go to the scenario's own system, and be dropped with it.
+    fn system_switch(&self, scenario: &Scenario) -> Option<Setting> {
+        let name = self.args.system.as_ref().filter(|_| scenario.has_short_options())?;
+        let config = Some(scenario.system_configs().swap_remove(0)).filter(|config| config.name != *name)?;
+        let mut options = json!({});
+        for (option, value) in config.for_system(name).options {
+            // A node's own options are nested under its name.
+            *option.split('.').fold(&mut options, |object, field| &mut object[field]) = value.into();
+        }
+        if let Some(bug) = config.bug {
+            options["bug"] = bug.into();
+        }
+        Setting::parse(&format!("system={}", json!({ name: options }))).ok()
     }
 
     /// Returns the changes that the project file makes to a scenario. Returns `None` for a saved failing

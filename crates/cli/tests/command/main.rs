@@ -19,6 +19,8 @@ mod init;
 mod linearizability;
 #[cfg(test)]
 mod machine;
+#[cfg(test)]
+mod measures;
 mod memory;
 mod output_documentation;
 mod overview;

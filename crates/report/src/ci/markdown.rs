@@ -15,8 +15,8 @@ use crate::text::markdown_table::{self, Align};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::{PerRunHistograms, Summary};
 use whitewater_components::internal::{ComponentResults, ScenarioResults};
+use whitewater_scenario::internal::Measurements;
 use whitewater_scenario::measure::Histogram;
-use whitewater_sim::expectations::format_measure;
 
 #[doc(hidden)]
 pub use crate::compat::markdown::*;
@@ -200,11 +200,12 @@ fn measurements_section(scenarios: &[(&Subject, &Summary)], max_bytes: usize) ->
         let per_run_histograms = per_run_histograms.filter(|(_, histogram)| histogram.count() > 1);
         let per_run_rows = per_run_histograms
             .map(|(label, histogram)| distribution_row(subject, label, histogram, format_number));
-        let measurement_rows = summary.measures.iter().map(|(measure, histogram)| {
-            distribution_row(subject, &measure.to_string(), histogram, |value| {
-                format_measure(*measure, value)
-            })
-        });
+        let measurement_rows =
+            Measurements::new(&summary.measures).histograms.into_iter().map(|(measure, histogram)| {
+                distribution_row(subject, &measure.to_string(), histogram, |value| {
+                    measure.format_value(value)
+                })
+            });
         per_run_rows.chain(measurement_rows).collect::<Vec<_>>()
     };
     let rows: Vec<Vec<String>> = scenarios.iter().flat_map(scenario_rows).collect();
@@ -264,7 +265,7 @@ fn format_omitted_count(count: usize, noun: &str) -> String {
 
 /// Escapes the characters that Markdown treats as inline formatting. `|` is left to the code that
 /// formats table rows.
-fn escape_markdown(text: &str) -> String {
+pub(crate) fn escape_markdown(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in printable(text).chars() {
         if "\\`*_[]<>&~#!$".contains(c) {

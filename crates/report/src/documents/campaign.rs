@@ -6,6 +6,7 @@
 
 use crate::documents::campaign_lines::{FORMAT_NAME, FORMAT_VERSION, FailureGroupJson, group_json};
 use crate::documents::histograms::{HistogramJson, PerRunHistogramsJson};
+use crate::documents::measure_details::MeasureDetailsJson;
 use crate::documents::run_json::{CommandSummary, Env, ScenarioResultJson, scenario_result_json};
 use crate::encoding::big_numbers::DecimalString;
 use crate::encoding::checksum::checksum;
@@ -21,8 +22,10 @@ use crate::subject::Subject;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::summary::{QuantileBound, Summary};
+use whitewater_campaign::internal::pooled_bounds;
+use whitewater_campaign::summary::Summary;
 use whitewater_components::internal::ComponentResults;
+use whitewater_scenario::internal::{MeasureBound, Measurements};
 use whitewater_scenario::plan::Bound;
 
 /// The JSON document with the results of a campaign. When the document is read, `format` and
@@ -100,6 +103,9 @@ pub(crate) struct CampaignScenarioJson {
     pub(crate) missed: Vec<UnmetExpectationJson>,
     pub(crate) bounds: Vec<QuantileBoundJson>,
     pub(crate) histograms: BTreeMap<String, HistogramJson>,
+    /// Absent without measures, and in documents from older releases.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) measure_details: Option<MeasureDetailsJson>,
     pub(crate) per_run: PerRunHistogramsJson,
     pub(crate) text: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -228,8 +234,10 @@ fn scenario_json(((subject, summary), &skipped_runs): ((&Subject, &Summary), &u1
         runs: unmet_count.runs,
         first: DecimalString(unmet_count.seed),
     });
-    let histograms = summary.measures.iter();
-    let histograms = histograms
+    let measurements = Measurements::new(&summary.measures);
+    let histograms = measurements
+        .histograms
+        .iter()
         .map(|(measure, histogram)| (measure.name().to_owned(), HistogramJson::from_histogram(histogram)));
     CampaignScenarioJson {
         shown: subject.name.clone(),
@@ -241,6 +249,7 @@ fn scenario_json(((subject, summary), &skipped_runs): ((&Subject, &Summary), &u1
         missed: unmet_expectations.collect(),
         bounds: quantile_bounds_json(summary),
         histograms: histograms.collect(),
+        measure_details: measurements.details.map(MeasureDetailsJson::new),
         per_run: PerRunHistogramsJson::from_histograms(&summary.per_run),
         text: subject.scenario.text().to_owned(),
         exemptions: ExemptionsJson::from_exemptions(subject.scenario.exemptions()),
@@ -248,7 +257,7 @@ fn scenario_json(((subject, summary), &skipped_runs): ((&Subject, &Summary), &u1
 }
 
 fn quantile_bounds_json(summary: &Summary) -> Vec<QuantileBoundJson> {
-    let bound_json = |(&expectation_index, quantile_bound): (&usize, &QuantileBound)| {
+    let bound_json = |(&expectation_index, quantile_bound): (&usize, &MeasureBound)| {
         let (at_most, at_least) = match quantile_bound.bound {
             Bound::AtMost(max) => (Some(max), None),
             Bound::AtLeast(min) => (None, Some(min)),
@@ -261,7 +270,7 @@ fn quantile_bounds_json(summary: &Summary) -> Vec<QuantileBoundJson> {
             at_least,
         }
     };
-    summary.bounds.iter().map(bound_json).collect()
+    pooled_bounds(summary).iter().map(bound_json).collect()
 }
 
 /// Converts a failure group to JSON. The path of the group's capsule (saved failing run) is reduced

@@ -4,6 +4,7 @@ pub(crate) mod campaign;
 pub mod campaign_lines;
 pub(crate) mod components;
 pub(crate) mod histograms;
+mod measure_details;
 pub mod restore;
 pub mod run_json;
 mod totals;

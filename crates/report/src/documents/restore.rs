@@ -40,6 +40,7 @@ use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::Property;
 use whitewater_components::internal::ComponentResults;
 use whitewater_scenario::family::Family;
+use whitewater_scenario::internal::{MeasureBound, MeasureDetails, MeasureName};
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::{Bound, EXTERNAL_SYSTEM};
 use whitewater_scenario::scenario::Scenario;
@@ -292,15 +293,20 @@ fn restore_scenario(
     for UnmetExpectationJson { what: expectation, runs, first: first_seed } in document.missed {
         summary.missed_by.insert(expectation, RunCount { runs, seed: first_seed.0 });
     }
+    let mut details = document.measure_details.map(|json| json.restore(parse_measure)).transpose()?;
     for json in document.bounds {
-        summary.bounds.insert(json.place, restore_quantile_bound(&json)?);
+        let MeasureBound { measure, percent, bound } = restore_bound(&json)?;
+        match measure.basic() {
+            Some(measure) => _ = summary.bounds.insert(json.place, QuantileBound { measure, percent, bound }),
+            None => details.get_or_insert_default().bounds.push(MeasureBound { measure, percent, bound }),
+        }
     }
     let parse_properties =
         |names: &[String]| names.iter().map(|name| parse_property(name)).collect::<Result<Vec<_>, _>>();
     summary.not_observed = parse_properties(&json.not_observed)?;
     summary.waive(&parse_properties(&json.waived)?);
     summary.missed = json.failures.into_iter().next().map(|failure| Box::new(restore_unmet_verdict(failure)));
-    summary.measures = restore_measures(&json.measures, &document.histograms)?;
+    summary.measures = restore_measures(&json.measures, &document.histograms, details)?;
     summary.per_run = document.per_run.restore()?;
     Ok((subject, summary))
 }
@@ -366,25 +372,32 @@ fn restore_expectation(json: ExpectationJson) -> ((usize, String), ExpectationCo
     )
 }
 
-fn restore_quantile_bound(json: &QuantileBoundJson) -> Result<QuantileBound, String> {
+fn restore_bound(json: &QuantileBoundJson) -> Result<MeasureBound, String> {
     let bound = match (json.at_most, json.at_least) {
         (Some(max), None) => Bound::AtMost(max),
         (None, Some(min)) => Bound::AtLeast(min),
         (_, _) => return Err("invalid report: a bound needs either a minimum or a maximum".to_owned()),
     };
-    Ok(QuantileBound { measure: parse_measure(&json.measure)?, percent: json.percent, bound })
+    Ok(MeasureBound { measure: parse_measure(&json.measure)?, percent: json.percent, bound })
 }
 
 fn restore_measures(
     measure_stats: &[MeasureStats],
     histograms: &BTreeMap<String, HistogramJson>,
+    mut details: Option<MeasureDetails>,
 ) -> Result<BTreeMap<Measure, Histogram>, String> {
-    let mut measures = BTreeMap::new();
+    let mut measures = Vec::new();
     for MeasureStats { measure: name, numbers: stats, .. } in measure_stats {
         let json = histograms.get(name).ok_or_else(|| unknown_name_error("histogram", name))?;
-        measures.insert(parse_measure(name)?, json.restore(name, stats)?);
+        match (parse_measure(name)?, json.restore(name, stats)?) {
+            (MeasureName::Basic(measure), histogram) => measures.push((measure, histogram)),
+            (measure, histogram) => _ = details.get_or_insert_default().histograms.insert(measure, histogram),
+        }
     }
-    Ok(measures)
+    if let Some(details) = details {
+        details.attach_to(&mut measures);
+    }
+    Ok(measures.into_iter().collect())
 }
 
 /// Rebuilds the result of a run that did not meet one of its scenario's expectations. Only the
@@ -488,8 +501,8 @@ fn parse_property(name: &str) -> Result<Property, String> {
     name.parse().map_err(|_| unknown_name_error("property", name))
 }
 
-fn parse_measure(name: &str) -> Result<Measure, String> {
-    Measure::from_name(name).ok_or_else(|| unknown_name_error("measure", name))
+fn parse_measure(name: &str) -> Result<MeasureName, String> {
+    MeasureName::from_name(name).ok_or_else(|| unknown_name_error("measure", name))
 }
 
 fn unknown_name_error(kind: &str, name: &str) -> String {

@@ -361,7 +361,7 @@ pub(crate) fn scenario_result_json(
             nondeterministic: summary.differing,
         },
         expectations: expectations_json(subject, summary),
-        measures: measure_stats(&summary.measures),
+        measures: measure_stats(summary),
         found: violation_counts(summary),
         not_observed: property_names(&summary.not_observed),
         waived: property_names(&summary.waived),

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::markers::Marker;
 use whitewater_check::property::Property;
 use whitewater_components::internal::{ComponentResults, ScenarioResults};
-use whitewater_scenario::measure::Measure;
+use whitewater_scenario::internal::MeasureName;
 
 #[doc(hidden)]
 pub use crate::compat::html_campaign::*;
@@ -160,8 +160,7 @@ fn descriptions_by_name() -> BTreeMap<&'static str, &'static str> {
     let coverage_marker_descriptions = Marker::ALL
         .into_iter()
         .map(|coverage_marker| (coverage_marker.name(), coverage_marker.description()));
-    let measure_descriptions =
-        Measure::ALL.into_iter().map(|measure| (measure.name(), measure.description()));
+    let measure_descriptions = MeasureName::all().map(|measure| (measure.name(), measure.description()));
     property_descriptions.chain(coverage_marker_descriptions).chain(measure_descriptions).collect()
 }
 
@@ -200,7 +199,7 @@ mod tests {
         let descriptions = descriptions_by_name();
         assert_eq!(
             descriptions.len(),
-            Property::ALL.len() + Marker::COUNT + Measure::COUNT,
+            Property::ALL.len() + Marker::COUNT + MeasureName::all().count(),
             "a name means two things"
         );
         assert!(descriptions.values().all(|description| description.len() > 10), "{descriptions:?}");

@@ -7,6 +7,7 @@
 use crate::outcome::status::Status;
 use crate::sections::exemptions::{failure_group_hint, waiver_hint};
 use crate::sections::failure::describe_divergence;
+use crate::sections::failure::{MissedBound, missed_bounds};
 use crate::sections::headline::{failure_group_details, failure_name, unmet_heading};
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
@@ -129,11 +130,13 @@ pub(crate) fn failure_items(
     items.extend(results.never_met().map(|expectation| {
         builder.cross_seed_expectation_item(expectation.to_owned(), "no run met this expectation".to_owned())
     }));
-    let violated_quantile_bounds = results.bound_results().filter(|(_, bound)| !bound.held);
-    items.extend(
-        violated_quantile_bounds
-            .map(|(_, bound)| builder.cross_seed_expectation_item(bound.what.clone(), bound.sentence())),
-    );
+    items.extend(missed_bounds(subject, summary).into_iter().map(
+        |MissedBound { result, worst_run, command }| {
+            let item = builder.cross_seed_expectation_item(result.what.clone(), result.sentence());
+            let details = item.details.iter().cloned().chain(worst_run).collect();
+            FailureItem { details, replay_command: Some(command), ..item }
+        },
+    ));
     items
 }
 

@@ -3,6 +3,7 @@
 use crate::overview::layout::{fits_line, height, paragraph, shorten_node_lists};
 use crate::overview::states::NodeState;
 use crate::sections::activity::format_time;
+use crate::sections::measures::format_short_time;
 use crate::text::format::pluralize;
 use crate::text::styled::{Style, StyledText};
 use crate::timeline::describe::{describe_event, format_entry_count};
@@ -95,7 +96,7 @@ pub(super) fn outage_events(outages: &[Range<Nanos>], scenario_end: Nanos) -> Ve
         Event::new(
             outage.start,
             rank,
-            format!("outage of {}{ending}", format_time(outage.end - outage.start)),
+            format!("outage of {}{ending}", format_short_time((outage.end - outage.start) as f64)),
         )
     };
     outages.iter().map(to_event).collect()

@@ -14,6 +14,7 @@ use crate::overview::events::{
 use crate::overview::layout::{height, paragraph, shorten_node_lists};
 use crate::overview::states::node_changes;
 use crate::sections::activity::{event_counts, format_time, property_phrases};
+use crate::sections::measures::{format_short_time, measure_notes, single_run_phrases};
 use crate::sections::scenario_line::{has_failed, status_label};
 use crate::subject::Subject;
 use crate::text::format::pluralize;
@@ -84,7 +85,8 @@ impl<'a> RunOverview<'a> {
         let format_results = |lists_unseen| {
             let (mut results, properties) =
                 (self.whole_run_line(&chart), property_phrases(self.summary).into_iter());
-            results.append(self.recovery_line()).append(self.expectation_lines(lists_unseen));
+            results.append(self.recovery_line()).append(self.measure_lines());
+            results.append(self.expectation_lines(lists_unseen));
             results.append(paragraph("checked", " ", properties.map(|phrase| (Style::Plain, phrase))));
             results
         };
@@ -110,7 +112,9 @@ impl<'a> RunOverview<'a> {
         // The explanation of a failure has its own events, and matters more than the rest.
         if has_failed(self.subject, self.summary) && event_height < 2 {
             let mut output = StyledText::new();
-            for part in [lanes, self.whole_run_line(&chart), self.expectation_lines(false)] {
+            for part in
+                [lanes, self.whole_run_line(&chart), self.measure_lines(), self.expectation_lines(false)]
+            {
                 if self.verdict.time == 0 || height(&output) + height(&part) > room {
                     break;
                 }
@@ -136,7 +140,7 @@ impl<'a> RunOverview<'a> {
     }
 
     fn chart(&self) -> Chart<'_> {
-        let Periods { outages, faults } = self.periods;
+        let Periods { outages, faults, .. } = self.periods;
         let changes = node_changes(&self.records, faults, self.verdict.nodes.into(), self.verdict.time);
         let recovery_start = self.records.get(self.recovery_position).map(|record| record.time);
         Chart::new(
@@ -240,7 +244,8 @@ impl<'a> RunOverview<'a> {
         let gaps = [0].into_iter().chain(times()).zip(times().chain([run_end]));
         if let Some(longest) = longest_outage(&self.periods.outages) {
             // A gap in commits is not what a client sees, and would be a second answer to the same question.
-            let (length, start) = (format_time(longest.end - longest.start), format_time(longest.start));
+            let (length, start) =
+                (format_short_time((longest.end - longest.start) as f64), format_time(longest.start));
             text += &format!("; longest outage: {length} at {start}");
         } else if let Some((from, to)) =
             gaps.max_by_key(|(from, to)| to - from).filter(|_| !self.plan.clients.is_empty())
@@ -286,6 +291,15 @@ impl<'a> RunOverview<'a> {
             ),
         };
         paragraph(&format_time(first_record.time), "", [(style, shorten_node_lists(&(text + &outcome)))])
+    }
+
+    fn measure_lines(&self) -> StyledText {
+        // A violation ends the run early, so the measures would describe only a part of the scenario.
+        if self.summary.violated > 0 {
+            return StyledText::new();
+        }
+        let values = single_run_phrases(self.summary).into_iter().map(|phrase| (Style::Plain, phrase));
+        paragraph("measure", "   ", values.chain(measure_notes(self.subject, self.summary)))
     }
 
     fn expectation_lines(&self, lists_unseen: bool) -> StyledText {

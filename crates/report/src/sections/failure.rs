@@ -14,10 +14,12 @@ use crate::text::styled::{Style, StyledText, labeled_list};
 use crate::timeline::excerpt::{TraceExcerpt, last_log_lines};
 use crate::timeline::trace::{LogSource, TRACE_COLUMN_HEADINGS, TraceStyle, lines, styled_trace};
 use whitewater_campaign::determinism::Difference;
+use whitewater_campaign::internal::pooled_bounds;
 use whitewater_campaign::summary::Summary;
 use whitewater_campaign::why::Explanation;
 use whitewater_check::finding::InvariantViolation;
 use whitewater_check::property::Property;
+use whitewater_scenario::internal::Measurements;
 use whitewater_sim::trace::NodeLog;
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
@@ -217,18 +219,26 @@ impl ScenarioFailures<'_> {
         let unmet_coverage_messages = evaluation
             .never_met()
             .map(|expectation| format!("no run met `{expectation}`; this coverage goal may need more seeds"));
-        let failed_metric_bounds = evaluation.bound_results().filter(|(_, bound)| !bound.held);
-        let mut messages =
-            unmet_coverage_messages.chain(failed_metric_bounds.map(|(_, bound)| bound.sentence())).peekable();
-        messages.peek()?;
+        let messages = Vec::from_iter(unmet_coverage_messages);
+        let missed_bounds = missed_bounds(self.subject, self.summary);
+        if messages.is_empty() && missed_bounds.is_empty() {
+            return None;
+        }
         let title = if self.summary.wanted > 1 {
             "expectation over all seeds not met"
         } else {
             UNMET_EXPECTATION_HEADING
         };
         let mut output = fail_line(title, &self.run_count_suffix(self.summary.totals.runs));
-        messages.for_each(|message| _ = output.append(detail_line(message)));
-        output.append(replay_line(&self.subject.rerun_all_command()));
+        messages.iter().for_each(|message| _ = output.append(detail_line(message)));
+        let mut commands = Vec::from_iter((!messages.is_empty()).then(|| self.subject.rerun_all_command()));
+        for MissedBound { result, worst_run, command } in missed_bounds {
+            output.append(detail_line(result.sentence()));
+            worst_run.into_iter().for_each(|text| _ = output.append(detail_line(format!("  {text}"))));
+            commands.retain(|earlier| *earlier != command);
+            commands.push(command);
+        }
+        commands.iter().for_each(|command| _ = output.append(replay_line(command)));
         Some((Severity::Expectation, output))
     }
 
@@ -249,6 +259,37 @@ impl ScenarioFailures<'_> {
         }
         (Severity::Nondeterminism, output)
     }
+}
+
+/// A bound that the runs together do not meet.
+pub(crate) struct MissedBound {
+    pub(crate) result: ExpectationResult,
+    /// Names the run that is furthest from the bound, if there are several.
+    pub(crate) worst_run: Option<String>,
+    /// The command that repeats that run, or else all of them.
+    pub(crate) command: String,
+}
+
+pub(crate) fn missed_bounds(subject: &Subject, summary: &Summary) -> Vec<MissedBound> {
+    let (bounds, measurements) = (pooled_bounds(summary), Measurements::new(&summary.measures));
+    let describe = |(index, result): (usize, ExpectationResult)| {
+        let bound = bounds[&index];
+        let run = measurements.worst_run(bound.statistic()).filter(|_| summary.wanted > 1);
+        MissedBound {
+            result,
+            worst_run: run.map(|run| {
+                format!("worst is seed {}, with {}", run.seed, bound.measure.format_value(run.value))
+            }),
+            command: run
+                .map_or_else(|| subject.rerun_all_command(), |run| subject.rerun_command(run.seed, "")),
+        }
+    };
+    summary
+        .evaluate(&subject.scenario)
+        .bound_results()
+        .filter(|(_, result)| !result.held)
+        .map(describe)
+        .collect()
 }
 
 /// Describes where two runs with the same seed diverge.

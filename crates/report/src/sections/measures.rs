@@ -1,12 +1,18 @@
-//! Formats performance metrics (measures), such as commit latency: one line of text for each metric,
-//! and summary statistics for JSON.
+//! Formats the requested measures: as text, and as summary statistics for JSON.
 
-use crate::text::format::pluralize;
+use crate::subject::Subject;
+use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText};
+use crate::text::table::aligned_rows;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-use whitewater_scenario::measure::{Histogram, Measure, Unit};
-use whitewater_sim::expectations::format_measure;
+use whitewater_campaign::summary::Summary;
+use whitewater_scenario::internal::{
+    ClientRetries, MeasureName, Measurements, Quantity, RunMeasure, Statistic, client_settings_of,
+};
+use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
+
+const INDENT: &str = "     ";
 
 /// The summary statistics of one metric, such as commit latency, with the metric's name and unit.
 #[derive(Debug, Serialize, Deserialize)]
@@ -38,13 +44,10 @@ pub(crate) struct HistogramStats {
 }
 
 impl MeasureStats {
-    fn new(measure: Measure, histogram: &Histogram) -> Self {
+    fn new(measure: MeasureName, histogram: &Histogram) -> Self {
         Self {
             measure: measure.name().to_owned(),
-            unit: match measure.unit() {
-                Unit::Nanoseconds => "ns",
-                Unit::PerSecond => "per_second",
-            },
+            unit: unit_name(measure),
             numbers: HistogramStats::from_histogram(histogram),
         }
     }
@@ -64,42 +67,220 @@ impl HistogramStats {
     }
 }
 
+/// The unit of a measure's values in JSON.
+pub(crate) fn unit_name(measure: MeasureName) -> &'static str {
+    match measure.quantity() {
+        Quantity::Time => "ns",
+        Quantity::PerSecond => "per_second",
+        Quantity::Size => "bytes",
+        Quantity::Count => "count",
+    }
+}
+
 /// Returns the summary statistics of every metric.
-pub(crate) fn measure_stats(measures: &BTreeMap<Measure, Histogram>) -> Vec<MeasureStats> {
-    measures.iter().map(|(measure, histogram)| MeasureStats::new(*measure, histogram)).collect()
+pub(crate) fn measure_stats(summary: &Summary) -> Vec<MeasureStats> {
+    let histograms = Measurements::new(&summary.measures).histograms;
+    histograms.into_iter().map(|(measure, histogram)| MeasureStats::new(measure, histogram)).collect()
 }
 
-/// Formats one line of percentiles, maximum and mean for each metric.
-pub(crate) fn measure_lines(measures: &BTreeMap<Measure, Histogram>) -> StyledText {
-    let measure_name = |measure: &Measure| measure.to_string();
-    let name_width = measures.keys().map(|measure| measure_name(measure).chars().count()).max().unwrap_or(0);
+/// Formats the measures below a scenario's result line, and says what they leave out.
+pub(crate) fn measure_lines(subject: &Subject, summary: &Summary) -> StyledText {
     let mut output = StyledText::new();
-    for (measure, histogram) in measures {
-        output.plain(format!("     {:<name_width$}", measure_name(measure)));
-        output.append(stats_text(*measure, histogram)).end_line();
+    if summary.only.is_some() {
+        single_run_phrases(summary)
+            .iter()
+            .for_each(|phrase| _ = output.plain(format!("{INDENT}{phrase}")).end_line());
+    } else {
+        output.append(measure_table(&Measurements::new(&summary.measures)));
+    }
+    for (style, note) in measure_notes(subject, summary) {
+        output.add(style, format!("{INDENT}{note}")).end_line();
     }
     output
 }
 
-fn stats_text(measure: Measure, histogram: &Histogram) -> StyledText {
-    let mut output = StyledText::new();
-    let quantile = |percent| histogram.quantile(percent);
-    for (label, value) in [
-        ("p50", quantile(50)),
-        ("p90", quantile(90)),
-        ("p99", quantile(99)),
-        ("max", histogram.max()),
-        ("mean", histogram.mean()),
-    ] {
-        if let Some(value) = value {
-            output.add(Style::Dim, format!("  {label} ")).plain(format_measure(measure, value));
+/// One row per measure, over all runs.
+fn measure_table(measurements: &Measurements<'_>) -> StyledText {
+    let mut rows = vec![
+        ["measure", "p50", "p90", "p99", "max", "mean", "samples", "worst seed"].map(str::to_owned).to_vec(),
+    ];
+    for (&measure, histogram) in &measurements.histograms {
+        let mut row = vec![measure.to_string()];
+        if histogram.count() > 0 {
+            let quantiles = [50, 90, 99, 100].into_iter().filter_map(|percent| histogram.quantile(percent));
+            row.extend(quantiles.map(|value| format_short(measure, value as f64)));
+            row.push(format_short(measure, mean(histogram).unwrap_or_default()));
+            row.push(format_number(histogram.count()));
+            row.extend(
+                measurements.worst_run(Statistic::extreme_of(measure)).map(|run| run.seed.to_string()),
+            );
         }
+        rows.push(row);
     }
-    match histogram.count() {
-        0 => output.plain("  no samples"),
-        count => output.add(Style::Dim, format!("  {}", pluralize(count, "sample"))),
-    };
+    let mut output = StyledText::new();
+    let mut lines = aligned_rows(&rows, 2).into_iter();
+    if measurements.histograms.values().any(|histogram| histogram.count() > 0) {
+        output.add(Style::Dim, format!("{INDENT}{}", lines.next().unwrap_or_default())).end_line();
+    } else {
+        lines.next();
+    }
+    for (line, (&measure, histogram)) in lines.zip(&measurements.histograms) {
+        let line = if histogram.count() > 0 {
+            line
+        } else {
+            format!("{measure}: {}", absence(measure, measurements))
+        };
+        output.plain(format!("{INDENT}{line}")).end_line();
+    }
     output
+}
+
+/// Describes each measure of the only run.
+pub(crate) fn single_run_phrases(summary: &Summary) -> Vec<String> {
+    let measurements = Measurements::new(&summary.measures);
+    let results = Vec::from_iter(summary.only.iter().flat_map(|verdict| &verdict.expected));
+    let describe = |(&measure, histogram): (&MeasureName, &&Histogram)| {
+        let value = |percent| format_short(measure, histogram.quantile(percent).unwrap_or_default() as f64);
+        // The simulator's own text names the node or the link, and says if the value was still growing.
+        let described = results.iter().find(|result| result.kind() == ExpectationKind::Measurement(measure));
+        let text = match (described, histogram.count()) {
+            (Some(result), 0 | 1) => result.measured.clone(),
+            (Some(result), _) => format!("max {}", result.measured),
+            (None, 0) => absence(measure, &measurements).to_owned(),
+            (None, 1) => value(100),
+            (None, count) if measure == MeasureName::Basic(Measure::Unavailability) => {
+                format!("p50 {}, max {} ({})", value(50), value(100), pluralize(count, "outage"))
+            }
+            // The 99th percentile of fewer samples is their max.
+            (None, count @ ..100) => {
+                format!("p50 {}, max {} ({})", value(50), value(100), pluralize(count, "sample"))
+            }
+            (None, count) => {
+                format!(
+                    "p50 {}, p99 {}, max {} ({})",
+                    value(50),
+                    value(99),
+                    value(100),
+                    pluralize(count, "sample")
+                )
+            }
+        };
+        format!("{measure}: {text}")
+    };
+    measurements.histograms.iter().map(describe).collect()
+}
+
+/// Says why a measure has no values.
+fn absence(measure: MeasureName, measurements: &Measurements<'_>) -> &'static str {
+    if measurements.is_free_of_outages(measure) {
+        "no outage"
+    } else if is_seen_by_clients(measure) && measurements.details.is_some_and(|details| !details.had_requests)
+    {
+        "no samples (it needs `clients`)"
+    } else {
+        "no samples"
+    }
+}
+
+fn is_seen_by_clients(measure: MeasureName) -> bool {
+    matches!(
+        measure,
+        MeasureName::PerRun(RunMeasure::Downtime | RunMeasure::LongestOutage)
+            | MeasureName::Basic(Measure::CommitLatency | Measure::Unavailability)
+    )
+}
+
+/// What a reader must know to interpret the measures of outages and latency.
+pub(crate) fn measure_notes(subject: &Subject, summary: &Summary) -> Vec<(Style, String)> {
+    let measurements = Measurements::new(&summary.measures);
+    let Some(details) = measurements.details.filter(|details| details.had_requests) else {
+        return Vec::new();
+    };
+    if !measurements.histograms.keys().copied().any(is_seen_by_clients) {
+        return Vec::new();
+    }
+    let settings = client_settings_of(&subject.scenario.plan(subject.seeds.first()));
+    let has_threshold =
+        [MeasureName::PerRun(RunMeasure::Downtime), MeasureName::Basic(Measure::Unavailability)]
+            .iter()
+            .any(|measure| measurements.histograms.contains_key(measure));
+    let threshold = has_threshold.then_some(settings.outage_threshold);
+    let mut notes = Vec::from_iter(
+        omissions(threshold, details.longest_start_up, summary.totals.runs).map(|text| (Style::Dim, text)),
+    );
+    notes.extend(
+        measure_warnings(&measurements, settings.retries, threshold).map(|text| (Style::Notice, text)),
+    );
+    notes
+}
+
+/// Names the time that the measures leave out.
+pub(crate) fn omissions(threshold: Option<u64>, longest_start_up: u64, runs: u64) -> Option<String> {
+    let up_to = if runs > 1 { "up to " } else { "" };
+    let start_up = (longest_start_up > 0)
+        .then(|| format!("start-up ({up_to}{})", format_short_time(longest_start_up as f64)));
+    let short_outages = threshold
+        .filter(|limit| *limit > 0)
+        .map(|limit| format!("outages of {} or less", format_short_time(limit as f64)));
+    let parts = Vec::from_iter(start_up.into_iter().chain(short_outages));
+    (!parts.is_empty()).then(|| format!("not counted: {}", parts.join(", and ")))
+}
+
+/// Names the settings that make the measures show outages which are none.
+pub(crate) fn measure_warnings(
+    measurements: &Measurements<'_>,
+    retries: ClientRetries,
+    threshold: Option<u64>,
+) -> impl Iterator<Item = String> {
+    let latencies = measurements.histograms.get(&MeasureName::Basic(Measure::CommitLatency));
+    // Only then is every request slow, whatever share of them an outage has delayed.
+    let is_always_slow = latencies
+        .and_then(|latencies| latencies.quantile(1))
+        .zip(threshold)
+        .is_some_and(|(fastest, limit)| fastest > limit);
+    let warnings = [
+        (
+            retries == ClientRetries::OnTimeout,
+            "these clients retry only `on_timeout`, which can prolong an outage",
+        ),
+        (is_always_slow, "nearly every request takes longer than `outage_threshold`; raise it"),
+    ];
+    warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned())
+}
+
+/// The mean, which for a count is rarely a whole number.
+pub(crate) fn mean(histogram: &Histogram) -> Option<f64> {
+    (histogram.count() > 0).then(|| histogram.sum() as f64 / histogram.count() as f64)
+}
+
+/// Formats a value with three significant digits and its unit.
+pub(crate) fn format_short(measure: MeasureName, value: f64) -> String {
+    match measure.quantity() {
+        Quantity::Time => format_short_time(value),
+        Quantity::PerSecond => format!("{}/s", significant_digits(value)),
+        Quantity::Size => measure.format_value(value as u64),
+        Quantity::Count => significant_digits(value),
+    }
+}
+
+pub(crate) fn format_short_time(nanos: f64) -> String {
+    match nanos {
+        0.0 => "0s".to_owned(),
+        ..999_500.0 => format!("{}us", significant_digits(nanos / 1e3)),
+        ..999_500_000.0 => format!("{}ms", significant_digits(nanos / 1e6)),
+        _ => format!("{}s", significant_digits(nanos / 1e9)),
+    }
+}
+
+fn significant_digits(value: f64) -> String {
+    let decimals = match value {
+        0.0 | 99.95.. => return format!("{value:.0}"),
+        9.995.. => 1,
+        0.1.. => 2,
+        // A rare event must not read as none.
+        _ => (1.0 - value.log10().floor()) as usize,
+    };
+    format!("{value:.decimals$}").trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
 #[cfg(test)]
@@ -115,28 +296,43 @@ mod tests {
     #[test]
     fn each_metric_is_printed_on_one_line_with_its_unit() {
         let latencies = (1..=100).map(|n| n * 20_000_000);
-        let measures = BTreeMap::from([
+        let measures = [
             (Measure::CommitLatency, histogram_of(latencies)),
             (Measure::Throughput, histogram_of([98])),
             (Measure::Unavailability, histogram_of([])),
-        ]);
+        ];
         let expected = "     \
-         commit latency  p50 1.006s  p90 1.811s  p99 1.996s  max 2.000s  mean 1.010s  100 samples
-     unavailability  no samples
-     throughput      p50 98/s  p90 98/s  p99 98/s  max 98/s  mean 98/s  1 sample
+     measure           p50    p90   p99   max   mean  samples  worst seed
+     commit latency  1.01s  1.81s    2s    2s  1.01s      100
+     unavailability: no outage
+     throughput       98/s   98/s  98/s  98/s   98/s        1
 ";
-        assert_eq!(measure_lines(&measures).to_string(), expected);
+        assert_eq!(measure_table(&Measurements::of_run(&measures)).to_string(), expected);
+    }
+
+    #[test]
+    fn short_values_keep_three_digits_and_never_round_to_zero() {
+        let times = [0.0, 450e3, 12_340e3, 999_600e3, 5_214e6, 95_040e6, 4_000e9].map(format_short_time);
+        assert_eq!(times, ["0s", "450us", "12.3ms", "1s", "5.21s", "95s", "4000s"]);
+        assert_eq!([0.004, 0.25, 10.0, 100.0].map(significant_digits), ["0.004", "0.25", "10", "100"]);
     }
 
     #[test]
     fn empty_histogram_stats_serialize_as_null() {
-        let json = serde_json::to_value(MeasureStats::new(Measure::ElectionTime, &histogram_of([]))).unwrap();
+        let json = serde_json::to_value(MeasureStats::new(
+            MeasureName::Basic(Measure::ElectionTime),
+            &histogram_of([]),
+        ))
+        .unwrap();
         assert_eq!(
             (json["count"].as_u64(), json["p50"].is_null(), json["mean"].is_null()),
             (Some(0), true, true)
         );
-        let json =
-            serde_json::to_value(MeasureStats::new(Measure::ElectionTime, &histogram_of([7, 9]))).unwrap();
+        let json = serde_json::to_value(MeasureStats::new(
+            MeasureName::Basic(Measure::ElectionTime),
+            &histogram_of([7, 9]),
+        ))
+        .unwrap();
         assert_eq!(
             (json["least"].as_u64(), json["greatest"].as_u64(), json["mean"].as_u64()),
             (Some(7), Some(9), Some(8))

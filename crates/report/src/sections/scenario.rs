@@ -12,6 +12,7 @@ use crate::text::styled::{Style, StyledText, labeled_list};
 use crate::timeline::trace::{LogSource, styled_trace};
 use std::collections::BTreeMap;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
+use whitewater_scenario::internal::ScenarioExt;
 use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::trace::NodeLog;
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
@@ -24,13 +25,13 @@ pub use crate::compat::scenario::*;
 pub enum Verbosity {
     /// Prints only failures.
     Quiet,
-    /// Prints failures and one result line for each scenario.
+    /// Prints failures, and each scenario's result line and requested measures.
     #[default]
     Normal,
     /// `Normal` output for a command that runs a single scenario. If the scenario fails, its result
     /// line is omitted, because the failure section repeats it.
     Alone,
-    /// Also prints counters, metrics, randomly drawn parameters, expectations, unchecked properties and
+    /// Also prints counters, randomly drawn parameters, expectations, unchecked properties and
     /// the digest (hash) of the runs.
     Verbose,
 }
@@ -98,9 +99,19 @@ pub fn scenario_result_with_logs(
     if shows_result_line {
         output.append(columns.line(subject, summary));
     }
+    if verbosity != Verbosity::Quiet {
+        output.append(unused_variants_line(subject));
+    }
+    // A violation ends its run early, so the measures would describe only a part of the scenario.
+    if matches!(verbosity, Verbosity::Normal | Verbosity::Alone)
+        && summary.violated == 0
+        && summary.totals.runs > 0
+    {
+        output.append(measures::measure_lines(subject, summary));
+    }
     if verbosity == Verbosity::Verbose && summary.totals.runs > 0 {
         output.append(counters_line(summary)).append(fault_counts_line("     faults: ", &summary.totals));
-        output.append(measures::measure_lines(&summary.measures));
+        output.append(measures::measure_lines(subject, summary));
         // Print the randomly drawn parameters only for a passing run. A failure section includes them.
         let passed_run =
             summary.only.iter().filter(|_| summary.violation.is_none() && summary.missed.is_none());
@@ -108,6 +119,19 @@ pub fn scenario_result_with_logs(
             _ = output.append(random_parameters_with_label("     drawn values: ", verdict))
         });
         output.append(expectation_lines(subject, summary));
+    }
+    output
+}
+
+/// Says that the scenario ran without its variants, because a pass does not cover them.
+fn unused_variants_line(subject: &Subject) -> StyledText {
+    let (mut output, count) = (StyledText::new(), subject.scenario.variants().len() as u64);
+    if count > 0 {
+        let text = format!(
+            "     {} not run; `run` this file alone, or add `--set variant=NAME`",
+            pluralize(count, "variant")
+        );
+        output.add(Style::Notice, text).end_line();
     }
     output
 }
@@ -154,34 +178,38 @@ fn expectation_lines(subject: &Subject, summary: &Summary) -> StyledText {
     let mut output = StyledText::new();
     let mut add_line = |text: String| _ = output.plain(format!("     {text}")).end_line();
     let bound_results: BTreeMap<usize, ExpectationResult> = summary.bound_results().collect();
+    let is_measure = |key: &str| matches!(ExpectationKind::from_key(key), ExpectationKind::Measurement(_));
     match &summary.only {
-        Some(verdict) => verdict.expected.iter().enumerate().for_each(|(expectation_index, result)| {
-            let has_enough_runs = !result.over_seeds
-                || result.held
-                    && matches!(ExpectationKind::from_key(&result.what), ExpectationKind::Condition(..))
-                || bound_results.contains_key(&expectation_index)
-                || subject.scenario.single_run_can_fail();
-            let suffix = if has_enough_runs { "" } else { " (needs more seeds)" };
-            add_line(format!("{}: {}{suffix}", expectation_label(&result.what), result.measured));
-        }),
-        None => {
-            summary.expectations.iter().for_each(|((expectation_index, name), counts)| {
-                match bound_results.get(expectation_index) {
-                    Some(bound) => add_line(format!("expect {name}: {}", bound.measured)),
-                    None if ExpectationKind::from_key(name) == ExpectationKind::ProbeOmitted => {
-                        add_line(format!("{} in {}", expectation_label(name), pluralize(counts.met, "run")));
-                    }
-                    None => {
-                        let (runs_meeting_expectation, total_runs) =
-                            (format_number(counts.met), format_number(counts.met + counts.unmet));
-                        add_line(format!(
-                            "{}: met in {runs_meeting_expectation} of {total_runs}",
-                            expectation_label(name)
-                        ));
-                    }
+        Some(verdict) => verdict
+            .expected
+            .iter()
+            .enumerate()
+            .filter(|(_, result)| !is_measure(&result.what))
+            .for_each(|(expectation_index, result)| {
+                let has_enough_runs = !result.over_seeds
+                    || result.held
+                        && matches!(ExpectationKind::from_key(&result.what), ExpectationKind::Condition(..))
+                    || bound_results.contains_key(&expectation_index)
+                    || subject.scenario.single_run_can_fail();
+                let suffix = if has_enough_runs { "" } else { " (needs more seeds)" };
+                add_line(format!("{}: {}{suffix}", expectation_label(&result.what), result.measured));
+            }),
+        None => summary.expectations.iter().filter(|((_, key), _)| !is_measure(key)).for_each(
+            |((expectation_index, name), counts)| match bound_results.get(expectation_index) {
+                Some(bound) => add_line(format!("expect {name}: {}", bound.measured)),
+                None if ExpectationKind::from_key(name) == ExpectationKind::ProbeOmitted => {
+                    add_line(format!("{} in {}", expectation_label(name), pluralize(counts.met, "run")));
                 }
-            })
-        }
+                None => {
+                    let (runs_meeting_expectation, total_runs) =
+                        (format_number(counts.met), format_number(counts.met + counts.unmet));
+                    add_line(format!(
+                        "{}: met in {runs_meeting_expectation} of {total_runs}",
+                        expectation_label(name)
+                    ));
+                }
+            },
+        ),
     }
     let checked = Vec::from_iter(checked_properties(std::slice::from_ref(summary)));
     for (label, properties) in

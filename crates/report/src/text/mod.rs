@@ -3,3 +3,4 @@
 pub mod format;
 pub(crate) mod markdown_table;
 pub mod styled;
+pub(crate) mod table;

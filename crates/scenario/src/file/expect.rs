@@ -4,8 +4,9 @@
 use crate::bytes::Size;
 use crate::duration::DurationSpec;
 use crate::file::condition::ConditionSpec;
-use crate::file::names::{MeasureName, PropertyName, Quantity};
+use crate::file::names::PropertyName;
 use crate::model::capacity::CapacityMeasure;
+use crate::model::measures::{MeasureBound, MeasureName, Quantity};
 use crate::model::plan;
 use crate::model::plan::{Action, AnnotatedAction, Bound, Quantifier, TimelineEntry, Trigger};
 use schemars::JsonSchema;
@@ -37,11 +38,11 @@ pub(crate) enum Expectation {
     /// The predicate ends up true in every run: at the end of `run_for`, or else once the faults have ended.
     Eventually(ConditionSpec),
     /// A percentile of a measure is within a bound.
-    Measured(MeasureBound),
+    Measured(MeasureBoundSpec),
 }
 
 /// A bound on a percentile of a measure.
-#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `what`, and `at_most` or `at_least`")]
 #[schemars(extend(
     "oneOf" = [{"required": ["at_most"]}, {"required": ["at_least"]}],
@@ -51,11 +52,11 @@ pub(crate) enum Expectation {
     ],
 ))]
 #[schemars(rename = "Measured")]
-pub(crate) struct MeasureBound {
+pub(crate) struct MeasureBoundSpec {
     /// The measure. It must also be listed in `measure`.
     pub(crate) what: MeasureName,
-    /// The percentile: 0 is the min, 50 the median and 100 the max. Default: 50, but 100 for the measures
-    /// that need `capacity`.
+    /// The percentile: 0 is the min, 50 the median and 100 the max. Default: 50, but the worst run for
+    /// `downtime`, `longest_outage` and `leader_changes`, and 100 for the measures that need `capacity`.
     #[schemars(extend("maximum" = 100))]
     pub(crate) percent: Option<u64>,
     /// The inclusive upper bound.
@@ -64,33 +65,43 @@ pub(crate) struct MeasureBound {
     pub(crate) at_least: Option<MeasureLimit>,
 }
 
-/// A bound on a measured value: a duration, a size, or an integer rate per second.
-#[derive(Clone, Copy, Debug)]
+/// A bound on a measured value. Only the measure tells which units its text may have.
+#[derive(Clone, Debug)]
 pub(crate) enum MeasureLimit {
-    /// A duration.
-    Time(DurationSpec),
-    /// A rate per second.
-    PerSecond(u64),
-    /// A number of bytes.
-    Size(Size),
+    /// A duration or a size.
+    Text(String),
+    /// A count, or a rate per second.
+    Number(u64),
 }
 
 impl MeasureLimit {
-    pub(crate) fn quantity(self) -> Quantity {
+    /// The limit in the measure's unit, or what is wrong with it.
+    pub(crate) fn value_for(&self, measure: MeasureName) -> Result<u64, String> {
+        let wrong_kind = |expected: &str| format!("`{}` is {expected}", measure.name());
+        let (wanted, other, expected): (UnitParser, UnitParser, _) = match (measure.quantity(), self) {
+            (Quantity::PerSecond | Quantity::Count, Self::Number(number)) => return Ok(*number),
+            (Quantity::PerSecond, _) => return Err(wrong_kind("a rate per second: expected a whole number")),
+            (Quantity::Count, _) => return Err(wrong_kind("a count: expected a whole number")),
+            (Quantity::Time, _) => (parse_time, parse_size, "a duration: expected a value such as \"150ms\""),
+            (Quantity::Size, _) => (parse_size, parse_time, "a size: expected a value such as \"5GB\""),
+        };
         match self {
-            Self::Time(_) => Quantity::Time,
-            Self::PerSecond(_) => Quantity::PerSecond,
-            Self::Size(_) => Quantity::Size,
+            Self::Text(text) if wanted(text).is_ok() || other(text).is_err() => {
+                wanted(text).map_err(|error| error.to_string())
+            }
+            Self::Text(_) | Self::Number(_) => Err(wrong_kind(expected)),
         }
     }
+}
 
-    fn to_number(self) -> u64 {
-        match self {
-            Self::Time(time) => time.0,
-            Self::Size(size) => size.0,
-            Self::PerSecond(number) => number,
-        }
-    }
+type UnitParser = fn(&str) -> Result<u64, de::value::Error>;
+
+fn parse_time(text: &str) -> Result<u64, de::value::Error> {
+    DurationSpec::deserialize(text.into_deserializer()).map(|time| time.0)
+}
+
+fn parse_size(text: &str) -> Result<u64, de::value::Error> {
+    Size::deserialize(text.into_deserializer()).map(|size| size.0)
 }
 
 impl Expectation {
@@ -105,11 +116,10 @@ impl Expectation {
             Self::Sometimes(condition) => plan::Expect::Sometimes(condition.as_predicate()?),
             Self::Never(condition) => plan::Expect::Never(condition.as_predicate()?),
             Self::BeforeRecovery(_) | Self::Always(_) | Self::Eventually(_) => return None,
-            Self::Measured(measure_bound) => plan::Expect::Measured {
-                measure: measure_bound.what.basic()?,
-                percent: measure_bound.percent.unwrap_or(50) as u8,
-                bound: measure_bound.bound(),
-            },
+            Self::Measured(_) => {
+                let MeasureBound { measure, percent, bound } = self.measure_bound()?;
+                plan::Expect::Measured { measure: measure.basic()?, percent, bound }
+            }
         })
     }
 
@@ -122,14 +132,29 @@ impl Expectation {
         Some(TimelineEntry { due: Trigger::At(0), act: action, lasts: None, standing: false, note: None })
     }
 
+    pub(crate) fn measure_bound(&self) -> Option<MeasureBound> {
+        let Self::Measured(MeasureBoundSpec { what: measure, percent, at_most, at_least }) = self else {
+            return None;
+        };
+        let value = |limit: &MeasureLimit| limit.value_for(*measure).expect("a wrong limit was refused");
+        let bound = match (at_most, at_least) {
+            (Some(max), _) => Bound::AtMost(value(max)),
+            (None, min) => Bound::AtLeast(value(min.as_ref().expect("a missing limit was refused"))),
+        };
+        let default_percent = match (measure, bound) {
+            (MeasureName::Basic(_), _) => 50,
+            // A limit on downtime is meant for every run, not for half of them.
+            (MeasureName::PerRun(_), Bound::AtMost(_)) => 100,
+            (MeasureName::PerRun(_), Bound::AtLeast(_)) => 0,
+            // The median link is an idle one between followers, so a bound on it would say nothing.
+            (MeasureName::Capacity(_), _) => 100,
+        };
+        Some(MeasureBound { measure: *measure, percent: percent.unwrap_or(default_percent) as u8, bound })
+    }
+
     pub(crate) fn capacity_bound(&self) -> Option<(CapacityMeasure, u8, Bound)> {
-        let Self::Measured(measure_bound) = self else { return None };
-        // The median link is an idle one between followers, so a bound on it would say nothing.
-        Some((
-            measure_bound.what.of_capacity()?,
-            measure_bound.percent.unwrap_or(100) as u8,
-            measure_bound.bound(),
-        ))
+        let MeasureBound { measure, percent, bound } = self.measure_bound()?;
+        Some((measure.of_capacity()?, percent, bound))
     }
 
     pub(crate) fn quantifier_and_condition(&self) -> Option<(Quantifier, &ConditionSpec)> {
@@ -145,14 +170,6 @@ impl Expectation {
     }
 }
 
-impl MeasureBound {
-    fn bound(self) -> Bound {
-        let lower_bound = self.at_least.map(|min| Bound::AtLeast(min.to_number()));
-        let bound = self.at_most.map(|max| Bound::AtMost(max.to_number())).or(lower_bound);
-        bound.expect("a measured value without a bound was refused")
-    }
-}
-
 impl<'de> Deserialize<'de> for MeasureLimit {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(MeasureLimitVisitor)
@@ -165,18 +182,14 @@ impl Visitor<'_> for MeasureLimitVisitor {
     type Value = MeasureLimit;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a duration such as \"150ms\", a size such as \"5GB\", or a whole number per second")
+        f.write_str("a duration such as \"150ms\", a size such as \"5GB\", or a whole number")
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<MeasureLimit, E> {
-        // Every unit of size has this letter, and no unit of time does.
-        if text.contains(['B', 'b']) {
-            return Size::deserialize(text.into_deserializer()).map(MeasureLimit::Size);
-        }
-        DurationSpec::deserialize(text.into_deserializer()).map(MeasureLimit::Time)
+        Ok(MeasureLimit::Text(text.to_owned()))
     }
 
     fn visit_u64<E: de::Error>(self, number: u64) -> Result<MeasureLimit, E> {
-        Ok(MeasureLimit::PerSecond(number))
+        Ok(MeasureLimit::Number(number))
     }
 }

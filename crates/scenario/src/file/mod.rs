@@ -36,13 +36,15 @@ use crate::file::condition::ConditionSpec;
 use crate::file::distribution::DistributionSpec;
 use crate::file::exemptions::{KnownFailure, Waiver};
 use crate::file::expect::Expectation;
-use crate::file::names::MeasureName;
 use crate::file::probability::Probability;
 use crate::file::random_value::MaybeRandom;
 use crate::file::system::SystemSpec;
 use crate::file::target::NodeSet;
+use crate::model::client_settings::ClientRetries;
+use crate::model::measures::MeasureName;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use std::collections::BTreeMap;
 use whitewater_check::types::Term;
 
 /// A cluster, its workload, the faults to inject and the expected results. Safety properties are always
@@ -106,6 +108,9 @@ pub(crate) struct ScenarioFile {
     /// The client workload.
     #[serde(default)]
     pub(crate) clients: Vec<ClientGroup>,
+    /// How the clients look for the leader. Default: `"backoff"`, but `"on_timeout"` in a saved failure: a capsule,
+    /// or a scenario with a fixed seed that expects a violation.
+    pub(crate) client_retries: Option<ClientRetries>,
     /// Scripted actions, each triggered by a time or a predicate.
     #[serde(default)]
     pub(crate) timeline: Vec<TimelineEntrySpec>,
@@ -119,9 +124,16 @@ pub(crate) struct ScenarioFile {
     #[serde(default)]
     #[schemars(extend("uniqueItems" = true))]
     pub(crate) measure: Vec<MeasureName>,
+    /// Outages longer than this count as downtime, and are drawn. Default: 150ms.
+    pub(crate) outage_threshold: Option<DurationSpec>,
     /// Additional assertions about the run.
     #[serde(default)]
     pub(crate) expect: Vec<Expectation>,
+    /// Named sets of overrides, which `run` compares on the same seeds. Each maps a path or a short name, as
+    /// in `--set`, to its value. `--set variant=NAME` selects one.
+    #[serde(default)]
+    #[schemars(extend("examples" = [{"plain": {}, "pre-vote": {"pre_vote": true}}]))]
+    pub(crate) variants: BTreeMap<String, BTreeMap<String, serde_json::Value>>,
     /// How many runs it takes for a missed `sometimes` or `measured` to fail the scenario. With fewer, it is
     /// reported as not checked. Ignored for a fixed seed. Default: 20 with `chaos`; otherwise 2 for
     /// `sometimes` and 1 for `measured`.
@@ -138,6 +150,14 @@ pub(crate) struct ScenarioFile {
 }
 
 impl ScenarioFile {
+    /// How the clients look for the leader.
+    pub(crate) fn retries(&self) -> ClientRetries {
+        let expects_violation =
+            self.expect.iter().any(|expectation| matches!(expectation, Expectation::Violates(_)));
+        let is_saved_failure = self.found.is_some() || self.seeds == SeedMode::Fixed && expects_violation;
+        self.client_retries.unwrap_or(ClientRetries::implied(is_saved_failure))
+    }
+
     /// Iterates over the scripted actions in the timeline, followed by the random faults in `chaos`.
     pub(crate) fn actions(&self) -> impl Iterator<Item = &Action> {
         let fault_choices = self.chaos.iter().flat_map(|random_fault_source| &random_fault_source.pick);

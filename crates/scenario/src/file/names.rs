@@ -1,7 +1,6 @@
 //! Deserializes the names of checked properties and of measures (metrics) in a scenario file.
 
-use crate::measure::{Measure, Unit};
-use crate::model::capacity::CapacityMeasure;
+use crate::model::measures::MeasureName;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
 use whitewater_check::property::Property;
@@ -9,57 +8,6 @@ use whitewater_check::property::Property;
 /// A checked property, such as election safety, deserialized from its name.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PropertyName(pub(crate) Property);
-
-/// A measure (a recorded metric, such as election time), deserialized from its name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MeasureName {
-    Basic(Measure),
-    Capacity(CapacityMeasure),
-}
-
-/// What a measure's values are.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Quantity {
-    Time,
-    PerSecond,
-    Size,
-}
-
-impl MeasureName {
-    pub(crate) fn all() -> impl Iterator<Item = Self> {
-        Measure::ALL.map(Self::Basic).into_iter().chain(CapacityMeasure::ALL.map(Self::Capacity))
-    }
-
-    pub(crate) fn basic(self) -> Option<Measure> {
-        if let Self::Basic(measure) = self { Some(measure) } else { None }
-    }
-
-    pub(crate) fn of_capacity(self) -> Option<CapacityMeasure> {
-        if let Self::Capacity(measure) = self { Some(measure) } else { None }
-    }
-
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Basic(measure) => measure.name(),
-            Self::Capacity(measure) => measure.name(),
-        }
-    }
-
-    pub(crate) fn description(self) -> &'static str {
-        match self {
-            Self::Basic(measure) => measure.description(),
-            Self::Capacity(measure) => measure.description(),
-        }
-    }
-
-    pub(crate) fn quantity(self) -> Quantity {
-        match self {
-            Self::Basic(measure) if measure.unit() == Unit::PerSecond => Quantity::PerSecond,
-            Self::Basic(_) | Self::Capacity(CapacityMeasure::CatchUpTime) => Quantity::Time,
-            Self::Capacity(CapacityMeasure::LinkBytes | CapacityMeasure::LinkQueue) => Quantity::Size,
-        }
-    }
-}
 
 impl<'de> Deserialize<'de> for PropertyName {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -72,7 +20,7 @@ impl<'de> Deserialize<'de> for PropertyName {
 impl<'de> Deserialize<'de> for MeasureName {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let valid_names = Self::all().map(Self::name).collect();
-        let lookup = |name: &str| Self::all().find(|measure| measure.name() == name);
+        let lookup = Self::from_name;
         deserializer.deserialize_str(NameVisitor { name_category: "measure", valid_names, lookup })
     }
 }

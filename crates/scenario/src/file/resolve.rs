@@ -15,8 +15,9 @@ use crate::file::{
     ChaosSpec, ClockSpec, CrashMode, FaultChoice, InitialStateSpec, LinkOverride, NetworkSpec, ScenarioFile,
     SeedMode, TimelineEntrySpec,
 };
-use crate::model::annotations::{set_capacity, set_partial_writes};
+use crate::model::annotations::{set_capacity, set_client_settings, set_partial_writes};
 use crate::model::capacity::CapacityPlan;
+use crate::model::client_settings::{ClientSettings, DEFAULT_OUTAGE_THRESHOLD};
 use crate::model::plan;
 use crate::model::plan::{
     AnnotatedAction, ChaosTrigger, ClockPlan, DiskPlan, InitialState, LinkPlan, NetworkPlan, Plan,
@@ -103,10 +104,21 @@ impl ScenarioFile {
             plan.actions_mut().for_each(allow_undetected_loss);
         }
         plan.timeline.extend(self.expect.iter().filter_map(Expectation::to_timeline_entry));
+        set_client_settings(&mut plan, self.resolve_client_settings());
         set_capacity(&mut plan, self.resolve_capacity(sampler, root_path));
         plan.drawn = std::mem::replace(sampler, Sampler::new(seed)).into_sampled_values();
         set_partial_writes(&mut plan, self.disk.partial_writes);
         plan
+    }
+
+    fn resolve_client_settings(&self) -> ClientSettings {
+        let bounds = self.expect.iter().filter_map(Expectation::measure_bound);
+        ClientSettings {
+            retries: self.retries(),
+            outage_threshold: self.outage_threshold.map_or(DEFAULT_OUTAGE_THRESHOLD, |threshold| threshold.0),
+            measures: self.measure.iter().filter_map(|measure| measure.per_run()).collect(),
+            bounds: bounds.filter(|bound| bound.measure.per_run().is_some()).collect(),
+        }
     }
 
     fn resolve_capacity(&self, sampler: &mut Sampler, root_path: &JsonPath<'_>) -> Option<CapacityPlan> {

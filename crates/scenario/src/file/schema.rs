@@ -11,7 +11,7 @@ use crate::file::distribution::{DistributionSpec, ExponentialParams, LognormalPa
 use crate::file::expect::MeasureLimit;
 use crate::file::groups::{HALVES_KEYWORD, PartitionGroups, REST_KEYWORDS};
 use crate::file::message::{MessageKind, RaftMessageKind};
-use crate::file::names::{MeasureName, PropertyName};
+use crate::file::names::PropertyName;
 use crate::file::option_value::OptionValue;
 use crate::file::probability::Probability;
 use crate::file::random_value::MaybeRandom;
@@ -19,6 +19,7 @@ use crate::file::rate::ClockRate;
 use crate::file::system::SystemSpec;
 use crate::file::target::{NodeSet, TARGET_ROLES, TargetSpec};
 use crate::file::{MAX_KEYS, ScenarioFile};
+use crate::model::measures::MeasureName;
 use schemars::transform::{Transform, transform_subschemas};
 use schemars::{JsonSchema, Schema, SchemaGenerator, generate::SchemaSettings, json_schema};
 use serde_json::{Value, json};
@@ -36,6 +37,7 @@ const DEFINITION_TITLES: &[(&str, &str)] = &[
     ("Amount", "Limit"),
     ("At", "Node action"),
     ("ByteRate", "Byte rate"),
+    ("ClientRetries", "Client retries"),
     ("CrashLeaves", "Crash mode"),
     ("Entry", "Timeline entry"),
     ("Expect", "Expectation"),
@@ -375,7 +377,7 @@ impl JsonSchema for MeasureLimit {
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let duration_schema = generator.subschema_for::<DurationSpec>();
         json_schema!({
-            "description": "A duration, a size, or a whole number for a rate per second.",
+            "description": "A duration, a size, or a whole number for a count or a rate per second.",
             "anyOf": [duration_schema, generator.subschema_for::<Size>(), {"type": "integer", "minimum": 0}],
         })
     }

@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use whitewater_check::types::NodeId;
 
-const DEFAULT_SYSTEM: &str = "whitewater";
+pub(crate) const DEFAULT_SYSTEM: &str = "whitewater";
 
 /// The `system` field of a scenario file: which Raft implementation to test, with its options.
 #[derive(Clone, Debug)]

@@ -4,9 +4,11 @@
 
 use crate::file::capsule::RecordedFailure;
 use crate::file::exemptions::write_exemptions;
+use crate::model::annotations::client_settings_of;
+use crate::model::client_settings::ClientRetries;
 use crate::model::disruption::{DISRUPTION_OPTION, value_to_state};
 use crate::model::per_node::{join_bugs, split_node_prefix, with_node_prefix};
-use crate::model::plan::{Plan, SystemConfig};
+use crate::model::plan::{Expect, Plan, SystemConfig};
 use crate::syntax::json::Json;
 use crate::syntax::path::JsonPath;
 use crate::syntax::spans::{JsonContents, JsonNode};
@@ -33,10 +35,24 @@ pub(crate) fn text_with_sampled_values(
     if *system != plan.system || value_to_state(system).is_some() {
         json.set_field("system", system_to_json(system), "run_for");
     }
+    if let Some(retries) = retries_to_json(plan, failure.is_some(), true) {
+        json.set_field("client_retries", retries, "clients");
+    }
     write_exemptions(&mut json, exemptions);
+    json.remove_field("variants");
     json.remove_field("found");
     failure.iter().for_each(|failure| json.push_field("found", failure.to_json()));
     json.to_file_text()
+}
+
+/// The `client_retries` that a file for `plan` needs. `None` if the file means the same without it, also after
+/// its recorded failure is removed.
+pub(crate) fn retries_to_json(plan: &Plan, is_capsule: bool, has_fixed_seed: bool) -> Option<Json> {
+    let expects_violation = plan.expect.iter().any(|expectation| matches!(expectation, Expect::Violates(_)));
+    let implied = ClientRetries::implied(is_capsule || has_fixed_seed && expects_violation);
+    let retries = client_settings_of(plan).retries;
+    let is_needed = retries != implied || retries != ClientRetries::default();
+    (is_needed && !plan.clients.is_empty()).then(|| Json::string(retries.name()))
 }
 
 /// Parses `text` as JSON, keeping each scalar verbatim.

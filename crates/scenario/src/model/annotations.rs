@@ -2,6 +2,7 @@
 //! are attached to actions because the plan's own fields cannot represent them.
 
 use crate::model::capacity::CapacityPlan;
+use crate::model::client_settings::ClientSettings;
 use crate::model::plan::{
     Action, AdminRequest, AnnotatedAction, Chaos, ChaosTrigger, Expect, FaultChoice, Plan, Quantifier,
     TimelineEntry, Trigger,
@@ -16,7 +17,7 @@ pub enum DecodedEntry<'a> {
     Action(DecodedAction<'a>),
     /// An expectation that is stored in the timeline because [`Expect`] cannot represent its condition.
     Expectation(Quantifier, &'a Condition),
-    /// `disk.partial_writes` or `capacity`, which are stored in the timeline because [`Plan`] has no field for them.
+    /// A setting such as `capacity`, which is stored in the timeline because [`Plan`] has no field for it.
     Setting,
 }
 
@@ -120,6 +121,31 @@ pub fn set_capacity(plan: &mut Plan, capacity: Option<CapacityPlan>) {
     }
 }
 
+/// The settings of the plan's clients and their measures.
+#[must_use]
+pub fn client_settings_of(plan: &Plan) -> ClientSettings {
+    plan.timeline.iter().find_map(TimelineEntry::client_settings).cloned().unwrap_or_default()
+}
+
+/// Replaces the settings of the plan's clients. Code that replaces a plan's timeline must set them again.
+pub fn set_client_settings(plan: &mut Plan, mut settings: ClientSettings) {
+    plan.timeline.retain(|timeline_entry| timeline_entry.client_settings().is_none());
+    // Only a workload retries, so plans without one are equal whatever they say.
+    if plan.clients.is_empty() {
+        settings.retries = ClientSettings::default().retries;
+    }
+    if settings != ClientSettings::default() {
+        let (capacity, partial_writes) = (capacity_of(plan).cloned(), has_partial_writes(plan));
+        push_setting(
+            plan,
+            AnnotatedAction { clients: Some(settings), ..AnnotatedAction::new(Action::Nothing) },
+        );
+        // Plans with equal settings must be equal, in whichever order those were set.
+        set_capacity(plan, capacity);
+        set_partial_writes(plan, partial_writes);
+    }
+}
+
 fn push_setting(plan: &mut Plan, setting: AnnotatedAction) {
     // The entry goes last, so that the actions keep their positions.
     let (due, act) = (Trigger::At(0), setting.into_action());
@@ -145,6 +171,7 @@ impl Plan {
         !self.expect.is_empty()
             || self.expected_conditions().next().is_some()
             || capacity_of(self).is_some_and(|capacity| !capacity.bounds.is_empty())
+            || !client_settings_of(self).bounds.is_empty()
     }
 
     /// Removes all expectations.
@@ -155,7 +182,15 @@ impl Plan {
             self.actions_mut().filter_map(|action| action.as_annotated_action_mut()?.capacity.as_mut());
         capacities.for_each(|capacity| capacity.bounds.clear());
         self.timeline.retain(|timeline_entry| timeline_entry.expectation().is_none());
+        self.remove_per_run_bounds();
         self
+    }
+
+    fn remove_per_run_bounds(&mut self) {
+        let settings = client_settings_of(self);
+        if !settings.bounds.is_empty() {
+            set_client_settings(self, ClientSettings { bounds: Vec::new(), ..settings });
+        }
     }
 
     /// Removes the `sometimes` and `measured` expectations of a multi-seed plan, which are evaluated over
@@ -168,6 +203,7 @@ impl Plan {
             self.timeline.retain(|timeline_entry| {
                 !matches!(timeline_entry.expectation(), Some((Quantifier::Sometimes, _)))
             });
+            self.remove_per_run_bounds();
         }
         self
     }
@@ -239,6 +275,10 @@ impl TimelineEntry {
 
     fn capacity(&self) -> Option<&CapacityPlan> {
         self.act.as_annotated_action()?.capacity.as_ref()
+    }
+
+    fn client_settings(&self) -> Option<&ClientSettings> {
+        self.act.as_annotated_action()?.clients.as_ref()
     }
 
     fn enables_partial_writes(&self) -> bool {

@@ -4,6 +4,8 @@ pub(crate) mod action;
 pub(crate) mod annotations;
 mod bound;
 pub(crate) mod capacity;
+pub(crate) mod client_settings;
 pub(crate) mod disruption;
+pub(crate) mod measures;
 pub mod per_node;
 pub mod plan;

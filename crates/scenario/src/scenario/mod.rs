@@ -6,6 +6,7 @@
 //! single run or a whole campaign.
 
 pub(crate) mod from_plan;
+pub(crate) mod overrides;
 mod parse;
 mod recover;
 pub mod system_config;
@@ -43,7 +44,7 @@ const MIN_RUNS_WITH_CHAOS: u64 = 20;
 /// A validated scenario, which has a plan for every seed.
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    file: ScenarioFile,
+    pub(crate) file: ScenarioFile,
     /// The source text, with `--set` overrides applied and comments removed.
     text: String,
     warnings: Vec<Diagnostic>,
@@ -51,6 +52,8 @@ pub struct Scenario {
     /// The source positions of the system's name, options and bugs. Each is stored as a diagnostic with
     /// an empty message, which `diagnostic_at` fills in.
     system_config_locations: BTreeMap<ConfigPart, Diagnostic>,
+    pub(crate) variants: Vec<String>,
+    pub(crate) has_short_options: bool,
     project_program: Option<String>,
     exemptions: Exemptions,
 }
@@ -83,8 +86,15 @@ impl Scenario {
     /// The same errors as [`Scenario::parse`], and any errors in the overrides.
     pub fn parse_with(file_name: &str, text: &str, overrides: &[Setting]) -> Result<Self, Vec<Diagnostic>> {
         let source = Source { file_name, text };
-        let ParsedFile { file, text, warnings, timeline_entry_lines, system_config_locations } =
-            parse::parse(source, overrides)?;
+        let ParsedFile {
+            file,
+            text,
+            warnings,
+            timeline_entry_lines,
+            system_config_locations,
+            variants,
+            has_short_options,
+        } = parse::parse(source, overrides)?;
         let exemptions = Exemptions::new(
             file.waivers.iter().filter_map(|waiver| waiver.resolve().ok()),
             file.known_failures.iter().filter_map(|failure| failure.resolve().ok()),
@@ -95,6 +105,8 @@ impl Scenario {
             warnings,
             timeline_entry_lines,
             system_config_locations,
+            variants,
+            has_short_options,
             project_program: None,
             exemptions,
         })
@@ -209,6 +221,8 @@ impl Scenario {
     /// are kept instead. A scenario that is not a capsule is unchanged.
     #[must_use]
     pub fn expect_recorded_failure(mut self) -> Self {
+        // The default depends on the fields that change here.
+        self.file.client_retries = Some(self.file.retries());
         if let Some(failure) = self.file.found.take().filter(|failure| !failure.is_unmet_expectation()) {
             self.file.expect = vec![Expectation::Violates(PropertyName(failure.property))];
         }

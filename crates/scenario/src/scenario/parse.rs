@@ -6,6 +6,7 @@
 //! finds both the malformed values and the semantic errors.
 
 use crate::file::ScenarioFile;
+use crate::scenario::overrides::{Overrider, VARIANT_PATH, variant_names};
 use crate::scenario::recover::Repairer;
 use crate::scenario::system_config::{ConfigPart, config_part_ranges};
 use crate::syntax::diagnostic::{Diagnostic, Severity, Source};
@@ -34,6 +35,10 @@ pub(crate) struct ParsedFile {
     pub(crate) timeline_entry_lines: Vec<Option<usize>>,
     /// The source positions of the name, options and bugs of the system under test.
     pub(crate) system_config_locations: BTreeMap<ConfigPart, Diagnostic>,
+    /// The names of the variants, in the file's order.
+    pub(crate) variants: Vec<String>,
+    /// Whether an override set an option of the system by its short name.
+    pub(crate) has_short_options: bool,
 }
 
 /// Applies the `--set` overrides to a scenario file's text, then parses and validates the result.
@@ -42,24 +47,43 @@ pub(crate) struct ParsedFile {
 ///
 /// Every error, in source order. Errors in overrides come last.
 pub(crate) fn parse(source: Source<'_>, overrides: &[Setting]) -> Result<ParsedFile, Vec<Diagnostic>> {
+    let parsed_file = parse_without_variants(source, overrides)?;
+    let mut variant_errors = Vec::new();
+    for name in &parsed_file.variants {
+        let selection = Setting::parse(&format!("{VARIANT_PATH}={}", serde_json::Value::from(name.as_str())));
+        let settings = [overrides, &[selection.expect("the value is JSON")]].concat();
+        // A variant can make another part of the file wrong, so the place alone does not identify it.
+        let errors = parse_without_variants(source, &settings).err().into_iter().flatten();
+        variant_errors.extend(
+            errors.map(|error| Diagnostic {
+                message: format!("in variant `{name}`: {}", error.message),
+                ..error
+            }),
+        );
+    }
+    if variant_errors.is_empty() { Ok(parsed_file) } else { Err(variant_errors) }
+}
+
+/// Like [`parse`], but does not try the overrides of the variants that are not selected.
+fn parse_without_variants(source: Source<'_>, overrides: &[Setting]) -> Result<ParsedFile, Vec<Diagnostic>> {
     let mut patched_text =
         normalize_json(source.text).map_err(|problem| vec![to_diagnostic(source, problem)])?;
-    let apply_override = |(source_index, setting): (usize, &Setting)| {
-        patched_text
-            .apply_override(source_index, setting)
-            .err()
-            .map(|problem| to_diagnostic(setting.source(), problem))
-    };
-    let override_errors: Vec<Diagnostic> = (1..).zip(overrides).filter_map(apply_override).collect();
-    if !override_errors.is_empty() {
-        return Err(override_errors);
-    }
-    let (parsed_file, problems) = deserialize_and_validate(&mut patched_text);
-    let is_valid = problems.iter().all(|problem| problem.severity == Severity::Warning);
     let source_by_index = |source_index| match source_index {
         0 => source,
         source_index => overrides[source_index - 1].source(),
     };
+    let mut overrider = Overrider { text: &mut patched_text, has_short_options: false };
+    let override_errors: Vec<Diagnostic> = (1..)
+        .zip(overrides)
+        .filter_map(|(position, setting)| overrider.apply(position, setting).err())
+        .map(|(source_index, problem)| to_diagnostic(source_by_index(source_index), problem))
+        .collect();
+    if !override_errors.is_empty() {
+        return Err(override_errors);
+    }
+    let has_short_options = overrider.has_short_options;
+    let (parsed_file, problems) = deserialize_and_validate(&mut patched_text);
+    let is_valid = problems.iter().all(|problem| problem.severity == Severity::Warning);
     let diagnostics = to_diagnostics(problems, &patched_text, source_by_index);
     match parsed_file.filter(|_| is_valid) {
         Some((mut file, span_tree)) => {
@@ -77,6 +101,8 @@ pub(crate) fn parse(source: Source<'_>, overrides: &[Setting]) -> Result<ParsedF
                 warnings: diagnostics,
                 timeline_entry_lines,
                 system_config_locations,
+                variants: variant_names(&span_tree),
+                has_short_options,
             })
         }
         None => Err(diagnostics),

@@ -110,7 +110,8 @@ impl PatchedText {
     }
 
     /// Applies a `--set` override, creating any objects and lists that are missing along its path.
-    /// `override_number` is the override's 1-based position on the command line.
+    /// `override_number` is the override's 1-based position on the command line. If the override is not
+    /// written as such an argument, errors in the inserted text are reported at `location` in that source.
     ///
     /// # Errors
     ///
@@ -120,19 +121,25 @@ impl PatchedText {
         &mut self,
         override_number: usize,
         setting: &Setting,
+        location: Option<Range<usize>>,
     ) -> Result<(), Problem> {
         // Excessive nesting is reported later, when the file is deserialized.
         let Ok(span_tree) = JsonNode::parse(&self.text) else { return Ok(()) };
         let mut json_node = &span_tree;
+        let mut missing_part = None;
         for (depth, segment) in setting.path().iter().enumerate() {
             let Some(child) = json_node.child(segment.to_path_step()) else {
-                let (range, insertions) = missing_path_insertions(json_node, setting, depth)?;
-                self.replace_with_insertions(range, override_number, insertions);
-                return Ok(());
+                missing_part = Some(missing_path_insertions(json_node, setting, depth)?);
+                break;
             };
             json_node = child.node;
         }
-        self.replace_with_insertions(json_node.range.clone(), override_number, value_insertions(setting));
+        let (range, mut insertions) =
+            missing_part.unwrap_or_else(|| (json_node.range.clone(), value_insertions(setting)));
+        if let Some(location) = location {
+            insertions.iter_mut().for_each(|(_, source_range)| source_range.clone_from(&location));
+        }
+        self.replace_with_insertions(range, override_number, insertions);
         Ok(())
     }
 

@@ -90,6 +90,27 @@ impl Setting {
         &self.path
     }
 
+    /// The path as field names, or `None` if it has an index.
+    pub(crate) fn field_names(&self) -> Option<Vec<&str>> {
+        let names = self.path.iter().map(|segment| match &segment.kind {
+            SegmentKind::Field(name) => Some(name.as_str()),
+            SegmentKind::Item(_) => None,
+        });
+        names.collect()
+    }
+
+    /// The same override below these fields. Errors in them point at the first name that the user wrote.
+    pub(crate) fn with_prefix(&self, fields: &[&str]) -> Self {
+        let to_segment = |name: &&str| PathSegment {
+            range: self.path[0].range.clone(),
+            kind: SegmentKind::Field((*name).to_owned()),
+        };
+        Self {
+            path: fields.iter().map(to_segment).chain(self.path.iter().cloned()).collect(),
+            ..self.clone()
+        }
+    }
+
     /// The byte range of the new value in the `--set` argument.
     pub(crate) fn value_range(&self) -> Range<usize> {
         self.value_range.clone()

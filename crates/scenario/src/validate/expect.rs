@@ -1,8 +1,8 @@
 //! Validates a scenario file's measures (recorded metrics) and expectations.
 
-use crate::file::expect::{Expectation, MeasureBound, MeasureLimit};
-use crate::file::names::{MeasureName, Quantity};
+use crate::file::expect::{Expectation, MeasureBoundSpec};
 use crate::file::random_value::MaybeRandom;
+use crate::model::measures::MeasureName;
 use crate::syntax::path::JsonPath;
 use crate::validate::Validator;
 
@@ -40,9 +40,9 @@ impl Validator<'_> {
         }
     }
 
-    fn check_measure_bound(&mut self, bound: &MeasureBound, path: &JsonPath<'_>) {
+    fn check_measure_bound(&mut self, bound: &MeasureBoundSpec, path: &JsonPath<'_>) {
         self.require_object(path);
-        let MeasureBound { what: measure, percent, at_most: max_limit, at_least: min_limit } = bound;
+        let MeasureBoundSpec { what: measure, percent, at_most: max_limit, at_least: min_limit } = bound;
         if !self.scenario.measure.contains(measure) && self.field_parsed_cleanly(&JsonPath::Root, "measure") {
             let message = format!("`{}` is not measured: add it to `measure`", measure.name());
             self.report_problem(&path.field("what"), message);
@@ -61,34 +61,12 @@ impl Validator<'_> {
             self.report_problem(path, "missing bound: expected `at_most` or `at_least`".to_owned());
         }
         for (field_name, limit) in [("at_most", max_limit), ("at_least", min_limit)] {
-            if let Some(limit) = limit {
-                self.check_limit_unit(&path.field(field_name), *measure, *limit, path);
+            // Which units are right is unknown if the measure's name was misspelled.
+            if let Some(Err(message)) = limit.as_ref().map(|limit| limit.value_for(*measure))
+                && self.parsed_cleanly(&path.field("what"))
+            {
+                self.report_problem(&path.field(field_name), message);
             }
         }
-    }
-
-    fn check_limit_unit(
-        &mut self,
-        path: &JsonPath<'_>,
-        measure: MeasureName,
-        limit: MeasureLimit,
-        bound_path: &JsonPath<'_>,
-    ) {
-        if limit.quantity() == measure.quantity() || !self.parsed_cleanly(&bound_path.field("what")) {
-            return;
-        }
-        let measure_name = measure.name();
-        self.report_problem(
-            path,
-            match measure.quantity() {
-                Quantity::Time => {
-                    format!("`{measure_name}` is a duration: expected a value such as \"150ms\"")
-                }
-                Quantity::Size => format!("`{measure_name}` is a size: expected a value such as \"5GB\""),
-                Quantity::PerSecond => {
-                    format!("`{measure_name}` is a rate per second: expected a whole number")
-                }
-            },
-        );
     }
 }

@@ -16,6 +16,7 @@ mod initial_state;
 mod targets;
 mod timeline;
 mod values;
+pub(crate) mod variants;
 mod warn;
 
 use crate::duration::DAY;
@@ -131,7 +132,15 @@ impl Validator<'_> {
         self.check_timeline_ids(&file.timeline, &root_path.field("timeline"));
         self.check_each(&file.chaos, &root_path.field("chaos"), Self::check_random_faults);
         self.check_measures(&file.measure, &root_path.field("measure"));
+        if let Some(threshold) = file.outage_threshold {
+            self.check_duration(
+                &root_path.field("outage_threshold"),
+                &MaybeRandom::Constant(threshold),
+                0..=DAY,
+            );
+        }
         self.check_each(&file.expect, &root_path.field("expect"), Self::check_expectation);
+        self.check_variants(&root_path.field("variants"));
         self.check_optional_integer(
             &root_path.field("min_runs"),
             file.min_runs.map(MaybeRandom::Constant).as_ref(),

@@ -9,10 +9,12 @@ mod environment;
 use crate::file::capacity::{capacity_to_json, size_to_json};
 use crate::file::capsule::RecordedFailure;
 use crate::file::exemptions::write_exemptions;
-use crate::file::names::{MeasureName, Quantity};
+use crate::file::system::DEFAULT_SYSTEM;
 use crate::file::to_json::{duration_to_json, json_list, json_object, nodes_to_json, number_to_json};
-use crate::file::write_resolved::system_to_json;
-use crate::model::annotations::{capacity_of, has_partial_writes, timeline_actions};
+use crate::file::write_resolved::{retries_to_json, system_to_json};
+use crate::model::annotations::{capacity_of, client_settings_of, has_partial_writes, timeline_actions};
+use crate::model::client_settings::DEFAULT_OUTAGE_THRESHOLD;
+use crate::model::measures::{MeasureName, Quantity};
 use crate::model::plan::{Bound, Expect, InitialState, Plan, SystemConfig, Timing};
 use crate::syntax::json::Json;
 use crate::write::actions::{chaos_to_json, needs_beyond_raft, timeline_entry_to_json};
@@ -29,8 +31,6 @@ const DEFAULT_TIMING: Timing =
 /// The maximum number of trailing current-term log entries to list one by one in an initial state. If
 /// there are more, the file gives only their count.
 const MAX_LISTED_LOG_ENTRIES: usize = 20;
-
-const DEFAULT_SYSTEM: &str = "whitewater";
 
 /// Serializes `plan` as the text of a scenario file from which the same plan can be built again.
 pub(crate) fn format_plan(
@@ -76,28 +76,42 @@ pub(crate) fn format_plan(
     if needs_beyond_raft(plan) {
         file_json.push_field("beyond_raft", Json::Scalar("true".to_owned()));
     }
-    let capacity_measures =
-        capacity.iter().flat_map(|capacity| &capacity.measures).map(|measure| measure.name());
-    let measures =
-        plan.measures.iter().map(|measure| measure.name()).chain(capacity_measures).map(Json::string);
-    add_field_if_nonempty(&mut file_json, "measure", json_list(measures));
-    let capacity_bounds =
-        capacity.iter().flat_map(|capacity| &capacity.bounds).map(|&(measure, percent, bound)| {
-            measure_bound_to_json(MeasureName::Capacity(measure), percent, bound)
-        });
-    let expected_conditions = plan.expected_conditions().map(|(quantifier, condition)| {
-        json_object([(quantifier.name(), Json::string(&condition.to_string()))])
-    });
-    add_field_if_nonempty(
-        &mut file_json,
-        "expect",
-        json_list(
-            plan.expect.iter().map(expectation_to_json).chain(expected_conditions).chain(capacity_bounds),
-        ),
-    );
+    if let Some(retries) = retries_to_json(plan, failure.is_some(), !plan.free) {
+        file_json.push_field("client_retries", retries);
+    }
+    add_measures_and_expectations(&mut file_json, plan);
     write_exemptions(&mut file_json, exemptions);
     failure.iter().for_each(|failure| file_json.push_field("found", failure.to_json()));
     file_json.to_file_text()
+}
+
+fn add_measures_and_expectations(file_json: &mut Json, plan: &Plan) {
+    let (clients, capacity) = (client_settings_of(plan), capacity_of(plan).cloned().unwrap_or_default());
+    let measures = (clients.measures.into_iter().map(MeasureName::PerRun))
+        .chain(plan.measures.iter().copied().map(MeasureName::Basic))
+        .chain(capacity.measures.into_iter().map(MeasureName::Capacity));
+    add_field_if_nonempty(
+        file_json,
+        "measure",
+        json_list(measures.map(|measure| Json::string(measure.name()))),
+    );
+    if clients.outage_threshold != DEFAULT_OUTAGE_THRESHOLD {
+        file_json.push_field("outage_threshold", duration_to_json(clients.outage_threshold));
+    }
+    let conditions = plan.expected_conditions().map(|(quantifier, condition)| {
+        json_object([(quantifier.name(), Json::string(&condition.to_string()))])
+    });
+    let per_run_bounds =
+        clients.bounds.iter().map(|bound| measure_bound_to_json(bound.measure, bound.percent, bound.bound));
+    let capacity_bounds = capacity.bounds.iter().map(|&(measure, percent, bound)| {
+        measure_bound_to_json(MeasureName::Capacity(measure), percent, bound)
+    });
+    let expectations = plan.expect.iter().map(expectation_to_json).chain(conditions);
+    add_field_if_nonempty(
+        file_json,
+        "expect",
+        json_list(expectations.chain(per_run_bounds).chain(capacity_bounds)),
+    );
 }
 
 /// The bitmask of all nodes in a plan.
@@ -178,7 +192,7 @@ fn measure_bound_to_json(measure: MeasureName, percent: u8, bound: Bound) -> Jso
     let limit_to_json = |limit: Nanos| match measure.quantity() {
         Quantity::Time => duration_to_json(limit),
         Quantity::Size => size_to_json(limit),
-        Quantity::PerSecond => number_to_json(limit),
+        Quantity::PerSecond | Quantity::Count => number_to_json(limit),
     };
     let mut json =
         json_object([("what", Json::string(measure.name())), ("percent", number_to_json(percent.into()))]);

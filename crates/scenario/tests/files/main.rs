@@ -2,6 +2,7 @@
 
 mod actions;
 mod capacity;
+mod client_settings;
 mod conditions;
 mod distribution;
 mod error_recovery;

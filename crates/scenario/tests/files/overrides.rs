@@ -4,6 +4,7 @@
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use whitewater_scenario::draws::Chance;
+use whitewater_scenario::internal::ScenarioExt;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::setting::Setting;
 use whitewater_scenario::scenario::{Diagnostic, Scenario};
@@ -201,4 +202,55 @@ fn typo_error_suggests_closest_name_instead_of_listing_all_names() {
     assert_eq!(typo_error.message, "unknown name `heel`");
     assert_eq!(typo_error.help.as_deref(), Some("did you mean `heal`?"));
     assert!(first_error("timeline[0].do=explode").message.contains("expected one of `crash`, `restart`"));
+}
+
+#[test]
+fn short_name_sets_a_nested_field_or_an_option_of_the_system() {
+    assert_eq!(plan_with_overrides(&["loss=0.1"]), plan_with_overrides(&["network.loss=0.1"]));
+    for (short, full) in [
+        (&["pre_vote=true"][..], r#"system={"whitewater": {"pre_vote": true}}"#),
+        (&["n2.snapshot_every=5"], r#"system={"whitewater": {"n2": {"snapshot_every": 5}}}"#),
+        (&["system=noraft", "own_option=3"], r#"system={"noraft": {"own_option": 3}}"#),
+    ] {
+        assert_eq!(plan_with_overrides(short), plan_with_overrides(&[full]), "{short:?}");
+    }
+    let errors = parse_with_overrides(&["nodez=3"]).unwrap_err();
+    assert_eq!(errors[0].help.as_deref(), Some("did you mean `nodes`?"));
+}
+
+const VARIANTS: &str =
+    r#"variants={"plain": {}, "a, b": {"pre_vote": true, "network": {"loss": 0.1}, "clients[0].count": 1}}"#;
+
+#[test]
+fn variant_applies_its_overrides_and_keeps_the_other_fields_of_a_section() {
+    let expected = plan_with_overrides(&["pre_vote=true", "network.loss=0.1", "clients.0.count=1"]);
+    assert_eq!(plan_with_overrides(&[VARIANTS, "variant=a, b"]), expected);
+    assert_eq!(plan_with_overrides(&[VARIANTS, "variant=plain"]), plan_with_overrides(&[]));
+    assert_eq!(plan_with_overrides(&[VARIANTS, "variant=a, b", "clients.0.count=7"]).clients[0].count, 7);
+    let scenario = parse_with_overrides(&[VARIANTS]).unwrap();
+    assert_eq!(scenario.variants(), ["plain", "a, b"]);
+    assert!(!scenario.resolved_text(&scenario.plan(1), None).contains("variants"));
+}
+
+#[test]
+fn error_in_any_variant_is_reported_in_the_file() {
+    for (variant, expected) in [
+        (r#"{ "run_for": 5 }"#, "in variant `x`: "),
+        (r#"{ "clients[4].count": 5 }"#, "in variant `x`: index out of range"),
+        (r#"{ "seed": 5 }"#, "in variant `x`: a variant cannot change this"),
+    ] {
+        let text = BASE_SCENARIO.replacen(
+            "\n",
+            &format!("\n\"variants\": {{ \"ok\": {{}},\n\"x\": {variant} }},\n"),
+            1,
+        );
+        let errors = Scenario::parse("a.json", &text).unwrap_err();
+        assert!(
+            errors[0].message.starts_with(expected) && errors[0].to_string().contains("a.json:3:"),
+            "{}",
+            errors[0]
+        );
+    }
+    let errors = parse_with_overrides(&[VARIANTS, "variant=other"]).unwrap_err();
+    assert_eq!(errors[0].message, "unknown variant `other`, expected one of `plain`, `a, b`");
 }

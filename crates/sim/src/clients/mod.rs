@@ -1,5 +1,5 @@
 //! Simulated clients. A client sends reads and writes to a node, follows redirects to the leader,
-//! and retries on another node after a timeout. Sessions distinguish a retry from a new request.
+//! and retries on another node after a refusal or a timeout. Sessions distinguish a retry from a new request.
 //!
 //! An open-loop client sends requests at a fixed rate without waiting for responses. A closed-loop
 //! client sends its next request some time after the last response. A session has at most one
@@ -8,31 +8,33 @@
 //! so its session is never reused.
 
 mod request_tracker;
+mod retries;
 mod scripted;
+mod search;
 mod session;
 mod workload;
 
 pub(crate) use request_tracker::BurstRequest;
+pub(crate) use retries::TimeoutAction;
+
 use request_tracker::RequestTracker;
+use retries::TIMEOUTS_BEFORE_GIVING_UP;
+use search::{NodeKnowledge, Search};
 use session::Session;
 use std::ops::Range;
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose, uniform_between};
+use whitewater_scenario::internal::ClientRetries;
 use whitewater_scenario::plan::{ClientPacing, ClientPlan};
 use workload::LastSeenValue;
-
-/// How many consecutive redirects a request follows before its client waits for the timeout.
-const MAX_REDIRECTS: u8 = 3;
-
-/// A request is abandoned after this many client timeouts.
-const TIMEOUTS_BEFORE_GIVING_UP: u64 = 10;
 
 /// Positions in a client's random number stream. Each kind of random decision reads its own
 /// position, so that the decisions are independent of each other.
 const START_DELAY_DRAW_INDEX: u64 = 0;
 const REQUEST_INTERVAL_DRAW_INDEX: u64 = 2;
 const NETWORK_DRAW_INDEX: u64 = 3;
+const RETRY_DRAW_INDEX: u64 = 4;
 
 /// A client request in flight to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,26 +60,11 @@ pub(crate) enum Response {
     Redirect(Option<NodeId>),
 }
 
-/// What a client does when its timeout event fires.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TimeoutAction {
-    /// Do nothing: the request was answered, or the client has been stopped.
-    Idle,
-    /// The response deadline was extended to the given time, so the client keeps waiting.
-    WaitUntil(Nanos),
-    /// Resend the request to another node.
-    Retry(Request),
-    /// Abandon the request. For a closed-loop client (one request at a time), holds the client's ID and
-    /// the delay until its next request.
-    GiveUp(Option<(u32, Nanos)>),
-}
-
 /// An operation that was answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct CompletedOperation {
     pub client: u32,
-    /// When the client first sent the operation.
-    pub invoked_at: Nanos,
+    pub is_read: bool,
     /// The delay until the client's next request, if the client waits for each response (closed loop).
     pub next_request_delay: Option<Nanos>,
 }
@@ -117,6 +104,10 @@ struct Client {
     operation_count: u64,
     /// The node that the client believes to be the leader.
     presumed_leader: NodeId,
+    nodes: NodeKnowledge,
+    /// The number of requests that are waiting for a response, and how many of them are writes.
+    pending_count: u32,
+    pending_write_count: u32,
     last_seen_value: LastSeenValue,
     idle_sessions: Vec<u32>,
 }
@@ -129,7 +120,9 @@ pub(crate) struct Clients {
     /// Indexed by session ID.
     sessions: Vec<Session>,
     node_count: u8,
-    /// Whether retries try every node in turn. Set if the run has membership changes, because removed
+    /// Whether the workload has `"client_retries": "backoff"`.
+    workload_backs_off: bool,
+    /// Whether retries without backoff try every node in turn. Set if the run has membership changes, because removed
     /// nodes may give stale leader hints indefinitely.
     retries_round_robin: bool,
     /// Clients with an ID below this one have been stopped: they neither start nor retry requests.
@@ -142,7 +135,14 @@ pub(crate) struct Clients {
 
 impl Clients {
     /// Replaces all clients with new ones for the given plans.
-    pub(crate) fn reset(&mut self, plans: &[ClientPlan], node_count: u8, keys: &KeyGenerator) {
+    pub(crate) fn reset(
+        &mut self,
+        plans: &[ClientPlan],
+        retries: ClientRetries,
+        node_count: u8,
+        keys: &KeyGenerator,
+    ) {
+        self.workload_backs_off = retries == ClientRetries::Backoff;
         self.plans.clear();
         self.plans.extend_from_slice(plans);
         self.clients.clear();
@@ -190,6 +190,11 @@ impl Clients {
     pub(crate) fn has_issued(&self, command: Command) -> bool {
         let session = self.sessions.get(command.client() as usize);
         session.is_some_and(|session| command.serial() <= session.last_serial)
+    }
+
+    /// Returns true if the session belongs to a client of the scenario's `clients`.
+    pub(crate) fn is_workload(&self, session_id: u32) -> bool {
+        matches!(self.session_owner(session_id).kind, ClientKind::Workload(_))
     }
 
     /// The delay before a client's first request. The delay is random, so that clients do not start in
@@ -311,53 +316,6 @@ impl Clients {
         rng_key.draw_pair(NETWORK_DRAW_INDEX, u64::from(session.attempt_count) << 1 | u64::from(is_response))
     }
 
-    /// Sets the response deadline for `command`. Returns when `check_timeout` must be called, or `None`
-    /// if that call is already scheduled or the client has no timeout.
-    pub(crate) fn arm_timeout(&mut self, command: Command, now: Nanos) -> Option<Nanos> {
-        let timeout = self.response_timeout(command.client());
-        let session = &mut self.sessions[command.client() as usize];
-        session.deadline = now.saturating_add(timeout?);
-        // A session has at most one timeout event queued. If that event fires before the new deadline,
-        // `check_timeout` reschedules the event.
-        let deadline = (!session.is_timeout_scheduled).then_some(session.deadline);
-        session.is_timeout_scheduled = true;
-        deadline
-    }
-
-    /// Checks whether the client of a session has waited too long for an answer.
-    pub(crate) fn check_timeout(&mut self, session_id: u32, now: Nanos) -> TimeoutAction {
-        let Some(timeout) = self.response_timeout(session_id) else { return TimeoutAction::Idle };
-        let is_liveness_writer = matches!(self.session_owner(session_id).kind, ClientKind::LivenessWriter(_));
-        let session = &mut self.sessions[session_id as usize];
-        session.is_timeout_scheduled = false;
-        if !session.is_pending || session.client < self.first_active_client && !is_liveness_writer {
-            return TimeoutAction::Idle;
-        }
-        if session.deadline > now {
-            session.is_timeout_scheduled = true;
-            return TimeoutAction::WaitUntil(session.deadline);
-        }
-        // The liveness check waits for its write to succeed, so the client that sends it never gives up.
-        if !is_liveness_writer
-            && now - session.invoked_at >= timeout.saturating_mul(TIMEOUTS_BEFORE_GIVING_UP)
-        {
-            return self.abandon_request(session_id);
-        }
-        session.redirect_count = 0;
-        let last_target = session.target;
-        session.round_robin_node = (session.round_robin_node + 1) % self.node_count;
-        let next_node = NodeId(session.round_robin_node);
-        let to = match self.session_owner(session_id).presumed_leader {
-            // A node that was removed from the cluster may return the same stale leader hint forever, so try
-            // every node in turn.
-            _ if self.retries_round_robin => next_node,
-            // Another session of this client has switched to a different node, so retry on that node.
-            target if target != last_target => target,
-            target => NodeId((target.0 + 1) % self.node_count),
-        };
-        TimeoutAction::Retry(self.send(session_id, to))
-    }
-
     /// Delivers `result` to the client that issued `command`. Returns `None` if the client is no longer
     /// waiting for the command.
     pub(crate) fn complete_operation(
@@ -365,52 +323,26 @@ impl Clients {
         command: Command,
         responder: NodeId,
         result: Value,
+        now: Nanos,
     ) -> Option<CompletedOperation> {
-        let session = self.sessions.get_mut(command.client() as usize)?;
+        let session = self.sessions.get(command.client() as usize)?;
         // A late or duplicate response: the operation was already answered or abandoned.
         if !session.is_waiting_for(command) {
             return None;
         }
-        let (client_id, invoked_at, op_number, operation) =
-            (session.client, session.invoked_at, session.op_number, session.operation?);
-        session.is_pending = false;
+        let (client_id, op_number, operation) = (session.client, session.op_number, session.operation?);
+        self.end_operation(command.client());
         self.completed_operation_count += 1;
-        self.pending_operation_count -= 1;
         let client = &mut self.clients[client_id as usize];
         client.presumed_leader = responder;
+        client.nodes.record_answer(responder, operation.is_read(), now);
         client.idle_sessions.push(command.client());
         client.last_seen_value = Some((operation.key(), workload::stored_value_after(operation, result)));
         Some(CompletedOperation {
             client: client_id,
-            invoked_at,
+            is_read: operation.is_read(),
             next_request_delay: self.think_time(client_id, op_number),
         })
-    }
-
-    /// Handles a not-leader response to `command`. Returns the request to resend to the hinted leader,
-    /// or `None` if the client does not follow the hint.
-    pub(crate) fn handle_redirect(
-        &mut self,
-        command: Command,
-        leader_hint: Option<NodeId>,
-    ) -> Option<Request> {
-        // The hint comes from the system under test and may name a node that does not exist.
-        let to = leader_hint.filter(|leader_hint| leader_hint.0 < self.node_count)?;
-        let session = self.sessions.get_mut(command.client() as usize)?;
-        let may_follow_redirect = session.is_waiting_for(command) && session.redirect_count < MAX_REDIRECTS;
-        let ignores_hints =
-            matches!(self.clients[session.client as usize].kind, ClientKind::Scripted(_) | ClientKind::Probe);
-        let is_stopped = session.client < self.first_active_client;
-        // Without the redirect limit, nodes with stale hints could bounce a request between them.
-        if !may_follow_redirect
-            || ignores_hints
-            || is_stopped
-                && !matches!(self.session_owner(command.client()).kind, ClientKind::LivenessWriter(_))
-        {
-            return None;
-        }
-        self.sessions[command.client() as usize].redirect_count += 1;
-        Some(self.send(command.client(), to))
     }
 
     /// Stops all clients from starting or retrying requests. The liveness check's write is still
@@ -429,6 +361,9 @@ impl Clients {
             rng_key,
             operation_count: 0,
             presumed_leader,
+            nodes: NodeKnowledge::default(),
+            pending_count: 0,
+            pending_write_count: 0,
             last_seen_value: None,
             idle_sessions: Vec::new(),
         });
@@ -467,28 +402,39 @@ impl Clients {
         op_number: u64,
         now: Nanos,
     ) -> Request {
-        let to = self.session_owner(session_id).presumed_leader;
-        self.sessions[session_id as usize].begin_operation(operation, op_number, now);
+        let timeout = self.response_timeout(session_id).filter(|_| self.backs_off(session_id));
+        let session = &mut self.sessions[session_id as usize];
+        let client = &mut self.clients[session.client as usize];
+        let to = client.presumed_leader;
+        session.begin_operation(operation, op_number, now);
+        if let Some(timeout) = timeout {
+            session.search = Search::new(to, now);
+            session.give_up_at = Some(now.saturating_add(timeout.saturating_mul(TIMEOUTS_BEFORE_GIVING_UP)));
+        }
+        client.pending_count += 1;
+        client.pending_write_count += u32::from(!operation.is_read());
         self.pending_operation_count += 1;
-        self.send(session_id, to)
+        self.send(session_id, to, now)
+    }
+
+    fn end_operation(&mut self, session_id: u32) {
+        let session = &mut self.sessions[session_id as usize];
+        let client = &mut self.clients[session.client as usize];
+        session.is_pending = false;
+        client.pending_count -= 1;
+        client.pending_write_count -= u32::from(!session.operation.is_some_and(Operation::is_read));
+        self.pending_operation_count -= 1;
     }
 
     /// Sends the session's operation to `to`, which becomes the client's presumed leader.
-    fn send(&mut self, session_id: u32, to: NodeId) -> Request {
+    fn send(&mut self, session_id: u32, to: NodeId, now: Nanos) -> Request {
+        let timeout = self.response_timeout(session_id);
         let session = &mut self.sessions[session_id as usize];
         self.clients[session.client as usize].presumed_leader = to;
         (session.target, session.attempt_count) = (to, session.attempt_count + 1);
+        session.deadline = now.saturating_add(timeout.unwrap_or(Nanos::MAX));
         let read_only = session.operation.is_some_and(Operation::is_read);
         Request { command: Command::new(session_id, session.last_serial), to, read_only }
-    }
-
-    fn abandon_request(&mut self, session_id: u32) -> TimeoutAction {
-        let session = &mut self.sessions[session_id as usize];
-        // The session is not reused, because the abandoned operation may still take effect.
-        session.is_pending = false;
-        let (client, op_number) = (session.client, session.op_number);
-        self.pending_operation_count -= 1;
-        TimeoutAction::GiveUp(self.think_time(client, op_number).map(|delay| (client, delay)))
     }
 
     /// A closed-loop client's delay after operation `op_number`; `None` for other clients.

@@ -31,7 +31,7 @@ impl Clients {
                 let session = self.sessions.iter().rposition(|session| session.client == client)?;
                 let operation = self.sessions[session].operation?;
                 return Some(NewOperation {
-                    request: self.send(session as u32, to),
+                    request: self.send(session as u32, to, now),
                     operation,
                     next_request_delay: None,
                 });

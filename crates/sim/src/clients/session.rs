@@ -1,6 +1,7 @@
 //! Client sessions. A session runs one operation at a time and gives each operation a serial
 //! number, so that the cluster can recognize retries.
 
+use crate::clients::search::Search;
 use whitewater_check::operation::Operation;
 use whitewater_check::types::{Command, Nanos, NodeId};
 
@@ -28,16 +29,28 @@ pub(super) struct Session {
     pub round_robin_node: u8,
     /// When the operation was first sent.
     pub invoked_at: Nanos,
-    /// When the request to `target` times out.
+    /// When the client stops waiting for `target`, or its backoff ends.
     pub deadline: Nanos,
-    /// Whether an event that checks the deadline is scheduled.
-    pub is_timeout_scheduled: bool,
+    /// The time of the earliest queued event that checks the deadline.
+    pub timer: Option<Nanos>,
+    /// The state of the search for the leader, if the client backs off.
+    pub search: Search,
+    /// When the client decides whether to abandon the operation, if it backs off and has not decided yet.
+    pub give_up_at: Option<Nanos>,
 }
 
 impl Session {
     /// Returns true if the client still waits for the answer to `command`, which belongs to this session.
     pub(super) fn is_waiting_for(&self, command: Command) -> bool {
         self.is_pending && self.last_serial == command.serial()
+    }
+
+    /// Returns when the session must be checked next, unless an event that is early enough is queued. An event
+    /// that fires too early is queued again, so most requests need none of their own.
+    pub(super) fn arm_timer(&mut self) -> Option<Nanos> {
+        let due = self.give_up_at.map_or(self.deadline, |give_up_at| give_up_at.min(self.deadline));
+        let is_needed = self.timer.is_none_or(|timer| due < timer);
+        is_needed.then(|| *self.timer.insert(due))
     }
 
     /// Starts the next operation.

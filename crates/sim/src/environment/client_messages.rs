@@ -102,7 +102,10 @@ impl Environment {
         let Request { command, to, .. } = operation.request;
         let at = At { time: self.now, step: self.step_count, node: to };
         self.checks.on_invoke(at, command, operation.operation);
-        self.metrics.on_request(self.now);
+        if self.metrics.is_collecting() {
+            let (session, is_read) = (command.client(), operation.request.read_only);
+            self.metrics.on_request(session, is_read, self.clients.is_workload(session), self.now);
+        }
         self.digest.add_words(self.now << 8 | u64::from(to.0), command.word());
         self.trace_client_event(RecordKind::Asked, to, command);
     }
@@ -110,15 +113,44 @@ impl Environment {
     /// Sends a client's request.
     pub(crate) fn send_request(&mut self, request: Request) {
         let Request { command, to, .. } = request;
-        if let Some(deadline) = self.clients.arm_timeout(command, self.now) {
-            self.queue.push(deadline, ScheduledEvent::ClientTimeout(command.client()).pack());
-        }
+        self.arm_client_timer(command);
         let Some(delay) = self.client_latency(command, false) else {
             return self.trace_client_event(RecordKind::RequestLost, to, command);
         };
         let request_slot = self.requests.allocate();
         self.requests[request_slot] = Some(request);
         self.schedule(delay, ScheduledEvent::DeliverRequest(request_slot));
+    }
+
+    fn arm_client_timer(&mut self, command: Command) {
+        if let Some(deadline) = self.clients.arm_timeout(command) {
+            self.queue.push(deadline, ScheduledEvent::ClientTimeout(command.client()).pack());
+        }
+    }
+
+    fn resend_request(&mut self, request: Request) {
+        self.metrics.on_retry(request.command.client(), self.now);
+        self.trace_client_event(RecordKind::AskedAgain, request.to, request.command);
+        self.send_request(request);
+    }
+
+    fn deliver_refusal(&mut self, command: Command, from: NodeId, leader_hint: Option<NodeId>) {
+        let session = command.client();
+        if let Some(request) = self.clients.handle_refusal(command, from, leader_hint, self.now) {
+            self.count_coverage_marker(Marker::Redirected);
+            // The traces of saved failures have no record of following a hint.
+            if self.clients.backs_off(session) {
+                self.resend_request(request);
+            } else {
+                self.send_request(request);
+            }
+        } else if self.clients.is_no_longer_pending(command) {
+            // The refusal of an earlier attempt has arrived after the answer.
+        } else if self.clients.backs_off(session) {
+            self.arm_client_timer(command);
+        } else if self.metrics.is_collecting() && !self.clients.is_workload(session) {
+            self.metrics.on_final_refusal(session);
+        }
     }
 
     /// The network delay of a request or its response; `None` if it is lost.
@@ -134,24 +166,17 @@ impl Environment {
         ResponseInFlight { command, from, response }: ResponseInFlight,
     ) {
         match response {
-            Response::Redirect(leader_hint) => {
-                if let Some(request) = self.clients.handle_redirect(command, leader_hint) {
-                    self.count_coverage_marker(Marker::Redirected);
-                    self.send_request(request);
-                }
-            }
+            Response::Redirect(leader_hint) => self.deliver_refusal(command, from, leader_hint),
             Response::Succeeded { result, read_at_index } => {
                 // Only the first response to an operation is added to the history of client operations.
-                let Some(completed) = self.clients.complete_operation(command, from, result) else { return };
+                let Some(completed) = self.clients.complete_operation(command, from, result, self.now) else {
+                    return;
+                };
                 if self.checks_enabled {
                     let at = At { time: self.now, step: self.step_count, node: from };
                     self.checks.on_response(at, command, result, read_at_index);
                 }
-                self.metrics.on_response(
-                    completed.invoked_at,
-                    self.clients.pending_operation_count(),
-                    self.now,
-                );
+                self.metrics.on_answer(command.client(), completed.is_read, self.now);
                 self.digest.add_words(self.now, mix(command.word(), result));
                 self.trace_client_event(RecordKind::Answered, from, command);
                 if let Some(delay) = completed.next_request_delay {
@@ -169,14 +194,13 @@ impl Environment {
             TimeoutAction::WaitUntil(deadline) => {
                 self.queue.push(deadline, ScheduledEvent::ClientTimeout(session_id).pack())
             }
-            TimeoutAction::Retry(request) => {
-                self.trace_client_event(RecordKind::AskedAgain, request.to, request.command);
-                self.send_request(request);
+            TimeoutAction::Retry(request) => self.resend_request(request),
+            TimeoutAction::GiveUp(next_request) => {
+                self.metrics.on_abandoned(session_id, self.now);
+                if let Some((client, delay)) = next_request {
+                    self.schedule(delay, ScheduledEvent::NextClientRequest(client));
+                }
             }
-            TimeoutAction::GiveUp(Some((client, delay))) => {
-                self.schedule(delay, ScheduledEvent::NextClientRequest(client))
-            }
-            TimeoutAction::GiveUp(None) => {}
         }
     }
 

@@ -12,7 +12,11 @@ impl Environment {
     /// The outages and faults so far. Empty unless the run keeps a trace or an outline.
     pub(crate) fn periods(&self) -> Periods {
         let Some(fault_log) = &self.trace.fault_log else { return Periods::default() };
-        Periods { outages: Vec::new(), faults: fault_log.periods(self.now) }
+        Periods {
+            outages: self.metrics.outage_periods().to_vec(),
+            longest: self.metrics.longest_periods(),
+            faults: fault_log.periods(self.now),
+        }
     }
 
     pub(crate) fn note_fault(&mut self, key: FaultKey, nodes: u64, effect: FaultEffect) {

@@ -19,6 +19,7 @@ use crate::contract_types::{LeaseStatus, TimerId};
 use crate::environment::connection::Connections;
 use crate::environment::lost_state::LostState;
 use crate::environment::node_messages::{Envelope, MAX_MESSAGE_SLOTS};
+use crate::measures::RunMetrics;
 use crate::net::intercept::Interceptor;
 use crate::net::network::Network;
 use crate::net::payloads::SentSlots;
@@ -32,7 +33,6 @@ use crate::record::actions::ActionLog;
 use crate::record::admin_requests::AdminCounts;
 use crate::record::contents::{RecordContent, TraceAttachments};
 use crate::record::digest::Digest;
-use crate::record::gauges::RunMetrics;
 use crate::record::trace::{NodeLog, RecordDetail, RecordKind};
 use crate::record::trace_buffer::Trace;
 use std::iter;
@@ -46,7 +46,7 @@ use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{KeyGenerator, KeyPurpose};
 use whitewater_scenario::family::Family;
-use whitewater_scenario::internal::has_partial_writes;
+use whitewater_scenario::internal::{client_settings_of, has_partial_writes};
 use whitewater_scenario::plan::{CrashMode, Plan, Timing};
 use whitewater_scenario::predicate::StateDependencies;
 
@@ -230,7 +230,8 @@ impl Environment {
         self.messages.iter_mut().for_each(|envelope| envelope.info.entries = 0);
         self.requests.reset();
         self.responses.reset();
-        self.clients.reset(&plan.clients, plan.nodes, &self.keys);
+        let client_settings = client_settings_of(plan);
+        self.clients.reset(&plan.clients, client_settings.retries, plan.nodes, &self.keys);
         self.timing = plan.timing;
         self.sync_latency = plan.disk.sync.clone();
         self.mean_latency_cache.take();
@@ -245,7 +246,12 @@ impl Environment {
         self.digest = Digest::default();
         self.counters = RunCounters::default();
         (self.stored_entry_count, self.changed_condition_inputs) = (0, StateDependencies::ALL);
-        self.metrics.reset(plan.timing.election_timeout_min);
+        self.metrics.reset(plan, client_settings);
+    }
+
+    /// Ends the measures, at the end of `run_for` or of a run that did not get there.
+    pub(crate) fn stop_measuring(&mut self) {
+        self.metrics.stop(self.now, self.clients.completed_operation_count());
     }
 
     /// The current time, and the current step of `node`.

@@ -7,6 +7,7 @@
 use crate::contract_types::{HardState, TimerId, Transferred};
 use crate::environment::node_messages::{Envelope, message_trace_detail};
 use crate::environment::{Environment, command_trace_detail};
+use crate::measures::Delivery;
 use crate::node::process::running_nodes;
 use crate::record::admin_requests::AdminEvent;
 use crate::record::trace::{RecordDetail, RecordKind};
@@ -72,8 +73,11 @@ impl Environment {
     #[inline(always)]
     pub(crate) fn record_message_received(&mut self, at: At, message_slot: u32) -> NodeId {
         let Envelope { from, sequence, sent_step, ref info, .. } = self.messages[message_slot];
-        let processes = &self.processes;
-        self.metrics.on_message(info, (from, at.node), self.now, || running_nodes(processes));
+        if self.metrics.is_collecting() {
+            let sender_term = self.observations[from.slot()].term;
+            let delivery = Delivery { from, to: at.node, kind: info.kind, sent_step, sender_term };
+            self.metrics.on_message(delivery, self.now, || running_nodes(&self.processes));
+        }
         if self.checks_enabled {
             self.checks.on_deliver(at, from, sent_step, info);
         }
@@ -251,8 +255,9 @@ impl Environment {
             );
             if old_observation.role != observation.role {
                 self.changed_condition_inputs |= StateDependencies::ROLES;
-                self.metrics.on_role_change(observation.role, self.now);
             }
+            let at = self.current_step_of(node);
+            self.metrics.on_role_change(at, old_observation.role, observation.role, observation.term);
             if observation.role == Role::Leader {
                 self.counters.first_election_at.get_or_insert(self.now);
                 self.counters.last_election_at = self.now;

@@ -6,7 +6,6 @@ pub mod admin_requests;
 pub mod contents;
 pub mod decoded;
 pub(crate) mod digest;
-pub(crate) mod gauges;
 pub(crate) mod node_log;
 pub(crate) mod outline;
 pub(crate) mod periods;

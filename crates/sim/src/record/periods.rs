@@ -9,6 +9,7 @@ use std::ops::Range;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Nanos, NodeId, Term};
 use whitewater_scenario::family::Family;
+use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::{Direction, Endpoint, Interference, Nth, Throttle};
 
 /// The outages and faults of one run.
@@ -16,6 +17,8 @@ use whitewater_scenario::plan::{Direction, Endpoint, Interference, Nth, Throttle
 pub struct Periods {
     /// The periods above the scenario's threshold in which a client waited and no write was acknowledged, in order.
     pub outages: Vec<Range<Nanos>>,
+    /// The longest sample of each measure that is a duration.
+    pub longest: BTreeMap<Measure, Range<Nanos>>,
     /// The faults, ordered by their start. The crashes of the recovery check are not among them.
     pub faults: Vec<FaultPeriod>,
 }

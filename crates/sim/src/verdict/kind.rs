@@ -7,7 +7,7 @@ use crate::verdict::{
     ExpectationResult, PROBE_OMITTED_KEY, RECOVERY_EXPECTATION_KEY, RECOVERY_SKIPPED_KEY, SEARCH_FINISHES_KEY,
 };
 use std::fmt;
-use whitewater_scenario::measure::Measure;
+use whitewater_scenario::internal::MeasureName;
 use whitewater_scenario::plan::Quantifier;
 
 const TIMELINE_RUNS_KEY: &str = "every act of the timeline comes due";
@@ -40,7 +40,9 @@ pub enum ExpectationKind<'a> {
     Condition(Quantifier, &'a str),
     /// A percentile of a metric is within a bound. The text has the percentile and then the bound, as
     /// in `99 at most 1s`.
-    Percentile(Measure, &'a str),
+    Percentile(MeasureName, &'a str),
+    /// Not an expectation, but the highest value of a measure that needs `capacity` and has no bound. It counts as met.
+    Measurement(MeasureName),
     /// The cluster recovers after faults end.
     Recovery,
     /// The liveness check was skipped because an injected fault prevents recovery. The expectation
@@ -55,7 +57,7 @@ pub enum ExpectationKind<'a> {
     TimelineRuns,
     /// The run terminates.
     Termination,
-    /// A measure that needs `capacity`, or a key from a custom runner.
+    /// A bound on a measure that needs `capacity`, or a key from a custom runner.
     Other(&'a str),
 }
 
@@ -66,12 +68,13 @@ impl<'a> ExpectationKind<'a> {
         let parse_condition = |quantifier: Quantifier| {
             Some(Self::Condition(quantifier, key.strip_prefix(quantifier.name())?.strip_prefix(' ')?))
         };
-        let parse_percentile = |measure: Measure| {
+        let parse_percentile = |measure: MeasureName| {
             // Underscores in the metric's name appear as spaces in the key.
             let mut name_words = measure.name().split('_');
             let rest = name_words.try_fold(key, |rest, word| rest.strip_prefix(word)?.strip_prefix(' '))?;
             Some(Self::Percentile(measure, rest.strip_prefix('p')?))
         };
+        let is_of_capacity = |measure: &MeasureName| matches!(measure, MeasureName::Capacity(_));
         match key {
             RECOVERY_EXPECTATION_KEY => Self::Recovery,
             RECOVERY_SKIPPED_KEY => Self::RecoverySkipped,
@@ -85,7 +88,13 @@ impl<'a> ExpectationKind<'a> {
                 .or_else(|| key.strip_prefix(LEADER_WITHIN_PREFIX).map(Self::LeaderWithin))
                 .or_else(|| key.strip_prefix(COMMITTED_AT_LEAST_PREFIX).map(Self::CommittedAtLeast))
                 .or_else(|| QUANTIFIERS.into_iter().find_map(parse_condition))
-                .or_else(|| Measure::ALL.into_iter().find_map(parse_percentile))
+                .or_else(|| MeasureName::all().find_map(parse_percentile))
+                .or_else(|| {
+                    key.strip_suffix(" p100")
+                        .and_then(MeasureName::from_name)
+                        .filter(is_of_capacity)
+                        .map(Self::Measurement)
+                })
                 .unwrap_or(Self::Other(key)),
         }
     }
@@ -99,6 +108,7 @@ impl fmt::Display for ExpectationKind<'_> {
             Self::CommittedAtLeast(min_commits) => write!(f, "{COMMITTED_AT_LEAST_PREFIX}{min_commits}"),
             Self::Condition(quantifier, condition) => write!(f, "{} {condition}", quantifier.name()),
             Self::Percentile(measure, bound) => write!(f, "{measure} p{bound}"),
+            Self::Measurement(measure) => write!(f, "{} p100", measure.name()),
             Self::Recovery => f.write_str(RECOVERY_EXPECTATION_KEY),
             Self::RecoverySkipped => f.write_str(RECOVERY_SKIPPED_KEY),
             Self::ProbeOmitted => f.write_str(PROBE_OMITTED_KEY),
@@ -127,6 +137,10 @@ mod tests {
     use super::ExpectationKind as Kind;
     use super::*;
 
+    fn measure(name: &str) -> MeasureName {
+        MeasureName::from_name(name).unwrap()
+    }
+
     fn assert_round_trip(key: &str, kind: Kind<'_>) {
         assert_eq!(Kind::from_key(key), kind);
         assert_eq!(kind.to_string(), key);
@@ -144,8 +158,9 @@ mod tests {
             ("before_recovery joint", Kind::Condition(Quantifier::BeforeRecovery, "joint")),
             (
                 "election time p99 at most 1.000s",
-                Kind::Percentile(Measure::ElectionTime, "99 at most 1.000s"),
+                Kind::Percentile(measure("election_time"), "99 at most 1.000s"),
             ),
+            ("link_bytes p100", Kind::Measurement(measure("link_bytes"))),
             ("settles once faults have ended", Kind::Recovery),
             ("settles as far as Raft promises it", Kind::RecoverySkipped),
             ("probe omitted", Kind::ProbeOmitted),
@@ -159,7 +174,7 @@ mod tests {
 
     #[test]
     fn percentile_expectation_key_round_trips_for_every_metric() {
-        for measure in Measure::ALL {
+        for measure in MeasureName::all() {
             assert_round_trip(
                 &format!("{measure} p50 at least 1"),
                 Kind::Percentile(measure, "50 at least 1"),

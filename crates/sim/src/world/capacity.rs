@@ -5,9 +5,10 @@ use crate::queue::event::ScheduledEvent;
 use crate::replica::System;
 use crate::verdict::ExpectationResult;
 use crate::world::World;
+use std::collections::BTreeMap;
 use whitewater_check::types::{Index, Nanos, NodeId};
-use whitewater_scenario::internal::{CapacityMeasure, format_bytes};
-use whitewater_scenario::measure::Measure;
+use whitewater_scenario::internal::{CapacityMeasure, MeasureName, format_bytes};
+use whitewater_scenario::measure::Histogram;
 use whitewater_scenario::plan::Bound;
 use whitewater_scenario::text::format_duration;
 
@@ -83,19 +84,14 @@ impl<S: System> World<S> {
         self.schedule_capacity_sample();
     }
 
-    /// Counts how long the requests without a response have waited, so that an overload cannot meet a latency bound.
-    pub(crate) fn measure_unanswered_requests(&mut self) {
-        let environment = &mut self.environment;
-        // Only the checker's history has the responses.
-        if environment.capacity.is_limited && environment.checks_enabled {
-            for operation in
-                environment.checks.history().operations().filter(|operation| operation.answer.is_none())
-            {
-                environment
-                    .metrics
-                    .add_sample(Measure::CommitLatency, environment.now - operation.invoked.time);
-            }
-        }
+    /// The values of the requested measures that need `capacity`.
+    pub(crate) fn capacity_histograms(&self) -> BTreeMap<MeasureName, Histogram> {
+        let with_values = |&measure: &CapacityMeasure| {
+            let mut histogram = Histogram::default();
+            self.measurements_of(measure).iter().for_each(|measurement| histogram.add(measurement.value));
+            (MeasureName::Capacity(measure), histogram)
+        };
+        self.environment.capacity.plan.measures.iter().map(with_values).collect()
     }
 
     /// Evaluates the measures that need `capacity`, and their bounds.

@@ -3,6 +3,7 @@
 pub use crate::verdict::{RECOVERY_EXPECTATION_KEY, RECOVERY_SKIPPED_KEY, SEARCH_FINISHES_KEY};
 pub use whitewater_scenario::text::format_duration;
 
+use crate::measures::bounds::check_measure_bound;
 use crate::replica::System;
 use crate::verdict::ExpectationResult;
 use crate::verdict::kind::ExpectationKind;
@@ -10,7 +11,8 @@ use crate::world::World;
 use crate::world::failures::expects_violation;
 use crate::world::watch::WatchedExpectation;
 use whitewater_check::property::Property;
-use whitewater_scenario::measure::{Histogram, Measure, Unit};
+use whitewater_scenario::internal::{MeasureBound, MeasureName, Measurements};
+use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::{Bound, Expect, Quantifier};
 use whitewater_scenario::predicate::Condition;
 
@@ -21,7 +23,11 @@ impl<S: System> World<S> {
     /// Evaluates the plan's expectations and two built-in ones: that every timeline action ran (only if
     /// the run ended normally), and that the cluster recovered. End-of-run (`finally`) expectations are
     /// skipped if the cluster stalled.
-    pub(crate) fn evaluate_expectations(&self, ended_normally: bool) -> Vec<ExpectationResult> {
+    pub(crate) fn evaluate_expectations(
+        &self,
+        ended_normally: bool,
+        measurements: &Measurements<'_>,
+    ) -> Vec<ExpectationResult> {
         let violated_property = self.violated_safety_property();
         let stall = self.liveness_violation();
         let is_applicable = |expectation: &&WatchedExpectation| match expectation.quantifier {
@@ -39,15 +45,15 @@ impl<S: System> World<S> {
             .map(|expectation| (expectation.expectation_index, self.condition_result(expectation)))
             .collect();
         let plan_expectations = self.plan.expect.iter().enumerate();
-        indexed_results.extend(
-            plan_expectations.filter_map(|(index, expectation)| {
-                Some((index, self.evaluate_run_expectation(expectation)?))
-            }),
-        );
+        indexed_results.extend(plan_expectations.filter_map(|(index, expectation)| {
+            Some((index, self.evaluate_run_expectation(expectation, measurements)?))
+        }));
         // Conditions and other expectations were evaluated separately, so restore the scenario's order.
         indexed_results.sort_by_key(|(index, _)| *index);
         let mut results: Vec<ExpectationResult> =
             indexed_results.into_iter().map(|(_, result)| result).collect();
+        let per_run_bounds = self.environment.metrics.settings.bounds.iter();
+        results.extend(per_run_bounds.map(|bound| check_measure_bound(*bound, measurements, self.plan.free)));
         results.extend_from_slice(&self.capacity_monitor.results);
         results.extend(self.liveness_skip_reason().map(|reason| ExpectationResult {
             held: true,
@@ -78,13 +84,6 @@ impl<S: System> World<S> {
         results
     }
 
-    /// The metrics that the plan requests, each with a histogram of its samples.
-    pub(crate) fn requested_metrics(&self) -> Vec<(Measure, Histogram)> {
-        let with_histogram =
-            |&measure: &Measure| (measure, self.environment.metrics.histogram(measure).clone());
-        self.plan.measures.iter().map(with_histogram).collect()
-    }
-
     /// The safety property whose violation ended the run.
     pub(crate) fn violated_safety_property(&self) -> Option<Property> {
         self.environment.checks.findings().safety_violation().map(|finding| finding.property)
@@ -109,7 +108,11 @@ impl<S: System> World<S> {
 
     /// Evaluates an expectation on a violation, a counter or a metric. Returns `None` for an
     /// expectation on a cluster condition, which `condition_result` evaluates.
-    fn evaluate_run_expectation(&self, expectation: &Expect) -> Option<ExpectationResult> {
+    fn evaluate_run_expectation(
+        &self,
+        expectation: &Expect,
+        measurements: &Measurements<'_>,
+    ) -> Option<ExpectationResult> {
         let counters = &self.environment.counters;
         let make_result = |passed: bool, kind: ExpectationKind<'_>, measured: String| ExpectationResult {
             what: kind.to_string(),
@@ -143,9 +146,9 @@ impl<S: System> World<S> {
                     commits.to_string(),
                 )
             }
-            Expect::Measured { measure, percent, bound } => {
-                let histogram = self.environment.metrics.histogram(*measure);
-                check_bound(*measure, *percent, *bound, histogram, self.plan.free)
+            &Expect::Measured { measure, percent, bound } => {
+                let bound = MeasureBound { measure: MeasureName::Basic(measure), percent, bound };
+                check_measure_bound(bound, measurements, self.plan.free)
             }
             Expect::Finally(_) | Expect::Sometimes(_) | Expect::Never(_) => return None,
         })
@@ -231,7 +234,7 @@ impl<S: System> World<S> {
 }
 
 /// Compares a percentile of a metric's samples with a bound. The expectation fails if there are no
-/// samples, so that it cannot pass vacuously.
+/// samples, so that it cannot pass vacuously, except that `unavailability` is then zero.
 #[must_use]
 pub fn check_bound(
     measure: Measure,
@@ -240,29 +243,14 @@ pub fn check_bound(
     histogram: &Histogram,
     over_seeds: bool,
 ) -> ExpectationResult {
-    let format_value = |value: u64| format_measure(measure, value);
-    let (passed, bound_text) = match (bound, histogram.quantile(percentile)) {
-        (Bound::AtMost(max), value) => {
-            (value.is_some_and(|value| value <= max), format!("at most {}", format_value(max)))
-        }
-        (Bound::AtLeast(min), value) => {
-            (value.is_some_and(|value| value >= min), format!("at least {}", format_value(min)))
-        }
-    };
-    let measured = histogram.quantile(percentile).map_or("no samples".to_owned(), |value| {
-        format!("{} (samples: {})", format_value(value), histogram.count())
-    });
-    let key = ExpectationKind::Percentile(measure, &format!("{percentile} {bound_text}")).to_string();
-    ExpectationResult { what: key, measured, held: passed, over_seeds }
+    let bound = MeasureBound { measure: MeasureName::Basic(measure), percent: percentile, bound };
+    check_measure_bound(bound, &Measurements::new([(&measure, histogram)]), over_seeds)
 }
 
 /// Formats a metric's value in the metric's unit.
 #[must_use]
 pub fn format_measure(measure: Measure, value: u64) -> String {
-    match measure.unit() {
-        Unit::Nanoseconds => format_duration(value),
-        Unit::PerSecond => format!("{value}/s"),
-    }
+    MeasureName::Basic(measure).format_value(value)
 }
 
 /// Builds the result for a run that did not terminate, with `reason` as the measured text.

@@ -11,6 +11,7 @@ use std::ops::BitOr;
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::{Property, PropertyClass};
+use whitewater_scenario::internal::Measurements;
 use whitewater_scenario::plan::{Expect, Plan, Quantifier};
 
 /// The failures of a run that remain after waived properties and known failures are removed.
@@ -34,6 +35,7 @@ impl<S: System> World<S> {
         &self,
         panic_finding: Option<Finding>,
         ended_normally: bool,
+        measurements: &Measurements<'_>,
         exemptions: &Exemptions,
     ) -> ReportableFailures {
         let findings = self.environment.checks.findings();
@@ -62,7 +64,7 @@ impl<S: System> World<S> {
                 .map(&mut record_cause)
                 .fold(false, BitOr::bitor)
         });
-        let mut expectations = self.evaluate_expectations(ended_normally);
+        let mut expectations = self.evaluate_expectations(ended_normally, measurements);
         expectations.retain(|result| result.kind() != ExpectationKind::Recovery || reported_stall.is_some());
         for result in expectations.iter_mut().filter(|result| !result.over_seeds) {
             if let ExpectationKind::Violation(property) = result.kind() {

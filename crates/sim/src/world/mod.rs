@@ -118,6 +118,7 @@ impl<S: System> World<S> {
         // All nodes declare the same sizes, which `NodeSystems::configure` has verified.
         let quorum_sizes = systems.for_node(NodeId(0)).quorum_sizes();
         environment.checks.use_quorum_sizes(&quorum_sizes);
+        environment.metrics.use_quorum_sizes(quorum_sizes);
         environment.lost_state.detecting_nodes = systems.detecting_nodes();
         let mut replicas = Vec::new();
         replicas.resize_with(usize::from(plan.nodes), || None);
@@ -568,6 +569,7 @@ impl<S: System> World<S> {
                 &environment.processes,
             ) {
                 self.admin_requests.on_config_committed(self.membership.committed_configs.members());
+                environment.metrics.on_config_committed(self.membership.committed_configs.members());
                 environment.lost_state.on_config_committed(self.membership.committed_configs.members());
             }
             if has_new_config {

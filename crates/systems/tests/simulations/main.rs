@@ -8,6 +8,7 @@ mod chaos;
 mod figure_16;
 mod leadership;
 mod liveness;
+mod measures;
 mod noraft_deadlock;
 mod observer;
 mod operators;

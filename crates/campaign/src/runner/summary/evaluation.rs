@@ -4,7 +4,8 @@
 //! Evaluation does not modify the summary, so a resumed or merged campaign can be evaluated again on
 //! all of its runs.
 
-use crate::runner::summary::{QuantileBound, ScenarioStatus, Summary};
+use crate::runner::summary::{ScenarioStatus, Summary};
+use whitewater_scenario::internal::{MeasureBound, Measurements};
 use whitewater_scenario::plan::Bound;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::verdict::ExpectationResult;
@@ -86,8 +87,10 @@ impl<'a> Evaluation<'a> {
     /// Returns true if missing this quantile bound fails the scenario. That requires enough runs, except
     /// for an upper bound on the maximum or a lower bound on the minimum: more runs cannot undo such a miss.
     fn is_miss_conclusive(self, expectation_index: usize) -> bool {
-        let QuantileBound { measure, percent, bound } = self.summary.bounds[&expectation_index];
-        let has_samples = self.summary.measures.get(&measure).is_some_and(|histogram| histogram.count() > 0);
+        let MeasureBound { measure, percent, bound } = self.summary.pooled_bounds()[&expectation_index];
+        let measurements = Measurements::new(&self.summary.measures);
+        let has_samples =
+            measurements.histograms.get(&measure).is_some_and(|histogram| histogram.count() > 0);
         self.has_enough_runs
             || has_samples && matches!((percent, bound), (100, Bound::AtMost(_)) | (0, Bound::AtLeast(_)))
     }

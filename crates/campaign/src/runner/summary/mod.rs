@@ -16,11 +16,11 @@ use crate::why::Explanation;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::property::Property;
 use whitewater_scenario::draws::mix;
+use whitewater_scenario::internal::{MeasureBound, MeasureName, Measurements};
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::{Bound, Expect, Plan};
 use whitewater_sim::admin_requests::AdminCounts;
-use whitewater_sim::expectations::check_bound;
-use whitewater_sim::internal::ExpectationKind;
+use whitewater_sim::internal::{ExpectationKind, bound_key, check_measure_bound};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
 #[doc(hidden)]
@@ -371,10 +371,11 @@ impl Summary {
 
     /// The `sometimes` expectations that no run has met so far.
     fn unmet_sometimes_expectations(&self) -> impl Iterator<Item = &str> {
-        let is_never_met = |expectation_index: &usize, counts: &ExpectationCounts| {
+        let bounds = self.pooled_bounds();
+        let is_never_met = move |expectation_index: &usize, counts: &ExpectationCounts| {
             // Exclude quantile bounds. They also apply to all seeds together, but `bound_results`
             // evaluates them.
-            counts.over_seeds && counts.met == 0 && !self.bounds.contains_key(expectation_index)
+            counts.over_seeds && counts.met == 0 && !bounds.contains_key(expectation_index)
         };
         let unmet_sometimes = self
             .expectations
@@ -386,12 +387,27 @@ impl Summary {
     /// Evaluates each quantile bound on the measurements of all runs together. Yields the position of the
     /// bound's expectation and the result. Yields nothing until all runs are done.
     pub fn bound_results(&self) -> impl Iterator<Item = (usize, ExpectationResult)> {
-        let empty_histogram = Histogram::default();
-        let check_quantile_bound = move |(&expectation_index, bound): (&usize, &QuantileBound)| {
-            let histogram = self.measures.get(&bound.measure).unwrap_or(&empty_histogram);
-            (expectation_index, check_bound(bound.measure, bound.percent, bound.bound, histogram, true))
-        };
-        self.bounds.iter().filter(|_| self.is_complete()).map(check_quantile_bound)
+        let measurements = Measurements::new(&self.measures);
+        let bounds = self.pooled_bounds().into_iter().filter(|_| self.is_complete());
+        bounds.map(move |(index, bound)| (index, check_measure_bound(bound, &measurements, true)))
+    }
+
+    /// The bounds that apply to all runs together, by the position of their expectation. These are
+    /// [`Summary::bounds`], and those on measures that [`Measure`] cannot name.
+    pub(crate) fn pooled_bounds(&self) -> BTreeMap<usize, MeasureBound> {
+        let basic_bounds = self.bounds.iter().map(|(&index, &QuantileBound { measure, percent, bound })| {
+            (index, MeasureBound { measure: MeasureName::Basic(measure), percent, bound })
+        });
+        let mut bounds = BTreeMap::from_iter(basic_bounds);
+        for &bound in Measurements::new(&self.measures).details.iter().flat_map(|details| &details.bounds) {
+            // A run that ended early lists fewer expectations, so the last position is the usual one.
+            let key = bound_key(bound);
+            let is_free = |(index, text): &&(usize, String)| *text == key && !bounds.contains_key(index);
+            if let Some((index, _)) = self.expectations.keys().rfind(is_free) {
+                bounds.insert(*index, bound);
+            }
+        }
+        bounds
     }
 
     /// The status of the scenario, regardless of whether there are enough runs for its statistical

@@ -8,9 +8,8 @@ use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_admin_request, format_log_end, format_millis, format_ordinal};
 use crate::why::network::describe_partition;
 use crate::why::priority::Priority;
-use std::collections::BTreeMap;
 use whitewater_check::observe::Role;
-use whitewater_check::types::Nanos;
+use whitewater_scenario::internal::{MeasureName, RunMeasure};
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
@@ -35,7 +34,7 @@ pub(crate) fn apply_expectations_to_run(verdict: &mut Verdict, enforce_sometimes
 
 /// Returns the metric, such as commit latency, that a percentile expectation bounds. Returns `None`
 /// for other kinds of expectation.
-fn percentile_metric(kind: ExpectationKind<'_>) -> Option<Measure> {
+fn percentile_metric(kind: ExpectationKind<'_>) -> Option<MeasureName> {
     if let ExpectationKind::Percentile(measure, _) = kind { Some(measure) } else { None }
 }
 
@@ -50,16 +49,16 @@ impl Explainer<'_> {
                 } else if matches!(kind, ExpectationKind::LeaderWithin(_)) {
                     self.show_late_first_election()
                 } else if matches!(kind, ExpectationKind::CommittedAtLeast(_)) {
-                    self.show_longest_outage()
+                    self.show_longest(Measure::Unavailability)
                 } else {
                     match percentile_metric(kind) {
-                        Some(Measure::Unavailability | Measure::Throughput) => self.show_longest_outage(),
-                        Some(Measure::CommitLatency) => self.show_slowest_request(),
-                        Some(Measure::ElectionTime) => self.show_longest_election(false),
-                        Some(Measure::FailoverTime | Measure::ReplacementTime) => {
-                            self.show_longest_election(true)
-                        }
-                        None => false,
+                        Some(
+                            MeasureName::Basic(Measure::Throughput)
+                            | MeasureName::PerRun(RunMeasure::Downtime | RunMeasure::LongestOutage),
+                        ) => self.show_longest(Measure::Unavailability),
+                        Some(MeasureName::Basic(measure)) => self.show_longest(measure),
+                        Some(MeasureName::PerRun(RunMeasure::LeaderChanges) | MeasureName::Capacity(_))
+                        | None => false,
                     }
                 };
             // If the expected event never happened, there is no step to point at, so summarize the run instead.
@@ -73,10 +72,6 @@ impl Explainer<'_> {
     /// fault injection ends, or else the end of the trace.
     fn measurement_end_pos(&self) -> usize {
         self.recovery_phase_start().unwrap_or(self.recording.trace().records().len().saturating_sub(1))
-    }
-
-    fn range_duration(&self, (from_pos, to_pos): TraceRange) -> Nanos {
-        self.record_at(to_pos).time - self.record_at(from_pos).time
     }
 
     fn show_run_overview(&mut self) {
@@ -181,91 +176,27 @@ impl Explainer<'_> {
         first_election.is_some()
     }
 
-    /// Shows the longest period in which clients waited and none received a reply.
-    fn show_longest_outage(&mut self) -> bool {
-        let end_pos = self.measurement_end_pos();
-        let (mut waiting_clients, mut wait_start_pos, mut outages) = (0_u64, None, Vec::new());
-        for (pos, record) in self.records(0, end_pos) {
-            if record.what == RecordKind::Asked {
-                waiting_clients += 1;
-                wait_start_pos = wait_start_pos.or(Some(pos));
-            } else if record.what == RecordKind::Answered {
-                waiting_clients = waiting_clients.saturating_sub(1);
-                outages.extend(wait_start_pos.map(|wait_start_pos| (wait_start_pos, pos)));
-                wait_start_pos = (waiting_clients > 0).then_some(pos);
+    /// Shows the longest sample of a measure, as the simulator took it. Returns false if there is none.
+    fn show_longest(&mut self, measure: Measure) -> bool {
+        let Some(period) = self.recording.periods.longest.get(&measure) else { return false };
+        let (records, end_pos) = (self.recording.trace().records(), self.measurement_end_pos());
+        let position = |time| records.partition_point(|record| record.time < time).min(end_pos);
+        let (range, length) =
+            ((position(period.start), position(period.end)), format_millis(period.end - period.start));
+        let text = match measure {
+            Measure::Unavailability | Measure::Throughput => {
+                format!("from here on, a client waits and no write is acknowledged for {length}")
             }
-        }
-        outages.extend(wait_start_pos.map(|wait_start_pos| (wait_start_pos, end_pos)));
-        let longest_outage = outages.into_iter().max_by_key(|outage| self.range_duration(*outage));
-        // A wait shorter than an election timeout is normal request latency, not an outage.
-        let Some(outage) = longest_outage
-            .filter(|range| self.range_duration(*range) > self.recording.election_timeout_min())
-        else {
-            return false;
-        };
-        let text = format!(
-            "from here on, no client receives a reply for {}",
-            format_millis(self.range_duration(outage))
-        );
-        self.add_line(Priority::UNMET_EXPECTATION, outage.0, "", text);
-        self.show_events_in_range(outage);
-        true
-    }
-
-    fn show_slowest_request(&mut self) -> bool {
-        let (mut send_positions, mut request_ranges) = (BTreeMap::new(), Vec::new());
-        for (pos, record) in self.records(0, self.measurement_end_pos()) {
-            let Some(request) = record.event().request() else { continue };
-            if record.what == RecordKind::Asked {
-                send_positions.insert(request, pos);
-            } else if record.what == RecordKind::Answered {
-                request_ranges
-                    .extend(send_positions.remove(&request).map(|send_pos| (request, (send_pos, pos))));
+            Measure::CommitLatency => format!("a client sends the slowest request, and waits {length}"),
+            Measure::ElectionTime | Measure::FailoverTime | Measure::ReplacementTime => {
+                format!("the longest wait for a new leader begins here, and takes {length}")
             }
-        }
-        let Some((request, request_range)) =
-            request_ranges.into_iter().max_by_key(|(_, request_range)| self.range_duration(*request_range))
-        else {
-            return self.show_longest_outage();
         };
-        let text = format!(
-            "a client sends {request}, the slowest request: it takes {}",
-            format_millis(self.range_duration(request_range))
-        );
-        self.add_line(Priority::UNMET_EXPECTATION, request_range.0, "", text);
-        self.add_line(
-            Priority::UNMET_EXPECTATION,
-            request_range.1,
-            "",
-            format!("the client receives the reply to {request}"),
-        );
-        self.show_events_in_range(request_range);
-        true
-    }
-
-    /// Shows the longest wait for a new leader. The wait starts at a leader's crash if `measure_from_crash` is
-    /// set, and otherwise when the first node becomes candidate.
-    fn show_longest_election(&mut self, measure_from_crash: bool) -> bool {
-        let (mut wait_start_pos, mut elections) = (None, Vec::new());
-        for (pos, record) in self.records(0, self.measurement_end_pos()) {
-            let starts_leader_wait = match measure_from_crash {
-                true => record.what == RecordKind::Crashed && self.was_leader_at_crash(pos),
-                false => record.what == RecordKind::Became(Role::Candidate),
-            };
-            if starts_leader_wait {
-                wait_start_pos = wait_start_pos.or(Some(pos));
-            } else if record.what == RecordKind::Became(Role::Leader) {
-                elections.extend(wait_start_pos.take().map(|wait_start_pos| (wait_start_pos, pos)));
-            }
+        self.add_line(Priority::UNMET_EXPECTATION, range.0, "", (LineTopic::ExpectationOutcome, text));
+        self.show_events_in_range(range);
+        if matches!(measure, Measure::ElectionTime | Measure::FailoverTime | Measure::ReplacementTime) {
+            self.show_candidacies((range.0, range.1 + 1));
         }
-        let Some(election) = elections.into_iter().max_by_key(|range| self.range_duration(*range)) else {
-            return false;
-        };
-        let duration_text = format_millis(self.range_duration(election));
-        let text = format!("the longest wait for a new leader begins here, and takes {duration_text}");
-        self.add_line(Priority::UNMET_EXPECTATION, election.0, "", (LineTopic::ExpectationOutcome, text));
-        self.show_events_in_range(election);
-        self.show_candidacies((election.0, election.1 + 1));
         true
     }
 

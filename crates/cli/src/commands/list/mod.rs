@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use whitewater_check::markers::Marker;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_report::list::{Item, document, json_lines, table};
-use whitewater_scenario::measure::Measure;
+use whitewater_scenario::internal::MeasureName;
 use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::{Bug, planted_in, required_option};
 
@@ -40,7 +40,7 @@ pub(crate) fn list(
         Some(ListTopic::Faults) => ("faults", fault_docs().into_iter().map(fault_item).collect()),
         Some(ListTopic::Bugs) => ("bugs", planted_in(systems).iter().map(bug_item).collect()),
         Some(ListTopic::Markers) => ("markers", Marker::ALL.into_iter().map(coverage_counter_item).collect()),
-        Some(ListTopic::Measures) => ("measures", Measure::ALL.into_iter().map(metric_item).collect()),
+        Some(ListTopic::Measures) => ("measures", MeasureName::all().map(metric_item).collect()),
     };
     if args.topic == Some(ListTopic::Bugs) && items.is_empty() && !global_args.quiet {
         eprint("note: these systems have no planted bugs; see `list systems`");
@@ -148,6 +148,6 @@ fn coverage_counter_item(marker: Marker) -> Item {
     Item { name: marker.name().to_owned(), about: marker.description().to_owned(), ..Item::default() }
 }
 
-fn metric_item(measure: Measure) -> Item {
+fn metric_item(measure: MeasureName) -> Item {
     Item { name: measure.name().to_owned(), about: measure.description().to_owned(), ..Item::default() }
 }

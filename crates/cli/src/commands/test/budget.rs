@@ -8,6 +8,7 @@ use crate::project::{Project, TestProfile};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_components::internal::{ComponentKind, Target, kinds};
+use whitewater_scenario::internal::client_settings_of;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Expect};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::program;
@@ -141,8 +142,9 @@ impl TestBudget {
         if let Some(seeds) = self.timed_seeds {
             return seeds;
         }
-        let has_metric_bounds =
-            scenario.plan(1).expect.iter().any(|expectation| matches!(expectation, Expect::Measured { .. }));
+        let plan = scenario.plan(1);
+        let has_metric_bounds = !client_settings_of(&plan).bounds.is_empty()
+            || plan.expect.iter().any(|expectation| matches!(expectation, Expect::Measured { .. }));
         self.seeds_for(runs.max(if has_metric_bounds { MIN_SEEDS_FOR_QUANTILE_BOUNDS } else { 1 }))
     }
 

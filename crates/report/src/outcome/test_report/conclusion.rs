@@ -16,6 +16,7 @@ use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText};
 use serde::Serialize;
 use std::collections::BTreeSet;
+use whitewater_campaign::internal::pooled_bounds;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_scenario::internal::has_partial_writes;
@@ -273,7 +274,7 @@ impl TestReport {
         for (subject, summary) in self.record.results() {
             let place = if has_one_scenario { String::new() } else { format!(" in {}", subject.name) };
             let undecided_metric_bounds = summary.expectations.keys().filter(|(expectation_index, _)| {
-                !summary.is_complete() && summary.bounds.contains_key(expectation_index)
+                !summary.is_complete() && pooled_bounds(summary).contains_key(expectation_index)
             });
             for expectation in summary
                 .evaluate(&subject.scenario)

@@ -5,6 +5,7 @@
 
 use crate::model::action::{Action, AdminRequest, Target};
 use crate::model::capacity::CapacityPlan;
+use crate::model::client_settings::ClientSettings;
 use crate::predicate::Condition;
 use std::fmt;
 
@@ -27,12 +28,15 @@ pub struct AnnotatedAction {
     pub(crate) enables_partial_writes: bool,
     /// The setting `capacity`, which has such an entry too.
     pub(crate) capacity: Option<CapacityPlan>,
+    /// The settings of the clients, which have such an entry unless all are the defaults.
+    pub(crate) clients: Option<ClientSettings>,
 }
 
 // An `explore` checkpoint identifies its plan by this text, so the setting appears only if it is on.
 impl fmt::Debug for AnnotatedAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { action, id, trigger_condition, expectation, enables_partial_writes, capacity } = self;
+        let Self { action, id, trigger_condition, expectation, enables_partial_writes, capacity, clients } =
+            self;
         let mut fields = f.debug_struct("AnnotatedAction");
         fields.field("action", action).field("id", id);
         fields.field("trigger_condition", trigger_condition).field("expectation", expectation);
@@ -41,6 +45,9 @@ impl fmt::Debug for AnnotatedAction {
         }
         if let Some(capacity) = capacity {
             fields.field("capacity", capacity);
+        }
+        if let Some(clients) = clients {
+            fields.field("clients", clients);
         }
         fields.finish()
     }
@@ -90,12 +97,16 @@ impl AnnotatedAction {
             expectation: None,
             enables_partial_writes: false,
             capacity: None,
+            clients: None,
         }
     }
 
     /// Returns true if the timeline entry only stores an expectation or a setting.
     pub(crate) fn is_placeholder(&self) -> bool {
-        self.expectation.is_some() || self.enables_partial_writes || self.capacity.is_some()
+        self.expectation.is_some()
+            || self.enables_partial_writes
+            || self.capacity.is_some()
+            || self.clients.is_some()
     }
 
     /// Wraps this value in an `Action`. Returns the inner action unwrapped if it has no annotations.

@@ -146,6 +146,9 @@ impl<S: System> World<S> {
         if let Some(fault_kind) = action.fault_kind() {
             self.environment.counters.fault_count += 1;
             self.environment.counters.faults_by_kind[fault_kind as usize] += 1;
+            if self.environment.metrics.is_starting_up() && !self.has_quorum_despite_faults() {
+                self.environment.metrics.on_start_up_blocked(self.environment.now);
+            }
         }
         let (follow_up_tag, follow_up_argument) = follow_up.to_digest_words();
         self.environment.digest.add_words(self.environment.now << 4 | follow_up_tag, follow_up_argument);

@@ -45,11 +45,8 @@ impl<S: System> World<S> {
         environment.note_fault_end(FaultKey::Pause(node));
         let surviving_count = environment.persist_crash_survivors(node);
         environment.processes[node.slot()].disk.discard_unsynced();
-        // Read the node's role now, because discarding the volatile state resets it.
-        let (at, observation) = (environment.current_step_of(node), environment.observations[node.slot()]);
-        if observation.role == Role::Leader {
-            environment.metrics.on_leader_crash(observation.term, environment.now);
-        }
+        let at = environment.current_step_of(node);
+        environment.metrics.on_crash(node, environment.now);
         if environment.checks_enabled {
             environment.checks.on_crash(at);
         }
@@ -126,6 +123,7 @@ impl<S: System> World<S> {
         if process.is_up {
             process.is_paused = true;
             self.environment.note_fault(FaultKey::Pause(node), node.bit(), FaultEffect::Pause);
+            self.environment.metrics.on_pause(node, self.environment.now);
             self.environment.trace_node_event(node, RecordKind::Paused, RecordDetail::default());
         }
     }
@@ -139,6 +137,7 @@ impl<S: System> World<S> {
             }
             let sync_completed = std::mem::take(&mut process.sync_done_while_paused);
             world.environment.note_fault_end(FaultKey::Pause(node));
+            world.environment.metrics.on_resume(node);
             world.environment.trace_node_event(node, RecordKind::Resumed, RecordDetail::default());
             // A paused leader could not hear from its peers, so its step-down timeout starts again.
             world.step_down_monitor.on_resume(world.environment.current_step_of(node));

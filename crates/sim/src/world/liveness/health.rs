@@ -127,6 +127,14 @@ impl<S: System> World<S> {
         self.largest_quorum_with_criteria(self.link_blocking_criteria(), nodes)
     }
 
+    /// Returns true if the running nodes without a fault contain a quorum that can exchange messages, however late.
+    pub(crate) fn has_quorum_despite_faults(&self) -> bool {
+        let (members, nodes) =
+            (self.membership.committed_configs.members(), self.healthy_nodes() & self.live_nodes());
+        let are_connected = |a, b| a == b || self.can_exchange_messages(a, b);
+        find_connected_quorum(&[members], &self.membership.quorum_sizes, nodes, are_connected) != 0
+    }
+
     /// Returns true if `nodes` contain a connected quorum. Every message interception rule that would
     /// block votes or entries counts as blocking its link, even if the rule has matched no message yet.
     pub(crate) fn has_quorum_despite_interceptions(&self, nodes: u64) -> bool {

@@ -168,13 +168,11 @@ impl<S: System> World<S> {
 
     fn end_faults(&mut self) {
         // Capture metrics and evaluate the scenario's pre-recovery expectations before any fault is repaired.
-        self.measure_unanswered_requests();
-        self.environment
-            .metrics
-            .stop(self.environment.now, self.environment.clients.completed_operation_count());
+        self.environment.stop_measuring();
         self.evaluate_before_recovery();
         if self.environment.capacity.is_limited {
             self.capacity_monitor.results = self.evaluate_capacity_measures();
+            self.environment.metrics.capacity_histograms = self.capacity_histograms();
         }
         if !self.plan.settles {
             self.has_fault_phase_ended = true;

@@ -1,0 +1,148 @@
+//! Tests that the requested measures are printed, and that their bounds neither flatter nor invent.
+
+use crate::common::{cli_command, stderr, stdout, temp_dir_with, unwrapped, whitewater};
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+
+/// Writes a scenario of three nodes with these further fields to `a.json` in a new folder.
+pub(crate) fn folder_with(name: &str, fields: &str) -> PathBuf {
+    temp_dir_with(
+        name,
+        &[("a.json", &format!(r#"{{ version: 1, name: "a", nodes: 3, run_for: "8s", {fields} }}"#))],
+    )
+}
+
+/// Runs a command line in `folder`, and returns its exit code, its results and its messages.
+pub(crate) fn run_in(folder: &Path, line: &str) -> (i32, String, String) {
+    let words = shlex::split(line.trim().trim_start_matches("whitewater ")).unwrap();
+    let output =
+        cli_command(&Vec::from_iter(words.iter().map(String::as_str))).current_dir(folder).output().unwrap();
+    (output.status.code().unwrap(), stdout(&output), stderr(&output))
+}
+
+fn bounded(measure: &str, limit: &str) -> String {
+    format!(
+        r#"measure: ["{measure}"], expect: [{{ measured: {{ what: "{measure}", percent: 100, at_most: {limit} }} }}]"#
+    )
+}
+
+#[test]
+fn lasting_loss_of_quorum_misses_every_bound_beyond_the_clients_patience() {
+    for (pace, start) in [("think", "1s"), ("every", "1s"), ("think", "0s")] {
+        for measure in ["commit_latency", "unavailability", "downtime", "longest_outage"] {
+            let fields = format!(
+                r#"clients: [{{ count: 1, {pace}: "300ms" }}], timeline: [{{ at: "{start}", do: {{ crash: {{ node: ["n1", "n2"] }} }} }}], {}"#,
+                bounded(measure, r#""6s""#)
+            );
+            let (code, text, _) = run_in(&folder_with("measures-no-quorum", &fields), "run a.json");
+            assert_eq!(code, 3, "{pace} {start} {measure}: {text}");
+        }
+    }
+}
+
+#[test]
+fn healthy_cluster_meets_a_bound_of_zero_although_its_first_election_is_slow() {
+    for (measure, limit) in [
+        ("unavailability", r#""0s""#),
+        ("downtime", r#""0s""#),
+        ("leader_changes", "0"),
+        ("commit_latency", r#""150ms""#),
+    ] {
+        let fields = format!(
+            r#"election_timeout: ["2s", "4s"], clients: [{{ count: 1, every: "200ms" }}],
+            timeline: [{{ at: "0s", do: {{ crash: {{ node: "n1" }} }}, for: "100ms" }}], {}"#,
+            bounded(measure, limit)
+        );
+        let (code, text, _) = run_in(&folder_with("measures-healthy", &fields), "run a.json");
+        assert_eq!(code, 0, "{measure}: {text}");
+    }
+}
+
+#[test]
+fn first_election_counts_if_faults_prevent_it() {
+    let fields = format!(
+        r#"clients: [{{ count: 1, think: "50ms" }}], timeline: [{{ at: "0s", do: {{ isolate: {{ node: "all" }} }}, for: "3s" }}], {}"#,
+        bounded("downtime", r#""2900ms""#)
+    );
+    assert_eq!(run_in(&folder_with("measures-late-start", &fields), "run a.json").0, 3);
+}
+
+#[test]
+fn bound_on_outages_is_not_met_without_clients() {
+    for measure in ["unavailability", "downtime", "longest_outage"] {
+        let (code, text, _) =
+            run_in(&folder_with("measures-no-clients", &bounded(measure, r#""1s""#)), "run a.json");
+        assert!(code == 3 && text.contains("it needs `clients`"), "{measure}: {text}");
+    }
+}
+
+const CRASH: &str = r#"clients: [{ count: 1, every: "100ms" }], election_timeout: ["500ms", "1s"],
+    timeline: [{ at: "3s", do: { crash: { node: "leader" } } }], measure: ["downtime", "leader_changes"],
+    expect: [{ measured: { what: "downtime", at_most: "200ms" } }]"#;
+
+#[test]
+fn missed_bound_names_the_worst_seed_and_its_command_reproduces_the_value() {
+    let folder = folder_with("measures-worst-seed", CRASH);
+    let downtime = |seed| {
+        let json: Value =
+            serde_json::from_str(&run_in(&folder, &format!("run a.json --seed {seed} --format json")).1)
+                .unwrap();
+        json["scenarios"][0]["measures"][0]["greatest"].as_u64().unwrap()
+    };
+    let worst_seed = (1..=6).max_by_key(|seed| downtime(*seed)).unwrap();
+    for command in ["run", "fuzz"] {
+        let (code, text, _) = run_in(&folder, &format!("{command} a.json --seeds 6"));
+        assert!(code == 3 && unwrapped(&text).contains("leader changes 1 1 1 1 1 6"), "{text}");
+        let value = text
+            .lines()
+            .find_map(|line| line.trim().strip_prefix(&format!("worst is seed {worst_seed}, with ")))
+            .expect(&text);
+        let (code, replay, _) =
+            run_in(&folder, text.lines().find(|line| line.contains("whitewater run")).unwrap());
+        assert!(code == 3 && replay.contains(&format!("measured {value}")), "{replay}");
+    }
+}
+
+#[test]
+fn merged_shards_have_the_measures_and_the_bounds_of_the_whole_campaign() {
+    let folder = folder_with("measures-shards", CRASH);
+    for shard in [1, 2] {
+        assert_eq!(
+            run_in(&folder, &format!("fuzz a.json --seeds 6 --shard {shard}/2 --report-dir shards/{shard}"))
+                .0,
+            0
+        );
+    }
+    let (whole, merged) =
+        (run_in(&folder, "fuzz a.json --seeds 6"), run_in(&folder, "merge shards --report-dir merged"));
+    assert_eq!((merged.0, merged.1), (3, whole.1));
+}
+
+#[test]
+fn measure_without_a_bound_is_not_shown_as_an_expectation() {
+    let fields = r#"capacity: { link_rate: "1MB/s" }, clients: [{ count: 1, every: "100ms" }], measure: ["link_bytes", "catch_up_time"]"#;
+    let folder = folder_with("measures-capacity", fields);
+    for options in ["", "-v", "--seeds 2", "--seeds 2 -v"] {
+        let (code, text, _) = run_in(&folder, &format!("run a.json {options}"));
+        assert!(
+            code == 0 && text.contains("link bytes") && text.contains("kB") && !text.contains("expect"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn every_measure_that_a_scenario_accepts_is_listed() {
+    let schema: Value = serde_json::from_str(&stdout(&whitewater(&["schema", "scenarios"]))).unwrap();
+    let accepted = schema["$defs"]["Measure"]["oneOf"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|measure| measure["const"].as_str().unwrap());
+    let list = stdout(&whitewater(&["list", "measures"]));
+    assert_eq!(
+        Vec::from_iter(list.lines().filter_map(|line| line.split(' ').next())),
+        Vec::from_iter(accepted)
+    );
+    assert_eq!(list.lines().count(), 12);
+}

@@ -1,0 +1,60 @@
+//! What a scenario says about its clients and their measures that [`Plan`](crate::plan::Plan) has no field for.
+
+use crate::model::measures::{MeasureBound, RunMeasure};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use whitewater_check::types::Nanos;
+
+/// Above the latency of most healthy clusters, and no longer than an outage that ends with an election usually is.
+pub(crate) const DEFAULT_OUTAGE_THRESHOLD: Nanos = 150_000_000;
+
+/// How clients look for the leader.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case", expecting = "\"backoff\" or \"on_timeout\"")]
+pub enum ClientRetries {
+    /// Follow a hint, or else try another node after a short backoff, and avoid nodes that do not respond.
+    #[default]
+    Backoff,
+    /// Follow three hints, and otherwise wait for the timeout and try the next node. Such a client can miss
+    /// a working leader, so its measures can show outages that another client would not see.
+    OnTimeout,
+}
+
+impl ClientRetries {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Backoff => "backoff",
+            Self::OnTimeout => "on_timeout",
+        }
+    }
+
+    /// The value for a file that gives none. A saved failure reproduces only with the client that found it,
+    /// and those that do not name theirs were found with `on_timeout`.
+    pub(crate) fn implied(is_saved_failure: bool) -> Self {
+        if is_saved_failure { Self::OnTimeout } else { Self::Backoff }
+    }
+}
+
+/// The settings of a plan's clients, and the measures that have one value per run.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct ClientSettings {
+    /// How the clients look for the leader.
+    pub retries: ClientRetries,
+    /// Longer outages count as downtime.
+    pub outage_threshold: Nanos,
+    /// What to measure.
+    pub measures: Vec<RunMeasure>,
+    /// The bounds on these measures.
+    pub bounds: Vec<MeasureBound>,
+}
+
+impl Default for ClientSettings {
+    fn default() -> Self {
+        Self {
+            retries: ClientRetries::default(),
+            outage_threshold: DEFAULT_OUTAGE_THRESHOLD,
+            measures: Vec::new(),
+            bounds: Vec::new(),
+        }
+    }
+}

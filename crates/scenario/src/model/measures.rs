@@ -1,0 +1,289 @@
+//! Every measure that a scenario can request, and the results that [`Measure`] cannot name.
+//!
+//! [`Measure`] cannot get more variants, and the types that hold results by `Measure` cannot get more fields.
+//! So one of their histograms carries all other results as its [`MeasureDetails`], which are merged whenever
+//! it is. [`Measurements`] hides this from readers.
+
+use crate::bytes::format_bytes;
+use crate::measure::{Histogram, Measure, Unit};
+use crate::model::bound::Bound;
+use crate::model::capacity::CapacityMeasure;
+use crate::text::format_duration;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::fmt;
+use whitewater_check::types::Nanos;
+
+/// A measure with one value per run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum RunMeasure {
+    /// The sum of the outages above the threshold.
+    Downtime,
+    /// The longest outage, however short.
+    LongestOutage,
+    /// The number of elections won after the first.
+    LeaderChanges,
+}
+
+impl RunMeasure {
+    /// All of them.
+    pub const ALL: [Self; 3] = [Self::Downtime, Self::LongestOutage, Self::LeaderChanges];
+}
+
+/// Any measure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum MeasureName {
+    /// One with a single value per run.
+    PerRun(RunMeasure),
+    /// One of the public enum.
+    Basic(Measure),
+    /// One that needs `capacity`.
+    Capacity(CapacityMeasure),
+}
+
+/// What a measure's values are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Quantity {
+    /// Nanoseconds.
+    Time,
+    /// A rate per second.
+    PerSecond,
+    /// Bytes.
+    Size,
+    /// A number of events.
+    Count,
+}
+
+impl MeasureName {
+    /// All measures, in the order in which reports list them.
+    pub fn all() -> impl Iterator<Item = Self> {
+        let per_run = RunMeasure::ALL.map(Self::PerRun).into_iter();
+        per_run.chain(Measure::ALL.map(Self::Basic)).chain(CapacityMeasure::ALL.map(Self::Capacity))
+    }
+
+    /// The measure with this name in scenario files.
+    #[must_use]
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::all().find(|measure| measure.name() == name)
+    }
+
+    /// The measure as the public enum names it, if it does.
+    #[must_use]
+    pub fn basic(self) -> Option<Measure> {
+        if let Self::Basic(measure) = self { Some(measure) } else { None }
+    }
+
+    pub(crate) fn per_run(self) -> Option<RunMeasure> {
+        if let Self::PerRun(measure) = self { Some(measure) } else { None }
+    }
+
+    pub(crate) fn of_capacity(self) -> Option<CapacityMeasure> {
+        if let Self::Capacity(measure) = self { Some(measure) } else { None }
+    }
+
+    /// The name in scenario files.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::PerRun(RunMeasure::Downtime) => "downtime",
+            Self::PerRun(RunMeasure::LongestOutage) => "longest_outage",
+            Self::PerRun(RunMeasure::LeaderChanges) => "leader_changes",
+            Self::Basic(measure) => measure.name(),
+            Self::Capacity(measure) => measure.name(),
+        }
+    }
+
+    /// A short definition.
+    #[must_use]
+    pub fn description(self) -> &'static str {
+        match self {
+            Self::PerRun(RunMeasure::Downtime) => {
+                "The sum of the outages longer than `outage_threshold`; one value per run."
+            }
+            Self::PerRun(RunMeasure::LongestOutage) => {
+                "The longest period in which a client waited and no write was acknowledged; one value per run."
+            }
+            Self::PerRun(RunMeasure::LeaderChanges) => {
+                "The number of elections won after the first, by any node; one value per run."
+            }
+            Self::Basic(measure) => measure.description(),
+            Self::Capacity(measure) => measure.description(),
+        }
+    }
+
+    /// What the values are.
+    #[must_use]
+    pub fn quantity(self) -> Quantity {
+        match self {
+            Self::PerRun(RunMeasure::LeaderChanges) => Quantity::Count,
+            Self::Basic(measure) if measure.unit() == Unit::PerSecond => Quantity::PerSecond,
+            Self::PerRun(_) | Self::Basic(_) | Self::Capacity(CapacityMeasure::CatchUpTime) => Quantity::Time,
+            Self::Capacity(CapacityMeasure::LinkBytes | CapacityMeasure::LinkQueue) => Quantity::Size,
+        }
+    }
+
+    /// Formats a value with its unit.
+    #[must_use]
+    pub fn format_value(self, value: u64) -> String {
+        match self.quantity() {
+            Quantity::Time => format_duration(value),
+            Quantity::PerSecond => format!("{value}/s"),
+            Quantity::Size => format_bytes(value),
+            Quantity::Count => value.to_string(),
+        }
+    }
+}
+
+impl fmt::Display for MeasureName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name().replace('_', " "))
+    }
+}
+
+/// A bound on a percentile of a measure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct MeasureBound {
+    /// The measure.
+    pub measure: MeasureName,
+    /// The percentile.
+    pub percent: u8,
+    /// The limit.
+    pub bound: Bound,
+}
+
+impl MeasureBound {
+    /// What the bound limits.
+    #[must_use]
+    pub fn statistic(self) -> Statistic {
+        let is_low_worse = matches!(self.bound, Bound::AtLeast(_));
+        Statistic { measure: self.measure, percent: self.percent, is_low_worse }
+    }
+}
+
+/// A percentile of a measure, by which runs can be ranked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Statistic {
+    /// The measure.
+    pub measure: MeasureName,
+    /// The percentile.
+    pub percent: u8,
+    /// Whether the worst run has the lowest value, rather than the highest.
+    pub is_low_worse: bool,
+}
+
+impl Statistic {
+    /// The worst value of a measure: the lowest throughput, and the highest of any other.
+    #[must_use]
+    pub fn extreme_of(measure: MeasureName) -> Self {
+        let is_low_worse = measure.quantity() == Quantity::PerSecond;
+        Self { measure, percent: if is_low_worse { 0 } else { 100 }, is_low_worse }
+    }
+}
+
+/// A run's value of a [`Statistic`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RunValue {
+    /// The value.
+    pub value: u64,
+    /// The run's seed.
+    pub seed: u64,
+}
+
+/// The results of one or more runs, apart from the histograms of each [`Measure`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MeasureDetails {
+    /// The values of the other measures.
+    pub histograms: BTreeMap<MeasureName, Histogram>,
+    /// The bounds on them that apply to all runs together.
+    pub bounds: Vec<MeasureBound>,
+    /// The worst run by each measure's extreme, and by each bounded percentile.
+    pub worst_runs: BTreeMap<Statistic, RunValue>,
+    /// Whether a client of the workload sent a request. Otherwise the absence of outages means nothing.
+    pub had_requests: bool,
+    /// The longest wait for the first leader that was not measured.
+    pub longest_start_up: Nanos,
+    /// Whether the histogram with these details exists only to carry them.
+    pub has_own_histogram: bool,
+}
+
+impl MeasureDetails {
+    pub(crate) fn merge(&mut self, other: &Self) {
+        for (measure, histogram) in &other.histograms {
+            self.histograms.entry(*measure).or_default().merge(histogram);
+        }
+        if self.bounds.is_empty() {
+            self.bounds.clone_from(&other.bounds);
+        }
+        for (statistic, run) in &other.worst_runs {
+            // Ties go to the lowest seed, so that the order of the runs does not matter.
+            let badness = |run: &RunValue| {
+                (if statistic.is_low_worse { u64::MAX - run.value } else { run.value }, Reverse(run.seed))
+            };
+            let worst = self.worst_runs.entry(*statistic).or_insert(*run);
+            if badness(run) > badness(worst) {
+                *worst = *run;
+            }
+        }
+        self.had_requests |= other.had_requests;
+        self.longest_start_up = self.longest_start_up.max(other.longest_start_up);
+        self.has_own_histogram |= other.has_own_histogram;
+    }
+
+    /// Stores the details with the histograms of a run or a summary.
+    pub fn attach_to(mut self, histograms: &mut Vec<(Measure, Histogram)>) {
+        self.has_own_histogram = histograms.is_empty();
+        if self.has_own_histogram {
+            histograms.push((Measure::Throughput, Histogram::default()));
+        }
+        // The same one in every run, in whichever order the histograms are listed.
+        let carrier = histograms.iter_mut().min_by_key(|(measure, _)| *measure);
+        carrier.expect("there is a histogram").1.details = Some(Box::new(self));
+    }
+}
+
+/// A view of all that one or more runs measured.
+#[derive(Clone, Debug)]
+pub struct Measurements<'a> {
+    /// The values of each requested measure.
+    pub histograms: BTreeMap<MeasureName, &'a Histogram>,
+    /// `None` if the results come from another runner, or from a release that kept no details.
+    pub details: Option<&'a MeasureDetails>,
+}
+
+impl<'a> Measurements<'a> {
+    /// Reads the `measures` of a summary.
+    pub fn new(measures: impl IntoIterator<Item = (&'a Measure, &'a Histogram)>) -> Self {
+        let mut view = Self { histograms: BTreeMap::new(), details: None };
+        for (measure, histogram) in measures {
+            if let Some(details) = histogram.details.as_deref() {
+                view.details = Some(details);
+                view.histograms.extend(details.histograms.iter().map(|(name, values)| (*name, values)));
+                if details.has_own_histogram {
+                    continue;
+                }
+            }
+            view.histograms.insert(MeasureName::Basic(*measure), histogram);
+        }
+        view
+    }
+
+    /// Reads the `measures` of a verdict.
+    #[must_use]
+    pub fn of_run(measures: &'a [(Measure, Histogram)]) -> Self {
+        Self::new(measures.iter().map(|(measure, histogram)| (measure, histogram)))
+    }
+
+    /// Returns true if `measure` lists the outages, clients sent requests, and there was no outage.
+    #[must_use]
+    pub fn is_free_of_outages(&self, measure: MeasureName) -> bool {
+        measure == MeasureName::Basic(Measure::Unavailability)
+            && self.histograms.get(&measure).is_some_and(|outages| outages.count() == 0)
+            && self.details.is_none_or(|details| details.had_requests)
+    }
+
+    /// The run with the worst value of `statistic`.
+    #[must_use]
+    pub fn worst_run(&self, statistic: Statistic) -> Option<RunValue> {
+        self.details?.worst_runs.get(&statistic).copied()
+    }
+}

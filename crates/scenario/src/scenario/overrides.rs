@@ -1,0 +1,213 @@
+//! Applies overrides to a file's text: those of `--set`, and those of the variant that `--set variant=NAME` selects.
+//!
+//! A path may be a short name. `loss` stands for `network.loss`, and `pre_vote` for that option of the scenario's system.
+
+use crate::file::capacity::CapacitySpec;
+use crate::file::system::DEFAULT_SYSTEM;
+use crate::file::{ClockSpec, DiskSpec, NetworkSpec, ScenarioFile};
+use crate::model::plan::FEATURE_OPTIONS;
+use crate::syntax::lexer::looks_like_node_name;
+use crate::syntax::patch::PatchedText;
+use crate::syntax::path::PathStep;
+use crate::syntax::problem::Problem;
+use crate::syntax::setting::Setting;
+use crate::syntax::spans::{JsonContents, JsonField, JsonNode};
+use crate::syntax::suggest::closest_match;
+use serde::de::{self, DeserializeOwned, Deserializer, Visitor};
+use std::ops::Range;
+
+/// The path that selects a variant.
+pub const VARIANT_PATH: &str = "variant";
+
+/// Applies overrides one after another.
+pub(super) struct Overrider<'a> {
+    pub(super) text: &'a mut PatchedText,
+    /// Whether an option of the system was set by its short name.
+    pub(super) has_short_options: bool,
+}
+
+/// A problem, and the index of the source that its range refers to.
+type SourcedProblem = (usize, Problem);
+
+/// An override in a variant, and where it is written.
+struct VariantSetting {
+    argument: String,
+    source_index: usize,
+    range: Range<usize>,
+}
+
+impl Overrider<'_> {
+    /// Applies the `--set` argument with this 1-based position.
+    pub(super) fn apply(&mut self, position: usize, setting: &Setting) -> Result<(), SourcedProblem> {
+        if setting.field_names().is_some_and(|names| names == [VARIANT_PATH]) {
+            return self.select_variant(position, setting);
+        }
+        let setting = self.expand_short_name(setting);
+        self.text.apply_override(position, &setting, None).map_err(|problem| (position, problem))
+    }
+
+    fn select_variant(&mut self, position: usize, selection: &Setting) -> Result<(), SourcedProblem> {
+        // Excessive nesting is reported later, when the file is deserialized.
+        let Ok(file) = JsonNode::parse(self.text.text()) else { return Ok(()) };
+        let variants = child(&file, "variants");
+        let fields = variants.map_or(&[][..], JsonNode::object_fields);
+        let name =
+            serde_json::from_str(selection.as_text()).unwrap_or_else(|_| selection.as_text().to_owned());
+        let (Some(variants), Some(variant)) = (variants, fields.iter().find(|field| field.name == name))
+        else {
+            let names = Vec::from_iter(fields.iter().map(|field| format!("`{}`", field.name)));
+            let message = if names.is_empty() {
+                "the scenario has no `variants`".to_owned()
+            } else {
+                format!("unknown variant `{name}`, expected one of {}", names.join(", "))
+            };
+            return Err((position, Problem::new(selection.value_range(), message)));
+        };
+        if !matches!(variant.value.contents, JsonContents::Object(_)) {
+            let (source_index, range) = self.text.source_range_of(&variant.value.range);
+            return Err((source_index, Problem::new(range, "expected an object with overrides")));
+        }
+        let mut settings = Vec::new();
+        for field in variant.value.object_fields() {
+            self.collect_settings(&file, "", field, &mut settings);
+        }
+        // What remains is one ordinary scenario.
+        self.text.blank_out(variants.range.start + 1..variants.range.end - 1);
+        for VariantSetting { argument, source_index, range } in settings {
+            let located = |message| (source_index, Problem::new(range.clone(), message));
+            let setting = Setting::parse(&argument).map_err(|error| located(error.message))?;
+            let first_name = setting.path()[0].to_path_step();
+            if matches!(first_name, PathStep::Field(VARIANT_PATH | "variants" | "seed" | "seeds" | "found")) {
+                return Err(located(
+                    "a variant cannot change this: all variants run the same seeds".to_owned(),
+                ));
+            }
+            let setting = self.expand_short_name(&setting);
+            let result = self.text.apply_override(source_index, &setting, Some(range.clone()));
+            result.map_err(|problem| located(problem.message))?;
+        }
+        Ok(())
+    }
+
+    /// Lists the overrides in one field of a variant. An object for a section such as `network` changes only the
+    /// fields that it names, because its author would not expect the others to return to their defaults.
+    fn collect_settings(
+        &self,
+        file: &JsonNode,
+        prefix: &str,
+        field: &JsonField,
+        settings: &mut Vec<VariantSetting>,
+    ) {
+        let path = format!("{prefix}{}", field.name);
+        let (system, inner_fields) = (self.system_name(file), field.value.object_fields());
+        let has_options = child(file, "system").is_none_or(|system| !system.object_fields().is_empty());
+        let is_section = sections().iter().any(|(section, _)| *section == path)
+            || path == "system" && has_options && inner_fields.iter().all(|inner| inner.name == system)
+            || path == format!("system.{system}");
+        if is_section && !inner_fields.is_empty() {
+            for inner in inner_fields {
+                self.collect_settings(file, &format!("{path}."), inner, settings);
+            }
+        } else {
+            let (source_index, range) =
+                self.text.source_range_of(&(field.key_range.start..field.value.range.end));
+            let argument = format!("{path}={}", &self.text.text()[field.value.range.clone()]);
+            settings.push(VariantSetting { argument, source_index, range });
+        }
+    }
+
+    /// Gives a short name its full path. A misspelled field is left alone, so that the error suggests the right one.
+    fn expand_short_name(&mut self, setting: &Setting) -> Setting {
+        let (is_per_node, name) = match setting.field_names().as_deref() {
+            Some(&[name]) => (false, name),
+            Some(&[node, name]) if looks_like_node_name(node) => (true, name),
+            _ => return setting.clone(),
+        };
+        if !is_per_node && !FEATURE_OPTIONS.contains(&name) {
+            let top_level_fields = field_names::<ScenarioFile>();
+            if top_level_fields.contains(&name) {
+                return setting.clone();
+            }
+            if let Some((section, _)) = sections().into_iter().find(|(_, fields)| fields.contains(&name)) {
+                return setting.with_prefix(&[section]);
+            }
+            let could_be_option =
+                name == "bug" || setting.as_json().is_some_and(|json| !json.starts_with(['"', '[']));
+            if !could_be_option || closest_match(name, top_level_fields.iter().copied()).is_some() {
+                return setting.clone();
+            }
+        }
+        let Ok(file) = JsonNode::parse(self.text.text()) else { return setting.clone() };
+        let system = self.system_name(&file);
+        // `"system": "noraft"` has no place for options yet.
+        if let Some(bare_name) =
+            child(&file, "system").filter(|node| self.text.text()[node.range.clone()].starts_with('"'))
+        {
+            self.text.insert(bare_name.range.end, ": {}}".to_owned());
+            self.text.insert(bare_name.range.start, "{".to_owned());
+        }
+        self.has_short_options |= name != "bug";
+        setting.with_prefix(&["system", &system])
+    }
+
+    fn system_name(&self, file: &JsonNode) -> String {
+        let name = child(file, "system").and_then(|system| match system.object_fields().first() {
+            Some(field) => Some(field.name.clone()),
+            None => serde_json::from_str(&self.text.text()[system.range.clone()]).ok(),
+        });
+        name.unwrap_or_else(|| DEFAULT_SYSTEM.to_owned())
+    }
+}
+
+/// The names of a file's variants, in its order.
+pub(super) fn variant_names(file: &JsonNode) -> Vec<String> {
+    let variants = child(file, "variants").map_or(&[][..], JsonNode::object_fields);
+    variants.iter().map(|variant| variant.name.clone()).collect()
+}
+
+fn child<'a>(object: &'a JsonNode, name: &str) -> Option<&'a JsonNode> {
+    object.child(PathStep::Field(name)).map(|child| child.node)
+}
+
+/// The objects whose fields have short names, with those fields.
+fn sections() -> [(&'static str, &'static [&'static str]); 4] {
+    [
+        ("network", field_names::<NetworkSpec>()),
+        ("disk", field_names::<DiskSpec>()),
+        ("clock", field_names::<ClockSpec>()),
+        ("capacity", field_names::<CapacitySpec>()),
+    ]
+}
+
+/// The fields of a struct, which its derived `Deserialize` passes to the deserializer.
+fn field_names<T: DeserializeOwned>() -> &'static [&'static str] {
+    struct FieldReader<'a>(&'a mut &'static [&'static str]);
+
+    impl<'de> Deserializer<'de> for FieldReader<'_> {
+        type Error = de::value::Error;
+
+        fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Self::Error> {
+            Err(de::Error::custom("only the names are read"))
+        }
+
+        fn deserialize_struct<V: Visitor<'de>>(
+            self,
+            _: &'static str,
+            fields: &'static [&'static str],
+            visitor: V,
+        ) -> Result<V::Value, Self::Error> {
+            *self.0 = fields;
+            self.deserialize_any(visitor)
+        }
+
+        serde::forward_to_deserialize_any! {
+            bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit unit_struct
+            newtype_struct seq tuple tuple_struct map enum identifier ignored_any
+        }
+    }
+
+    let mut fields: &[&str] = &[];
+    _ = T::deserialize(FieldReader(&mut fields));
+    assert!(!fields.is_empty(), "the type is a struct that derives Deserialize");
+    fields
+}

@@ -1,0 +1,42 @@
+//! Compares a percentile of a measure with its bound, for one run or for many.
+
+use crate::verdict::ExpectationResult;
+use crate::verdict::kind::ExpectationKind;
+use whitewater_scenario::internal::{MeasureBound, MeasureName, Measurements};
+use whitewater_scenario::plan::Bound;
+
+/// The key of a bound's expectation.
+#[must_use]
+pub fn bound_key(MeasureBound { measure, percent, bound }: MeasureBound) -> String {
+    let limit = match bound {
+        Bound::AtMost(max) => format!("at most {}", measure.format_value(max)),
+        Bound::AtLeast(min) => format!("at least {}", measure.format_value(min)),
+    };
+    ExpectationKind::Percentile(measure, &format!("{percent} {limit}")).to_string()
+}
+
+/// Evaluates a bound. It is missed if nothing was measured, so that it cannot pass vacuously.
+#[must_use]
+pub fn check_measure_bound(
+    bound: MeasureBound,
+    measurements: &Measurements<'_>,
+    over_seeds: bool,
+) -> ExpectationResult {
+    let measure = bound.measure;
+    let histogram = measurements.histograms.get(&measure).filter(|histogram| histogram.count() > 0);
+    let (value, measured) = match histogram
+        .and_then(|values| Some((values.quantile(bound.percent)?, values.count())))
+    {
+        Some((value, 1)) if matches!(measure, MeasureName::PerRun(_)) => {
+            (Some(value), measure.format_value(value))
+        }
+        Some((value, count)) => (Some(value), format!("{} (samples: {count})", measure.format_value(value))),
+        None if measurements.is_free_of_outages(measure) => (Some(0), "no outage".to_owned()),
+        None => (None, "no samples".to_owned()),
+    };
+    let held = value.is_some_and(|value| match bound.bound {
+        Bound::AtMost(max) => value <= max,
+        Bound::AtLeast(min) => value >= min,
+    });
+    ExpectationResult { what: bound_key(bound), measured, held, over_seeds }
+}

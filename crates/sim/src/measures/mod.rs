@@ -1,0 +1,236 @@
+//! Collects a run's measures. That does not affect the run, and ends when the recovery check begins.
+
+pub(crate) mod bounds;
+mod leadership;
+mod outages;
+
+pub(crate) use leadership::Delivery;
+
+use leadership::LeadershipTracker;
+use outages::OutageTracker;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use whitewater_check::membership::{Membership, QuorumSizes};
+use whitewater_check::observe::Role;
+use whitewater_check::types::{At, Nanos, NodeId, Term};
+use whitewater_scenario::internal::{
+    ClientSettings, MeasureBound, MeasureDetails, MeasureName, Measurements, RunMeasure, RunValue, Statistic,
+};
+use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::plan::{Expect, Plan};
+
+/// The measures of one run, and the state of those in progress.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RunMetrics {
+    /// False if the run needs no measures, and once `run_for` is over.
+    is_collecting: bool,
+    pub settings: ClientSettings,
+    outages: OutageTracker,
+    leadership: LeadershipTracker,
+    throughput: Histogram,
+    /// The values of the requested measures that need `capacity`.
+    pub capacity_histograms: BTreeMap<MeasureName, Histogram>,
+}
+
+impl RunMetrics {
+    /// Prepares for a run of `plan`, keeping the allocations.
+    pub(crate) fn reset(&mut self, plan: &Plan, settings: ClientSettings) {
+        // A plan that was built in code can bound a measure without listing it.
+        self.is_collecting =
+            !plan.measures.is_empty() || !settings.measures.is_empty() || basic_bounds(plan).next().is_some();
+        self.outages.reset(settings.outage_threshold);
+        let members = plan.initial_members().unwrap_or(Membership::with_first_voters(plan.nodes.into()));
+        self.leadership.reset(plan.nodes, members, &plan.timing);
+        self.throughput.clear();
+        self.capacity_histograms.clear();
+        self.settings = settings;
+    }
+
+    /// Collects everything, requested or not, and lists the outages, so that the run can be drawn and explained.
+    pub(crate) fn keep_periods(&mut self) {
+        self.is_collecting = true;
+        self.outages.periods = Some(Vec::new());
+    }
+
+    pub(crate) fn use_quorum_sizes(&mut self, quorum_sizes: QuorumSizes) {
+        self.leadership.quorum_sizes = quorum_sizes;
+    }
+
+    #[inline]
+    pub(crate) fn is_collecting(&self) -> bool {
+        self.is_collecting
+    }
+
+    /// Returns true while the wait for the first leader is left out.
+    pub(crate) fn is_starting_up(&self) -> bool {
+        self.is_collecting && self.outages.measured_from.is_none()
+    }
+
+    /// Records that faults prevent the first election, so that the wait for it is an outage from now on.
+    pub(crate) fn on_start_up_blocked(&mut self, now: Nanos) {
+        self.outages.give_up_on_start_up(now);
+    }
+
+    pub(crate) fn on_config_committed(&mut self, members: Membership) {
+        self.leadership.members = members;
+    }
+
+    /// Records that a node's role or term has changed.
+    pub(crate) fn on_role_change(&mut self, at: At, old_role: Role, role: Role, term: Term) {
+        if self.is_collecting {
+            self.leadership.on_role_change(at, old_role, role, term);
+            if role == Role::Leader {
+                self.outages.on_first_election(at.time);
+            }
+        }
+    }
+
+    pub(crate) fn on_crash(&mut self, node: NodeId, now: Nanos) {
+        if self.is_collecting {
+            self.leadership.on_stop(node, now, true, false);
+        }
+    }
+
+    pub(crate) fn on_pause(&mut self, node: NodeId, now: Nanos) {
+        if self.is_collecting {
+            self.leadership.on_stop(node, now, true, true);
+        }
+    }
+
+    pub(crate) fn on_resume(&mut self, node: NodeId) {
+        self.leadership.on_resume(node);
+    }
+
+    /// Records that a node has received a message. Call it only while collecting.
+    #[inline]
+    pub(crate) fn on_message(&mut self, message: Delivery, now: Nanos, running_nodes: impl FnOnce() -> u64) {
+        self.leadership.on_message(message, now, running_nodes);
+    }
+
+    /// Records that a client starts an operation. Call it only while collecting.
+    pub(crate) fn on_request(&mut self, session: u32, is_read: bool, is_workload: bool, now: Nanos) {
+        self.outages.on_request(session, is_read, is_workload, now);
+    }
+
+    pub(crate) fn on_retry(&mut self, session: u32, now: Nanos) {
+        if self.is_collecting {
+            self.outages.on_attempt(session, now);
+        }
+    }
+
+    #[inline]
+    pub(crate) fn on_answer(&mut self, session: u32, is_read: bool, now: Nanos) {
+        if self.is_collecting {
+            self.outages.on_answer(session, is_read, now);
+        }
+    }
+
+    /// Records that a scripted request was refused and is not sent again. Call it only while collecting.
+    pub(crate) fn on_final_refusal(&mut self, session: u32) {
+        self.outages.on_final_refusal(session);
+    }
+
+    pub(crate) fn on_abandoned(&mut self, session: u32, now: Nanos) {
+        if self.is_collecting {
+            self.outages.on_abandoned(session, now);
+        }
+    }
+
+    /// Stops measuring, unless that has happened. `response_count` is the number of responses so far.
+    pub(crate) fn stop(&mut self, now: Nanos, response_count: u64) {
+        if std::mem::take(&mut self.is_collecting) {
+            self.leadership.finish(now, self.outages.has_waiting_clients());
+            self.outages.finish(now);
+            let per_second = (u128::from(response_count) * 1_000_000_000).checked_div(u128::from(now));
+            self.throughput.add(per_second.unwrap_or(0) as u64);
+        }
+    }
+
+    /// The outages above the threshold, if periods are kept.
+    pub(crate) fn outage_periods(&self) -> &[Range<Nanos>] {
+        self.outages.periods.as_deref().unwrap_or_default()
+    }
+
+    /// The period of each measure's longest sample.
+    pub(crate) fn longest_periods(&self) -> BTreeMap<Measure, Range<Nanos>> {
+        let longest = |measure| Some((measure, self.durations(measure)?.longest.clone()?));
+        Measure::ALL.into_iter().filter_map(longest).collect()
+    }
+
+    fn durations(&self, measure: Measure) -> Option<&outages::Durations> {
+        match measure {
+            Measure::ElectionTime => Some(&self.leadership.elections),
+            Measure::FailoverTime => Some(&self.leadership.failovers),
+            Measure::ReplacementTime => Some(&self.leadership.replacements),
+            Measure::CommitLatency => Some(&self.outages.latencies),
+            Measure::Unavailability => Some(&self.outages.outages),
+            Measure::Throughput => None,
+        }
+    }
+
+    fn histogram(&self, measure: Measure) -> &Histogram {
+        self.durations(measure).map_or(&self.throughput, |durations| &durations.histogram)
+    }
+
+    /// A run without requests has no outages to measure, which is not the same as having none.
+    fn value_of(&self, measure: RunMeasure) -> Option<u64> {
+        let outages = &self.outages;
+        match measure {
+            RunMeasure::Downtime => outages.had_requests.then(|| outages.outages.histogram.sum() as u64),
+            RunMeasure::LongestOutage => outages.had_requests.then_some(outages.longest_outage),
+            RunMeasure::LeaderChanges => Some(self.leadership.leader_changes),
+        }
+    }
+
+    /// The requested measures of a run that has stopped, as a verdict holds them.
+    pub(crate) fn results(&self, plan: &Plan) -> Vec<(Measure, Histogram)> {
+        let mut measures = plan.measures.clone();
+        for measure in basic_bounds(plan).filter_map(|bound| bound.measure.basic()) {
+            if !measures.contains(&measure) {
+                measures.push(measure);
+            }
+        }
+        let mut results =
+            Vec::from_iter(measures.into_iter().map(|measure| (measure, self.histogram(measure).clone())));
+        let mut histograms = self.capacity_histograms.clone();
+        for &measure in &self.settings.measures {
+            let histogram = histograms.entry(MeasureName::PerRun(measure)).or_default();
+            if let Some(value) = self.value_of(measure) {
+                histogram.add(value);
+            }
+        }
+        if results.is_empty() && histograms.is_empty() {
+            return results;
+        }
+        let mut all = Measurements::of_run(&results).histograms;
+        all.extend(histograms.iter().map(|(measure, histogram)| (*measure, histogram)));
+        let bounds = basic_bounds(plan).chain(self.settings.bounds.iter().copied());
+        let statistics =
+            all.keys().copied().map(Statistic::extreme_of).chain(bounds.map(MeasureBound::statistic));
+        let value_in_run = |statistic: Statistic| {
+            let value = all.get(&statistic.measure)?.quantile(statistic.percent)?;
+            Some((statistic, RunValue { value, seed: plan.seed }))
+        };
+        let details = MeasureDetails {
+            worst_runs: statistics.filter_map(value_in_run).collect(),
+            // A scenario with a fixed seed has only one run, whose verdict decides.
+            bounds: if plan.free { self.settings.bounds.clone() } else { Vec::new() },
+            had_requests: self.outages.had_requests,
+            longest_start_up: self.outages.measured_from.unwrap_or(0),
+            histograms,
+            ..MeasureDetails::default()
+        };
+        details.attach_to(&mut results);
+        results
+    }
+}
+
+fn basic_bounds(plan: &Plan) -> impl Iterator<Item = MeasureBound> {
+    plan.expect.iter().filter_map(|expectation| {
+        let &Expect::Measured { measure, percent, bound } = expectation else { return None };
+        Some(MeasureBound { measure: MeasureName::Basic(measure), percent, bound })
+    })
+}
+
+#[cfg(test)]
+mod tests;

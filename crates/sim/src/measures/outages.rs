@@ -1,0 +1,196 @@
+//! Measures what clients see: the latency of each request, and the outages.
+//!
+//! An outage is a period in which a client of the workload is waiting and no write is acknowledged. While
+//! only reads are waiting, the answer to a read ends it too, or a workload without writes would be one long
+//! outage. The cluster's start-up is left out: a request counts from its first attempt after that.
+
+use std::ops::Range;
+use whitewater_check::types::Nanos;
+use whitewater_scenario::measure::Histogram;
+
+/// A request that has no answer yet.
+#[derive(Clone, Copy, Debug)]
+struct Wait {
+    sent_at: Nanos,
+    /// `None` until the request counts.
+    counts_from: Option<Nanos>,
+    is_read: bool,
+    /// A scripted request is never retried, so its wait is no sign of an outage.
+    is_workload: bool,
+}
+
+/// A histogram of the lengths of periods, and the longest of them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Durations {
+    pub histogram: Histogram,
+    pub longest: Option<Range<Nanos>>,
+}
+
+impl Durations {
+    pub(super) fn add(&mut self, period: Range<Nanos>) {
+        let length = period.end - period.start;
+        if self.histogram.max().is_none_or(|max| length > max) {
+            self.longest = Some(period);
+        }
+        self.histogram.add(length);
+    }
+
+    /// Removes all periods, keeping the allocation.
+    pub(super) fn take_cleared(&mut self) -> Self {
+        self.histogram.clear();
+        Self { histogram: std::mem::take(&mut self.histogram), longest: None }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct OutageTracker {
+    pub latencies: Durations,
+    /// The outages above the threshold.
+    pub outages: Durations,
+    /// The same outages, if the run keeps its trace or outline.
+    pub periods: Option<Vec<Range<Nanos>>>,
+    pub longest_outage: Nanos,
+    /// When the start-up ended.
+    pub measured_from: Option<Nanos>,
+    pub had_requests: bool,
+    threshold: Nanos,
+    /// Indexed by session.
+    waits: Vec<Option<Wait>>,
+    /// The number of the workload's waiting requests that count, and how many of them are writes.
+    waiting_count: u32,
+    waiting_write_count: u32,
+    outage_start: Option<Nanos>,
+    /// When the requests that were abandoned in the current outage began to count.
+    abandoned: Vec<Nanos>,
+}
+
+impl OutageTracker {
+    /// Prepares for another run, keeping the allocations.
+    pub(super) fn reset(&mut self, threshold: Nanos) {
+        self.waits.clear();
+        self.abandoned.clear();
+        *self = Self {
+            threshold,
+            latencies: self.latencies.take_cleared(),
+            outages: self.outages.take_cleared(),
+            waits: std::mem::take(&mut self.waits),
+            abandoned: std::mem::take(&mut self.abandoned),
+            ..Self::default()
+        };
+    }
+
+    pub(super) fn has_waiting_clients(&self) -> bool {
+        self.waiting_count > 0
+    }
+
+    pub(super) fn on_first_election(&mut self, now: Nanos) {
+        if self.measured_from.is_none() {
+            self.measured_from = Some(now);
+            self.abandoned.clear();
+        }
+    }
+
+    /// Ends the start-up without a leader. Every waiting request counts, but not for the time before `start`.
+    pub(super) fn give_up_on_start_up(&mut self, start: Nanos) {
+        self.measured_from = Some(start);
+        self.abandoned.iter_mut().for_each(|sent_at| *sent_at = start.max(*sent_at));
+        self.outage_start = self.abandoned.iter().copied().min();
+        for session in 0..self.waits.len() {
+            if let Some(wait) = self.waits[session] {
+                self.begin_to_count(session, wait.sent_at.max(start));
+            }
+        }
+    }
+
+    pub(super) fn on_request(&mut self, session: u32, is_read: bool, is_workload: bool, now: Nanos) {
+        if self.waits.len() <= session as usize {
+            self.waits.resize(session as usize + 1, None);
+        }
+        self.waits[session as usize] = Some(Wait { sent_at: now, counts_from: None, is_read, is_workload });
+        self.had_requests |= is_workload;
+        self.on_attempt(session, now);
+    }
+
+    pub(super) fn on_attempt(&mut self, session: u32, now: Nanos) {
+        if self.measured_from.is_some() {
+            self.begin_to_count(session as usize, now);
+        }
+    }
+
+    fn begin_to_count(&mut self, session: usize, time: Nanos) {
+        let Some(wait) = self.waits[session].as_mut().filter(|wait| wait.counts_from.is_none()) else {
+            return;
+        };
+        wait.counts_from = Some(time);
+        if wait.is_workload {
+            self.waiting_count += 1;
+            self.waiting_write_count += u32::from(!wait.is_read);
+            self.outage_start = Some(self.outage_start.map_or(time, |start| start.min(time)));
+        }
+    }
+
+    /// Ends a request's wait. Returns the time from which it counts, if it does.
+    fn end_wait(&mut self, session: u32) -> Option<Nanos> {
+        let wait = self.waits.get_mut(session as usize)?.take()?;
+        if wait.is_workload && wait.counts_from.is_some() {
+            self.waiting_count -= 1;
+            self.waiting_write_count -= u32::from(!wait.is_read);
+        }
+        wait.counts_from
+    }
+
+    pub(super) fn on_answer(&mut self, session: u32, is_read: bool, now: Nanos) {
+        if let Some(start) = self.end_wait(session) {
+            self.latencies.add(start..now);
+        }
+        if !is_read || self.waiting_write_count == 0 {
+            self.end_outage(now);
+        }
+    }
+
+    /// Records that a scripted request was refused, which is neither an answer nor a wait.
+    pub(super) fn on_final_refusal(&mut self, session: u32) {
+        self.end_wait(session);
+    }
+
+    /// An abandoned request counts until the outage ends. Otherwise no latency could exceed the client's patience.
+    pub(super) fn on_abandoned(&mut self, session: u32, now: Nanos) {
+        if self.measured_from.is_none() {
+            // The request counts only if no leader is elected first.
+            let wait = self.waits[session as usize].take();
+            self.abandoned.extend(wait.map(|wait| wait.sent_at));
+        } else if let Some(start) = self.end_wait(session) {
+            self.abandoned.push(start);
+            if self.waiting_count == 0 {
+                self.end_outage(now);
+            }
+        }
+    }
+
+    fn end_outage(&mut self, now: Nanos) {
+        for start in self.abandoned.drain(..) {
+            self.latencies.add(start..now);
+        }
+        if let Some(start) = self.outage_start {
+            self.longest_outage = self.longest_outage.max(now - start);
+            if now - start > self.threshold {
+                self.outages.add(start..now);
+                if let Some(periods) = &mut self.periods {
+                    periods.push(start..now);
+                }
+            }
+        }
+        self.outage_start = self.has_waiting_clients().then_some(now);
+    }
+
+    /// Counts whatever is unfinished with the time that it has taken.
+    pub(super) fn finish(&mut self, now: Nanos) {
+        if self.measured_from.is_none() {
+            self.give_up_on_start_up(0);
+        }
+        for start in self.waits.iter().flatten().filter_map(|wait| wait.counts_from) {
+            self.latencies.add(start..now);
+        }
+        self.end_outage(now);
+    }
+}

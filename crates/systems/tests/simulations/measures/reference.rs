@@ -1,0 +1,264 @@
+//! Computes every measure from a run's trace, slowly and straight from its definition in the manual.
+
+use std::collections::BTreeMap;
+use whitewater_check::observe::{Kind, Role};
+use whitewater_check::types::{Command, Nanos, NodeId};
+use whitewater_scenario::plan::Plan;
+use whitewater_sim::trace::{Record, RecordKind};
+use whitewater_sim::verdict::Verdict;
+
+struct Request {
+    is_read: bool,
+    /// Its first attempt after the first election.
+    counts_from: Option<Nanos>,
+    answered_at: Option<Nanos>,
+    /// When it was answered or abandoned, or the end of `run_for`.
+    waits_until: Nanos,
+}
+
+/// The samples of each measure, by its name. A quorum must be possible until the first election.
+pub(super) fn samples(plan: &Plan, verdict: &Verdict, threshold: Nanos) -> BTreeMap<&'static str, Vec<u64>> {
+    let records = Vec::from_iter(verdict.trace.iter().copied().filter(|record| record.time < plan.run_for));
+    let requests = requests(plan, verdict, &records);
+    let outages = outages(&requests, plan.run_for);
+    let lengths = Vec::from_iter(outages.iter().map(|(start, end)| end - start));
+    let long_outages = Vec::from_iter(lengths.iter().copied().filter(|length| *length > threshold));
+    let latency = |request: &Request| {
+        let end_of_outage = || outages.iter().map(|(_, end)| *end).find(|end| *end >= request.waits_until);
+        Some(request.answered_at.or_else(end_of_outage)? - request.counts_from?)
+    };
+    let answer_count = requests.iter().filter(|request| request.answered_at.is_some()).count() as u64;
+    let is_waiting_at_end = requests.iter().any(|request| request.waits_until == plan.run_for);
+    let mut samples = Trace { plan, records: &records }.leadership_samples(is_waiting_at_end);
+    samples.extend([
+        ("longest_outage", Vec::from_iter(lengths.iter().copied().max())),
+        ("downtime", vec![long_outages.iter().sum()]),
+        ("unavailability", long_outages),
+        ("commit_latency", requests.iter().filter_map(latency).collect()),
+        ("throughput", vec![answer_count * 1_000_000_000 / plan.run_for]),
+    ]);
+    samples
+}
+
+fn requests(plan: &Plan, verdict: &Verdict, records: &[Record]) -> Vec<Request> {
+    let first_election = records.iter().find(|record| record.what == RecordKind::Became(Role::Leader));
+    let start = first_election.expect("a leader is elected").time;
+    let mut by_request = BTreeMap::<_, Vec<&Record>>::new();
+    let is_of_client = |record: &&Record| {
+        matches!(record.what, RecordKind::Asked | RecordKind::AskedAgain | RecordKind::Answered)
+    };
+    records
+        .iter()
+        .filter(is_of_client)
+        .for_each(|record| by_request.entry((record.a, record.b)).or_default().push(record));
+    let history = verdict.history.as_ref().expect("the run keeps its history");
+    let to_request = |((client, serial), events): ((u32, u32), Vec<&Record>)| {
+        let command = Command::new(client - 1, serial.into());
+        let operation =
+            history.operations().find(|operation| operation.command == command).expect("it was invoked");
+        let last = events[events.len() - 1];
+        let answered_at = (last.what == RecordKind::Answered).then_some(last.time);
+        let give_up_at = events[0].time + 10 * plan.clients[0].timeout;
+        let abandoned_at = (last.time < give_up_at && give_up_at < plan.run_for).then_some(give_up_at);
+        let mut attempts =
+            events.iter().filter(|record| record.what != RecordKind::Answered).map(|record| record.time);
+        Request {
+            is_read: operation.operation.is_read(),
+            counts_from: attempts.find(|time| *time >= start),
+            answered_at,
+            waits_until: answered_at.or(abandoned_at).unwrap_or(plan.run_for),
+        }
+    };
+    by_request.into_iter().map(to_request).collect()
+}
+
+/// Joins the moments at which some request waits, and cuts them wherever an answer shows that the cluster works.
+fn outages(requests: &[Request], end: Nanos) -> Vec<(Nanos, Nanos)> {
+    let waiting_at = |time| {
+        requests.iter().filter(move |request| {
+            request.counts_from.is_some_and(|from| from <= time) && time < request.waits_until
+        })
+    };
+    let is_cut = |time| {
+        let mut answered = requests.iter().filter(|request| request.answered_at == Some(time));
+        answered.any(|request| !request.is_read || waiting_at(time).all(|other| other.is_read))
+    };
+    let mut times = Vec::from_iter(
+        requests.iter().flat_map(|request| [request.counts_from, Some(request.waits_until)]).flatten(),
+    );
+    times.push(end);
+    times.sort_unstable();
+    times.dedup();
+    let mut outages: Vec<(Nanos, Nanos)> = Vec::new();
+    for pair in times.windows(2).filter(|pair| waiting_at(pair[0]).next().is_some()) {
+        match outages.last_mut().filter(|(_, last_end)| *last_end == pair[0] && !is_cut(pair[0])) {
+            Some((_, last_end)) => *last_end = pair[1],
+            None => outages.push((pair[0], pair[1])),
+        }
+    }
+    outages
+}
+
+struct Trace<'a> {
+    plan: &'a Plan,
+    records: &'a [Record],
+}
+
+/// The records from one election up to the next, as positions.
+#[derive(Clone, Copy)]
+struct Reign {
+    elected: usize,
+    end: usize,
+}
+
+impl Trace<'_> {
+    fn leadership_samples(&self, is_waiting_at_end: bool) -> BTreeMap<&'static str, Vec<u64>> {
+        let wins = Vec::from_iter(
+            (0..self.records.len())
+                .filter(|&position| self.records[position].what == RecordKind::Became(Role::Leader)),
+        );
+        let ends = wins.iter().copied().skip(1).chain([self.records.len()]);
+        let reigns = Vec::from_iter(wins.iter().zip(ends).map(|(&elected, end)| Reign { elected, end }));
+        let first_candidacy = self.election_start(0..wins[0]).expect("the first leader was a candidate");
+        let (mut elections, mut losses) = (vec![self.records[wins[0]].time - first_candidacy], Vec::new());
+        for &reign in &reigns {
+            let (last_contact, stop) = self.last_contact_and_stop(reign);
+            let since_contact =
+                self.records.partition_point(|record| record.time < last_contact).max(reign.elected);
+            let election_start = self.election_start(since_contact..reign.end);
+            let is_missed = is_waiting_at_end || election_start.is_some();
+            let is_silent =
+                is_missed && self.plan.run_for - last_contact > self.plan.timing.election_timeout_max;
+            if reign.end == self.records.len() && stop.is_none() && !is_silent {
+                break;
+            }
+            let winner = self.records.get(reign.end);
+            let own_candidacy = || {
+                self.candidacies(reign.elected..reign.end)
+                    .rfind(|(_, record)| Some(record.node) == winner.map(|winner| winner.node))
+            };
+            let start = election_start.or_else(|| own_candidacy().map(|(_, record)| record.time));
+            elections
+                .extend(start.map(|start| winner.map_or(self.plan.run_for, |winner| winner.time) - start));
+            let lost_at = stop.filter(|stop| match stop.what {
+                RecordKind::Became(_) => stop.time - last_contact < self.plan.timing.election_timeout_min,
+                _ => self.new_candidate(since_contact..reign.end).is_none_or(|time| time >= stop.time),
+            });
+            losses.push((lost_at.map_or(last_contact, |stop| stop.time), reign.end));
+        }
+        BTreeMap::from([
+            ("leader_changes", vec![wins.len() as u64 - 1]),
+            ("election_time", elections),
+            ("failover_time", self.times_until_known(&losses, &reigns, false)),
+            ("replacement_time", self.times_until_known(&losses, &reigns, true)),
+        ])
+    }
+
+    fn candidacies(
+        &self,
+        range: std::ops::Range<usize>,
+    ) -> impl DoubleEndedIterator<Item = (usize, &Record)> {
+        range
+            .map(|position| (position, &self.records[position]))
+            .filter(|(_, record)| record.what == RecordKind::Became(Role::Candidate))
+    }
+
+    fn new_candidate(&self, range: std::ops::Range<usize>) -> Option<Nanos> {
+        let mut candidacies = self.candidacies(range);
+        candidacies
+            .find(|&(position, record)| self.state(record.node, position).0 != Role::Candidate)
+            .map(|(_, record)| record.time)
+    }
+
+    fn election_start(&self, range: std::ops::Range<usize>) -> Option<Nanos> {
+        self.new_candidate(range.clone())
+            .or_else(|| self.candidacies(range).next().map(|(_, record)| record.time))
+    }
+
+    /// A node's role and term before a position. A crash forgets both.
+    fn state(&self, node: NodeId, position: usize) -> (Role, u32) {
+        let changes = self.records[..position].iter().rev().filter(|record| record.node == node);
+        let mut states = changes.filter_map(|record| match record.what {
+            RecordKind::Became(role) => Some((role, record.term)),
+            RecordKind::Crashed => Some((Role::Follower, 0)),
+            _ => None,
+        });
+        states.next().unwrap_or((Role::Follower, 0))
+    }
+
+    fn is_running(&self, node: NodeId, position: usize) -> bool {
+        let mut changes = self.records[..position].iter().rev().filter(|record| record.node == node);
+        changes
+            .find(|record| matches!(record.what, RecordKind::Started | RecordKind::Crashed))
+            .is_some_and(|record| record.what == RecordKind::Started)
+    }
+
+    fn is_message(record: &Record) -> bool {
+        matches!(record.what, RecordKind::Received(kind) if !matches!(kind, Kind::RequestVote | Kind::RequestVoteReply))
+            && record.cause > 0
+    }
+
+    fn is_from_leader(&self, record: &Record, reign: Reign) -> bool {
+        let election = &self.records[reign.elected];
+        Self::is_message(record) && record.peer == election.node && record.cause >= election.step
+    }
+
+    /// The leader's last round trip with a majority, and the first event after it that stopped the leader.
+    fn last_contact_and_stop(&self, reign: Reign) -> (Nanos, Option<&Record>) {
+        let election = &self.records[reign.elected];
+        let own_records = || {
+            (reign.elected + 1..reign.end).filter(|&position| self.records[position].node == election.node)
+        };
+        let ends_leadership =
+            |record: &Record| matches!(record.what, RecordKind::Crashed | RecordKind::Became(_));
+        let end =
+            own_records().find(|&position| ends_leadership(&self.records[position])).unwrap_or(reign.end);
+        let contact_with = |node: NodeId| {
+            let (mut has_heard, mut contact) = (false, election.time);
+            for (position, record) in self.records.iter().enumerate().take(end).skip(reign.elected) {
+                has_heard |= record.node == node && self.is_from_leader(record, reign);
+                let is_reply =
+                    Self::is_message(record) && (record.peer, record.node) == (node, election.node);
+                if is_reply && has_heard && self.state(node, position).1 == election.term {
+                    (has_heard, contact) = (false, record.time);
+                }
+            }
+            contact
+        };
+        let mut contacts = Vec::from_iter(
+            (0..self.plan.nodes).map(NodeId).filter(|node| *node != election.node).map(contact_with),
+        );
+        contacts.sort_unstable_by(|a, b| b.cmp(a));
+        let last_contact = contacts[usize::from(self.plan.nodes) / 2 - 1];
+        let mut stops = own_records()
+            .map(|position| &self.records[position])
+            .filter(|record| record.time >= last_contact);
+        (last_contact, stops.find(|record| ends_leadership(record) || record.what == RecordKind::Paused))
+    }
+
+    /// The time from each loss until one node, or every running node, has heard from a later leader.
+    fn times_until_known(&self, losses: &[(Nanos, usize)], reigns: &[Reign], needs_all: bool) -> Vec<u64> {
+        let known_at = |&reign: &Reign| {
+            let mut aware = self.records[reign.elected].node.bit();
+            let mut messages = (reign.elected..reign.end)
+                .filter(|&position| self.is_from_leader(&self.records[position], reign));
+            messages.find(|&position| {
+                aware |= self.records[position].node.bit();
+                !needs_all
+                    || (0..self.plan.nodes)
+                        .map(NodeId)
+                        .all(|node| aware & node.bit() != 0 || !self.is_running(node, position))
+            })
+        };
+        let (mut times, mut covered_until) = (Vec::new(), 0);
+        for &(lost_at, next_election) in losses {
+            // A loss during a measurement is part of that measurement.
+            if next_election > covered_until {
+                let end = reigns.iter().filter(|reign| reign.elected >= next_election).find_map(known_at);
+                times.push(end.map_or(self.plan.run_for, |position| self.records[position].time) - lost_at);
+                covered_until = end.unwrap_or(usize::MAX);
+            }
+        }
+        times
+    }
+}
