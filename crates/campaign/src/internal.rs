@@ -17,6 +17,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use whitewater_scenario::internal::MeasureBound;
 use whitewater_sim::internal::{CapacitySample, ExpectationKind, Periods};
+use whitewater_sim::verdict::Verdict;
 
 /// The lags and queues of a run with `capacity`.
 #[must_use]
@@ -42,14 +43,15 @@ pub fn pooled_bounds(summary: &Summary) -> BTreeMap<usize, MeasureBound> {
     summary.pooled_bounds()
 }
 
-/// Like [`run_with_causes`](crate::run::run_with_causes).
+/// Like [`run_with_causes`](crate::run::run_with_causes). `on_verdict` sees each run with the index of its batch.
 /// `outline` receives the faults, elections and commits of the first run that ends.
 pub fn run_with_outline(
     batches: &[Batch<'_>],
     options: &RunOptions,
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
+    on_verdict: &mut dyn FnMut(usize, &Verdict),
     outline: Option<&OnceLock<RunOutline>>,
 ) -> (Vec<Summary>, CauseCounts) {
-    run_batches(batches, options, abort, on_event, outline)
+    run_batches(batches, options, abort, on_event, on_verdict, outline)
 }

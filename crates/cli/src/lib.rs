@@ -191,7 +191,7 @@ fn dispatch(
             commands::explore::explore(args, global_args, program, systems, stop_flag)
         }
         CliCommand::Merge(args) => commands::merge::merge(args, global_args, program),
-        CliCommand::Report(args) => commands::report::report(args, global_args, program, systems),
+        CliCommand::Report(args) => commands::report::report(args, global_args, program, systems, stop_flag),
         CliCommand::Export(args) => commands::export::export(args, global_args, program, systems),
         CliCommand::Zoo(args) => commands::zoo::bug_zoo(args, global_args, systems, stop_flag),
         CliCommand::Check(args) => commands::check::check(args, global_args, program, systems, stop_flag),

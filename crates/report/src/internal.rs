@@ -1,5 +1,6 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
+pub use crate::comparison::{COMPARED_MEASURES, Comparison, SeedGroups, Variant};
 pub use crate::html::lean_run::{LeanRun, RunOutput};
 pub use crate::outcome::test_report::component::ComponentReportExt;
 pub use crate::outcome::test_report::conclusion::TestReportExt;

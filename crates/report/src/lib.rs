@@ -5,6 +5,7 @@
 //! | `outcome` | the overall [`result`] of a command, and merging shards |
 //! | `sections` | the text about one scenario and its failures |
 //! | `overview` | one run on one screen |
+//! | `comparison` | the variants of a scenario, side by side |
 //! | `documents` | the JSON of `run`, `fuzz` and `merge`, written and read |
 //! | `ci` | [`junit`], [`github`] and [`markdown`] |
 //! | `commands` | the output of the other subcommands |
@@ -19,6 +20,7 @@
 
 mod ci;
 mod commands;
+mod comparison;
 mod compat;
 mod documents;
 mod encoding;

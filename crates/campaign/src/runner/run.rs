@@ -93,7 +93,7 @@ pub fn run_with_causes(
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
 ) -> (Vec<Summary>, CauseCounts) {
-    run_batches(batches, options, abort, on_event, None)
+    run_batches(batches, options, abort, on_event, &mut |_, _| {}, None)
 }
 
 pub(crate) fn run_batches(
@@ -101,6 +101,7 @@ pub(crate) fn run_batches(
     options: &RunOptions,
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
+    on_verdict: &mut dyn FnMut(usize, &Verdict),
     outline: Option<&OnceLock<RunOutline>>,
 ) -> (Vec<Summary>, CauseCounts) {
     let cause_log = CauseLog::default();
@@ -121,6 +122,11 @@ pub(crate) fn run_batches(
         // Drop the original sender, so that the channel disconnects when the last worker exits.
         drop(result_sender);
         let finished_runs = ResultStream { receiver: result_receiver, abort, monitors: &monitors };
+        let finished_runs = finished_runs.inspect(|run| {
+            if let Ok((verdict, _)) = &run.result {
+                on_verdict(run.job_index, verdict);
+            }
+        });
         let summaries = collect_summaries(batches, options, finished_runs, &cause_log, on_event);
         for worker in workers {
             worker.join().unwrap_or_else(|panic| resume_unwind(panic));
@@ -187,7 +193,7 @@ impl Iterator for ResultStream<'_> {
 fn collect_summaries(
     batches: &[Batch<'_>],
     options: &RunOptions,
-    finished_runs: ResultStream<'_>,
+    finished_runs: impl Iterator<Item = FinishedRun>,
     cause_log: &CauseLog,
     on_event: &mut dyn FnMut(RunEvent<'_>),
 ) -> Vec<Summary> {

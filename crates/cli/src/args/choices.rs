@@ -2,6 +2,7 @@
 //! each variant is its `--help` text.
 
 use clap::ValueEnum;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use whitewater_report::failure::TraceMode;
 use whitewater_report::trace::TraceStyle;
 
@@ -52,6 +53,31 @@ pub(crate) enum RunFormat {
     Junit,
     /// Annotations for GitHub Actions
     Github,
+    #[value(skip)]
+    Csv,
+    #[value(skip)]
+    Markdown,
+}
+
+impl RunFormat {
+    /// Returns true for the formats of a comparison's table, which only `run` has.
+    pub(crate) fn is_table(self) -> bool {
+        matches!(self, Self::Csv | Self::Markdown)
+    }
+
+    /// Parses the `--format` of `run`.
+    pub(crate) fn parser_with_tables() -> impl TypedValueParser<Value = Self> {
+        let tables = [
+            PossibleValue::new("csv").help("The table of a comparison, for a spreadsheet"),
+            PossibleValue::new("markdown").help("The table of a comparison, for a pull request"),
+        ];
+        let values = Self::value_variants().iter().filter_map(Self::to_possible_value).chain(tables);
+        PossibleValuesParser::new(values).map(|name| match name.as_str() {
+            "csv" => Self::Csv,
+            "markdown" => Self::Markdown,
+            name => Self::from_str(name, false).expect("the name is a possible value"),
+        })
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -34,6 +34,7 @@ Examples:
 pub(super) const RUN_HELP: &str = "\
 Examples:
   whitewater run figure-8 --trace short
+  whitewater run leader-in-minority --vary pre_vote=false,true
   whitewater run campaign/small --seeds 1,5,20-30 --set network.loss=0.1";
 
 pub(super) const FUZZ_HELP: &str = "\

@@ -19,7 +19,7 @@ mod values;
 pub(crate) use component::{TestCommand, TestedPart};
 pub(crate) use explore::ExploreArgs;
 pub(crate) use github::GithubEnv;
-pub(crate) use groups::{OverrideArgs, RunSelector, SharedRunArgs, SingleRunArgs};
+pub(crate) use groups::{OverrideArgs, RunSelector, SharedRunArgs, SingleRunArgs, ThreadArgs};
 pub(crate) use init::{DependencyArgs, InitArgs};
 pub(crate) use runs::{
     ExportArgs, ExportFormat, FuzzArgs, MergeArgs, ReplayArgs, ReportArgs, RunCommandArgs, ShrinkArgs,

@@ -1,9 +1,10 @@
 //! The arguments of the commands that run scenarios or display a run.
 
-use crate::args::choices::{Debugger, JournalMode, ShrinkFormat, TraceDetail};
+use crate::args::choices::{Debugger, JournalMode, RunFormat, ShrinkFormat, TraceDetail};
 use crate::args::groups::{OutputArgs, RunOutputArgs, RunSelector, SharedRunArgs, SingleRunArgs, ThreadArgs};
 use crate::args::shard::parse_shard;
 use crate::args::values::{SeedSelection, parse_seeds, parse_wall_time};
+use crate::input::variants::Axis;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,6 +15,7 @@ use whitewater_campaign::shard::Shard;
 const DEFAULT_SHRINK_STEPS: u64 = 20_000_000;
 
 #[derive(Debug, ClapArgs)]
+#[command(mut_arg("format", |format| format.value_parser(RunFormat::parser_with_tables())))]
 pub(crate) struct RunCommandArgs {
     #[command(flatten)]
     pub(crate) runs: SharedRunArgs,
@@ -21,9 +23,12 @@ pub(crate) struct RunCommandArgs {
     #[arg(long, value_parser = parse_seed, conflicts_with = "seeds", value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) seed: Option<u64>,
     /// Seeds per scenario: a count (200), an inclusive range (1-10 or 1..10), a list (1,5,20-30), or `new` for
-    /// 1,000 from a random first seed
+    /// 1,000 from a random first seed [default: one; 100 in a comparison]
     #[arg(long, value_parser = parse_seeds, value_name = "SEEDS", value_hint = ValueHint::Other)]
     pub(crate) seeds: Option<SeedSelection>,
+    /// Compare these values of a field or option, such as pre_vote=false,true; may be repeated
+    #[arg(long, value_parser = Axis::parse, value_name = "PATH=A,B", value_hint = ValueHint::Other)]
+    pub(crate) vary: Vec<Axis>,
     /// Print the trace of single-seed runs and of failures [default: only explain failures]
     #[arg(long, value_enum, value_name = "FORM")]
     pub(crate) trace: Option<TraceDetail>,
@@ -159,6 +164,12 @@ pub(crate) struct WhyArgs {
 pub(crate) struct ReportArgs {
     #[command(flatten)]
     pub(crate) which: RunSelector,
+    /// Compare these values of a field or option, such as pre_vote=false,true; may be repeated
+    #[arg(long, value_parser = Axis::parse, value_name = "PATH=A,B", value_hint = ValueHint::Other)]
+    pub(crate) vary: Vec<Axis>,
+    /// Seeds of a comparison: a count, a range or a list [default: 100]
+    #[arg(long, value_parser = parse_seeds, conflicts_with = "seed", value_name = "SEEDS", value_hint = ValueHint::Other)]
+    pub(crate) seeds: Option<SeedSelection>,
     /// The file to write; - is standard output [default: NAME.html, named after the input]
     #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) output: Option<PathBuf>,

@@ -1,13 +1,17 @@
-//! `report`: writes an HTML page about a run, or about a campaign.
+//! `report`: writes an HTML page about a run, a comparison or a campaign.
 
 use crate::args::choices::ColorMode;
-use crate::args::{GlobalArgs, ReportArgs, RunSelector, SingleRunArgs};
+use crate::args::{GlobalArgs, ReportArgs, RunSelector, SingleRunArgs, ThreadArgs};
+use crate::commands::run::compare::{ComparedRuns, ComparisonRequest};
 use crate::component::read_if_capsule;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::read_generated_file;
-use crate::output::Output;
+use crate::input::batches::{DEFAULT_SEED_COUNT, requested_seeds};
+use crate::input::load::{LoadedScenario, load_file};
+use crate::input::overrides::ScenarioOverrides;
 use crate::output::report_folder::find_report;
+use crate::output::{Output, refuse_to_overwrite_input};
 use crate::replay::recorded_run::{record_capsule, record_run};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -15,12 +19,18 @@ use std::ffi::OsStr;
 use std::fs;
 use std::iter::once;
 use std::path::{Path, PathBuf};
+use std::slice;
+use std::sync::atomic::AtomicBool;
+use whitewater_campaign::run::RunOptions;
+use whitewater_campaign::seeds::SeedRange;
 use whitewater_report::format::printable;
 use whitewater_report::html::campaign::{CampaignFiles, EmbeddedRuns, campaign_page_with_runs};
 use whitewater_report::html::run_page;
 use whitewater_report::internal::RunOutput;
 use whitewater_report::restore::format_error;
 use whitewater_report::subject::shell_quote;
+use whitewater_scenario::internal::ScenarioExt;
+use whitewater_sim::run::Settings;
 use whitewater_systems::SystemEntry;
 
 /// The max number of saved failing runs that are embedded in a campaign's HTML page.
@@ -32,10 +42,14 @@ pub(crate) fn report(
     global_args: &GlobalArgs,
     program: &str,
     systems: &[SystemEntry],
+    stop_flag: &AtomicBool,
 ) -> Result<Exit, CliError> {
     let file = args.output.clone().unwrap_or_else(|| default_output_file(&args.which));
     let run_args = SingleRunArgs { which: args.which.clone(), output: file };
     let (html, exit) = match find_campaign_report(&run_args.which.file) {
+        Some(_) if !args.vary.is_empty() || args.seeds.is_some() => {
+            return Err(CliError::usage("--vary and --seeds need a scenario, not the folder of a campaign"));
+        }
         Some(folder) => {
             let files = read_campaign_files(&run_args.which.file, &folder, program)?;
             let mut runs = EmbeddedRuns::default();
@@ -47,11 +61,19 @@ pub(crate) fn report(
             }
             (campaign_page_with_runs(&files, &runs), Exit::Held)
         }
-        None => {
-            let (recorded_run, exit) =
-                record_run(&run_args, RunOutput::Diagram, global_args, program, systems)?;
-            (run_page(&recorded_run.view()), exit)
-        }
+        None => match compared_scenario(args, systems)? {
+            Some(base) => {
+                refuse_to_overwrite_input(Some(&run_args.output), slice::from_ref(&args.which.file))?;
+                let runs = compare(args, &base, global_args, program, systems, stop_flag)?;
+                runs.print_failures();
+                (runs.comparison().to_html(), runs.exit())
+            }
+            None => {
+                let (recorded_run, exit) =
+                    record_run(&run_args, RunOutput::Diagram, global_args, program, systems)?;
+                (run_page(&recorded_run.view()), exit)
+            }
+        },
     };
     let mut output = Output::open(Some(&run_args.output), ColorMode::Never)?;
     output.write_text(&html);
@@ -62,6 +84,48 @@ pub(crate) fn report(
         output.write_text(&format!("wrote {}\n", printable(&run_args.output.display().to_string())));
     }
     output.finish_with_exit(exit)
+}
+
+/// The scenario whose variants the page compares, if it is not about one run.
+fn compared_scenario(args: &ReportArgs, systems: &[SystemEntry]) -> Result<Option<LoadedScenario>, CliError> {
+    let load =
+        || load_file(&args.which.file, Some(&ScenarioOverrides::from_args(&args.which.changes, systems)?));
+    if !args.vary.is_empty() || args.seeds.is_some() {
+        return load().map(Some);
+    }
+    // The page of one run reports what is wrong with a file, and also takes files that are not scenarios.
+    // A pipe cannot be read for both.
+    let is_pipe = args.which.file.exists() && !args.which.file.is_file();
+    let scenario = (args.which.seed.is_none() && !is_pipe).then(load).and_then(Result::ok);
+    Ok(scenario.filter(|scenario| !scenario.scenario.variants().is_empty()))
+}
+
+fn compare(
+    args: &ReportArgs,
+    base: &LoadedScenario,
+    global_args: &GlobalArgs,
+    program: &str,
+    systems: &[SystemEntry],
+    stop_flag: &AtomicBool,
+) -> Result<ComparedRuns, CliError> {
+    let changes = &args.which.changes;
+    let seeds = args
+        .which
+        .seed
+        .map(SeedRange::single)
+        .or_else(|| requested_seeds(args.seeds, Some(DEFAULT_SEED_COUNT)));
+    let options = RunOptions {
+        settings: Settings::default(),
+        twice: false,
+        tells_why: true,
+        threads: ThreadArgs::default().count(),
+    };
+    let command_options = changes.command_options(program);
+    ComparisonRequest { changes, base, varied: &args.vary, seeds, command_options, options }.run(
+        global_args,
+        systems,
+        stop_flag,
+    )
 }
 
 /// The default output file: in the current folder, named after the input, and numbered if that name is taken.

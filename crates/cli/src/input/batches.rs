@@ -1,13 +1,15 @@
 //! Pairs each scenario of `run` and `fuzz` with the seeds to run and the system under test.
 
-use crate::args::{self, GlobalArgs, SharedRunArgs};
+use crate::args::{self, GlobalArgs, OverrideArgs, SharedRunArgs};
 use crate::error::CliError;
-use crate::input::load::{LoadRequest, LoadedScenario, load};
+use crate::input::load::{LoadRequest, LoadedScenario, load, load_file};
 use crate::input::overrides::ScenarioOverrides;
 use crate::input::systems::{
     find_system, require_system_support, unknown_bug, unknown_system_message, unsupported_message,
 };
 use crate::output::{eprint, refuse_to_overwrite_input};
+use std::path::Path;
+use std::slice;
 use whitewater_campaign::batch::Batch;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
@@ -50,6 +52,20 @@ pub(crate) fn load_scenarios(
         scenarios.iter().flat_map(LoadedScenario::warnings).for_each(eprint);
     }
     Ok(scenarios)
+}
+
+/// Loads a scenario that was loaded before again, with the overrides of one variant.
+pub(crate) fn load_variant(
+    file: &str,
+    override_args: &OverrideArgs,
+    program: &str,
+    systems: &[SystemEntry],
+) -> Result<LoadedScenario, CliError> {
+    let overrides = ScenarioOverrides::from_args(override_args, systems)?;
+    let mut scenario = load_file(Path::new(file), Some(&overrides))?;
+    require_system_support(slice::from_ref(&scenario), &override_args.overrides(), program, systems)?;
+    scenario.expect_recorded_failure();
+    Ok(scenario)
 }
 
 /// Returns an error if two scenarios have the same name, because the file names of saved failures

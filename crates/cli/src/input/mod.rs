@@ -7,3 +7,4 @@ mod project;
 mod selection;
 pub(crate) mod single_run;
 pub(crate) mod systems;
+pub(crate) mod variants;

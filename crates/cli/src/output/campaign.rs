@@ -49,6 +49,7 @@ impl CampaignOutput<'_> {
             RunFormat::Ndjson => self.ndjson_lines().for_each(|line| output.write_text(&line)),
             RunFormat::Junit => output.write_text(&junit::report(self.report)),
             RunFormat::Github => output.write_text(&self.global_args.github.format_report(self.report)),
+            RunFormat::Csv | RunFormat::Markdown => unreachable!("only `run` accepts these formats"),
         }
         finish_report(output, self.format, &self.global_args.github, self.report)
     }

@@ -7,6 +7,8 @@ mod basics;
 mod campaigns;
 mod common;
 #[cfg(test)]
+mod comparison;
+#[cfg(test)]
 mod component;
 mod debugger;
 mod events_and_history;

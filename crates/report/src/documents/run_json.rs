@@ -4,6 +4,7 @@
 //! Seeds and digests are strings, because a JSON number cannot hold every 64-bit value exactly. Only
 //! the field `env` depends on the machine, the clock or the number of threads.
 
+use crate::comparison::ComparisonJson;
 use crate::documents::totals::{ScenarioCountsJson, TotalsJson, scenario_counts_json, totals_json};
 use crate::encoding::big_numbers::{DecimalString, Digest};
 use crate::encoding::tagged::{TaggedLine, json_document, json_line};
@@ -37,6 +38,8 @@ pub struct Document {
     format: &'static str,
     version: u32,
     scenarios: Vec<ScenarioResultJson>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    comparison: Option<ComparisonJson>,
     #[serde(flatten)]
     end: CommandSummary,
 }
@@ -250,8 +253,13 @@ impl Document {
                 .iter()
                 .map(|(subject, summary)| scenario_result_json(subject, summary, trace_mode))
                 .collect(),
+            comparison: None,
             end: totals,
         }
+    }
+
+    pub(crate) fn with_comparison(self, comparison: ComparisonJson) -> Self {
+        Self { comparison: Some(comparison), ..self }
     }
 
     /// Serializes the document as indented JSON with a trailing newline.
@@ -314,6 +322,15 @@ pub fn scenario_line(subject: &Subject, summary: &Summary, trace_mode: TraceMode
         version: FORMAT_VERSION,
         line: "scenario",
         rest: result_json,
+    })
+}
+
+pub(crate) fn comparison_line(comparison: ComparisonJson) -> String {
+    json_line(&TaggedLine {
+        format: FORMAT_NAME,
+        version: FORMAT_VERSION,
+        line: "comparison",
+        rest: comparison,
     })
 }
 

@@ -22,7 +22,7 @@ mod plots;
 pub mod recorded;
 mod records;
 mod run;
-mod template;
+pub(crate) mod template;
 
 use crate::html::template::fill_template;
 use crate::sections::headline::violation_heading;

@@ -15,7 +15,7 @@ use std::io::Write;
 /// # Panics
 ///
 /// Panics if a placeholder is missing from the template.
-pub(super) fn fill_template(template: &str, replacements: &[(&str, &str)]) -> String {
+pub(crate) fn fill_template(template: &str, replacements: &[(&str, &str)]) -> String {
     let mut page = String::with_capacity(
         template.len() + replacements.iter().map(|(_, text)| text.len()).sum::<usize>(),
     );

@@ -1,10 +1,12 @@
 //! `run`: runs scenarios and prints the result of each.
 
+pub(crate) mod compare;
 pub(crate) mod event_files;
 pub(crate) mod printer;
 
 use crate::args::choices::{RunFormat, StopCondition, TraceDetail};
 use crate::args::{GlobalArgs, RunCommandArgs};
+use crate::commands::run::compare::ComparisonRequest;
 use crate::commands::run::event_files::RunExportFiles;
 use crate::commands::run::printer::ResultPrinter;
 use crate::error::CliError;
@@ -12,6 +14,7 @@ use crate::exit::Exit;
 use crate::input::batches::{
     DEFAULT_SEED_COUNT, PreparedScenario, load_scenarios, prepare_scenarios, requested_seeds,
 };
+use crate::input::load::LoadedScenario;
 use crate::output::campaign::report_environment;
 use crate::output::progress::RunProgress;
 use crate::output::{Output, eprint, print_and_silence, print_error};
@@ -28,6 +31,7 @@ use whitewater_campaign::summary::Summary;
 use whitewater_report::run_json::CommandSummary;
 use whitewater_report::subject::{CommandOptions, start_message};
 use whitewater_report::test_report::TestReport;
+use whitewater_scenario::internal::ScenarioExt;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::TraceRetention;
 use whitewater_systems::SystemEntry;
@@ -48,18 +52,29 @@ pub(crate) fn run_scenarios(
     let seeds =
         args.seed.map(SeedRange::single).or_else(|| requested_seeds(args.seeds, Some(DEFAULT_SEED_COUNT)));
     let scenarios = scenarios?;
+    let options = RunOptions {
+        settings: run_settings(args),
+        twice: args.twice,
+        tells_why: args.trace != Some(TraceDetail::None),
+        threads: args.runs.threads.count(),
+    };
+    if let Some(base) = compared_scenario(args, &scenarios)? {
+        let output = Output::open(args.runs.results.output.as_deref(), global_args.color)?;
+        let request = ComparisonRequest {
+            changes: &args.runs.changes,
+            base,
+            varied: &args.vary,
+            seeds,
+            command_options,
+            options,
+        };
+        return request.run(global_args, systems, stop_flag)?.print(args, global_args, output, start_time);
+    }
     let rows = prepare_scenarios(&scenarios, seeds, &command_options, systems)?;
     let export_files = RunExportFiles::open(args, &rows)?;
     let output = Output::open(args.runs.results.output.as_deref(), global_args.color)?;
     let outline = shows_overview(args, global_args, &rows).then(OnceLock::new);
     let mut printer = ResultPrinter::new(&rows, args, global_args, output, outline.as_ref());
-    let should_explain = args.trace != Some(TraceDetail::None);
-    let options = RunOptions {
-        settings: run_settings(args),
-        twice: args.twice,
-        tells_why: should_explain,
-        threads: args.runs.threads.count(),
-    };
     if !global_args.quiet {
         print_hidden_trace_note(args, &rows);
     }
@@ -81,6 +96,27 @@ pub(crate) fn run_scenarios(
         report_environment(options.threads, start_time),
     );
     printer.finish(&report, command_summary).map(|()| exit)
+}
+
+/// The scenario whose variants are to be compared, if the command is a comparison.
+fn compared_scenario<'a>(
+    args: &RunCommandArgs,
+    scenarios: &'a [LoadedScenario],
+) -> Result<Option<&'a LoadedScenario>, CliError> {
+    let is_requested = !args.vary.is_empty() || args.runs.results.format.is_table();
+    match scenarios {
+        [scenario] if !is_requested && scenario.scenario.variants().is_empty() => Ok(None),
+        [_] if args.events.is_some() || args.history.is_some() => {
+            Err(CliError::usage("--events and --history need a single run, not a comparison")
+                .with_help("choose one variant with --set, such as --set variant=NAME"))
+        }
+        [scenario] => Ok(Some(scenario)),
+        _ if is_requested => {
+            Err(CliError::usage(format!("a comparison takes one scenario, not {}", scenarios.len()))
+                .with_help("name one file; its `variants` or --vary give the rows"))
+        }
+        _ => Ok(None),
+    }
 }
 
 /// Returns true if a person asked for one run, and did not choose another view of it with `--trace`.
@@ -147,7 +183,8 @@ fn run_batches(
             }
         }
     };
-    let (summaries, causes) = run_with_outline(&batches, options, stop_flag, &mut on_event, outline);
+    let (summaries, causes) =
+        run_with_outline(&batches, options, stop_flag, &mut on_event, &mut |_, _| {}, outline);
     drop(progress);
     let mut summaries = summaries.into_iter();
     let summary_of = |row: &PreparedScenario<'_>| match &row.batch {

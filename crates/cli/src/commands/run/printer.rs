@@ -101,7 +101,8 @@ impl<'a> ResultPrinter<'a> {
                     &node_log_collector(self.rows),
                 ));
             }
-            RunFormat::Json | RunFormat::Junit | RunFormat::Github => {}
+            RunFormat::Json | RunFormat::Junit | RunFormat::Github | RunFormat::Csv | RunFormat::Markdown => {
+            }
             RunFormat::Ndjson => {
                 self.output.write_text(&scenario_line(scenario_info, summary, self.trace_mode))
             }
@@ -137,6 +138,9 @@ impl<'a> ResultPrinter<'a> {
             RunFormat::Ndjson => self.output.write_text(&end_line(command_summary)),
             RunFormat::Junit => self.output.write_text(&junit::report(report)),
             RunFormat::Github => self.output.write_text(&self.github.format_report(report)),
+            RunFormat::Csv | RunFormat::Markdown => {
+                unreachable!("these formats make the command a comparison")
+            }
         }
         finish_report(self.output, self.format, self.github, report)
     }
@@ -153,7 +157,7 @@ fn node_log_collector(rows: &[PreparedScenario<'_>]) -> impl Fn(&Subject, &Verdi
     }
 }
 
-fn final_summary(
+pub(super) fn final_summary(
     report: &TestReport,
     checked_determinism: bool,
     trace_mode: TraceMode,

@@ -1,0 +1,201 @@
+//! Runs the variants of a scenario on the same seeds, for `run` and `report`.
+
+use crate::args::choices::{RunFormat, select_trace_mode};
+use crate::args::{GlobalArgs, OverrideArgs, RunCommandArgs};
+use crate::commands::run::printer::final_summary;
+use crate::error::CliError;
+use crate::exit::Exit;
+use crate::input::batches::{PreparedScenario, load_variant, prepare_scenarios};
+use crate::input::load::LoadedScenario;
+use crate::input::variants::{Axis, VariantChoice, axes, combinations};
+use crate::output::campaign::{finish_report, report_environment};
+use crate::output::progress::RunProgress;
+use crate::output::{Output, eprint};
+use std::collections::BTreeSet;
+use std::slice;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+use whitewater_campaign::internal::run_with_outline;
+use whitewater_campaign::run::{RunEvent, RunOptions};
+use whitewater_campaign::seeds::SeedRange;
+use whitewater_report::failure::{TraceMode, all_failure_sections};
+use whitewater_report::format::pluralize;
+use whitewater_report::internal::{COMPARED_MEASURES, Comparison, SeedGroups, Variant};
+use whitewater_report::junit;
+use whitewater_report::run_json::{CommandSummary, end_line, scenario_line};
+use whitewater_report::scenario::{Verbosity, scenario_result};
+use whitewater_report::scenario_line::Columns;
+use whitewater_report::subject::CommandOptions;
+use whitewater_report::test_report::TestReport;
+use whitewater_scenario::internal::ScenarioExt;
+use whitewater_sim::trace::NodeLog;
+use whitewater_systems::SystemEntry;
+
+/// Enough seeds to tell most differences from noise.
+const DEFAULT_SEED_COUNT: u64 = 100;
+
+/// What to compare, and how.
+pub(crate) struct ComparisonRequest<'a> {
+    pub(crate) changes: &'a OverrideArgs,
+    /// The scenario without the overrides of any variant.
+    pub(crate) base: &'a LoadedScenario,
+    pub(crate) varied: &'a [Axis],
+    pub(crate) seeds: Option<SeedRange>,
+    pub(crate) command_options: CommandOptions,
+    pub(crate) options: RunOptions,
+}
+
+/// The results of every variant.
+pub(crate) struct ComparedRuns {
+    name: String,
+    paths: Vec<String>,
+    choices: Vec<VariantChoice>,
+    groups: Vec<SeedGroups>,
+    report: TestReport,
+}
+
+impl ComparisonRequest<'_> {
+    /// Runs every variant.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error, before anything runs, if there are too many variants or one of them cannot run.
+    pub(crate) fn run(
+        &self,
+        global_args: &GlobalArgs,
+        systems: &[SystemEntry],
+        stop_flag: &AtomicBool,
+    ) -> Result<ComparedRuns, CliError> {
+        let axes = axes(self.base.scenario.variants(), self.varied);
+        let choices = combinations(&axes)?;
+        let variants = self.load_variants(&choices, global_args, systems)?;
+        let seeds = self.seeds.or(SeedRange::new(1, DEFAULT_SEED_COUNT));
+        let mut rows: Vec<PreparedScenario<'_>> = Vec::new();
+        for (scenario, options) in &variants {
+            rows.extend(prepare_scenarios(slice::from_ref(scenario), seeds, options, systems)?);
+        }
+        let batches = Vec::from_iter(
+            rows.iter().map(|row| row.batch.clone().expect("a named scenario that cannot run is an error")),
+        );
+        if !global_args.quiet {
+            eprint(format_args!(
+                "Running {} of {}, {}",
+                pluralize(batches.len() as u64, "variant"),
+                self.base.file,
+                batches[0].seeds
+            ));
+        }
+        let mut groups = Vec::from_iter(batches.iter().map(|batch| SeedGroups::new(batch.seeds)));
+        let mut progress =
+            RunProgress::new(batches.iter().map(|batch| batch.seeds.count()).sum(), global_args);
+        let mut on_event = |event: RunEvent<'_>| {
+            if let RunEvent::Run { done, total, failed } = event {
+                progress.update(done, total, failed);
+            }
+        };
+        let on_verdict = &mut |variant: usize, verdict: &_| groups[variant].add(verdict);
+        let (summaries, causes) =
+            run_with_outline(&batches, &self.options, stop_flag, &mut on_event, on_verdict, None);
+        let mut report =
+            TestReport::of_scenarios(rows.into_iter().map(|row| row.scenario_info).collect(), summaries);
+        report.causes = causes;
+        report.interrupted = stop_flag.load(Ordering::Relaxed);
+        let paths = axes.into_iter().map(|axis| axis.path).collect();
+        Ok(ComparedRuns { name: self.base.name.clone(), paths, choices, groups, report })
+    }
+
+    /// Loads each variant's scenario, with the options of a command that would run it alone.
+    fn load_variants(
+        &self,
+        choices: &[VariantChoice],
+        global_args: &GlobalArgs,
+        systems: &[SystemEntry],
+    ) -> Result<Vec<(LoadedScenario, CommandOptions)>, CliError> {
+        let mut warnings = BTreeSet::from_iter(self.base.warnings().map(|warning| warning.to_string()));
+        let mut load = |choice: &VariantChoice| {
+            let (mut changes, mut options) = (self.changes.clone(), self.command_options.clone());
+            changes.settings.extend_from_slice(&choice.settings);
+            options.settings.extend_from_slice(&choice.settings);
+            let mut variant = load_variant(&self.base.file, &changes, &options.program, systems)?;
+            for warning in variant.warnings().map(|warning| warning.to_string()) {
+                if !global_args.quiet && warnings.insert(warning.clone()) {
+                    eprint(warning);
+                }
+            }
+            variant.scenario.add_measures(&COMPARED_MEASURES);
+            if !choice.labels.is_empty() {
+                variant.name = format!("{} ({})", self.base.name, choice.labels.join(", "));
+            }
+            Ok((variant, options))
+        };
+        choices.iter().map(&mut load).collect()
+    }
+}
+
+impl ComparedRuns {
+    pub(crate) fn comparison(&self) -> Comparison<'_> {
+        let results = self.report.record.results().into_iter().zip(&self.choices).zip(&self.groups);
+        let variants = results.map(|(((subject, summary), choice), groups)| Variant {
+            choices: &choice.labels,
+            subject,
+            summary,
+            groups,
+        });
+        Comparison::new(&self.name, &self.paths, variants)
+    }
+
+    pub(crate) fn exit(&self) -> Exit {
+        self.report.status().into()
+    }
+
+    /// Prints the failures to standard error, for an output that has room only for the table.
+    pub(crate) fn print_failures(&self) {
+        if self.exit() != Exit::Held {
+            let mut text = all_failure_sections(&self.report.record.results(), TraceMode::Story);
+            eprint(text.append(self.report.closing_lines()).to_string().trim());
+        }
+    }
+
+    /// Prints the results of `run`.
+    pub(super) fn print(
+        &self,
+        args: &RunCommandArgs,
+        global_args: &GlobalArgs,
+        mut output: Output,
+        start_time: Instant,
+    ) -> Result<Exit, CliError> {
+        let (comparison, report, format) = (self.comparison(), &self.report, args.runs.results.format);
+        let trace_mode = select_trace_mode(args.trace, global_args.verbose);
+        let environment = report_environment(args.runs.threads.count(), start_time);
+        let totals = CommandSummary::from_report(report, args.twice, self.exit().code(), environment);
+        let results = report.record.results();
+        match format {
+            RunFormat::Human => {
+                let verbosity = Verbosity::from_flags(global_args.quiet, global_args.verbose, results.len());
+                let columns = Columns::of(&report.record.subjects);
+                for (subject, summary) in results.iter().filter(|_| verbosity == Verbosity::Verbose) {
+                    output.write_styled(&scenario_result(subject, summary, columns, trace_mode, verbosity));
+                }
+                output.write_styled(&comparison.to_text());
+                output.write_styled(&final_summary(report, args.twice, trace_mode, verbosity, &|_, _| {
+                    NodeLog::default()
+                }));
+            }
+            RunFormat::Json => output.write_text(&comparison.to_json(trace_mode, totals)),
+            RunFormat::Ndjson => {
+                results.iter().for_each(|(subject, summary)| {
+                    output.write_text(&scenario_line(subject, summary, trace_mode))
+                });
+                output.write_text(&(comparison.to_json_line() + &end_line(totals)));
+            }
+            RunFormat::Junit => output.write_text(&junit::report(report)),
+            RunFormat::Github => output.write_text(&global_args.github.format_report(report)),
+            RunFormat::Csv => output.write_text(&comparison.to_csv()),
+            RunFormat::Markdown => output.write_text(&comparison.to_markdown()),
+        }
+        if format.is_table() {
+            self.print_failures();
+        }
+        finish_report(output, format, &global_args.github, report).map(|()| self.exit())
+    }
+}

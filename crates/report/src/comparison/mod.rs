@@ -1,0 +1,246 @@
+//! Compares the variants of a scenario on the same seeds.
+//!
+//! | module | job |
+//! |---|---|
+//! | this one | the values of the table |
+//! | `noise` | their uncertainty |
+//! | `text` | the table on a terminal, and in Markdown |
+//! | `data` | JSON and CSV |
+//! | `page` | a web page with each variant's distributions |
+
+mod data;
+mod noise;
+mod page;
+mod text;
+
+pub(crate) use data::ComparisonJson;
+
+use crate::sections::measures::mean;
+use crate::subject::Subject;
+use std::collections::BTreeMap;
+use whitewater_campaign::seeds::SeedRange;
+use whitewater_campaign::summary::{ScenarioStatus, Summary};
+use whitewater_scenario::internal::{
+    MeasureName, Measurements, RunMeasure, RunValue, Statistic, VARIANT_PATH,
+};
+use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_sim::verdict::Verdict;
+
+const DOWNTIME: MeasureName = MeasureName::PerRun(RunMeasure::Downtime);
+const LONGEST_OUTAGE: MeasureName = MeasureName::PerRun(RunMeasure::LongestOutage);
+const LATENCY: MeasureName = MeasureName::Basic(Measure::CommitLatency);
+const LEADER_CHANGES: MeasureName = MeasureName::PerRun(RunMeasure::LeaderChanges);
+
+/// What every comparison measures.
+pub const COMPARED_MEASURES: [MeasureName; 4] = [DOWNTIME, LONGEST_OUTAGE, LATENCY, LEADER_CHANGES];
+
+const COLUMNS: [Column; 6] = [
+    Column { measure: DOWNTIME, percent: None },
+    Column { measure: LONGEST_OUTAGE, percent: None },
+    Column { measure: LONGEST_OUTAGE, percent: Some(100) },
+    Column { measure: LATENCY, percent: Some(50) },
+    Column { measure: LATENCY, percent: Some(99) },
+    Column { measure: LEADER_CHANGES, percent: None },
+];
+
+/// The number of groups into which the seeds are dealt.
+const GROUP_COUNT: u128 = 20;
+
+/// A histogram gives a percentile only to within this fraction.
+const PERCENTILE_RESOLUTION: f64 = 1.0 / 64.0;
+
+/// One variant's measures, by group of seeds.
+#[derive(Clone, Debug)]
+pub struct SeedGroups {
+    seeds: SeedRange,
+    groups: Vec<BTreeMap<MeasureName, Histogram>>,
+}
+
+impl SeedGroups {
+    /// Empty groups for these seeds.
+    #[must_use]
+    pub fn new(seeds: SeedRange) -> Self {
+        Self { seeds, groups: vec![BTreeMap::new(); seeds.count().min(GROUP_COUNT) as usize] }
+    }
+
+    /// Adds the measures of a run.
+    pub fn add(&mut self, verdict: &Verdict) {
+        let position = self.seeds.up_to(verdict.seed).map_or(0, SeedRange::count) % self.groups.len() as u128;
+        for (measure, histogram) in Measurements::of_run(&verdict.measures).histograms {
+            self.groups[position as usize].entry(measure).or_default().merge(histogram);
+        }
+    }
+}
+
+/// A variant and its results.
+#[derive(Clone, Copy, Debug)]
+pub struct Variant<'a> {
+    /// Its name in the file, and its value of each path that is varied.
+    pub choices: &'a [String],
+    /// Its scenario, with the options that select it.
+    pub subject: &'a Subject,
+    /// Its results over all seeds.
+    pub summary: &'a Summary,
+    /// Its results by group of seeds.
+    pub groups: &'a SeedGroups,
+}
+
+impl Variant<'_> {
+    fn name(&self, axes: &[String]) -> String {
+        let choices = axes.iter().zip(self.choices).map(|(path, value)| match path.as_str() {
+            VARIANT_PATH => value.clone(),
+            _ => format!("{path}={value}"),
+        });
+        if axes.is_empty() { self.subject.name.clone() } else { Vec::from_iter(choices).join(" ") }
+    }
+}
+
+/// The mean of a measure, or one of its percentiles.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Column {
+    measure: MeasureName,
+    percent: Option<u8>,
+}
+
+impl Column {
+    fn value(self, histogram: &Histogram) -> Option<f64> {
+        self.percent
+            .map_or_else(|| mean(histogram), |percent| histogram.quantile(percent).map(|value| value as f64))
+    }
+
+    /// The max of a group is no estimate of the max of all runs, so its noise is unknown.
+    fn has_noise(self) -> bool {
+        self.percent != Some(100)
+    }
+
+    fn statistic_name(self) -> String {
+        match self.percent {
+            None => "mean".to_owned(),
+            Some(100) => "max".to_owned(),
+            Some(percent) => format!("p{percent}"),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Cell {
+    value: Option<f64>,
+    /// Half the width of the 95% confidence interval.
+    margin: Option<f64>,
+    /// Whether the value is the best of its column, or within the noise of it. `None` if that cannot be told.
+    is_best: Option<bool>,
+}
+
+#[derive(Debug)]
+struct Row<'a> {
+    /// The variant's name, and each varied path with its value.
+    name: String,
+    variant: Variant<'a>,
+    status: ScenarioStatus,
+    measurements: Measurements<'a>,
+    cells: Vec<Cell>,
+}
+
+impl Row<'_> {
+    /// The name without the paths, for where a heading gives them.
+    fn values_only(&self) -> String {
+        if self.variant.choices.is_empty() { self.name.clone() } else { self.variant.choices.join(", ") }
+    }
+
+    /// A violation ends its run early, which would make an unsafe variant look available.
+    fn is_comparable(&self) -> bool {
+        matches!(self.status, ScenarioStatus::Held | ScenarioStatus::Unmet)
+            && self.variant.summary.is_complete()
+    }
+
+    /// The run with the most downtime or, if none has any, with the longest outage.
+    fn worst_run(&self) -> Option<RunValue> {
+        let worst = |measure| self.measurements.worst_run(Statistic::extreme_of(measure));
+        worst(DOWNTIME)
+            .filter(|run| run.value > 0)
+            .or_else(|| worst(LONGEST_OUTAGE))
+            .or_else(|| worst(LEADER_CHANGES))
+    }
+
+    fn replay_command(&self) -> Option<String> {
+        self.worst_run().map(|run| self.variant.subject.rerun_command(run.seed, ""))
+    }
+
+    fn value(&self, column: Column) -> Option<f64> {
+        let value = column.value(self.measurements.histograms.get(&column.measure)?);
+        value.or(self.measurements.is_free_of_outages(column.measure).then_some(0.0))
+    }
+
+    fn group_values(&self, column: Column) -> impl Iterator<Item = Option<f64>> {
+        self.variant.groups.groups.iter().map(move |group| column.value(group.get(&column.measure)?))
+    }
+}
+
+/// The results of all variants, side by side.
+#[derive(Debug)]
+pub struct Comparison<'a> {
+    /// The scenario's name.
+    name: &'a str,
+    /// What each of a variant's choices chooses: `variant`, or a path.
+    axes: &'a [String],
+    /// The usual columns, and then the mean of each other requested measure.
+    columns: Vec<Column>,
+    rows: Vec<Row<'a>>,
+}
+
+impl<'a> Comparison<'a> {
+    /// Compares `variants`, of which there is at least one.
+    #[must_use]
+    pub fn new(name: &'a str, axes: &'a [String], variants: impl IntoIterator<Item = Variant<'a>>) -> Self {
+        let mut rows = Vec::from_iter(variants.into_iter().map(|variant| Row {
+            name: variant.name(axes),
+            variant,
+            status: variant.summary.evaluate(&variant.subject.scenario).status(),
+            measurements: Measurements::new(&variant.summary.measures),
+            cells: Vec::new(),
+        }));
+        let other_measures = MeasureName::all().filter(|measure| {
+            !COMPARED_MEASURES.contains(measure)
+                && rows.iter().any(|row| row.measurements.histograms.contains_key(measure))
+        });
+        let columns = Vec::from_iter(
+            COLUMNS.into_iter().chain(other_measures.map(|measure| Column { measure, percent: None })),
+        );
+        for &column in &columns {
+            let cells = compare_column(&rows, column);
+            rows.iter_mut().zip(cells).for_each(|(row, cell)| row.cells.push(cell));
+        }
+        Self { name, axes, columns, rows }
+    }
+
+    fn seeds(&self) -> SeedRange {
+        self.rows[0].variant.subject.seeds
+    }
+}
+
+fn compare_column(rows: &[Row<'_>], column: Column) -> Vec<Cell> {
+    // Costs are signed so that lower is better.
+    let sign = if Statistic::extreme_of(column.measure).is_low_worse { -1.0 } else { 1.0 };
+    let cost = |row: &Row<'_>| row.value(column).filter(|_| row.is_comparable()).map(|value| sign * value);
+    let contenders = Vec::from_iter(rows.iter().filter_map(|row| Some((cost(row)?, row))));
+    let best = contenders
+        .iter()
+        .min_by(|a, b| a.0.total_cmp(&b.0))
+        .filter(|_| contenders.len() > 1 && column.has_noise());
+    let is_best = |row: &Row<'_>| {
+        let (cost, &(best_cost, best_row)) = cost(row).zip(best)?;
+        let pairs = row.group_values(column).zip(best_row.group_values(column));
+        let differences =
+            Vec::from_iter(pairs.filter_map(|(value, best_value)| Some(sign * (value? - best_value?))));
+        let resolution = if column.percent.is_some() { PERCENTILE_RESOLUTION * cost.abs() } else { 0.0 };
+        let is_worse = cost - best_cost > resolution && noise::is_above_noise(&differences, contenders.len());
+        (differences.len() >= noise::MIN_GROUPS).then_some(!is_worse)
+    };
+    let cell = |row: &Row<'_>| Cell {
+        value: row.value(column),
+        margin: noise::margin(&Vec::from_iter(row.group_values(column).flatten()))
+            .filter(|_| column.has_noise()),
+        is_best: is_best(row),
+    };
+    rows.iter().map(cell).collect()
+}

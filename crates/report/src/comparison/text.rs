@@ -1,0 +1,321 @@
+//! Formats a comparison as a table with notes: for a terminal of 80 columns, and in Markdown.
+
+use crate::ci::markdown::escape_markdown;
+use crate::comparison::{COLUMNS, Cell, Column, Comparison, DOWNTIME, Row, noise};
+use crate::sections::measures::{format_short, measure_warnings, omissions};
+use crate::sections::scenario_line::status_label;
+use crate::text::format::{pad_to_width, pluralize, printable};
+use crate::text::markdown_table::{self, Align};
+use crate::text::styled::{Style, StyledText, Wrap};
+use crate::text::table::{aligned_rows, column_widths};
+use std::collections::BTreeSet;
+use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
+use whitewater_campaign::summary::ScenarioStatus;
+use whitewater_scenario::internal::{ClientSettings, Statistic, client_settings_of};
+
+const WIDTH: usize = 80;
+const MIN_NAME_WIDTH: usize = 10;
+
+/// The terminal's headings, each with those of its columns.
+const HEADINGS: [(&str, &[&str]); 5] = [
+    ("downtime", &["mean", "margin"]),
+    ("longest outage", &["mean", "max"]),
+    ("latency", &["p50", "p99"]),
+    ("leader", &["changes"]),
+    ("worst", &["seed"]),
+];
+
+impl Comparison<'_> {
+    /// Formats the table, what it shows, and the command that repeats the worst run.
+    #[must_use]
+    pub fn to_text(&self) -> StyledText {
+        let has_failure = self.rows.iter().any(|row| row.status != ScenarioStatus::Held);
+        let status_width = if has_failure { "FAIL ".len() } else { 0 };
+        let room = |lines: &[String]| WIDTH.saturating_sub(status_width + lines[0].width());
+        let mut lines = self.number_lines(2);
+        if self.rows.iter().any(|row| row.name.width() > room(&lines)) {
+            lines = self.number_lines(1);
+        }
+        let names = self.short_names(room(&lines).max(MIN_NAME_WIDTH));
+        let name_width = names.iter().map(|name| name.width()).max().unwrap_or(0);
+        let mut output = StyledText::new();
+        output.add(Style::Strong, self.title()).end_line();
+        for heading in lines.drain(..2) {
+            output.add(Style::Dim, " ".repeat(status_width + name_width) + &heading).end_line();
+        }
+        for ((row, name), line) in self.rows.iter().zip(&names).zip(lines) {
+            if has_failure {
+                let (style, status) = status_label(row.status);
+                output.add(style, status).plain(" ");
+            }
+            output
+                .add_with_wrap(Style::Plain, Wrap::Whole, pad_to_width(name, name_width) + &line)
+                .end_line();
+        }
+        for (style, note) in self.notes() {
+            output.add(style, note).end_line();
+        }
+        if self.columns.len() > COLUMNS.len() {
+            output.add(Style::Dim, "The scenario's other measures are listed with -v.").end_line();
+        }
+        if let Some(command) = self.worst_command() {
+            output.plain("Worst run: ").add_with_wrap(Style::Strong, Wrap::Whole, command).end_line();
+        }
+        output
+    }
+
+    /// The two lines of headings and the rows, all without the column of names.
+    fn number_lines(&self, gap: usize) -> Vec<String> {
+        let columns = HEADINGS.iter().flat_map(|(_, columns)| *columns);
+        let mut table =
+            vec![Vec::from_iter([&""].into_iter().chain(columns).map(|heading| (*heading).to_owned()))];
+        table.extend(self.rows.iter().map(terminal_cells));
+        let (mut top_line, mut column) = (String::new(), 0);
+        for (heading, columns) in HEADINGS {
+            column += columns.len();
+            let widths = column_widths(&table);
+            let span: usize =
+                widths[column + 1 - columns.len()..=column].iter().map(|width| gap + width).sum();
+            // A heading that is wider than its columns widens the last of them.
+            let excess = (gap + heading.len()).saturating_sub(span);
+            table[0][column] = format!("{:>1$}", table[0][column], widths[column] + excess);
+            top_line += &format!("{heading:>0$}", span + excess);
+        }
+        [vec![top_line], aligned_rows(&table, gap)].concat()
+    }
+
+    /// Formats the table with all its columns and the notes. No name is read as markup.
+    #[must_use]
+    pub fn to_markdown(&self) -> String {
+        let [headings, rows @ ..] = &self.full_table()[..] else { unreachable!("the table has headings") };
+        let alignment = |column| if column < 2 { Align::Left } else { Align::Right };
+        let mut text = format!("### {}\n\n", escape_name(&self.title()));
+        let headings = Vec::from_iter(headings.iter().map(|heading| escape_name(heading)));
+        text += &markdown_table::header(
+            headings.iter().enumerate().map(|(column, heading)| (heading.as_str(), alignment(column))),
+        );
+        text.extend(rows.iter().map(|cells| markdown_table::row(cells.iter().map(|cell| escape_name(cell)))));
+        text.push('\n');
+        text.extend(self.notes().into_iter().map(|(_, note)| format!("- {}\n", escape_name(&note))));
+        text.extend(
+            self.worst_command().map(|command| format!("\nWorst run:\n\n    {}\n", printable(&command))),
+        );
+        text
+    }
+
+    pub(super) fn title(&self) -> String {
+        let paths = Vec::from_iter(self.axes.iter().map(String::as_str));
+        let subject = if paths.is_empty() { String::new() } else { format!(" by {}", paths.join(", ")) };
+        format!("{}{subject}, {}", self.name, self.seeds())
+    }
+
+    /// The headings and the cells of a table that has no limit on its width.
+    pub(super) fn full_table(&self) -> Vec<Vec<String>> {
+        let first_heading = if self.axes.is_empty() { "scenario".to_owned() } else { self.axes.join(", ") };
+        let mut table = vec![vec![first_heading, "result".to_owned()]];
+        table[0].extend(
+            self.columns.iter().map(|column| format!("{}, {}", column.measure, column.statistic_name())),
+        );
+        table[0].push("worst seed".to_owned());
+        for row in &self.rows {
+            let mut cells = vec![row.values_only(), status_label(row.status).1.to_owned()];
+            cells.extend(self.columns.iter().zip(&row.cells).map(|(&column, cell)| {
+                let margin = cell
+                    .margin
+                    .filter(|_| column.measure == DOWNTIME)
+                    .map(|margin| format!(" ±{}", format_margin(column, margin)));
+                format_cell(column, cell) + &margin.unwrap_or_default()
+            }));
+            cells.push(worst_seed(row));
+            table.push(cells);
+        }
+        table
+    }
+
+    /// Says what the table shows about downtime, and what it leaves out.
+    pub(super) fn notes(&self) -> Vec<(Style, String)> {
+        let mut notes = Vec::from_iter(self.conclusion().map(|text| (Style::Plain, text)));
+        if self.rows.iter().flat_map(|row| &row.cells).any(|cell| cell.is_best.is_some()) {
+            notes.push((
+                Style::Dim,
+                "* best in its column, or within the noise of the best (95% confidence)".to_owned(),
+            ));
+        }
+        let settings = Vec::from_iter(
+            self.rows
+                .iter()
+                .map(|row| client_settings_of(&row.variant.subject.scenario.plan(self.seeds().first()))),
+        );
+        let thresholds = BTreeSet::from_iter(settings.iter().map(|settings| settings.outage_threshold));
+        let details = || {
+            self.rows.iter().filter_map(|row| row.measurements.details).filter(|details| details.had_requests)
+        };
+        if let Some(start_up) = details().map(|details| details.longest_start_up).max() {
+            let threshold = thresholds.first().copied().filter(|_| thresholds.len() == 1);
+            notes.extend(
+                omissions(threshold, start_up, self.rows[0].variant.summary.totals.runs)
+                    .map(|text| (Style::Dim, text)),
+            );
+        }
+        let mut warnings = BTreeSet::new();
+        for (row, ClientSettings { retries, outage_threshold, .. }) in self.rows.iter().zip(settings) {
+            warnings.extend(measure_warnings(&row.measurements, retries, Some(outage_threshold)));
+            if row.variant.summary.violated > 0 {
+                warnings.insert(
+                    "a violation ends its run early, so such a variant's numbers are not compared".to_owned(),
+                );
+            } else if row.measurements.details.is_some_and(|details| !details.had_requests) {
+                warnings.insert("outages and latency need `clients`".to_owned());
+            }
+        }
+        warnings.extend(self.identical_variants());
+        notes.extend(warnings.into_iter().map(|text| (Style::Notice, text)));
+        notes
+    }
+
+    fn conclusion(&self) -> Option<String> {
+        if self.rows.len() > 1 && self.seeds().count() < noise::MIN_GROUPS as u128 {
+            return Some(format!(
+                "Telling a difference from noise takes at least {} seeds.",
+                noise::MIN_GROUPS
+            ));
+        }
+        let ranked = Vec::from_iter(
+            self.rows.iter().filter_map(|row| Some((row.cells[0], row.cells[0].is_best?, &row.name))),
+        );
+        let (_, _, lowest) =
+            ranked.iter().min_by(|a, b| a.0.value.partial_cmp(&b.0.value).expect("values are finite"))?;
+        let tie_count = ranked.iter().filter(|(_, is_best, _)| *is_best).count() - 1;
+        Some(match tie_count {
+            _ if ranked.iter().all(|(cell, ..)| cell.value == Some(0.0)) => {
+                let others = if ranked.len() < self.rows.len() { " that is compared" } else { "" };
+                format!("No variant{others} has any downtime.")
+            }
+            _ if tie_count + 1 == ranked.len() => {
+                "The differences in downtime are within the noise.".to_owned()
+            }
+            0 => format!("Downtime is lowest with {lowest}."),
+            1 => format!("Downtime is lowest with {lowest}, but 1 other is within the noise."),
+            _ => format!(
+                "Downtime is lowest with {lowest}, but {} are within the noise.",
+                pluralize(tie_count as u64, "other")
+            ),
+        })
+    }
+
+    /// Equal digests suggest an override that the system ignores.
+    fn identical_variants(&self) -> Option<String> {
+        let digests = Vec::from_iter(
+            self.rows.iter().map(|row| row.is_comparable().then_some(row.variant.summary.digest)),
+        );
+        (1..digests.len()).find_map(|second| {
+            let first =
+                digests[..second].iter().position(|digest| digest.is_some() && *digest == digests[second])?;
+            Some(format!("{} has the same runs as {}", self.rows[second].name, self.rows[first].name))
+        })
+    }
+
+    /// The command that repeats the run with the most downtime.
+    pub(super) fn worst_command(&self) -> Option<String> {
+        let downtime = |row: &&Row<'_>| {
+            row.measurements.worst_run(Statistic::extreme_of(DOWNTIME)).map_or(0, |run| run.value)
+        };
+        self.rows.iter().rev().max_by_key(downtime).filter(|row| downtime(row) > 0)?.replay_command()
+    }
+
+    /// The names of the rows, each at most `width` wide, and still all different.
+    fn short_names(&self, width: usize) -> Vec<String> {
+        let full_names = Vec::from_iter(self.rows.iter().map(|row| printable(&row.name)));
+        if full_names.iter().all(|name| name.width() <= width) {
+            return full_names;
+        }
+        let shorten_all = |width| {
+            Vec::from_iter(self.rows.iter().map(|row| elide_middle(&printable(&row.values_only()), width)))
+        };
+        let names = shorten_all(width);
+        if BTreeSet::from_iter(&names).len() == names.len() {
+            return names;
+        }
+        shorten_all(width - "#12 ".len())
+            .iter()
+            .zip(1..)
+            .map(|(name, number)| format!("#{number} {name}"))
+            .collect()
+    }
+}
+
+fn terminal_cells(row: &Row<'_>) -> Vec<String> {
+    let mut cells = vec![String::new()];
+    cells.extend(COLUMNS.iter().zip(&row.cells).map(|(&column, cell)| format_cell(column, cell)));
+    cells.insert(2, row.cells[0].margin.map_or("-".to_owned(), |margin| format_margin(COLUMNS[0], margin)));
+    cells.push(worst_seed(row));
+    cells
+}
+
+fn format_cell(column: Column, cell: &Cell) -> String {
+    let mark = if cell.is_best == Some(true) { "*" } else { "" };
+    cell.value.map_or("-".to_owned(), |value| format!("{mark}{}", format_short(column.measure, value)))
+}
+
+/// Rounds up to two digits, because a margin is itself an estimate.
+fn format_margin(column: Column, margin: f64) -> String {
+    let unit = 10_f64.powf(margin.max(1.0).log10().floor() - 1.0);
+    format_short(column.measure, (margin / unit).ceil() * unit)
+}
+
+fn worst_seed(row: &Row<'_>) -> String {
+    row.worst_run().map_or("-".to_owned(), |run| run.seed.to_string())
+}
+
+/// Escapes markup, and what GitHub would turn into a link, a mention or an emoji.
+fn escape_name(text: &str) -> String {
+    let escaped = escape_markdown(text)
+        .replace('@', "&#64;&#8203;")
+        .replace("://", "&#58;//")
+        .replace("www.", "www&#46;");
+    // An emoji's name is one word between colons.
+    let has_emoji = escaped
+        .split(':')
+        .rev()
+        .skip(1)
+        .zip(escaped.matches(':').skip(1))
+        .any(|(word, _)| !word.contains(' '));
+    if has_emoji { escaped.replace(':', "&#58;&#8203;") } else { escaped }
+}
+
+/// Replaces the middle of a long text, because names tend to differ at either end.
+fn elide_middle(text: &str, width: usize) -> String {
+    if text.width() <= width {
+        return text.to_owned();
+    }
+    let take = |characters: &mut dyn Iterator<Item = char>, mut room: usize| {
+        let fits = |character: &char| {
+            room.checked_sub(character.width().unwrap_or(0)).map(|rest| room = rest).is_some()
+        };
+        Vec::from_iter(characters.take_while(fits))
+    };
+    let (head, tail) =
+        (take(&mut text.chars(), (width - 2) / 2), take(&mut text.chars().rev(), (width - 1) / 2));
+    format!("{}..{}", String::from_iter(head), String::from_iter(tail.into_iter().rev()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_names_lose_their_middle() {
+        assert_eq!(elide_middle("short", 12), "short");
+        assert_eq!(elide_middle("three nodes in one region", 13), "three..region");
+        assert_eq!(elide_middle("東京大阪名古屋札幌", 12).width(), 10);
+    }
+
+    #[test]
+    fn markdown_names_stay_text() {
+        assert_eq!(escape_name("<b>*a*</b> [x](y)"), r"\<b\>\*a\*\</b\> \[x\](y)");
+        for name in ["@team", "https://example.org", "www.example.org", ":tada:"] {
+            assert!(!escape_name(name).contains(name), "{name}");
+        }
+        assert_eq!(escape_name("not counted: start-up"), "not counted: start-up");
+    }
+}
