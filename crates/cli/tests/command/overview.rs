@@ -141,6 +141,26 @@ fn recurring_random_fault_is_drawn_each_time_and_listed_once() {
 }
 
 #[test]
+fn outage_is_drawn_at_its_time_even_if_it_is_shorter_than_a_column() {
+    let timeline = r#"{"at": "2s", "do": {"pause": {"node": "all"}}, "for": "1500ms"}"#;
+    let text = run_with(BUILT_IN, "", timeline, &[]);
+    assert!(
+        lane(&text, "outages").0[20..35] == "!".repeat(15) && text.contains("! writes unavailable"),
+        "{text}"
+    );
+    // A column is now 4 s, and has commits before and after the outage.
+    let timeline = r#"{"at": "101s", "do": {"pause": {"node": "all"}}, "for": "1500ms"}"#;
+    let text =
+        run_with(BUILT_IN, "", timeline, &["--set", "run_for=200s", "--set", "clients[0].every=200ms"]);
+    assert_eq!(
+        (lane(&text, "outages").0.find('!'), &lane(&text, "commits").0[25..26]),
+        (Some(25), "+"),
+        "{text}"
+    );
+    assert!(text.contains("outage of 1."), "{text}");
+}
+
+#[test]
 fn quiet_run_has_no_lane_for_faults_or_outages() {
     let text = run_with(BUILT_IN, "", "", &[]);
     assert!(!text.contains("\nfaults ") && !text.contains("outage"), "{text}");
@@ -223,7 +243,7 @@ fn large_clusters_and_long_runs_keep_what_matters() {
     for (args, expected) in [
         (&["split-brain", "--set", "nodes=63"][..], " like it"),
         (&["split-brain", "--set", "run_for=60m", "--set", "clients=[]", "--set", "expect=[]"], "...1h|"),
-        (&["campaign/small", "--seed", "2", "--set", "run_for=2m"], "longest gap in commits"),
+        (&["campaign/small", "--seed", "2", "--set", "run_for=2m"], "longest outage"),
     ] {
         let text = run(args);
         assert!(text.contains(expected) && text.contains("=##"), "{text}");
