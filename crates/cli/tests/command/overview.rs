@@ -183,7 +183,7 @@ fn check_quorum_is_off_with_members_only_if_the_scenario_says_so() {
 fn disruption_by_removed_nodes_is_simulated_and_excuses_a_stall() {
     let timeline = r#"{"at": "900ms", "do": {"isolate": {"node": ["n5", "n6", "n7"]}}, "for": "1s"},
         {"at": "1s", "do": {"remove": {"node": ["n5", "n6", "n7"]}}}"#;
-    let args = ["--set", "nodes=7", "--set", "network.latency=60ms", "--seed", "4"];
+    let args = ["--set", "nodes=7", "--set", "network.latency=90ms"];
     for check_quorum in [false, true] {
         let system = format!(r#"{{"whitewater": {{"members": 7, "check_quorum": {check_quorum}}}}}"#);
         let text = run_with(&system, "", timeline, &args);

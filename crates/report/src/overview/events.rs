@@ -26,6 +26,7 @@ const MERGE_WINDOW: Nanos = 100_000_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
     Violation,
+    /// The longest outage, and the event that probably caused it.
     LongestOutage,
     /// A scripted fault, a crash, a partition, or the outcome of an election or an admin request.
     Plot,
@@ -100,6 +101,15 @@ pub(super) fn outage_events(outages: &[Range<Nanos>], scenario_end: Nanos) -> Ve
         )
     };
     outages.iter().map(to_event).collect()
+}
+
+/// Gives the important event that is nearest to the start of the longest outage the same rank as that outage.
+pub(super) fn keep_nearest_event(events: &mut [Event], outage_start: Nanos) {
+    let important_events = events.iter_mut().filter(|event| event.rank == Rank::Plot);
+    // An outage starts with the last acknowledgement, which can be just before or after the fault.
+    if let Some(event) = important_events.min_by_key(|event| event.time.abs_diff(outage_start)) {
+        event.rank = Rank::LongestOutage;
+    }
 }
 
 pub(super) fn longest_outage(outages: &[Range<Nanos>]) -> Option<&Range<Nanos>> {

@@ -9,7 +9,8 @@ mod states;
 use crate::overview::bands::fault_bands;
 use crate::overview::chart::Chart;
 use crate::overview::events::{
-    Event, Rank, event_lines, longest_outage, outage_events, random_fault_events, scenario_events,
+    Event, Rank, event_lines, keep_nearest_event, longest_outage, outage_events, random_fault_events,
+    scenario_events,
 };
 use crate::overview::layout::{height, paragraph, shorten_node_lists};
 use crate::overview::states::node_changes;
@@ -82,15 +83,19 @@ impl<'a> RunOverview<'a> {
     #[must_use]
     pub fn on_screen_with(&self, ending: &StyledText) -> StyledText {
         let (chart, room) = (self.chart(), SCREEN_HEIGHT.saturating_sub(height(ending)));
-        let format_results = |lists_unseen| {
+        let format_results = |values: StyledText| {
             let (mut results, properties) =
                 (self.whole_run_line(&chart), property_phrases(self.summary).into_iter());
-            results.append(self.recovery_line()).append(self.measure_lines());
-            results.append(self.expectation_lines(lists_unseen));
+            results.append(self.recovery_line()).append(values);
             results.append(paragraph("checked", " ", properties.map(|phrase| (Style::Plain, phrase))));
             results
         };
-        let (mut output, mut results) = (self.heading(), format_results(true));
+        let values = |lists_unseen| {
+            let mut lines = self.measure_lines();
+            lines.append(self.expectation_lines(lists_unseen));
+            lines
+        };
+        let (mut output, mut results) = (self.heading(), format_results(values(true)));
         let mut free_lines = room.saturating_sub(height(&output) + height(&results));
         let fewer_lanes = (MIN_LANES..=MAX_LANES).rev().map(|max_lanes| chart.render(max_lanes, 1));
         let mut lanes = [chart.render(MAX_LANES, MAX_FAULT_LANES)]
@@ -100,12 +105,19 @@ impl<'a> RunOverview<'a> {
             .unwrap_or_else(|| chart.render(MIN_LANES, 1));
         // A note in `ending` already covers the expectations that this seed cannot decide.
         if height(&lanes) + 2 > free_lines {
-            results = format_results(false);
+            results = format_results(values(false));
             free_lines = room.saturating_sub(height(&output) + height(&results));
         }
         if height(&lanes) + 2 > free_lines && !has_failed(self.subject, self.summary) {
+            // A campaign has many measures and expectations, and they mean little for one of its seeds.
+            let lacks_room = height(&chart.render(LAST_RESORT_LANES, 1)) + 2 > free_lines;
+            if lacks_room && !self.plan.chaos.is_empty() && height(&values(false)) > 1 {
+                let pointer = "(measures and expectations with -v)".to_owned();
+                results = format_results(paragraph("", "", [(Style::Dim, pointer)]));
+                free_lines = room.saturating_sub(height(&output) + height(&results));
+            }
             let mut choices =
-                (LAST_RESORT_LANES..MIN_LANES).rev().map(|max_lanes| chart.render(max_lanes, 1));
+                (LAST_RESORT_LANES..=MIN_LANES).rev().map(|max_lanes| chart.render(max_lanes, 1));
             lanes = choices.find(|lanes| height(lanes) + 2 <= free_lines).unwrap_or(lanes);
         }
         let event_height = free_lines.saturating_sub(height(&lanes));
@@ -213,6 +225,9 @@ impl<'a> RunOverview<'a> {
         let mut events = scenario_events(&records[..drawn_count], self.plan.timeline.clone());
         let drawn_faults = self.periods.faults.iter().filter(|fault| chart.times().contains(&fault.start));
         events.extend(random_fault_events(drawn_faults, records, &self.plan));
+        if let Some(outage) = longest_outage(&self.periods.outages) {
+            keep_nearest_event(&mut events, outage.start);
+        }
         events.extend(outage_events(&self.periods.outages, self.verdict.time.min(self.plan.run_for)));
         events.retain(|event| chart.times().contains(&event.time));
         let violations = self.verdict.violations();
