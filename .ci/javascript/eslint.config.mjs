@@ -14,4 +14,8 @@ export default [
     languageOptions: { sourceType: "script", globals: { ...globals.browser, commandName: "readonly", nodeName: "readonly" } },
     rules,
   },
+  {
+    files: ["crates/report/page/run/overview.js"],
+    languageOptions: { globals: Object.fromEntries(["Spacing", "roundInterval", "roundNumber", "roundTicks", "shortDuration"].map((name) => [name, "readonly"])) },
+  },
 ];

@@ -26,6 +26,7 @@ fn main() {
     assert!(report_command.status().unwrap().success(), "{report_command:?} failed");
     let browser = Browser::open(1400, 1000, false);
     let open_time = (0..3).map(|_| browser.visit(&report_path)).min().unwrap();
+    browser.click("#to-diagram");
     // The script paints the report's timeline at three zoom levels and twenty scroll positions each,
     // and returns the median paint time.
     let paint_script = "const { view, axis } = page, times = [];

@@ -152,6 +152,7 @@ interface RunPage {
   setAxis(mode: string): void;
   /** The items of the legend, as fixed markup with no text from the run. */
   legend(): string;
+  show(view: "overview" | "diagram"): void;
   play(): void;
   resize(): void;
   redraw(): void;

@@ -74,6 +74,7 @@ export class Viewer {
     if (!this.#shown) return;
     const { page, frame, markers } = this.#shown;
     frame.documentElement.classList.toggle("simple", this.isSimple);
+    if (this.isSimple) page.show("diagram");
     // The numbers refer to a list that is hidden, and a new leader is plain to see.
     page.labels.all = this.isSimple ? markers.filter(({ kind }) => kind === "cut" || kind === "lost") : markers;
     this.onChange(page);

@@ -47,4 +47,8 @@ fn page_of_a_shrunk_stall_has_the_seed_and_steps_of_the_terminal() {
     browser.click("#story li:nth-child(4) a");
     let events = browser.eval_text("return document.getElementById('happened').innerText");
     assert!(events.contains("earlier, at 0.749000s: faults end"), "{events}");
+
+    browser.click("#to-overview");
+    let summary = browser.eval_text("return document.getElementById('summary').innerText");
+    assert!(!summary.starts_with("no outage"), "nothing was ever answered: {summary}");
 }

@@ -158,6 +158,19 @@ impl Browser {
         self.press_pointer("mouse", x, y);
     }
 
+    /// Drags the mouse horizontally between two window coordinates.
+    pub(crate) fn drag(&self, from_x: f64, to_x: f64, y: f64) {
+        let actions = json!([
+            { "type": "pointerMove", "x": from_x.round(), "y": y.round() },
+            { "type": "pointerDown", "button": 0 },
+            { "type": "pointerMove", "x": to_x.round(), "y": y.round() },
+            { "type": "pointerUp", "button": 0 },
+        ]);
+        let pointer_input = json!({ "actions": [{ "type": "pointer", "id": "mouse", "actions": actions }] });
+        self.send_request("POST", &self.session_path("actions"), &pointer_input);
+        self.wait_for_paint();
+    }
+
     /// Presses and releases a pointer, `mouse` or `touch`, at the given window coordinates.
     pub(crate) fn press_pointer(&self, pointer_type: &str, x: f64, y: f64) {
         let actions = json!([

@@ -81,7 +81,7 @@ fn failure_pages_are_legible_at_every_window_size() {
     }
 }
 
-fn diagram_text(browser: &Browser) -> String {
+pub(crate) fn diagram_text(browser: &Browser) -> String {
     browser.eval_text("return page.diagram.spacing.texts.map(({ text }) => text).join('\\n')")
 }
 
@@ -108,6 +108,7 @@ fn diagram_labels_raft_extensions_such_as_pre_vote_and_snapshots() {
     std::fs::write(&file, scenario).unwrap();
     let browser = Browser::open(1600, 1000, false);
     browser.visit(&write_html_report("features.html", &[&file]));
+    browser.click("#to-diagram");
     browser.press_key("l");
     browser.click("#last");
     save_screenshot(&browser, "features.png");

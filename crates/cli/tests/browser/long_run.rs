@@ -14,6 +14,8 @@ fn html_page_of_a_100_000_step_run_is_under_3_mb() {
     browser.visit(&page);
     let step_count = browser.eval("return page.run.head.steps").as_u64().unwrap();
     assert!(step_count >= 100_000, "these are only {step_count} steps");
+    save_screenshot(&browser, "long-overview.png");
+    browser.click("#to-diagram");
     save_screenshot(&browser, "long-all.png");
     // Paints at three zoom levels, at twenty positions each. An exception fails the test.
     let script = "const { view, axis } = page;

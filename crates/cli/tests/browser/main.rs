@@ -6,10 +6,12 @@
 
 mod campaign;
 mod capsule;
+mod diagram;
 mod driver;
 mod escaping;
 mod layout;
 mod long_run;
+mod overview;
 mod playground;
 mod run;
 mod server;
@@ -28,6 +30,13 @@ fn write_html_report(file_name: &str, args: &[&str]) -> PathBuf {
         command.current_dir(REPO_ROOT).arg("report").args(args).arg("-o").arg(&file).output().unwrap();
     assert!(output.status.success(), "{args:?}: {}", String::from_utf8_lossy(&output.stderr));
     file
+}
+
+/// Saves a scenario with the given fields, and returns the path of its page.
+fn scenario_page(name: &str, fields: &str) -> PathBuf {
+    let file = format!("{}/{name}.json", env!("CARGO_TARGET_TMPDIR"));
+    std::fs::write(&file, format!(r#"{{ "version": 1, "name": "{name}", {fields} }}"#)).unwrap();
+    write_html_report(&format!("{name}.html"), &[&file])
 }
 
 /// Saves a screenshot if `WHITEWATER_PICTURES` is set.

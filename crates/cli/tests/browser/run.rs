@@ -192,6 +192,7 @@ fn page_opens_at_the_violation_and_supports_stepping() {
 fn page_of_a_passing_run_lists_faults_and_elections() {
     let browser = Browser::open(1280, 900, false);
     browser.visit(&write_html_report("held.html", &["scenarios/paper/figure-8.json"]));
+    browser.click("#to-diagram");
     save_screenshot(&browser, "run-held.png");
     let text_of =
         |selector: &str| browser.eval_text(&format!("return document.querySelector({selector:?}).innerText"));
@@ -233,6 +234,7 @@ fn simulation_step_can_be_selected_by_url_fragment_or_click() {
 fn log_entries_covered_by_a_snapshot_are_drawn_striped() {
     let browser = Browser::open(1400, 1500, false);
     browser.visit(&write_html_report("snapshot.html", &["scenarios/teaching/install-drops-tail.json"]));
+    browser.click("#to-diagram");
     let log_cell_titles = |node: &str| {
         let cells = format!("[...document.querySelectorAll('#logs tr[data-node={node}] .entry')]");
         browser.eval_text(&format!(
@@ -368,6 +370,7 @@ fn plots_show_the_lag_and_the_queue_at_the_clicked_time() {
             "system.whitewater.snapshot_every=10",
         ],
     ));
+    browser.click("#to-diagram");
     let plots_text = || browser.eval_text("return document.getElementById('plots').innerText");
     let text_at_start = plots_text();
     assert!(text_at_start.contains("lag in entries") && text_at_start.contains('→'), "{text_at_start}");

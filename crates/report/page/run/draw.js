@@ -84,6 +84,7 @@ class Diagram {
     this.run.clients.draw(this);
     this.features.draw(this);
     this.drawBands();
+    this.features.drawFaults(this);
     this.run.nodes.forEach((_, node) => this.drawLane(node));
     this.drawArrows();
     this.drawMarks();
@@ -107,11 +108,15 @@ class Diagram {
     const text = [counts.length && omitted, !hasArrowLabels && "zoom in for labels", this.axis.mode !== "time" && "time not to scale"].filter(Boolean).join("; ");
     const right = this.width - this.g.measureText(text).width - 4;
     const bottom = this.height - this.run.clients.height - 7;
-    if (text) this.spacing.text(text, [[right, 22], [right, bottom], [4, 22], [4, bottom], [right, 8]], this.colours.dim, this.colours.ground);
+    if (text) this.spacing.text(text, [[right, bottom], [right, 22], [4, bottom], [4, 22], [right, 8]], this.colours.dim, this.colours.ground);
   }
 
   x(place) {
     return this.view.x(this.axis.pos[place]);
+  }
+
+  xOfTime(time) {
+    return this.view.x(interpolate(this.run.c.time, this.axis.pos, time));
   }
 
   faint(step) {
@@ -123,7 +128,8 @@ class Diagram {
     g.globalCompositeOperation = "destination-over";
     g.fillStyle = this.colours.rule;
     // A tick without room for its label is drawn too, so that compressed time shows as crowded lines.
-    for (const { x, text } of this.axis.ticks(this.view, 80)) {
+    // The last of a crowd gets the label, because that is the time of the steps below the text.
+    for (const { x, text } of this.axis.ticks(this.view, 80).reverse()) {
       this.spacing.text(text + " ", [[x + 3, 8]], this.colours.dim, this.colours.ground);
       g.fillRect(x, 2, 1, this.height);
     }
@@ -161,8 +167,11 @@ class Diagram {
       g.beginPath();
       g.moveTo(x, y);
       g.lineTo(end, y);
-      if (role === 1) g.strokeRect(x, y - thick / 2, end - x, thick);
-      else g.stroke();
+      if (role === 1) {
+        g.strokeRect(x, y - thick / 2, end - x, thick);
+        Object.assign(g, { lineWidth: thick, globalAlpha: 0.15 });
+      }
+      g.stroke();
       g.restore();
       const left = Math.max(x, this.gutter) + 4;
       if (end - left < 30) continue;

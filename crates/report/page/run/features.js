@@ -1,4 +1,4 @@
-// What the diagram shows beyond the basic algorithm: configurations, leadership transfers and partition groups.
+// What the diagram shows beyond the basic algorithm: configurations, leadership transfers, partition groups and other faults.
 /* exported Features, standingOf */
 
 /**
@@ -76,6 +76,21 @@ class Features {
       g.strokeRect(x, y - below, 0, 2 * below);
       const left = x - g.measureText(`⚙ ${text}`).width;
       spacing.text(`⚙ ${text}`, [[x + 3, y + below], [x + 12, y - below], [x + 12, y + below], [left - 12, y + below]], colours.text, colours.ground);
+    }
+  }
+
+  /** Draws a band above the lanes for each lasting fault that has no sign of its own. @param {Painter} diagram @returns {void} */
+  drawFaults(diagram) {
+    const { g, colours, spacing, width } = diagram;
+    g.fillStyle = colours.band;
+    for (const { start, end, label, needs_band: needsBand } of this.run.head.faults) {
+      if (!needsBand) continue;
+      const [left, right] = [Math.max(diagram.xOfTime(start), 0), Math.min(diagram.xOfTime(end), width)];
+      if (left > right) continue;
+      g.fillRect(left, 16, Math.max(right - left, 2), 12);
+      // Simultaneous faults share the band, so a label moves right until it finds room.
+      const lefts = [3, 50, 100, 150, 200, 300].map((by) => left + by).filter((x) => x + g.measureText(label).width < right);
+      spacing.text(label, lefts.map((x) => [x, 22]), colours.text);
     }
   }
 

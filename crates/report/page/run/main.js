@@ -2,6 +2,7 @@
 
 const MARGIN = 1.2;
 const LEAST_PIXELS = 9; // for each step in focus when a long run is opened
+const STEPS_AROUND_TIME = 25; // on each side of a time that was chosen in the overview
 
 class Page {
   constructor(run) {
@@ -20,7 +21,8 @@ class Page {
     this.diagram = new Diagram(run, $("lanes"), this.colours);
     this.map = new Minimap(this.diagram, $("map"));
     this.labels = new Labels(run, $("labels"), (label) => this.choose(label.step, label.moment));
-    const goTo = (time) => this.select(Math.max(lastAtMost(run.c.moment_time, time, 0, run.count), 0));
+    this.overview = new Overview(this, $("overview"));
+    const goTo = (time) => $("run").hidden ? this.goToTime(time) : this.select(this.momentAt(time));
     this.plots = run.head.plots && new Plots(run.head.plots, $("plots"), goTo);
     this.view = new View(1);
     this.buildAxis(this.only ? "focus" : "order");
@@ -28,10 +30,47 @@ class Page {
     this.panels.fillAftermath(this.labels.all);
     $("legend").innerHTML = this.legend();
     // The table of the nodes must be there before the diagram is measured.
-    if (!this.followAddress()) this.select(this.opening(), false);
-    this.resize();
+    const hasPassed = run.head.standing === "held" && !run.head.finding;
+    const opensOverview = location.hash === "#overview" || hasPassed && !document.documentElement.classList.contains("embedded");
+    if (location.hash === "#overview" || !this.followAddress()) {
+      this.select(this.opening(), false);
+      this.show(opensOverview ? "overview" : "diagram");
+    }
     new ResizeObserver(() => this.resize()).observe($("stage"));
     fillSigns();
+  }
+
+  // Each view has an address, so that a link or the browser's back button leads to it.
+  show(name, addsHistory = false) {
+    const isOverview = name === "overview";
+    if (isOverview && this.playing) this.play();
+    $("overview").hidden = !isOverview;
+    $("run").hidden = isOverview;
+    $("to-overview").ariaPressed = isOverview;
+    $("to-diagram").ariaPressed = !isOverview;
+    const address = isOverview ? "#overview" : this.address();
+    if (location.hash !== address) history[addsHistory && parent === window ? "pushState" : "replaceState"](null, "", address);
+    this.overview.draw();
+    this.resize();
+  }
+
+  address() {
+    const step = this.run.c.moment_step[this.moment];
+    return step ? `#s=${step}` : `#m=${this.moment}`;
+  }
+
+  momentAt(time) {
+    return Math.max(lastAtMost(this.run.c.moment_time, time, 0, this.run.count), 0);
+  }
+
+  // The steps around an arbitrary time are rarely in focus, so nothing is dimmed or compressed.
+  goToTime(time) {
+    this.show("diagram", true);
+    if (this.only) this.toggle("lit");
+    this.buildAxis("order");
+    this.select(this.momentAt(time), false);
+    const position = this.axis.ofMoment(this.moment);
+    this.view.show(position - STEPS_AROUND_TIME, position + STEPS_AROUND_TIME);
   }
 
   legend() {
@@ -113,7 +152,7 @@ class Page {
   select(moment, reveal = true) {
     this.moment = Math.min(Math.max(moment, 0), this.run.count - 1);
     const step = this.run.c.moment_step[this.moment];
-    const address = step ? `#s=${step}` : `#m=${this.moment}`;
+    const address = this.address();
     if (location.hash !== address) history.replaceState(null, "", address);
     $("scrub").value = this.moment;
     $("where").textContent = `${this.stepWords(step)}   ${seconds(this.run.c.moment_time[this.moment])}`;
@@ -136,10 +175,12 @@ class Page {
   }
 
   followAddress() {
+    if (location.hash === "#overview") this.show("overview");
     const asked = /^#([sm])=(\d+)$/.exec(location.hash);
     if (!asked) return false;
     const number = Number(asked[2]);
     this.select(asked[1] === "s" ? this.run.momentOf(number) : number);
+    if ($("run").hidden || !this.diagram.g) this.show("diagram");
     return true;
   }
 
@@ -221,13 +262,15 @@ class Page {
   readColours() {
     const probe = element("i");
     document.body.append(probe);
-    const names = ["text", "dim", "rule", "ground", "band", "band-1", "band-2", "bad", "accent", "window", ...range(0, 7)];
+    const names = ["text", "dim", "rule", "ground", "band", "band-1", "band-2", "bad", "accent", "window",
+      "outage", "fault", "fault-shade", "recovery", "leader", "candidate", "down", ...range(0, 7)];
     for (const name of names) {
       const property = typeof name === "number" ? termHue(name) : "--" + name;
       probe.style.color = `var(${property})`;
       this.colours[typeof name === "number" ? property : name] = getComputedStyle(probe).color;
     }
     probe.remove();
+    this.overview?.draw();
   }
 
   listen() {
@@ -235,6 +278,7 @@ class Page {
     const click = { first: () => this.select(0), last: () => this.select(this.run.count - 1), back: () => this.step(-1), next: () => this.step(1),
       play: () => this.play(), violation: () => this.select(this.opening()), nearer: () => this.zoom(1.5), farther: () => this.zoom(1 / 1.5),
       fit: () => this.fit(), shade: () => this.shade(), help: () => $("keys").showModal(),
+      "to-overview": () => this.show("overview", true), "to-diagram": () => this.show("diagram", true),
       copy: () => navigator.clipboard.writeText(this.run.head.replay).then(() => { $("copy").textContent = "copied"; }) };
     for (const [id, does] of Object.entries(click)) $(id).addEventListener("click", does);
     $("copy").hidden = !navigator.clipboard;
@@ -321,8 +365,8 @@ class Page {
       Home: () => this.select(0), End: () => this.select(this.run.count - 1), " ": () => this.play(), "[": () => this.line(-1), "]": () => this.line(1),
       c: () => this.cause(), e: () => this.effect(), v: () => this.select(this.opening()), "+": () => this.zoom(1.5), "=": () => this.zoom(1.5),
       "-": () => this.zoom(1 / 1.5), 0: () => this.fit(), l: () => this.toggle("lit"), h: () => this.toggle("folded"), t: () => this.nextAxis(),
-      d: () => this.shade(), "?": () => $("keys").showModal() };
-    if (!keys[event.key]) return;
+      o: () => this.show($("run").hidden ? "diagram" : "overview", true), d: () => this.shade(), "?": () => $("keys").showModal() };
+    if (!keys[event.key] || $("run").hidden && !["o", "d"].includes(event.key)) return;
     event.preventDefault();
     keys[event.key]();
   }

@@ -4,6 +4,8 @@ interface Box { left: number; right: number; top: number; bottom: number }
 interface Band { from: number; to: number; nodes: number[]; groups: number[][] }
 interface Arrow { flight: number; x0: number; y0: number; x1: number; y1: number; alpha: number }
 interface Segment { from: number; to: number; up: number; role: number; term: number; standing: string }
+interface Period { start: number; end: number }
+interface Fault extends Period { nodes: number[]; label: string; needs_band: boolean }
 interface Series { name: string; values: (number | null)[] }
 interface PlotData { times: number[]; lags: Series[]; queues: Series[] }
 
@@ -11,7 +13,10 @@ interface PlotData { times: number[]; lags: Series[]; queues: Series[] }
 interface RunData {
   head: {
     configurations: { text: string; voters: number[]; learners: number[] }[];
-    finding: object | null;
+    finding: { time: number } | null;
+    time_ns: number;
+    outages: Period[];
+    faults: Fault[];
     bands: Band[];
     templates: { message: string }[];
     contested_index: number | null;
@@ -47,6 +52,7 @@ interface Painter {
   low: number;
   high: number;
   x(place: number): number;
+  xOfTime(time: number): number;
   y(node: number): number;
 }
 
@@ -57,6 +63,8 @@ interface RunPage {
   labels: { all: { kind: string }[] };
   /** Whether the steps that are not listed are dimmed. */
   only: boolean;
+  colours: Record<string, string>;
+  goToTime(time: number): void;
 }
 
 declare function nodeName(node: number): string;

@@ -11,7 +11,7 @@ use serde::Serialize;
 const MAX_RECORDS_FOR_BEST_COMPRESSION: usize = 50_000;
 
 /// The compression level for longer traces.
-const FAST_COMPRESSION: Compression = Compression::new(4);
+const FAST_COMPRESSION: Compression = Compression::new(5);
 
 /// The name, length and encoding of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

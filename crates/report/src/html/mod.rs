@@ -5,6 +5,7 @@
 //! | the data of a run | `run` |
 //! | recording a run | [`recorded`], `lean_run` |
 //! | the log entry and client operations involved in a violation | `highlights` |
+//! | outages and faults | `periods` |
 //! | lags and queues | `plots` |
 //! | compact encoding of numeric columns | `columns` |
 //! | a campaign | [`campaign`] |
@@ -18,6 +19,7 @@ pub mod campaign;
 mod columns;
 mod highlights;
 pub(crate) mod lean_run;
+mod periods;
 mod plots;
 pub mod recorded;
 mod records;
@@ -59,6 +61,7 @@ const PAGE_SCRIPT: &str = concat!(
     include_str!("../../page/run/clients.js"),
     include_str!("../../page/run/legend.js"),
     include_str!("../../page/run/plots.js"),
+    include_str!("../../page/run/overview.js"),
     include_str!("../../page/run/labels.js"),
     include_str!("../../page/run/panels.js"),
     include_str!("../../page/run/main.js"),

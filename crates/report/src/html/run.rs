@@ -6,6 +6,7 @@
 use crate::exemptions::notes;
 use crate::html::columns::{ColumnDescriptor, EncodedColumns};
 use crate::html::highlights::ViolationHighlights;
+use crate::html::periods::PeriodsJson;
 use crate::html::plots::PlotsJson;
 use crate::html::records::{LookupTables, intern, node_numbers, values_by_id, write_records};
 use crate::html::{RunView, failed_property, seed_label};
@@ -67,6 +68,8 @@ struct RunHeaderJson<'a> {
     configurations: Vec<ConfigurationJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     plots: Option<PlotsJson>,
+    #[serde(flatten)]
+    periods: PeriodsJson,
     replay: String,
     counts: RowCounts,
     columns: &'a [ColumnDescriptor],
@@ -244,6 +247,7 @@ fn build_header<'a>(
         contested: ViolationHighlights::from_run(run),
         configurations,
         plots: PlotsJson::new(run.film),
+        periods: PeriodsJson::new(recording),
         replay: subject.reproduce_command(verdict.seed),
         counts: row_counts,
         columns,

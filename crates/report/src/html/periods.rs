@@ -1,0 +1,48 @@
+//! The outages and faults that `page/run/overview.js` draws.
+
+use crate::html::records::node_numbers;
+use crate::timeline::faults::fault_label;
+use serde::Serialize;
+use whitewater_campaign::internal::periods;
+use whitewater_campaign::recording::Recording;
+use whitewater_check::types::Nanos;
+use whitewater_sim::internal::FaultEffect;
+
+#[derive(Serialize)]
+pub(super) struct PeriodsJson {
+    outages: Vec<OutageJson>,
+    faults: Vec<FaultJson>,
+}
+
+#[derive(Serialize)]
+struct OutageJson {
+    start: Nanos,
+    end: Nanos,
+}
+
+#[derive(Serialize)]
+struct FaultJson {
+    start: Nanos,
+    end: Nanos,
+    nodes: Vec<u8>,
+    label: String,
+    /// Whether the message diagram draws a band for the fault. Crashes and partitions have their own signs.
+    needs_band: bool,
+}
+
+impl PeriodsJson {
+    pub(super) fn new(recording: &Recording) -> Self {
+        let periods = periods(recording);
+        let outages =
+            periods.outages.iter().map(|outage| OutageJson { start: outage.start, end: outage.end });
+        let faults = periods.faults.iter().map(|fault| FaultJson {
+            start: fault.start,
+            end: fault.end,
+            nodes: node_numbers(fault.nodes),
+            label: fault_label(fault, recording.nodes()),
+            needs_band: fault.end > fault.start
+                && !matches!(fault.effect, FaultEffect::Crash | FaultEffect::Partition(..)),
+        });
+        Self { outages: outages.collect(), faults: faults.collect() }
+    }
+}
