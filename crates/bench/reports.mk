@@ -1,7 +1,7 @@
 # The targets that write the files in reports/. The Makefile includes this file, so paths start at the repository's root.
 FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 
-.PHONY: zoo samples paper bench bench-commands bench-machines bench-stores bench-service bench-capacity bench-file-systems
+.PHONY: zoo samples availability paper bench bench-commands bench-machines bench-stores bench-service bench-capacity bench-file-systems
 
 ##@ Reports
 zoo: ## detect and shrink every planted bug, and write the report
@@ -14,6 +14,11 @@ samples: ## the pages and exports that the README shows
 	$(WHITEWATER) export ndjson $(FIGURE_8) -o reports/samples/figure-8.ndjson
 	$(WHITEWATER) export svg $(FIGURE_8) -o reports/samples/figure-8.svg
 	$(WHITEWATER) export mermaid $(FIGURE_8) -o reports/samples/figure-8.mermaid
+availability: ## compare PreVote and CheckQuorum under one-way partitions, and rewrite the report's table
+	$(WHITEWATER) run scenarios/measure/one-way-availability.json --vary pre_vote=false,true --vary check_quorum=false,true \
+		--seeds 1000 --format markdown -o $(TARGET)/availability.md
+	sed '/^### /,$$d' reports/availability.md | cat - $(TARGET)/availability.md >$(TARGET)/availability-report.md
+	mv $(TARGET)/availability-report.md reports/availability.md
 paper: ## reproduce figure 16 of the Raft paper, and write the report
 	cargo run --profile dist --package whitewater-bench --features paper --example paper
 bench: ## measure speed, time per bug and scaling, and write the report

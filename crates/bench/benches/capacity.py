@@ -128,7 +128,7 @@ def simulate(whitewater: str, folder: Path, key_count: int, rate: int) -> float:
     (folder / "kv.json").write_text(json.dumps(scenario))
     command = [whitewater, "run", "kv.json", "--no-project"]
     output = subprocess.run(command, cwd=folder, check=True, stdout=subprocess.PIPE, text=True).stdout
-    return float(re.findall(r"catch_up_time p100: ([\d.]+)s", output)[0])
+    return float(re.findall(r"catch up time: (?:max )?([\d.]+)s", output)[0])
 
 
 def main() -> None:
