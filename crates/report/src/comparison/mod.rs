@@ -172,7 +172,13 @@ impl Row<'_> {
     }
 
     fn group_values(&self, column: Column) -> impl Iterator<Item = Option<f64>> {
-        self.variant.groups.groups.iter().map(move |group| column.value(group.get(&column.measure)?))
+        // No outage is an outage of zero, as in `value`.
+        let value_if_empty = (column.measure == MeasureName::Basic(Measure::Unavailability)).then_some(0.0);
+        self.variant
+            .groups
+            .groups
+            .iter()
+            .map(move |group| column.value(group.get(&column.measure)?).or(value_if_empty))
     }
 }
 

@@ -108,8 +108,8 @@ pub(crate) struct ScenarioFile {
     /// The client workload.
     #[serde(default)]
     pub(crate) clients: Vec<ClientGroup>,
-    /// How the clients look for the leader. Default: `"backoff"`, but `"on_timeout"` in a saved failure: a capsule,
-    /// or a scenario with a fixed seed that expects a violation.
+    /// How the clients look for the leader. Default: `"backoff"`, but `"on_timeout"` in a capsule, and in a
+    /// scenario with a fixed seed that expects `violates` or `sometimes`.
     pub(crate) client_retries: Option<ClientRetries>,
     /// Scripted actions, each triggered by a time or a predicate.
     #[serde(default)]
@@ -152,10 +152,17 @@ pub(crate) struct ScenarioFile {
 impl ScenarioFile {
     /// How the clients look for the leader.
     pub(crate) fn retries(&self) -> ClientRetries {
-        let expects_violation =
-            self.expect.iter().any(|expectation| matches!(expectation, Expectation::Violates(_)));
-        let is_saved_failure = self.found.is_some() || self.seeds == SeedMode::Fixed && expects_violation;
-        self.client_retries.unwrap_or(ClientRetries::implied(is_saved_failure))
+        // Such a file relies on one particular run, which another client would change. Those that do not name
+        // their client were written for `on_timeout`.
+        let needs_its_run =
+            |expectation| matches!(expectation, &Expectation::Violates(_) | &Expectation::Sometimes(_));
+        let is_saved_run =
+            self.found.is_some() || self.seeds == SeedMode::Fixed && self.expect.iter().any(needs_its_run);
+        self.client_retries.unwrap_or(if is_saved_run {
+            ClientRetries::OnTimeout
+        } else {
+            ClientRetries::Backoff
+        })
     }
 
     /// Iterates over the scripted actions in the timeline, followed by the random faults in `chaos`.

@@ -8,7 +8,7 @@ use crate::model::annotations::client_settings_of;
 use crate::model::client_settings::ClientRetries;
 use crate::model::disruption::{DISRUPTION_OPTION, value_to_state};
 use crate::model::per_node::{join_bugs, split_node_prefix, with_node_prefix};
-use crate::model::plan::{Expect, Plan, SystemConfig};
+use crate::model::plan::{Plan, SystemConfig};
 use crate::syntax::json::Json;
 use crate::syntax::path::JsonPath;
 use crate::syntax::spans::{JsonContents, JsonNode};
@@ -35,7 +35,7 @@ pub(crate) fn text_with_sampled_values(
     if *system != plan.system || value_to_state(system).is_some() {
         json.set_field("system", system_to_json(system), "run_for");
     }
-    if let Some(retries) = retries_to_json(plan, failure.is_some(), true) {
+    if let Some(retries) = retries_to_json(plan, true) {
         json.set_field("client_retries", retries, "clients");
     }
     write_exemptions(&mut json, exemptions);
@@ -45,13 +45,11 @@ pub(crate) fn text_with_sampled_values(
     json.to_file_text()
 }
 
-/// The `client_retries` that a file for `plan` needs. `None` if the file means the same without it, also after
-/// its recorded failure is removed.
-pub(crate) fn retries_to_json(plan: &Plan, is_capsule: bool, has_fixed_seed: bool) -> Option<Json> {
-    let expects_violation = plan.expect.iter().any(|expectation| matches!(expectation, Expect::Violates(_)));
-    let implied = ClientRetries::implied(is_capsule || has_fixed_seed && expects_violation);
+/// The `client_retries` to write for `plan`, if any. A file for one run always states it, because its default
+/// depends on fields that are often edited.
+pub(crate) fn retries_to_json(plan: &Plan, is_one_run: bool) -> Option<Json> {
     let retries = client_settings_of(plan).retries;
-    let is_needed = retries != implied || retries != ClientRetries::default();
+    let is_needed = is_one_run || retries != ClientRetries::default();
     (is_needed && !plan.clients.is_empty()).then(|| Json::string(retries.name()))
 }
 

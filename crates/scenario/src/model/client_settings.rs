@@ -27,12 +27,6 @@ impl ClientRetries {
             Self::OnTimeout => "on_timeout",
         }
     }
-
-    /// The value for a file that gives none. A saved failure reproduces only with the client that found it,
-    /// and those that do not name theirs were found with `on_timeout`.
-    pub(crate) fn implied(is_saved_failure: bool) -> Self {
-        if is_saved_failure { Self::OnTimeout } else { Self::Backoff }
-    }
 }
 
 /// The settings of a plan's clients, and the measures that have one value per run.

@@ -76,7 +76,7 @@ pub(crate) fn format_plan(
     if needs_beyond_raft(plan) {
         file_json.push_field("beyond_raft", Json::Scalar("true".to_owned()));
     }
-    if let Some(retries) = retries_to_json(plan, failure.is_some(), !plan.free) {
+    if let Some(retries) = retries_to_json(plan, failure.is_some() || !plan.free) {
         file_json.push_field("client_retries", retries);
     }
     add_measures_and_expectations(&mut file_json, plan);

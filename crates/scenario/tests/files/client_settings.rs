@@ -25,6 +25,7 @@ fn file_keeps_its_client_when_it_is_saved_or_turned_into_a_scenario() {
         (r#"seed: 1, seeds: "fixed""#, ClientRetries::Backoff),
         (r#"expect: [{ violates: "election_safety" }]"#, ClientRetries::Backoff),
         (r#"seed: 1, seeds: "fixed", expect: [{ violates: "election_safety" }]"#, ClientRetries::OnTimeout),
+        (r#"seed: 1, seeds: "fixed", expect: [{ sometimes: "term > 1" }]"#, ClientRetries::OnTimeout),
         (r#"client_retries: "on_timeout""#, ClientRetries::OnTimeout),
         (FOUND, ClientRetries::OnTimeout),
         (&format!(r#"{FOUND}, client_retries: "backoff""#), ClientRetries::Backoff),
