@@ -5,7 +5,9 @@ pub use crate::runner::fuzz::resume::Resumption;
 pub use crate::runner::worker::RunOutline;
 pub use crate::shrink::ddmin::ddmin;
 pub use crate::text::{format_number, pluralize, printable};
-pub use crate::why::single_run::{explain_single_run, explain_unless_contents_are_missing};
+pub use crate::why::single_run::{
+    apply_expectations_to_run, explain_single_run, explain_unless_contents_are_missing,
+};
 
 use crate::jobs::batch::Batch;
 use crate::recording::Recording;

@@ -16,6 +16,7 @@
 //! | `args`, `help` | the command line and its help |
 //! | `commands` | one module for each subcommand |
 //! | `campaign` | the driver of `fuzz` and `test`, with retries and shrinking |
+//! | `comparison` | running the variants of a scenario, for `run` and `report` |
 //! | `replay` | repeating a single run to check, explain or draw it |
 //! | `files`, `input` | finding and loading scenarios, and choosing their seeds and systems |
 //! | `project`, `startup` | the project file, and applying it before a command runs |
@@ -32,6 +33,7 @@
 mod args;
 mod campaign;
 mod commands;
+mod comparison;
 mod component;
 mod error;
 pub mod exit;

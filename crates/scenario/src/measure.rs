@@ -16,7 +16,7 @@ pub enum Measure {
     /// The time from the loss of a leader until any node hears from the next one. A leader is lost when it
     /// crashes, is paused or steps down, or else when it was last in contact with a quorum.
     FailoverTime,
-    /// The time from the loss of a leader until every running member has heard from the same new leader
+    /// The time from a leader's crash until every running member has heard from the same new leader
     /// (§9.3). A new leader that is lost before reaching all of them does not end the measurement.
     ReplacementTime,
     /// The time from a client's request to its response, including retries.
@@ -73,7 +73,7 @@ impl Measure {
             }
             Self::FailoverTime => "Time from the loss of a leader until any node hears from the next one.",
             Self::ReplacementTime => {
-                "Time from the loss of a leader until all running members have heard from the next one."
+                "Time from a leader crash until all running members have heard from the same new leader."
             }
             Self::CommitLatency => "Time from a client request to its response, including retries.",
             Self::Unavailability => "The length of each outage that is longer than `outage_threshold`.",

@@ -1,7 +1,8 @@
 //! Explains one run, and evaluates the scenario's multi-seed expectations on that run alone.
 
+pub use crate::why::liveness::expectations::apply_expectations_to_run;
+
 use crate::recording::Recording;
-use crate::why::liveness::expectations::apply_expectations_to_run;
 use crate::why::{Explanation, build_explanation, record_and_explain};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;

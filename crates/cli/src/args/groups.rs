@@ -17,7 +17,7 @@ use whitewater_systems::program;
 /// What is changed about every scenario.
 #[derive(Clone, Debug, Default, ClapArgs)]
 pub(crate) struct OverrideArgs {
-    /// Override a scenario field or an option, such as network.loss=0.1 or pre_vote=true; may be repeated
+    /// Override a field or an option, such as network.loss=0.1; may be repeated
     #[arg(long = "set", value_name = "PATH=VALUE", value_hint = ValueHint::Other)]
     pub(crate) settings: Vec<String>,
     /// Raft implementation to test (see `list systems`) [default: the project's, else the scenario's]

@@ -15,6 +15,7 @@ mod shard;
 mod test;
 mod tools;
 mod values;
+mod vary;
 
 pub(crate) use component::{TestCommand, TestedPart};
 pub(crate) use explore::ExploreArgs;
@@ -32,6 +33,7 @@ pub(crate) use tools::{
 };
 
 pub(crate) use values::{SeedSelection, parse_scenario_name};
+pub(crate) use vary::Axis;
 
 use crate::args::choices::{ColorMode, ProgressMode};
 use crate::args::component::ComponentFlags;

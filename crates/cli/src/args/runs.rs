@@ -4,7 +4,7 @@ use crate::args::choices::{Debugger, JournalMode, RunFormat, ShrinkFormat, Trace
 use crate::args::groups::{OutputArgs, RunOutputArgs, RunSelector, SharedRunArgs, SingleRunArgs, ThreadArgs};
 use crate::args::shard::parse_shard;
 use crate::args::values::{SeedSelection, parse_seeds, parse_wall_time};
-use crate::input::variants::Axis;
+use crate::args::vary::Axis;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub(crate) struct RunCommandArgs {
     #[arg(long, value_parser = parse_seed, conflicts_with = "seeds", value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) seed: Option<u64>,
     /// Seeds per scenario: a count (200), an inclusive range (1-10 or 1..10), a list (1,5,20-30), or `new` for
-    /// 1,000 from a random first seed [default: one; 100 in a comparison]
+    /// 1,000 from a random first seed
     #[arg(long, value_parser = parse_seeds, value_name = "SEEDS", value_hint = ValueHint::Other)]
     pub(crate) seeds: Option<SeedSelection>,
     /// Compare these values of a field or option, such as pre_vote=false,true; may be repeated
@@ -41,7 +41,7 @@ pub(crate) struct RunCommandArgs {
     /// Also check each client history with an independent linearizability search (can be slow)
     #[arg(long)]
     pub(crate) judge: bool,
-    /// Check determinism: run every seed twice and compare the digests
+    /// Check determinism by running every seed twice
     #[arg(long)]
     pub(crate) twice: bool,
 }

@@ -2,7 +2,7 @@
 
 use crate::args::choices::ColorMode;
 use crate::args::{GlobalArgs, ReportArgs, RunSelector, SingleRunArgs, ThreadArgs};
-use crate::commands::run::compare::{ComparedRuns, ComparisonRequest};
+use crate::comparison::{ComparedRuns, ComparisonRequest};
 use crate::component::read_if_capsule;
 use crate::error::CliError;
 use crate::exit::Exit;

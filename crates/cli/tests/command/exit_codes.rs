@@ -124,7 +124,10 @@ fn run_scenarios(folder: &Path, scenarios: &[PathBuf], args: &[&str]) -> (Exit, 
 fn passing_run_exits_with_0() {
     let (exit_status, text) = run_stub("held", &[]);
     assert_eq!(exit_status.code(), 0);
-    assert_eq!(text, "PASS calm  seed 1\nPASSED obedient: 1 run passed, 0 failed\n");
+    assert_eq!(
+        text,
+        "PASS calm  seed 1\n     throughput: no samples\nPASSED obedient: 1 run passed, 0 failed\n"
+    );
 }
 
 #[test]

@@ -207,7 +207,7 @@ fn diagrams_of_a_passing_run_show_its_faults_elections_and_commits() {
 
 #[test]
 fn svg_diagram_shows_the_terms_of_a_node_in_increasing_order() {
-    let svg = export_run("svg", ("partition/split-brain.json", &[]));
+    let svg = export_run("svg", ("partition/split-brain.json", &["--set", "client_retries=on_timeout"]));
     let (_, n2_lane) = svg.split_once(">n2</text>").unwrap();
     let (n2_lane, _) = n2_lane.split_once(">n3</text>").unwrap();
     let terms: Vec<&str> = n2_lane.split("term ").skip(1).filter_map(|rest| rest.split('<').next()).collect();

@@ -104,6 +104,24 @@ fn missed_bound_names_the_worst_seed_and_its_command_reproduces_the_value() {
 }
 
 #[test]
+fn page_and_explanation_of_a_missed_bound_give_the_measured_outage() {
+    let folder = folder_with("measures-explained", CRASH);
+    let json: Value = serde_json::from_str(&run_in(&folder, "run a.json --format json").1).unwrap();
+    let millis = json["scenarios"][0]["measures"][0]["greatest"].as_u64().unwrap() / 1_000_000;
+    for command in ["why a.json", "report a.json -o -"] {
+        let text = unwrapped(&run_in(&folder, command).1).replace(',', "");
+        let length = text.split("a client waits and no write is acknowledged for ").nth(1).expect(command);
+        let shown: f64 = length
+            .split(|character: char| character != '.' && !character.is_ascii_digit())
+            .next()
+            .unwrap()
+            .parse()
+            .unwrap();
+        assert!((shown - millis as f64).abs() <= 1.0, "{command}: {shown} for {millis} ms");
+    }
+}
+
+#[test]
 fn merged_shards_have_the_measures_and_the_bounds_of_the_whole_campaign() {
     let folder = folder_with("measures-shards", CRASH);
     for shard in [1, 2] {
@@ -125,7 +143,7 @@ fn measure_without_a_bound_is_not_shown_as_an_expectation() {
     for options in ["", "-v", "--seeds 2", "--seeds 2 -v"] {
         let (code, text, _) = run_in(&folder, &format!("run a.json {options}"));
         assert!(
-            code == 0 && text.contains("link bytes") && text.contains("kB") && !text.contains("expect"),
+            code == 0 && text.contains("link bytes") && text.contains("KB") && !text.contains("expect"),
             "{text}"
         );
     }

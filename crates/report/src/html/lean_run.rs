@@ -8,7 +8,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::mem::discriminant;
 use whitewater_campaign::batch::{Batch, RunnerFactory};
 use whitewater_campaign::internal::{
-    RecordedDetail, discard_explanation_data, explain_unless_contents_are_missing, record_lean,
+    RecordedDetail, apply_expectations_to_run, discard_explanation_data, explain_unless_contents_are_missing,
+    record_lean,
 };
 use whitewater_campaign::recording::Recording;
 use whitewater_campaign::shrink::needed_faults_of_capsule;
@@ -97,9 +98,15 @@ fn record_and_explain(
     output: RunOutput,
 ) -> Result<(Verdict, Recording, Explanation), Unsupported> {
     let record = |detail| {
-        record_run(batch, batch.scenario.recorded_failure(), |runner, plan, settings| {
-            record_lean(runner, plan, settings, u32::MAX, detail)
-        })
+        let (mut verdict, recording) =
+            record_run(batch, batch.scenario.recorded_failure(), |runner, plan, settings| {
+                record_lean(runner, plan, settings, u32::MAX, detail)
+            })?;
+        // `run` fails this seed for a missed bound, so its page must not look like a pass.
+        if output == RunOutput::Diagram && batch.scenario.min_runs() == 1 {
+            apply_expectations_to_run(&mut verdict, false);
+        }
+        Ok::<_, Unsupported>((verdict, recording))
     };
     // The contents take more memory than the trace, and few explanations need them.
     if output != RunOutput::Events {

@@ -262,7 +262,7 @@ FAIL expectation over all seeds not met, 2 runs
 }
 
 #[test]
-fn only_verbose_output_shows_metrics_and_random_parameters() {
+fn measures_are_shown_by_default_and_random_parameters_only_if_verbose() {
     let detail_lines = |seeds: SeedRange, verdicts, verbosity| {
         let (subject, summary) = (test_subject("swarm", seeds), summary_of_runs(seeds, verdicts));
         let columns = Columns::of([&subject]);
@@ -272,10 +272,10 @@ fn only_verbose_output_shows_metrics_and_random_parameters() {
     let single_run_lines = |verbosity| {
         detail_lines(SeedRange::single(1), vec![verdict_with_elections(1, &[150, 250])], verbosity)
     };
-    let election_time_line =
-        "election time  p50 150.9ms  p90 250.0ms  p99 250.0ms  max 250.0ms  mean 200.0ms  2 samples";
-    for verbosity in [Verbosity::Quiet, Verbosity::Normal, Verbosity::Alone] {
-        assert_eq!(single_run_lines(verbosity), Vec::<String>::new());
+    let election_time_line = "election time: p50 151ms, max 250ms (2 samples)";
+    assert_eq!(single_run_lines(Verbosity::Quiet), Vec::<String>::new());
+    for verbosity in [Verbosity::Normal, Verbosity::Alone] {
+        assert_eq!(single_run_lines(verbosity), [election_time_line]);
     }
     let parameters_line = "drawn values: chaos[0].swarm disabled (crash, ring)";
     assert_eq!(
@@ -288,7 +288,14 @@ fn only_verbose_output_shows_metrics_and_random_parameters() {
         vec![verdict_with_elections(1, &[150]), verdict_with_elections(2, &[250])],
         Verbosity::Verbose,
     );
-    assert_eq!(multi_run_lines[1..3], ["faults: crash 4, ring 2", election_time_line]);
+    assert_eq!(
+        multi_run_lines[1..4],
+        [
+            "faults: crash 4, ring 2",
+            "measure          p50    p90    p99    max   mean  samples  worst seed",
+            "election time  151ms  250ms  250ms  250ms  200ms        2"
+        ]
+    );
     assert!(!multi_run_lines.iter().any(|line| line.starts_with("drawn")), "{multi_run_lines:?}");
 }
 

@@ -22,6 +22,14 @@ pub(crate) struct Delivery {
     pub sender_term: Term,
 }
 
+/// What stops a node from leading. Only a paused one can continue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stop {
+    Crash,
+    Pause,
+    StepDown,
+}
+
 /// The winner of the latest election.
 #[derive(Clone, Copy, Debug)]
 struct Leader {
@@ -29,8 +37,9 @@ struct Leader {
     term: Term,
     /// False once it has crashed or stepped down.
     is_leading: bool,
-    /// When it crashed, was paused or stepped down, and whether a fault did that.
-    stopped: Option<(Nanos, bool)>,
+    stopped: Option<(Nanos, Stop)>,
+    /// When it crashed while it was leading.
+    crashed_at: Option<Nanos>,
     /// Bitmask of the nodes that have heard from it.
     known_to: u64,
     /// Bitmask of those that have heard from it since their last message to it.
@@ -82,7 +91,7 @@ impl LeadershipTracker {
 
     /// Records that a node's role or term has changed.
     pub(super) fn on_role_change(&mut self, at: At, old_role: Role, role: Role, term: Term) {
-        self.on_stop(at.node, at.time, false, false);
+        self.on_stop(at.node, at.time, Stop::StepDown);
         match role {
             Role::Follower => {}
             Role::Candidate => {
@@ -99,14 +108,15 @@ impl LeadershipTracker {
         }
     }
 
-    /// Records that a node can no longer lead: for good, unless it `may_resume`.
-    pub(super) fn on_stop(&mut self, node: NodeId, now: Nanos, is_fault: bool, may_resume: bool) {
+    /// Records an event that stops a node from leading, if it is the leader.
+    pub(super) fn on_stop(&mut self, node: NodeId, now: Nanos, stop: Stop) {
         let Some(leader) = self.leader.filter(|leader| leader.elected.node == node && leader.is_leading)
         else {
             return;
         };
-        let stopped = self.stop_since_last_contact(now).or(Some((now, is_fault)));
-        self.leader = Some(Leader { stopped, is_leading: may_resume, ..leader });
+        let stopped = self.stop_since_last_contact(now).or(Some((now, stop)));
+        let (is_leading, crashed_at) = (stop == Stop::Pause, (stop == Stop::Crash).then_some(now));
+        self.leader = Some(Leader { stopped, is_leading, crashed_at, ..leader });
     }
 
     /// Records that a paused node continues.
@@ -129,8 +139,8 @@ impl LeadershipTracker {
             self.leader_changes += 1;
             // If no node has heard from the last winner, the earlier failover continues.
             self.failover_start.get_or_insert(lost_at);
-            self.replacement_start.get_or_insert(lost_at);
         }
+        self.replacement_start = self.replacement_start.or(self.leader_crashed_at());
         (self.first_new_candidate, self.first_candidacy) = (None, None);
         self.candidacies.fill(None);
         self.contacts.fill(at.time);
@@ -139,6 +149,7 @@ impl LeadershipTracker {
             term,
             is_leading: true,
             stopped: None,
+            crashed_at: None,
             known_to: at.node.bit(),
             owing_reply: 0,
         });
@@ -166,7 +177,7 @@ impl LeadershipTracker {
         } else if message.from == leader.elected.node && message.sent_step >= leader.elected.step {
             leader.owing_reply |= message.to.bit();
             leader.known_to |= message.to.bit();
-            if self.replacement_start.is_some() {
+            if self.failover_start.or(self.replacement_start).is_some() {
                 self.end_failover(now, running_nodes);
             }
         }
@@ -181,6 +192,10 @@ impl LeadershipTracker {
         if let Some(start) = self.replacement_start.take_if(|_| unaware_members == 0) {
             self.replacements.add(start..now);
         }
+    }
+
+    fn leader_crashed_at(&self) -> Option<Nanos> {
+        self.leader?.crashed_at
     }
 
     fn is_own_quorum(&self, node: NodeId) -> bool {
@@ -203,7 +218,7 @@ impl LeadershipTracker {
         Some(self.contacts.iter().copied().filter(has_quorum_since).max().unwrap_or(elected.time))
     }
 
-    fn stop_since_last_contact(&self, now: Nanos) -> Option<(Nanos, bool)> {
+    fn stop_since_last_contact(&self, now: Nanos) -> Option<(Nanos, Stop)> {
         self.leader?.stopped.filter(|(time, _)| Some(*time) >= self.last_contact(now))
     }
 
@@ -221,8 +236,8 @@ impl LeadershipTracker {
     /// When the cluster lost its leader, given that it has. `None` before the first election.
     fn leader_lost_at(&self, now: Nanos) -> Option<Nanos> {
         let last_contact = self.last_contact(now)?;
-        let was_still_leading = |&(time, is_fault): &(Nanos, bool)| {
-            if is_fault {
+        let was_still_leading = |&(time, stop): &(Nanos, Stop)| {
+            if stop != Stop::StepDown {
                 self.first_new_candidate.is_none_or(|start| start >= time)
             } else {
                 // After so long, stepping down is the result of having been lost, as with CheckQuorum.
@@ -247,13 +262,11 @@ impl LeadershipTracker {
         if let Some(start) = self.election_start().filter(|_| is_leaderless) {
             self.elections.add(start..now);
         }
-        let lost_at = self.leader_lost_at(now).filter(|_| is_leaderless);
-        for (start, durations) in
-            [(self.failover_start, &mut self.failovers), (self.replacement_start, &mut self.replacements)]
-        {
-            if let Some(start) = start.or(lost_at) {
-                durations.add(start..now);
-            }
+        if let Some(start) = self.failover_start.or(self.leader_lost_at(now).filter(|_| is_leaderless)) {
+            self.failovers.add(start..now);
+        }
+        if let Some(start) = self.replacement_start.or(self.leader_crashed_at()) {
+            self.replacements.add(start..now);
         }
     }
 }

@@ -6,7 +6,7 @@ mod outages;
 
 pub(crate) use leadership::Delivery;
 
-use leadership::LeadershipTracker;
+use leadership::{LeadershipTracker, Stop};
 use outages::OutageTracker;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -87,13 +87,13 @@ impl RunMetrics {
 
     pub(crate) fn on_crash(&mut self, node: NodeId, now: Nanos) {
         if self.is_collecting {
-            self.leadership.on_stop(node, now, true, false);
+            self.leadership.on_stop(node, now, Stop::Crash);
         }
     }
 
     pub(crate) fn on_pause(&mut self, node: NodeId, now: Nanos) {
         if self.is_collecting {
-            self.leadership.on_stop(node, now, true, true);
+            self.leadership.on_stop(node, now, Stop::Pause);
         }
     }
 

@@ -26,7 +26,7 @@ type TraceRange = (usize, usize);
 /// Makes expectations that are normally evaluated across all seeds, such as percentile bounds,
 /// apply to this run alone, as in `whitewater run` with one seed. A `sometimes` expectation applies
 /// only if `enforce_sometimes` is set.
-pub(crate) fn apply_expectations_to_run(verdict: &mut Verdict, enforce_sometimes: bool) {
+pub fn apply_expectations_to_run(verdict: &mut Verdict, enforce_sometimes: bool) {
     for expectation in &mut verdict.expected {
         expectation.over_seeds &= !enforce_sometimes && percentile_metric(expectation.kind()).is_none();
     }

@@ -1,14 +1,15 @@
 //! `run`: runs scenarios and prints the result of each.
 
-pub(crate) mod compare;
 pub(crate) mod event_files;
 pub(crate) mod printer;
+mod table;
 
 use crate::args::choices::{RunFormat, StopCondition, TraceDetail};
 use crate::args::{GlobalArgs, RunCommandArgs};
-use crate::commands::run::compare::ComparisonRequest;
 use crate::commands::run::event_files::RunExportFiles;
 use crate::commands::run::printer::ResultPrinter;
+use crate::commands::run::table::print_comparison;
+use crate::comparison::ComparisonRequest;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::batches::{
@@ -68,7 +69,13 @@ pub(crate) fn run_scenarios(
             command_options,
             options,
         };
-        return request.run(global_args, systems, stop_flag)?.print(args, global_args, output, start_time);
+        return print_comparison(
+            &request.run(global_args, systems, stop_flag)?,
+            args,
+            global_args,
+            output,
+            start_time,
+        );
     }
     let rows = prepare_scenarios(&scenarios, seeds, &command_options, systems)?;
     let export_files = RunExportFiles::open(args, &rows)?;

@@ -146,11 +146,20 @@ impl Trace<'_> {
             });
             losses.push((lost_at.map_or(last_contact, |stop| stop.time), reign.end));
         }
+        let crash = |reign: &Reign| {
+            let mut own_records = self.records[reign.elected + 1..reign.end]
+                .iter()
+                .filter(|record| record.node == self.records[reign.elected].node);
+            let end = own_records
+                .find(|record| matches!(record.what, RecordKind::Crashed | RecordKind::Became(_)))?;
+            (end.what == RecordKind::Crashed).then_some((end.time, reign.end))
+        };
+        let crashes = Vec::from_iter(reigns.iter().filter_map(crash));
         BTreeMap::from([
             ("leader_changes", vec![wins.len() as u64 - 1]),
             ("election_time", elections),
             ("failover_time", self.times_until_known(&losses, &reigns, false)),
-            ("replacement_time", self.times_until_known(&losses, &reigns, true)),
+            ("replacement_time", self.times_until_known(&crashes, &reigns, true)),
         ])
     }
 

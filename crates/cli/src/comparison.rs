@@ -1,34 +1,25 @@
 //! Runs the variants of a scenario on the same seeds, for `run` and `report`.
 
-use crate::args::choices::{RunFormat, select_trace_mode};
-use crate::args::{GlobalArgs, OverrideArgs, RunCommandArgs};
-use crate::commands::run::printer::final_summary;
+use crate::args::{Axis, GlobalArgs, OverrideArgs};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::batches::{PreparedScenario, load_variant, prepare_scenarios};
 use crate::input::load::LoadedScenario;
-use crate::input::variants::{Axis, VariantChoice, axes, combinations};
-use crate::output::campaign::{finish_report, report_environment};
+use crate::input::variants::{VariantChoice, axes, combinations};
+use crate::output::eprint;
 use crate::output::progress::RunProgress;
-use crate::output::{Output, eprint};
 use std::collections::BTreeSet;
 use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
 use whitewater_campaign::internal::run_with_outline;
 use whitewater_campaign::run::{RunEvent, RunOptions};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_report::failure::{TraceMode, all_failure_sections};
 use whitewater_report::format::pluralize;
 use whitewater_report::internal::{COMPARED_MEASURES, Comparison, SeedGroups, Variant};
-use whitewater_report::junit;
-use whitewater_report::run_json::{CommandSummary, end_line, scenario_line};
-use whitewater_report::scenario::{Verbosity, scenario_result};
-use whitewater_report::scenario_line::Columns;
 use whitewater_report::subject::CommandOptions;
 use whitewater_report::test_report::TestReport;
 use whitewater_scenario::internal::ScenarioExt;
-use whitewater_sim::trace::NodeLog;
 use whitewater_systems::SystemEntry;
 
 /// Enough seeds to tell most differences from noise.
@@ -51,7 +42,7 @@ pub(crate) struct ComparedRuns {
     paths: Vec<String>,
     choices: Vec<VariantChoice>,
     groups: Vec<SeedGroups>,
-    report: TestReport,
+    pub(crate) report: TestReport,
 }
 
 impl ComparisonRequest<'_> {
@@ -154,48 +145,5 @@ impl ComparedRuns {
             let mut text = all_failure_sections(&self.report.record.results(), TraceMode::Story);
             eprint(text.append(self.report.closing_lines()).to_string().trim());
         }
-    }
-
-    /// Prints the results of `run`.
-    pub(super) fn print(
-        &self,
-        args: &RunCommandArgs,
-        global_args: &GlobalArgs,
-        mut output: Output,
-        start_time: Instant,
-    ) -> Result<Exit, CliError> {
-        let (comparison, report, format) = (self.comparison(), &self.report, args.runs.results.format);
-        let trace_mode = select_trace_mode(args.trace, global_args.verbose);
-        let environment = report_environment(args.runs.threads.count(), start_time);
-        let totals = CommandSummary::from_report(report, args.twice, self.exit().code(), environment);
-        let results = report.record.results();
-        match format {
-            RunFormat::Human => {
-                let verbosity = Verbosity::from_flags(global_args.quiet, global_args.verbose, results.len());
-                let columns = Columns::of(&report.record.subjects);
-                for (subject, summary) in results.iter().filter(|_| verbosity == Verbosity::Verbose) {
-                    output.write_styled(&scenario_result(subject, summary, columns, trace_mode, verbosity));
-                }
-                output.write_styled(&comparison.to_text());
-                output.write_styled(&final_summary(report, args.twice, trace_mode, verbosity, &|_, _| {
-                    NodeLog::default()
-                }));
-            }
-            RunFormat::Json => output.write_text(&comparison.to_json(trace_mode, totals)),
-            RunFormat::Ndjson => {
-                results.iter().for_each(|(subject, summary)| {
-                    output.write_text(&scenario_line(subject, summary, trace_mode))
-                });
-                output.write_text(&(comparison.to_json_line() + &end_line(totals)));
-            }
-            RunFormat::Junit => output.write_text(&junit::report(report)),
-            RunFormat::Github => output.write_text(&global_args.github.format_report(report)),
-            RunFormat::Csv => output.write_text(&comparison.to_csv()),
-            RunFormat::Markdown => output.write_text(&comparison.to_markdown()),
-        }
-        if format.is_table() {
-            self.print_failures();
-        }
-        finish_report(output, format, &global_args.github, report).map(|()| self.exit())
     }
 }
