@@ -150,6 +150,15 @@ fn measure_without_a_bound_is_not_shown_as_an_expectation() {
 }
 
 #[test]
+fn crowded_overview_keeps_the_requested_measures() {
+    let text = stdout(&whitewater(&["run", "measure/failover"]));
+    assert!(
+        ["failover time: p50", "unavailability: p50", "throughput: "].iter().all(|part| text.contains(part)),
+        "{text}"
+    );
+}
+
+#[test]
 fn every_measure_that_a_scenario_accepts_is_listed() {
     let schema: Value = serde_json::from_str(&stdout(&whitewater(&["schema", "scenarios"]))).unwrap();
     let accepted = schema["$defs"]["Measure"]["oneOf"]

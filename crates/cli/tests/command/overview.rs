@@ -67,7 +67,7 @@ fn run_with(system: &str, fields: &str, timeline: &str, args: &[&str]) -> String
             "clients": [{{"count": 2, "every": "20ms", "reads": 0}}],
             "timeline": [{{"at": "0s", "do": {{"timeout": {{"node": "n1"}}}}}}, {timeline}]}}"#
     );
-    std::fs::write(&path, text).unwrap();
+    std::fs::write(&path, text).expect("the folder can be written");
     let output = whitewater(&[&["run", path_str(&path)], args].concat());
     assert!(output.status.success(), "{output:?}");
     stdout(&output)

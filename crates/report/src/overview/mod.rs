@@ -24,6 +24,7 @@ use whitewater_campaign::internal::RunOutline;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::observe::Role;
 use whitewater_scenario::internal::DISRUPTION_OPTION;
+use whitewater_scenario::internal::{ClientRetries, ScenarioExt};
 use whitewater_scenario::plan::{MEMBERS_OPTION, Plan, Quantifier};
 use whitewater_scenario::text::node_names;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, Periods};
@@ -109,12 +110,22 @@ impl<'a> RunOverview<'a> {
             free_lines = room.saturating_sub(height(&output) + height(&results));
         }
         if height(&lanes) + 2 > free_lines && !has_failed(self.subject, self.summary) {
-            // A campaign has many measures and expectations, and they mean little for one of its seeds.
-            let lacks_room = height(&chart.render(LAST_RESORT_LANES, 1)) + 2 > free_lines;
-            if lacks_room && !self.plan.chaos.is_empty() && height(&values(false)) > 1 {
-                let pointer = "(measures and expectations with -v)".to_owned();
-                results = format_results(paragraph("", "", [(Style::Dim, pointer)]));
-                free_lines = room.saturating_sub(height(&output) + height(&results));
+            // With random faults, expectations mean little for one seed. So do the measures of a campaign, whose
+            // clients are made to find bugs. Any other measures are what the user is looking for.
+            let pointer = |text: &str| paragraph("", "", [(Style::Dim, format!("({text} with -v)"))]);
+            let mut measures_only = self.measure_lines();
+            measures_only.append(pointer("expectations"));
+            let is_campaign = self.subject.scenario.client_retries() == ClientRetries::OnTimeout;
+            let nothing = is_campaign.then(|| pointer("measures and expectations"));
+            for fewer_values in
+                [measures_only].into_iter().chain(nothing).filter(|_| !self.plan.chaos.is_empty())
+            {
+                let shorter_results = format_results(fewer_values);
+                let lacks_room = height(&chart.render(LAST_RESORT_LANES, 1)) + 2 > free_lines;
+                if lacks_room && height(&shorter_results) < height(&results) {
+                    results = shorter_results;
+                    free_lines = room.saturating_sub(height(&output) + height(&results));
+                }
             }
             let mut choices =
                 (LAST_RESORT_LANES..=MIN_LANES).rev().map(|max_lanes| chart.render(max_lanes, 1));
