@@ -363,7 +363,7 @@ fn write_scenario(name: &str, options: &str) -> String {
             "version": 1, "name": "liar", "about": "Anything may be said.", "nodes": 3, "run_for": "1s",
             "system": {{ "liar": {{ {options} }} }},
             "network": {{ "latency": {{ "uniform": ["500us", "20ms"] }}, "loss": 0.1, "duplicate": 0.1 }},
-            "clients": [{{ "count": 3, "every": "20ms", "keys": 2 }}],
+            "clients": [{{ "count": 3, "every": "20ms", "keys": 2 }}], "client_retries": "on_timeout",
             "chaos": [{{ "every": "100ms", "pick": [
                 {{ "do": {{ "crash": {{ "node": "random" }} }}, "for": "50ms" }},
                 {{ "do": {{ "crash": {{ "node": "random", "after_effects": 1 }} }}, "for": "50ms" }},

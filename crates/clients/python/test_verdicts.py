@@ -261,7 +261,7 @@ def check_recovery() -> None:
     check("HibernatesEarly", "fuzz behind.json --seeds 6", 3, "note: recovery partly checked in 3 runs", "idle leader fell silent",
           hello={"hibernates": True})
     # The load would add 60,000 entries before the limit, so it is throttled.
-    check("NeverCommits", "run flooded.json", 3, "commits nothing while clients keep writing", "ends at entry 1833")
+    check("NeverCommits", "run flooded.json", 3, "commits nothing while clients keep writing", "ends at entry 1947")
     check("WaitsBeforeElections", "run restarted.json", 3, "settle_within")
     check("WaitsBeforeElections", "run restarted.json", 0, project='settle_within = "2m"')
 

@@ -42,13 +42,13 @@ fn unmet_expectations_are_explained_without_marking_any_step_faulty() {
         (
             QUORUM_DOWN_TIMELINE,
             max_1ms_expectation("unavailability"),
-            &["n2 crashes", "no client receives a reply for", "n1 is leader"],
+            &["n2 crashes", "a client waits and no write is acknowledged for", "n1 is leader"],
         ),
         (QUORUM_DOWN_TIMELINE, max_1ms_expectation("commit_latency"), &["n3 crashes", "the slowest request"]),
         (
             QUORUM_DOWN_TIMELINE,
             r#"{ "committed_at_least": 100 }"#.into(),
-            &["n2 crashes", "no client receives a reply"],
+            &["n2 crashes", "no write is acknowledged"],
         ),
         (
             LEADER_DOWN_TIMELINE,

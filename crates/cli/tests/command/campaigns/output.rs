@@ -31,8 +31,8 @@ fn failure_headings(text: &str) -> Vec<(&str, u32)> {
 fn passing_campaign_prints_detailed_statistics_only_when_verbose() {
     let folder = temp_dir_with("output-passing", &[("calm.json", FAULT_FREE_JSON)]);
     let header = "Testing built-in Raft on calm.json, seeds 1..20\nPASS calm  seeds 1..20\n";
-    let footer = "Simulated 70.18s: 33 elections won, 20 crashes, 0 partitions.\n\
-                  Committed 662 commands; checked 16 properties in 9,035 steps.\n\
+    let footer = "Simulated 70.44s: 33 elections won, 20 crashes, 0 partitions.\n\
+                  Committed 662 commands; checked 16 properties in 9,057 steps.\n\
                   PASSED built-in Raft: 20 runs passed, 0 failed\n";
     assert_eq!(run_fuzz(&folder, "calm.json --seeds 20", 0), [header, footer].concat());
     let verbose_output = run_fuzz(&folder, "calm.json --seeds 20 -v", 0);

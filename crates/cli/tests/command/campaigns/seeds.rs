@@ -67,7 +67,10 @@ fn performance_bounds_are_evaluated_across_all_seeds() {
         let output = whitewater(&[&args[..], extra_args].concat());
         (output.status.code(), stdout(&output))
     };
-    let count_metric_lines = |printed: &str| printed.lines().filter(|line| line.contains("  max ")).count();
+    let count_metric_lines = |printed: &str| {
+        let rows = printed.lines().skip_while(|line| !line.ends_with("worst seed")).skip(1);
+        rows.take_while(|line| !line.contains(':')).count()
+    };
     let (exit_code, printed) = run_with_bound("9s", &["--seeds", "1..20"]);
     assert_eq!((exit_code, count_metric_lines(&printed)), (Some(0), 3), "{printed}");
     assert!(
@@ -79,7 +82,7 @@ fn performance_bounds_are_evaluated_across_all_seeds() {
     assert!(printed.contains("\n  expected election time p99 at most 1.0ms, measured "), "{printed}");
     assert!(
         printed.contains("\nFAIL expectation over all seeds not met, 20 runs\n")
-            && printed.contains("--seeds 1..20 --set"),
+            && printed.contains("--seed 15 --set"),
         "{printed}"
     );
     assert_eq!(run_with_bound("9s", &["--seed", "3"]).0, Some(0));

@@ -166,7 +166,7 @@ fn rewriting_the_log_with_each_snapshot_is_safe_only_with_atomic_writes() {
     // With two nodes, every acknowledged entry that a disk loses is a violation.
     let scenario_json = r#"{ "version": 1, "name": "a", "about": "A test.", "nodes": 2, "run_for": "5s",
         "system": { "whitewater": { "snapshot_every": 1, "rewrites_log": 1 } }, "disk": { "sync": "10ms" },
-        "clients": [{ "count": 3, "every": "60ms" }],
+        "clients": [{ "count": 3, "every": "60ms" }], "client_retries": "on_timeout",
         "chaos": [{ "every": "500ms", "pick": [{ "do": { "crash": { "node": "random" } }, "for": "10ms" }] }] }"#;
     let campaign = Scenario::parse("a.json", scenario_json).unwrap();
     let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
