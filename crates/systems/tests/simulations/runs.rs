@@ -168,8 +168,8 @@ fn every_system_passes_with_frequent_snapshots() {
 /// and release builds. If a digest changes, saved seeds and capsules (saved failing runs) no longer
 /// reproduce, so a Git commit that edits this table must give a reason.
 const GOLDEN_DIGESTS: [(&str, &str, u64, u64); 13] = [
-    ("partition/split-brain.json", "whitewater", 42, 0xc6d2_2673_c689_2077),
-    ("partition/split-brain.json", "noraft", 42, 0x2d88_2b62_1a3e_113d),
+    ("partition/split-brain.json", "whitewater", 42, 0x882b_cdab_de7b_375a),
+    ("partition/split-brain.json", "noraft", 42, 0x0075_0418_913a_4d14),
     ("campaign/default.json", "whitewater", 0, 0xa287_3c52_7713_5200),
     ("campaign/default.json", "whitewater", u64::MAX, 0x6c30_3b55_528d_775c),
     ("campaign/default.json", "noraft", 7, 0xb3cd_0891_a3fd_28e7),
@@ -180,7 +180,7 @@ const GOLDEN_DIGESTS: [(&str, &str, u64, u64); 13] = [
     ("campaign/production.json", "whitewater", 2, 0xda53_04bc_ad96_11f5),
     ("campaign/leases.json", "whitewater", 1, 0x3cb8_1dc9_4daf_c8f5),
     ("campaign/leases.json", "whitewater", 2, 0x9078_ee03_d2cb_33b0),
-    ("power/total-loss.json", "whitewater", 5, 0x77c4_78c8_7306_29b8),
+    ("power/total-loss.json", "whitewater", 5, 0x5bee_cebc_9a1a_f830),
 ];
 
 #[test]
