@@ -114,6 +114,8 @@ fn campaign_page_lists_an_unmet_election_time_bound_as_a_failure() {
         "40",
         "--bug",
         "candidate-waits-for-ever",
+        "--set",
+        "expect[1].measured.at_most=300ms",
         "-q",
         "--report-dir",
     ];
@@ -122,7 +124,7 @@ fn campaign_page_lists_an_unmet_election_time_bound_as_a_failure() {
     browser.visit(&write_html_report("pooled.html", &[folder.path().to_str().unwrap()]));
     let failures = browser.eval_text("return document.getElementById('kinds').innerText");
     assert!(
-        failures.contains("expected election time p99 at most 2.000s, measured ") && !failures.contains('✓'),
+        failures.contains("expected election time p99 at most 300.0ms, measured ") && !failures.contains('✓'),
         "{failures}"
     );
 }
