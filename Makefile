@@ -10,6 +10,8 @@ SLOW_TARGETS := campaigns contract misbehaving_system service simulations
 # One unoptimised build with the third-party libraries serves `lint`, `api` and `test-libraries`. Sailing needs protoc.
 LIBRARIES := omnipaxos openraft openraft/storage-v2 openraft-0-10 raft-consensus raft-io raft-rs raftbare raftlog $(if $(shell command -v protoc),sailing)
 WITH_LIBRARIES := --profile quick --features '$(LIBRARIES) bench-turmoil paper'
+ALL_LIBRARIES := $(CARGO_TEST) $(WITH_LIBRARIES) --test published --test openraft
+TWO_LIBRARIES := cargo test --package whitewater-systems --no-fail-fast --profile quick --features raftbare,raft-rs
 CLIPPY := cargo clippy --workspace --keep-going $(WITH_LIBRARIES) $(if $(wildcard /usr/include/raft/fixture.h),--features installed)
 API_CHECK := --manifest-path .ci/api/Cargo.toml --target-dir $(TARGET)/api
 # $(STEP) NAME COMMAND times a command. $(call with,TOOL,GROUP) before the command skips it if the tool is missing.
@@ -18,9 +20,18 @@ with = $(if $(shell command -v $(1)),,sh -c 'echo "skipped: $(2): $(1) is not in
 # Some tests wait for a timeout, so one thread per core would leave cores idle.
 export RUST_TEST_THREADS ?= $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
 
+# With BRIEF set, as by `make test-ci`, each group runs only a part of its tests. $(call size,BRIEF,WHOLE) chooses.
+size = $(if $(BRIEF),$(1),$(2))
+# Parts of the names of the tests that take longest.
+LONGEST := result_consistency::all_subcommands machine::production:: machine::detection::durability machine::detection::snapshot \
+	machine::detection::incompatible store::large:: store::recorder::every_way explore::stopped_search explore::search_result \
+	explore::state_space explore::estimate explore::search_with_state known_failure_limits::recorded \
+	no_subcommand_crashes_on_a_system enabling_check_quorum raft_rs_passes_all membership_changes_with_snapshots
+SKIP_LONGEST = $(call size,$(addprefix --skip=,$(LONGEST)))
+
 CI_TARGETS := test lint api test-slow test-noraft test-libraries test-browser test-playground test-languages \
 	test-kv-store test-machines packages test-wheel bench-instructions
-.PHONY: $(CI_TARGETS) help run doc fuzz fast wheel playground test-all build-tests lint-javascript test-campaigns test-variants
+.PHONY: $(CI_TARGETS) help run doc fuzz fast wheel playground test-all test-ci build-tests lint-javascript test-campaigns test-variants
 .NOTPARALLEL:
 
 # A line that starts with "##@" names a group, and "##" after a target describes it.
@@ -37,8 +48,8 @@ test: ## format, and all Rust tests but the slow ones; needs only Rust
 	$(STEP) tests $(CARGO_TEST) --tests
 	@.ci/summary
 test-slow: test-campaigns ## the other Rust tests, and test-campaigns; needs only Rust
-	$(STEP) 'slow targets' $(CARGO_TEST) $(addprefix --test ,$(SLOW_TARGETS))
-	$(STEP) 'slow tests' $(CARGO_TEST) --tests -- --ignored --skip=store::kv:: --skip=queue_under_cargo_test
+	$(STEP) 'slow targets' $(CARGO_TEST) $(addprefix --test ,$(SLOW_TARGETS)) -- $(SKIP_LONGEST)
+	$(STEP) 'slow tests' $(CARGO_TEST) --tests -- --ignored --skip=store::kv:: --skip=queue_under_cargo_test $(SKIP_LONGEST)
 	$(STEP) 'documentation tests' $(CARGO_TEST) --doc
 lint: lint-javascript ## clippy on all code, feature-gated adapters included, and shellcheck
 	$(STEP) clippy $(CLIPPY) --all-targets -- -D warnings
@@ -66,7 +77,10 @@ playground: ## the static site in target/playground; needs the Rust target wasm3
 
 ##@ CI
 test-all test-variants: export VARIANT_SEEDS := $(or $(VARIANT_SEEDS),8)
-test-all: $(CI_TARGETS) ## everything that CI runs
+test-all: $(CI_TARGETS) ## every test; CI runs this each night
+	@.ci/summary
+test-ci: export BRIEF := 1
+test-ci: $(CI_TARGETS) ## a part of every group of tests; CI runs this on each push
 	@.ci/summary
 build-tests:
 	$(CARGO_TEST) --tests --no-run --quiet
@@ -82,15 +96,15 @@ api: ## documentation warnings, and the public API against each released one; AP
 # The zoo finds most bugs with the first seed, so a second thread would run seeds in vain.
 test-campaigns: build-tests ## every planted bug, and many seeds of every scenario
 	$(STEP) zoo $(TESTED) zoo --campaigns 1 --first-only --no-shrink --stories 3 -j 1
-	$(STEP) scenarios $(TESTED) fuzz scenarios --seeds 200 --report-dir $(TARGET)/ci/reports
+	$(STEP) scenarios $(TESTED) fuzz scenarios --seeds $(call size,60,200) --report-dir $(TARGET)/ci/reports
 	$(STEP) 'service API' $(TESTED) test --system whitewater-service --budget 10_000_000 --report-dir $(TARGET)/ci/reports
 test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how many
 	$(STEP) variants $(CARGO_TEST) --test simulations correct_variants
 test-noraft: build-tests ## every scenario on another Raft
-	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds 50 --system noraft --report-dir $(TARGET)/ci/reports
+	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds $(call size,10,50) --system noraft --report-dir $(TARGET)/ci/reports
 test-libraries: ## the adapters for other Rust libraries, and what was found in them
 	$(STEP) 'protoc for sailing' $(call with,protoc,sailing) true
-	$(STEP) libraries $(CARGO_TEST) $(WITH_LIBRARIES) --test raftbare --test raft_rs --test published --test openraft
+	$(STEP) libraries $(call size,$(TWO_LIBRARIES),$(ALL_LIBRARIES)) --test raftbare --test raft_rs -- $(SKIP_LONGEST)
 test-browser: ## the web pages in Chromium
 	$(STEP) browser $(call with,chromedriver,browser) $(CARGO_TEST) --test browser -- --test-threads 1
 test-playground: ## build the playground, and use it in Chromium
@@ -117,7 +131,7 @@ test-wheel: ## an unoptimised wheel: without Rust, on the oldest Python, and und
 	$(STEP) 'build of the wheel' $(call with,python3,wheel) env CARGO_TARGET_DIR='$(abspath $(TARGET))/wheel-test' \
 		MATURIN_PEP517_ARGS='--profile quick' python3 -m pip wheel --quiet --no-deps --wheel-dir $(TARGET)/wheel-test .
 	$(STEP) wheel $(call with,python3,wheel) .ci/wheel $(TARGET)/wheel-test/*.whl
-	$(STEP) 'test runners' $(call with,python3,wheel) .ci/runners $(TARGET)/wheel-test/*.whl
+	$(call size,,$(STEP) 'test runners' $(call with,python3,wheel) .ci/runners $(TARGET)/wheel-test/*.whl)
 bench-instructions: ## instructions per event, against the committed baselines; needs valgrind
 	$(STEP) instructions $(call with,valgrind,instructions) cargo bench --package whitewater-bench --bench instructions
 

@@ -1,11 +1,16 @@
 name: ci
-on: [push, pull_request]
+on:
+  push:
+  pull_request:
+  schedule:
+    - cron: "41 1 * * *"
+  workflow_dispatch:
 permissions:
   contents: read
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 120
     container:
       # The libraries under test are Debian 12's. The API listing and the instruction counts belong to this toolchain.
       image: rust:1.95.0-bookworm
@@ -18,7 +23,12 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: .ci/run
+      - name: Run a part of every group of tests
+        if: github.event_name == 'push' || github.event_name == 'pull_request'
+        run: .ci/run
+      - name: Run every test
+        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: .ci/run test-all
   run:
     strategy:
       fail-fast: false

@@ -2,6 +2,7 @@
 //! without being on the list of allowed skips. The Makefile must not leave out a test target.
 
 use crate::REPO_ROOT;
+use crate::workflows::{CI_WORKFLOW, load_workflow, workflow_steps};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -52,4 +53,38 @@ fn makefile_names_every_test_target_that_cargo_leaves_out() {
     named.sort_unstable();
     left_out.sort_unstable();
     assert_eq!(left_out, named);
+}
+
+/// The steps that `make` would run for `target`, by name.
+fn planned_steps(target: &str) -> Vec<(String, String)> {
+    let mut make = Command::new("make");
+    // The playground's step calls make, so even a dry run would start it.
+    make.args(["--dry-run", "--assume-old=test-playground", target]);
+    make.env_remove("BRIEF").env_remove("MAKEFLAGS").current_dir(REPO_ROOT);
+    let output = make.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let steps = String::from_utf8(output.stdout).unwrap();
+    let steps = steps.lines().filter_map(|line| line.strip_prefix(".ci/step "));
+    let split_name = |step: &str| match step.strip_prefix('\'') {
+        Some(rest) => rest.split_once('\'').map(|(name, command)| (name.to_owned(), command.to_owned())),
+        None => step.split_once(' ').map(|(name, command)| (name.to_owned(), command.to_owned())),
+    };
+    steps.filter_map(split_name).collect()
+}
+
+#[test]
+#[cfg(unix)]
+fn each_push_runs_a_part_of_every_group_and_each_night_runs_everything() {
+    let (brief, whole) = (planned_steps("test-ci"), planned_steps("test-all"));
+    let is_left_out = |name: &&str| brief.iter().all(|(brief_name, _)| brief_name != name);
+    let left_out: Vec<&str> = whole.iter().map(|(name, _)| name.as_str()).filter(is_left_out).collect();
+    assert_eq!(left_out, ["test runners"], "the other steps of its group remain");
+    let skips_long_tests = |(_, command): &(String, String)| command.contains("--skip=machine::production::");
+    assert!(brief.iter().any(skips_long_tests) && !whole.iter().any(skips_long_tests));
+
+    let workflow = load_workflow(CI_WORKFLOW);
+    let steps = workflow_steps(&workflow);
+    let nightly = steps.iter().find(|step| step["run"].as_str() == Some(".ci/run test-all")).unwrap();
+    assert!(nightly["if"].as_str().unwrap().contains("== 'schedule'"));
+    assert!(workflow["on"]["schedule"][0]["cron"].as_str().is_some());
 }

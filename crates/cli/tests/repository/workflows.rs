@@ -8,7 +8,7 @@ use yaml_rust2::{Yaml, YamlLoader};
 use crate::REPO_ROOT;
 pub(crate) const WORKFLOW_TEMPLATE: &str = "crates/whitewater/docs/deploy/github-actions.yml";
 const FUZZ_WORKFLOW: &str = ".github/workflows/fuzz.yml";
-const CI_WORKFLOW: &str = ".github/workflows/ci.yml";
+pub(crate) const CI_WORKFLOW: &str = ".github/workflows/ci.yml";
 pub(crate) const RELEASE_WORKFLOW: &str = ".github/workflows/release.yml";
 
 pub(crate) fn load_workflow(file: &str) -> Yaml {
