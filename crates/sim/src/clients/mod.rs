@@ -331,11 +331,14 @@ impl Clients {
             return None;
         }
         let (client_id, op_number, operation) = (session.client, session.op_number, session.operation?);
+        let backs_off = session.backs_off;
         self.end_operation(command.client());
         self.completed_operation_count += 1;
         let client = &mut self.clients[client_id as usize];
         client.presumed_leader = responder;
-        client.nodes.record_answer(responder, operation.is_read(), now);
+        if backs_off {
+            client.nodes.record_answer(responder, operation.is_read(), now);
+        }
         client.idle_sessions.push(command.client());
         client.last_seen_value = Some((operation.key(), workload::stored_value_after(operation, result)));
         Some(CompletedOperation {
@@ -387,7 +390,14 @@ impl Clients {
         if let Some(session_id) = self.clients[client as usize].idle_sessions.pop() {
             return session_id;
         }
-        self.sessions.push(Session { client, ..Session::default() });
+        let (timeout, backs_off) = match self.clients[client as usize].kind {
+            ClientKind::Workload(plan_index) => {
+                (Some(self.plans[plan_index as usize].timeout), self.workload_backs_off)
+            }
+            ClientKind::LivenessWriter(timeout) => (Some(timeout), false),
+            ClientKind::ScriptedWriter | ClientKind::Scripted(_) | ClientKind::Probe => (None, false),
+        };
+        self.sessions.push(Session { client, timeout, backs_off, ..Session::default() });
         self.sessions.len() as u32 - 1
     }
 
@@ -402,12 +412,11 @@ impl Clients {
         op_number: u64,
         now: Nanos,
     ) -> Request {
-        let timeout = self.response_timeout(session_id).filter(|_| self.backs_off(session_id));
         let session = &mut self.sessions[session_id as usize];
         let client = &mut self.clients[session.client as usize];
         let to = client.presumed_leader;
         session.begin_operation(operation, op_number, now);
-        if let Some(timeout) = timeout {
+        if let (true, Some(timeout)) = (session.backs_off, session.timeout) {
             session.search = Search::new(to, now);
             session.give_up_at = Some(now.saturating_add(timeout.saturating_mul(TIMEOUTS_BEFORE_GIVING_UP)));
         }
@@ -427,12 +436,12 @@ impl Clients {
     }
 
     /// Sends the session's operation to `to`, which becomes the client's presumed leader.
+    #[inline]
     fn send(&mut self, session_id: u32, to: NodeId, now: Nanos) -> Request {
-        let timeout = self.response_timeout(session_id);
         let session = &mut self.sessions[session_id as usize];
         self.clients[session.client as usize].presumed_leader = to;
         (session.target, session.attempt_count) = (to, session.attempt_count + 1);
-        session.deadline = now.saturating_add(timeout.unwrap_or(Nanos::MAX));
+        session.deadline = session.timeout.map_or(Nanos::MAX, |timeout| now.saturating_add(timeout));
         let read_only = session.operation.is_some_and(Operation::is_read);
         Request { command: Command::new(session_id, session.last_serial), to, read_only }
     }
@@ -446,15 +455,6 @@ impl Clients {
             ClientPacing::Think(think_time) => {
                 Some(think_time.sample(draw_request_interval_bits(client.rng_key, op_number)).max(1))
             }
-        }
-    }
-
-    /// The response timeout of the session's client; `None` if it waits indefinitely.
-    fn response_timeout(&self, session_id: u32) -> Option<Nanos> {
-        match self.session_owner(session_id).kind {
-            ClientKind::Workload(plan_index) => Some(self.plans[plan_index as usize].timeout),
-            ClientKind::LivenessWriter(timeout) => Some(timeout),
-            ClientKind::ScriptedWriter | ClientKind::Scripted(_) | ClientKind::Probe => None,
         }
     }
 

@@ -28,20 +28,22 @@ pub(crate) enum TimeoutAction {
 impl Clients {
     /// Returns when `check_timeout` must be called for `command`, or `None` if that call is already
     /// scheduled or the client has no timeout.
+    #[inline]
     pub(crate) fn arm_timeout(&mut self, command: Command) -> Option<Nanos> {
-        self.response_timeout(command.client())?;
-        self.sessions[command.client() as usize].arm_timer()
+        let session = &mut self.sessions[command.client() as usize];
+        session.timeout.and_then(|_| session.arm_timer())
     }
 
     /// Checks whether the client of a session has waited too long for an answer.
     pub(crate) fn check_timeout(&mut self, session_id: u32, now: Nanos) -> TimeoutAction {
-        let Some(timeout) = self.response_timeout(session_id) else { return TimeoutAction::Idle };
-        let is_liveness_writer = matches!(self.session_owner(session_id).kind, ClientKind::LivenessWriter(_));
         let session = &mut self.sessions[session_id as usize];
+        let Some(timeout) = session.timeout else { return TimeoutAction::Idle };
         // A backoff has queued an earlier event than this one, and the session has moved on since.
         if session.timer.take_if(|timer| *timer <= now).is_none() {
             return TimeoutAction::Idle;
         }
+        let is_liveness_writer =
+            matches!(self.clients[session.client as usize].kind, ClientKind::LivenessWriter(_));
         if !session.is_pending || session.client < self.first_active_client && !is_liveness_writer {
             return TimeoutAction::Idle;
         }
@@ -101,7 +103,7 @@ impl Clients {
 
     /// Returns true if the session's client looks for the leader with a `Search`.
     pub(crate) fn backs_off(&self, session_id: u32) -> bool {
-        self.workload_backs_off && self.is_workload(session_id)
+        self.sessions[session_id as usize].backs_off
     }
 
     fn continue_search(
@@ -133,7 +135,7 @@ impl Clients {
             now,
             all_nodes: (1 << self.node_count) - 1,
             is_read: session.operation.is_some_and(Operation::is_read),
-            timeout: self.response_timeout(session_id).expect("a workload has a timeout"),
+            timeout: session.timeout.expect("a workload has a timeout"),
             pending_count: client.pending_count,
             presumed_leader: client.presumed_leader,
             random_bits: operation_key.draw_pair(RETRY_DRAW_INDEX, session.attempt_count.into()),

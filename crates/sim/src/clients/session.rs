@@ -10,6 +10,10 @@ use whitewater_check::types::{Command, Nanos, NodeId};
 pub(super) struct Session {
     /// The client that owns the session.
     pub client: u32,
+    /// The client's response timeout; `None` if it waits indefinitely.
+    pub timeout: Option<Nanos>,
+    /// Whether the client looks for the leader with a `Search`.
+    pub backs_off: bool,
     /// The serial number of the session's latest operation, which equals the number of operations
     /// started in the session.
     pub last_serial: u64,

@@ -122,6 +122,7 @@ impl Environment {
         self.schedule(delay, ScheduledEvent::DeliverRequest(request_slot));
     }
 
+    #[inline(always)]
     fn arm_client_timer(&mut self, command: Command) {
         if let Some(deadline) = self.clients.arm_timeout(command) {
             self.queue.push(deadline, ScheduledEvent::ClientTimeout(command.client()).pack());
