@@ -10,6 +10,7 @@ pub use crate::model::annotations::{
 pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
 pub use crate::model::client_settings::{ClientRetries, ClientSettings};
 pub use crate::model::disruption::{DISRUPTION_OPTION, members_imply_check_quorum};
+pub use crate::model::landmarks::{LimitCount, landmarks_of, track_bound, with_landmarks};
 pub use crate::model::measures::{
     MeasureBound, MeasureDetails, MeasureName, Measurements, Quantity, RunMeasure, RunValue, Statistic,
 };

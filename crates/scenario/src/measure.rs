@@ -4,6 +4,7 @@
 //! runs can be merged in any order to give the histogram of a multi-seed campaign. No floating point
 //! is used.
 
+use crate::model::landmarks::Landmarks;
 use crate::model::measures::MeasureDetails;
 use std::fmt;
 
@@ -117,6 +118,7 @@ const BUCKETS_PER_DOUBLING: u64 = 1 << PRECISION_BITS;
 pub struct Histogram {
     /// The count per bucket, up to the last non-empty bucket.
     buckets: Vec<u32>,
+    pub(crate) landmarks: Landmarks,
     count: u64,
     sum: u128,
     min: u64,
@@ -128,7 +130,7 @@ pub struct Histogram {
 /// Histograms with the same values are equal.
 impl PartialEq for Histogram {
     fn eq(&self, other: &Self) -> bool {
-        let Self { buckets, count, sum, min, max, details: _ } = self;
+        let Self { buckets, count, sum, min, max, landmarks: _, details: _ } = self;
         (buckets, count, sum, min, max) == (&other.buckets, &other.count, &other.sum, &other.min, &other.max)
     }
 }
@@ -141,6 +143,7 @@ impl Histogram {
             self.buckets.resize(bucket + 1, 0);
         }
         self.buckets[bucket] = self.buckets[bucket].saturating_add(1);
+        self.landmarks.add(bucket, value);
         self.min = if self.count == 0 { value } else { self.min.min(value) };
         self.max = self.max.max(value);
         self.count += 1;
@@ -158,6 +161,11 @@ impl Histogram {
         self.buckets.resize(self.buckets.len().max(other.buckets.len()), 0);
         for (count, other_count) in self.buckets.iter_mut().zip(&other.buckets) {
             *count = count.saturating_add(*other_count);
+        }
+        if self.count == 0 {
+            self.landmarks.clone_from(&other.landmarks);
+        } else {
+            self.landmarks.merge(&other.landmarks);
         }
         self.min = if self.count == 0 { other.min } else { self.min.min(other.min) };
         self.max = self.max.max(other.max);
@@ -181,6 +189,7 @@ impl Histogram {
             }
             histogram.buckets.resize(bucket + 1, 0);
             histogram.buckets[bucket] = count;
+            histogram.landmarks.add(bucket, upper_bound.min(max));
             histogram.count += u64::from(count);
         }
         let (min_bucket, max_bucket) = (bucket_index(min), bucket_index(max));
@@ -200,7 +209,7 @@ impl Histogram {
     pub fn clear(&mut self) {
         let mut buckets = std::mem::take(&mut self.buckets);
         buckets.clear();
-        *self = Self { buckets, ..Self::default() };
+        *self = Self { buckets, landmarks: self.landmarks.take_cleared(), ..Self::default() };
     }
 
     /// The number of values.
@@ -227,17 +236,20 @@ impl Histogram {
         self.sum.checked_div(u128::from(self.count)).map(|mean| mean as u64)
     }
 
-    /// The given percentile, accurate to 1/64, or `None` if the histogram is empty.
+    /// The given percentile, at most 1/64 too high, or `None` if the histogram is empty.
     #[must_use]
     pub fn quantile(&self, percent: u8) -> Option<u64> {
         let max = self.max()?;
         let rank = (u128::from(self.count) * u128::from(percent.min(100))).div_ceil(100).max(1) as u64;
+        if rank == 1 {
+            return self.min();
+        }
         let mut cumulative_count = 0;
         let quantile_bucket = self.buckets.iter().position(|&bucket_count| {
             cumulative_count += u64::from(bucket_count);
             cumulative_count >= rank
         });
-        Some(quantile_bucket.map_or(max, |bucket| bucket_upper_bound(bucket).clamp(self.min, max)))
+        Some(quantile_bucket.map_or(max, |bucket| self.landmarks.upper_estimate(bucket, rank)))
     }
 
     /// Iterates over the upper bound and count of each non-empty bucket.
@@ -249,7 +261,7 @@ impl Histogram {
 
 /// The index of the bucket that holds `value`. Each value below 128 has its own bucket. Above that,
 /// each power of two is split into 64 buckets.
-fn bucket_index(value: u64) -> usize {
+pub(crate) fn bucket_index(value: u64) -> usize {
     let shift = (u64::BITS - (value | BUCKETS_PER_DOUBLING).leading_zeros()) - (PRECISION_BITS + 1);
     (u64::from(shift) * BUCKETS_PER_DOUBLING + (value >> shift)) as usize
 }

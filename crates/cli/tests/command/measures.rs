@@ -173,3 +173,21 @@ fn every_measure_that_a_scenario_accepts_is_listed() {
     );
     assert_eq!(list.lines().count(), 12);
 }
+
+#[test]
+fn bound_is_judged_exactly_although_percentiles_are_estimates() {
+    // Most requests take exactly 20ms, and the others wait for a failover.
+    let cluster = r#"network: { latency: "5ms" }, disk: { sync: "0ms" }, clients: [{ count: 1, every: "100ms", reads: 0 }],
+        timeline: [{ at: "2s", do: { crash: { node: "leader" } } }], measure: ["commit_latency"]"#;
+    for (limit, expected_code) in [
+        (r#"at_most: "20ms""#, 0),
+        (r#"at_most: "19999us""#, 3),
+        (r#"at_least: "20ms""#, 0),
+        (r#"at_least: "20001us""#, 3),
+    ] {
+        let fields = format!(r#"{cluster}, expect: [{{ measured: {{ what: "commit_latency", {limit} }} }}]"#);
+        let (code, text, _) = run_in(&folder_with("measures-exact", &fields), "run a.json --seeds 5");
+        assert_eq!(code, expected_code, "{limit}: {text}");
+        assert!(text.contains("commit latency  20ms"), "{text}");
+    }
+}

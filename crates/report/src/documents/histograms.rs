@@ -5,6 +5,7 @@ use crate::encoding::big_numbers::DecimalString;
 use crate::sections::measures::HistogramStats;
 use serde::{Deserialize, Serialize};
 use whitewater_campaign::summary::PerRunHistograms;
+use whitewater_scenario::internal::{LimitCount, landmarks_of, with_landmarks};
 use whitewater_scenario::measure::Histogram;
 
 /// The sum and buckets of a histogram. The minimum and maximum are stored in `HistogramStats`.
@@ -12,13 +13,27 @@ use whitewater_scenario::measure::Histogram;
 pub(crate) struct HistogramJson {
     sum: DecimalString<u128>,
     buckets: Vec<(DecimalString, u32)>,
+    /// The greatest value of each bucket. Older documents lack it.
+    #[serde(default)]
+    maxima: Option<Vec<DecimalString>>,
+    /// For each bound: a limit, the number of values up to it, and the greatest of those.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    limits: Vec<(DecimalString, u64, DecimalString)>,
 }
 
 impl HistogramJson {
     /// Converts a histogram to JSON.
     pub(crate) fn from_histogram(histogram: &Histogram) -> Self {
         let buckets = histogram.buckets().map(|(upper_bound, count)| (DecimalString(upper_bound), count));
-        Self { sum: DecimalString(histogram.sum()), buckets: buckets.collect() }
+        let (maxima, limits) = landmarks_of(histogram);
+        let to_json =
+            |within: &LimitCount| (DecimalString(within.limit), within.count, DecimalString(within.greatest));
+        Self {
+            sum: DecimalString(histogram.sum()),
+            buckets: buckets.collect(),
+            maxima: Some(maxima.into_iter().map(DecimalString).collect()),
+            limits: limits.iter().map(to_json).collect(),
+        }
     }
 
     /// Rebuilds the histogram from the stored buckets and from the minimum and maximum in `stats`.
@@ -26,7 +41,16 @@ impl HistogramJson {
     pub(crate) fn restore(&self, name: &str, stats: &HistogramStats) -> Result<Histogram, String> {
         let buckets = self.buckets.iter().map(|(upper_bound, count)| (upper_bound.0, *count));
         let min_max = (stats.least.unwrap_or_default(), stats.greatest.unwrap_or_default());
-        let histogram = Histogram::from_buckets(buckets, self.sum.0, min_max);
+        let mut histogram = Histogram::from_buckets(buckets, self.sum.0, min_max);
+        if let Some(maxima) = &self.maxima {
+            let maxima = Vec::from_iter(maxima.iter().map(|max| max.0));
+            let limits = self.limits.iter().map(|(limit, count, greatest)| LimitCount {
+                limit: limit.0,
+                count: *count,
+                greatest: greatest.0,
+            });
+            histogram = histogram.and_then(|histogram| with_landmarks(histogram, &maxima, limits.collect()));
+        }
         histogram.ok_or_else(|| format!("inconsistent histogram `{name}`"))
     }
 }
@@ -102,6 +126,7 @@ mod tests {
         for (original, replacement, expected_error) in [
             ("\"greatest\": 5", "\"greatest\": 9", "inconsistent histogram `commits`"),
             ("[\"1\", 1], ", "", "inconsistent histogram `commits`"),
+            ("\"sum\"", "\"maxima\": [\"1\", \"9\"], \"sum\"", "inconsistent histogram `commits`"),
             ("\"6\"", "\"six\"", "`six` is not a number"),
             ("\"sum\"", "\"total\"", "missing field `sum`"),
         ] {

@@ -15,6 +15,7 @@ use whitewater_check::observe::Role;
 use whitewater_check::types::{At, Nanos, NodeId, Term};
 use whitewater_scenario::internal::{
     ClientSettings, MeasureBound, MeasureDetails, MeasureName, Measurements, RunMeasure, RunValue, Statistic,
+    track_bound,
 };
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::{Expect, Plan};
@@ -42,6 +43,9 @@ impl RunMetrics {
         let members = plan.initial_members().unwrap_or(Membership::with_first_voters(plan.nodes.into()));
         self.leadership.reset(plan.nodes, members, &plan.timing);
         self.throughput.clear();
+        for MeasureBound { measure, bound, .. } in basic_bounds(plan) {
+            track_bound(self.histogram_mut(measure.basic().expect("the plan names only these")), bound);
+        }
         self.capacity_histograms.clear();
         self.settings = settings;
     }
@@ -172,6 +176,17 @@ impl RunMetrics {
         self.durations(measure).map_or(&self.throughput, |durations| &durations.histogram)
     }
 
+    fn histogram_mut(&mut self, measure: Measure) -> &mut Histogram {
+        match measure {
+            Measure::ElectionTime => &mut self.leadership.elections.histogram,
+            Measure::FailoverTime => &mut self.leadership.failovers.histogram,
+            Measure::ReplacementTime => &mut self.leadership.replacements.histogram,
+            Measure::CommitLatency => &mut self.outages.latencies.histogram,
+            Measure::Unavailability => &mut self.outages.outages.histogram,
+            Measure::Throughput => &mut self.throughput,
+        }
+    }
+
     /// A run without requests has no outages to measure, which is not the same as having none.
     fn value_of(&self, measure: RunMeasure) -> Option<u64> {
         let outages = &self.outages;
@@ -194,10 +209,14 @@ impl RunMetrics {
             Vec::from_iter(measures.into_iter().map(|measure| (measure, self.histogram(measure).clone())));
         let mut histograms = self.capacity_histograms.clone();
         for &measure in &self.settings.measures {
-            let histogram = histograms.entry(MeasureName::PerRun(measure)).or_default();
+            let (name, mut histogram) = (MeasureName::PerRun(measure), Histogram::default());
+            for bound in self.settings.bounds.iter().filter(|bound| bound.measure == name) {
+                track_bound(&mut histogram, bound.bound);
+            }
             if let Some(value) = self.value_of(measure) {
                 histogram.add(value);
             }
+            histograms.insert(name, histogram);
         }
         if results.is_empty() && histograms.is_empty() {
             return results;
