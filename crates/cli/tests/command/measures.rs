@@ -191,3 +191,36 @@ fn bound_is_judged_exactly_although_percentiles_are_estimates() {
         assert!(text.contains("commit latency  20ms"), "{text}");
     }
 }
+
+#[test]
+fn start_up_counts_only_if_a_fault_delays_it() {
+    for (fault, duration, expected_code) in [
+        (r#"drop: { kind: "request_vote" }"#, "3s", 3),
+        (r#"drop: { kind: "request_vote_reply" }"#, "3s", 3),
+        (r#"pause: { node: "all" }"#, "3s", 3),
+        (r#"pause: { node: "all" }"#, "1ms", 0),
+    ] {
+        let fields = format!(
+            r#"election_timeout: ["1s", "2s"], clients: [{{ count: 1, every: "200ms" }}],
+            timeline: [{{ at: "10ms", do: {{ {fault} }}, for: "{duration}" }}], {}"#,
+            bounded("downtime", r#""100ms""#)
+        );
+        let (code, text, _) = run_in(&folder_with("measures-start-up", &fields), "run a.json");
+        assert_eq!(code, expected_code, "{fault} for {duration}: {text}");
+    }
+}
+
+#[test]
+fn only_voter_wins_its_elections_at_once_whatever_other_nodes_do() {
+    let crash = r#"{ at: "4s", do: { crash: { node: "n1" } }, for: "1s" }"#;
+    let lose_others = r#"{ at: "0s", do: { crash: { node: ["n2", "n3"] } } }"#;
+    let remove_others = r#"{ at: "1s", do: { members: { voters: ["n1"] } } }"#;
+    for (members, first_action) in [(1, lose_others), (3, remove_others)] {
+        let fields = format!(
+            r#"system: {{ whitewater: {{ members: {members} }} }}, timeline: [{first_action}, {crash}], {}"#,
+            bounded("election_time", r#""100ms""#)
+        );
+        let (code, text, messages) = run_in(&folder_with("measures-only-voter", &fields), "run a.json");
+        assert!(code == 0 && !messages.contains("nothing can be committed"), "{text}{messages}");
+    }
+}

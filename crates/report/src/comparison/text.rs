@@ -158,6 +158,10 @@ impl Comparison<'_> {
             );
         }
         let mut warnings = BTreeSet::new();
+        if thresholds.len() > 1 {
+            warnings
+                .insert("`outage_threshold` differs, so the rows do not count the same outages".to_owned());
+        }
         for (row, ClientSettings { retries, outage_threshold, .. }) in self.rows.iter().zip(settings) {
             warnings.extend(measure_warnings(&row.measurements, retries, Some(outage_threshold)));
             if row.variant.summary.violated > 0 {
@@ -208,10 +212,16 @@ impl Comparison<'_> {
         let digests = Vec::from_iter(
             self.rows.iter().map(|row| row.is_comparable().then_some(row.variant.summary.digest)),
         );
-        (1..digests.len()).find_map(|second| {
+        let mut repeats = (1..digests.len()).filter_map(|second| {
             let first =
                 digests[..second].iter().position(|digest| digest.is_some() && *digest == digests[second])?;
             Some(format!("{} has the same runs as {}", self.rows[second].name, self.rows[first].name))
+        });
+        let first_repeat = repeats.next()?;
+        Some(match repeats.count() {
+            0 => first_repeat,
+            1 => format!("{first_repeat}; 1 more row repeats another"),
+            count => format!("{first_repeat}; {count} more rows repeat another"),
         })
     }
 

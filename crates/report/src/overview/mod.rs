@@ -222,6 +222,7 @@ impl<'a> RunOverview<'a> {
         match (name, overridden) {
             // Its only effect shows in the value of `check_quorum`.
             (DISRUPTION_OPTION, _) => None,
+            (MEMBERS_OPTION, _) if value == 1 => Some("n1 starts as the only member".to_owned()),
             (MEMBERS_OPTION, _) => Some(format!("the first {value} start as members")),
             (_, Some((_, effective_value))) => {
                 Some(format!("{name}={effective_value} (implied, overrides {value})"))

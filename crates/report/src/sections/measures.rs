@@ -241,7 +241,7 @@ pub(crate) fn measure_warnings(
     let warnings = [
         (
             retries == ClientRetries::OnTimeout,
-            "these clients retry only `on_timeout`, which can prolong an outage",
+            "these clients retry only `on_timeout`, which can prolong or hide an outage",
         ),
         (is_always_slow, "nearly every request takes longer than `outage_threshold`; raise it"),
     ];
@@ -263,11 +263,14 @@ pub(crate) fn format_short(measure: MeasureName, value: f64) -> String {
     }
 }
 
+/// Rounds down, as all other printed times do, so that a time has the same digits wherever it appears.
 pub(crate) fn format_short_time(nanos: f64) -> String {
+    let precision = 10f64.powi((nanos as u64).checked_ilog10().unwrap_or(0) as i32 - 2).clamp(1.0, 1e9);
+    let nanos = (nanos / precision).floor() * precision;
     match nanos {
         0.0 => "0s".to_owned(),
-        ..999_500.0 => format!("{}us", significant_digits(nanos / 1e3)),
-        ..999_500_000.0 => format!("{}ms", significant_digits(nanos / 1e6)),
+        ..1e6 => format!("{}us", significant_digits(nanos / 1e3)),
+        ..1e9 => format!("{}ms", significant_digits(nanos / 1e6)),
         _ => format!("{}s", significant_digits(nanos / 1e9)),
     }
 }
@@ -303,7 +306,7 @@ mod tests {
         ];
         let expected = "     \
      measure           p50    p90   p99   max   mean  samples  worst seed
-     commit latency  1.01s  1.81s    2s    2s  1.01s      100
+     commit latency     1s   1.8s 1.98s    2s  1.01s      100
      unavailability: no outage
      throughput       98/s   98/s  98/s  98/s   98/s        1
 ";
@@ -313,7 +316,7 @@ mod tests {
     #[test]
     fn short_values_keep_three_digits_and_never_round_to_zero() {
         let times = [0.0, 450e3, 12_340e3, 999_600e3, 5_214e6, 95_040e6, 4_000e9].map(format_short_time);
-        assert_eq!(times, ["0s", "450us", "12.3ms", "1s", "5.21s", "95s", "4000s"]);
+        assert_eq!(times, ["0s", "450us", "12.3ms", "999ms", "5.21s", "95s", "4000s"]);
         assert_eq!([0.004, 0.25, 10.0, 100.0].map(significant_digits), ["0.004", "0.25", "10", "100"]);
     }
 

@@ -244,7 +244,7 @@ pub(crate) struct DiskSpec {
     /// Which unsynced writes survive a crash. Default: `"some"`.
     #[serde(default)]
     pub(crate) crash_leaves: CrashMode,
-    /// Whether a crash may keep part of a write. Default: `false`.
+    /// Whether a crash may keep part of a write.
     #[serde(default)]
     pub(crate) partial_writes: bool,
 }

@@ -9,6 +9,7 @@ use crate::file::expect::Expectation;
 use crate::file::random_value::{MaybeRandom, Sampleable};
 use crate::file::resolve::DEFAULT_LATENCY_RANGE;
 use crate::file::{LinkOverride, ScenarioFile, TimelineEntrySpec, default_heartbeat};
+use crate::model::plan::MEMBERS_OPTION;
 use crate::model::plan::Target;
 use crate::syntax::path::JsonPath;
 use crate::validate::Validator;
@@ -111,7 +112,8 @@ impl Validator<'_> {
     /// Warns if the timeline never keeps a majority of nodes up for a full election timeout. Scenarios that
     /// disable the recovery check are skipped, because they may lose the majority on purpose.
     fn warn_no_majority(&mut self, file: &ScenarioFile, root_path: &JsonPath<'_>) {
-        if !file.settle {
+        // With `members`, a quorum can be fewer than a majority of the nodes.
+        if !file.settle || file.system.options().any(|(name, _)| name == MEMBERS_OPTION) {
             return;
         }
         let condition_triggered_entries =

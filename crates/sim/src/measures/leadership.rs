@@ -56,7 +56,7 @@ pub(crate) struct LeadershipTracker {
     pub members: Membership,
     pub quorum_sizes: QuorumSizes,
     /// The min and max election timeout.
-    timeouts: (Nanos, Nanos),
+    pub timeouts: (Nanos, Nanos),
     leader: Option<Leader>,
     /// By node: the leader's last contact with it, and the start of its latest candidacy.
     contacts: Vec<Nanos>,
@@ -97,9 +97,12 @@ impl LeadershipTracker {
             Role::Candidate => {
                 self.forget_outlived_candidacies(at.time);
                 self.candidacies[at.node.slot()] = Some(at.time);
-                self.first_candidacy.get_or_insert(at.time);
-                if old_role != Role::Candidate {
-                    self.first_new_candidate.get_or_insert(at.time);
+                // A removed node may go on starting elections, but they are not the cluster's.
+                if self.members.all_nodes() & at.node.bit() != 0 {
+                    self.first_candidacy.get_or_insert(at.time);
+                    if old_role != Role::Candidate {
+                        self.first_new_candidate.get_or_insert(at.time);
+                    }
                 }
             }
             // Late votes can elect a node in a term that the cluster has left behind.
@@ -131,7 +134,9 @@ impl LeadershipTracker {
 
     fn on_election(&mut self, at: At, term: Term) {
         self.forget_outlived_candidacies(at.time);
-        let start = self.election_start().or(self.candidacies[at.node.slot()]);
+        // The only voter can win in the step in which it becomes a candidate.
+        let at_once = self.is_own_quorum(at.node).then_some(at.time);
+        let start = self.election_start().or(self.candidacies[at.node.slot()]).or(at_once);
         if let Some(start) = start {
             self.elections.add(start..at.time);
         }

@@ -70,9 +70,9 @@ impl RunMetrics {
         self.is_collecting && self.outages.measured_from.is_none()
     }
 
-    /// Records that faults prevent the first election, so that the wait for it is an outage from now on.
+    /// Records that faults prevent the first election, so that a long wait for it is an outage from now on.
     pub(crate) fn on_start_up_blocked(&mut self, now: Nanos) {
-        self.outages.give_up_on_start_up(now);
+        self.outages.blocked_at.get_or_insert(now);
     }
 
     pub(crate) fn on_config_committed(&mut self, members: Membership) {
@@ -84,7 +84,7 @@ impl RunMetrics {
         if self.is_collecting {
             self.leadership.on_role_change(at, old_role, role, term);
             if role == Role::Leader {
-                self.outages.on_first_election(at.time);
+                self.outages.on_election(at.time, self.leadership.timeouts.1);
             }
         }
     }

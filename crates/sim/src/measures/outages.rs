@@ -52,6 +52,8 @@ pub(crate) struct OutageTracker {
     pub longest_outage: Nanos,
     /// When the start-up ended.
     pub measured_from: Option<Nanos>,
+    /// When faults first left no quorum during the start-up.
+    pub blocked_at: Option<Nanos>,
     pub had_requests: bool,
     threshold: Nanos,
     /// Indexed by session.
@@ -83,15 +85,20 @@ impl OutageTracker {
         self.waiting_count > 0
     }
 
-    pub(super) fn on_first_election(&mut self, now: Nanos) {
-        if self.measured_from.is_none() {
-            self.measured_from = Some(now);
-            self.abandoned.clear();
+    /// Faults have not delayed a first election that is won by `usual_end`.
+    pub(super) fn on_election(&mut self, now: Nanos, usual_end: Nanos) {
+        match (self.measured_from, self.blocked_at) {
+            (Some(_), _) => {}
+            (None, Some(blocked_at)) if now > usual_end => self.give_up_on_start_up(blocked_at),
+            (None, _) => {
+                self.measured_from = Some(now);
+                self.abandoned.clear();
+            }
         }
     }
 
-    /// Ends the start-up without a leader. Every waiting request counts, but not for the time before `start`.
-    pub(super) fn give_up_on_start_up(&mut self, start: Nanos) {
+    /// Ends the start-up at `start`. Every waiting request counts, but not for the time before that.
+    fn give_up_on_start_up(&mut self, start: Nanos) {
         self.measured_from = Some(start);
         self.abandoned.iter_mut().for_each(|sent_at| *sent_at = start.max(*sent_at));
         self.outage_start = self.abandoned.iter().copied().min();

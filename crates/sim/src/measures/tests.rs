@@ -203,7 +203,7 @@ fn answered_read_ends_an_outage_only_if_no_write_is_waiting() {
 }
 
 #[test]
-fn start_up_is_left_out_unless_it_never_ends() {
+fn start_up_is_left_out_unless_faults_delay_it_or_it_never_ends() {
     let downtime = |event: fn(&mut Script)| {
         let mut script = Script::new();
         script.asks(0, false, 50);
@@ -212,7 +212,13 @@ fn start_up_is_left_out_unless_it_never_ends() {
         script.result("downtime").1
     };
     assert_eq!(downtime(|_| {}), Some(950));
-    assert_eq!(downtime(|script| script.metrics.on_start_up_blocked(100 * MS)), Some(900));
+    fn blocks_then_elects(script: &mut Script, time: u64) {
+        script.metrics.on_start_up_blocked(100 * MS);
+        script.becomes(0, Role::Leader, 1, time);
+        script.metrics.on_retry(0, 620 * MS);
+    }
+    assert_eq!(downtime(|script| blocks_then_elects(script, 600)), Some(900));
+    assert_eq!(downtime(|script| blocks_then_elects(script, 290)), Some(380));
     let elects_then_ignores_the_retry = |script: &mut Script| {
         script.becomes(0, Role::Leader, 1, 600);
         script.metrics.on_retry(0, 620 * MS);

@@ -133,6 +133,7 @@ impl<S: System> World<S> {
             (self.membership.committed_configs.members(), self.healthy_nodes() & self.live_nodes());
         let are_connected = |a, b| a == b || self.can_exchange_messages(a, b);
         find_connected_quorum(&[members], &self.membership.quorum_sizes, nodes, are_connected) != 0
+            && self.has_quorum_despite_interceptions(nodes)
     }
 
     /// Returns true if `nodes` contain a connected quorum. Every message interception rule that would
