@@ -26,8 +26,9 @@ function roundTicks(from, to, maxCount) {
   return ticks;
 }
 
-/** A duration with three significant digits. @param {number} nanos @returns {string} */
+/** A duration, rounded down to three significant digits as in the terminal. @param {number} nanos @returns {string} */
 function shortDuration(nanos) {
   const [unit, suffix] = nanos >= 1e9 ? [1e9, "s"] : nanos >= 1e6 ? [1e6, "ms"] : [1e3, "µs"];
-  return `${nanos >= 1e12 ? Math.round(nanos / unit) : Number((nanos / unit).toPrecision(3))}${suffix}`;
+  const precision = Math.min(10 ** Math.max(String(Math.floor(nanos)).length - 3, 0), 1e9);
+  return `${(nanos - nanos % precision) / unit}${suffix}`;
 }
