@@ -1,41 +1,14 @@
 //! Formats a comparison for programs: as JSON and as CSV.
 
 use crate::comparison::{Column, Comparison, Row};
+use crate::documents::comparison::{CellJson, ComparisonJson, VariantJson};
 use crate::documents::run_json::{CommandSummary, Document, comparison_line};
 use crate::encoding::big_numbers::DecimalString;
 use crate::sections::failure::TraceMode;
 use crate::sections::measures::unit_name;
 use crate::sections::scenario_line::status_label;
 use crate::text::format::printable;
-use serde::Serialize;
-use std::collections::BTreeMap;
 use whitewater_scenario::internal::Quantity;
-
-#[derive(Debug, Serialize)]
-pub(crate) struct ComparisonJson {
-    /// In the order of the document's `scenarios`.
-    variants: Vec<VariantJson>,
-    notes: Vec<String>,
-}
-
-#[derive(Debug, Serialize)]
-struct VariantJson {
-    name: String,
-    /// The `--set` arguments that select the variant.
-    settings: Vec<String>,
-    result: &'static str,
-    columns: BTreeMap<String, CellJson>,
-    worst_seed: Option<DecimalString>,
-    replay: Option<String>,
-}
-
-#[derive(Debug, Serialize)]
-struct CellJson {
-    unit: &'static str,
-    value: Option<f64>,
-    margin: Option<f64>,
-    best: Option<bool>,
-}
 
 impl Column {
     fn key(self) -> String {

@@ -13,8 +13,6 @@ mod noise;
 mod page;
 mod text;
 
-pub(crate) use data::ComparisonJson;
-
 use crate::sections::measures::mean;
 use crate::subject::Subject;
 use std::collections::BTreeMap;

@@ -2,6 +2,7 @@
 
 pub(crate) mod campaign;
 pub mod campaign_lines;
+pub(crate) mod comparison;
 pub(crate) mod components;
 pub(crate) mod histograms;
 mod measure_details;

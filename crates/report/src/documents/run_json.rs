@@ -4,7 +4,7 @@
 //! Seeds and digests are strings, because a JSON number cannot hold every 64-bit value exactly. Only
 //! the field `env` depends on the machine, the clock or the number of threads.
 
-use crate::comparison::ComparisonJson;
+use crate::documents::comparison::ComparisonJson;
 use crate::documents::totals::{ScenarioCountsJson, TotalsJson, scenario_counts_json, totals_json};
 use crate::encoding::big_numbers::{DecimalString, Digest};
 use crate::encoding::tagged::{TaggedLine, json_document, json_line};

@@ -3,7 +3,7 @@
 use crate::overview::bands::{Band, FaultMark, arrange};
 use crate::overview::layout::{LABEL_WIDTH, paragraph};
 use crate::overview::states::{Change, Mark};
-use crate::sections::activity::format_time;
+use crate::text::format::format_time;
 use crate::text::styled::{Style, StyledText};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

@@ -2,9 +2,8 @@
 
 use crate::overview::layout::{fits_line, height, paragraph, shorten_node_lists};
 use crate::overview::states::NodeState;
-use crate::sections::activity::format_time;
 use crate::sections::measures::format_short_time;
-use crate::text::format::pluralize;
+use crate::text::format::{format_time, pluralize};
 use crate::text::styled::{Style, StyledText};
 use crate::timeline::describe::{describe_event, format_entry_count};
 use crate::timeline::faults::fault_label;

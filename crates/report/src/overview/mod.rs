@@ -14,11 +14,11 @@ use crate::overview::events::{
 };
 use crate::overview::layout::{height, paragraph, shorten_node_lists};
 use crate::overview::states::node_changes;
-use crate::sections::activity::{event_counts, format_time, property_phrases};
+use crate::sections::activity::{event_counts, property_phrases};
 use crate::sections::measures::{format_short_time, measure_notes, single_run_phrases};
 use crate::sections::scenario_line::{has_failed, status_label};
 use crate::subject::Subject;
-use crate::text::format::pluralize;
+use crate::text::format::{format_time, pluralize};
 use crate::text::styled::{Style, StyledText};
 use whitewater_campaign::internal::RunOutline;
 use whitewater_campaign::summary::Summary;

@@ -1,12 +1,11 @@
 //! Says what runs did and what was checked in them, so that a pass comes with its evidence.
 
 use crate::sections::totals::{pluralize_with_es, sum_totals};
-use crate::text::format::{format_number, pluralize};
+use crate::text::format::{format_time, pluralize};
 use crate::text::styled::StyledText;
 use whitewater_campaign::summary::{Summary, Totals};
 use whitewater_check::markers::Marker;
 use whitewater_check::property::Property;
-use whitewater_check::types::Nanos;
 use whitewater_scenario::family::Family;
 
 /// The properties of figure 3 of the Raft paper, under their names there.
@@ -93,27 +92,6 @@ pub(crate) fn property_phrases(summary: &Summary) -> Vec<String> {
         }
     }
     phrases
-}
-
-/// Formats virtual time in few characters: `170ms`, `1.25s`, `2m05s`, `3h20m`.
-pub(crate) fn format_time(time: Nanos) -> String {
-    let (millis, seconds) = (time / 1_000_000, time / 1_000_000_000);
-    let with_rest = |whole: u64, unit: char, rest: u64, rest_unit: char| match rest {
-        0 => format!("{}{unit}", format_number(whole)),
-        _ => format!("{}{unit}{rest:02}{rest_unit}", format_number(whole)),
-    };
-    match seconds {
-        0 if time > 0 => format!("{millis}ms"),
-        0..100 => {
-            format!("{seconds}.{:02}", millis % 1_000 / 10)
-                .trim_end_matches('0')
-                .trim_end_matches('.')
-                .to_owned()
-                + "s"
-        }
-        100..3_600 => with_rest(seconds / 60, 'm', seconds % 60, 's'),
-        _ => with_rest(seconds / 3_600, 'h', seconds / 60 % 60, 'm'),
-    }
 }
 
 #[cfg(test)]

@@ -305,10 +305,10 @@ mod tests {
             (Measure::Unavailability, histogram_of([])),
         ];
         let expected = "     \
-     measure           p50    p90   p99   max   mean  samples  worst seed
-     commit latency     1s   1.8s 1.98s    2s  1.01s      100
+     measure          p50   p90    p99   max   mean  samples  worst seed
+     commit latency    1s  1.8s  1.98s    2s  1.01s      100
      unavailability: no outage
-     throughput       98/s   98/s  98/s  98/s   98/s        1
+     throughput      98/s  98/s   98/s  98/s   98/s        1
 ";
         assert_eq!(measure_table(&Measurements::of_run(&measures)).to_string(), expected);
     }

@@ -2,6 +2,7 @@
 
 use unicode_width::UnicodeWidthStr;
 use whitewater_campaign::internal as shared;
+use whitewater_check::types::Nanos;
 use whitewater_scenario::scenario::is_terminal_control;
 
 #[doc(hidden)]
@@ -73,6 +74,27 @@ pub(crate) fn first_sentence(text: &str) -> String {
     let text = printable(text);
     let end = text.find(". ").map_or(text.len(), |period_offset| period_offset + 1);
     text[..end].to_owned()
+}
+
+/// Formats virtual time in few characters: `170ms`, `1.25s`, `2m05s`, `3h20m`.
+pub(crate) fn format_time(time: Nanos) -> String {
+    let (millis, seconds) = (time / 1_000_000, time / 1_000_000_000);
+    let with_rest = |whole: u64, unit: char, rest: u64, rest_unit: char| match rest {
+        0 => format!("{}{unit}", format_number(whole)),
+        _ => format!("{}{unit}{rest:02}{rest_unit}", format_number(whole)),
+    };
+    match seconds {
+        0 if time > 0 => format!("{millis}ms"),
+        0..100 => {
+            format!("{seconds}.{:02}", millis % 1_000 / 10)
+                .trim_end_matches('0')
+                .trim_end_matches('.')
+                .to_owned()
+                + "s"
+        }
+        100..3_600 => with_rest(seconds / 60, 'm', seconds % 60, 's'),
+        _ => with_rest(seconds / 3_600, 'h', seconds / 60 % 60, 'm'),
+    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Names a fault in a few words, for the bands and events of an overview.
 
-use crate::sections::activity::format_time;
+use crate::text::format::format_time;
 use whitewater_scenario::plan::{Direction, Endpoint, Interference};
 use whitewater_scenario::text::{format_rate, node_names};
 use whitewater_sim::internal::{FaultEffect, FaultPeriod, FaultedMessages};

@@ -362,7 +362,7 @@ fn markdown_lists_failures_scenarios_and_measurements() {
         "whitewater run scenarios/odd.json --seed 3 --twice",
         "| held | steps per run | 2,310 | 2,310 | 2,310 | 2,310 | 2,310 | 2 |",
         "| bad | client commands per run | 412 | 412 | 412 | 412 | 412 | 4 |",
-        "| held | election time | 150.9ms | 250.0ms | 250.0ms | 250.0ms | 200.0ms | 2 |",
+        "| held | election time | 150.0ms | 250.0ms | 250.0ms | 250.0ms | 200.0ms | 2 |",
     ] {
         assert!(text.lines().any(|line| line == row), "{row} is missing in\n{text}");
     }

@@ -249,7 +249,7 @@ fn median_election_time_above_its_limit_is_reported_as_failure() {
         failure_sections(&test_subject("swarm", seeds), &over_limit_summary, TraceMode::Nothing).to_string();
     let expected = "
 FAIL expectation over all seeds not met, 2 runs
-  expected election time p50 at most 150.0ms, measured 201.3ms (samples: 3)
+  expected election time p50 at most 150.0ms, measured 200.0ms (samples: 3)
   whitewater run scenarios/swarm.json --seeds 1..2
 
 ";
@@ -272,7 +272,7 @@ fn measures_are_shown_by_default_and_random_parameters_only_if_verbose() {
     let single_run_lines = |verbosity| {
         detail_lines(SeedRange::single(1), vec![verdict_with_elections(1, &[150, 250])], verbosity)
     };
-    let election_time_line = "election time: p50 151ms, max 250ms (2 samples)";
+    let election_time_line = "election time: p50 150ms, max 250ms (2 samples)";
     assert_eq!(single_run_lines(Verbosity::Quiet), Vec::<String>::new());
     for verbosity in [Verbosity::Normal, Verbosity::Alone] {
         assert_eq!(single_run_lines(verbosity), [election_time_line]);
@@ -293,7 +293,7 @@ fn measures_are_shown_by_default_and_random_parameters_only_if_verbose() {
         [
             "faults: crash 4, ring 2",
             "measure          p50    p90    p99    max   mean  samples  worst seed",
-            "election time  151ms  250ms  250ms  250ms  200ms        2"
+            "election time  150ms  250ms  250ms  250ms  200ms        2"
         ]
     );
     assert!(!multi_run_lines.iter().any(|line| line.starts_with("drawn")), "{multi_run_lines:?}");
@@ -392,11 +392,11 @@ fn json_report_includes_election_time_statistics_and_limit_check() {
     let stat_values = stat_names.map(|name| measure[name].as_u64().unwrap());
     assert_eq!(
         stat_values,
-        [3, 100_000_000, 201_326_591, 300_000_000, 300_000_000, 300_000_000, 200_000_000]
+        [3, 100_000_000, 200_000_000, 300_000_000, 300_000_000, 300_000_000, 200_000_000]
     );
     let bound_result = &scenario["expectations"][0];
     assert_eq!((&bound_result["held"], &bound_result["over_seeds"]), (&false.into(), &true.into()));
-    assert_eq!(bound_result["measured"], "201.3ms (samples: 3)");
+    assert_eq!(bound_result["measured"], "200.0ms (samples: 3)");
     let total = &value["total"];
     assert_eq!((&total["faults_by_kind"]["crash"], &total["faults_by_kind"]["wipe"]), (&4.into(), &0.into()));
     assert_eq!((&total["stalled"], &total["impossible"]), (&1.into(), &0.into()));
