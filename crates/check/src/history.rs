@@ -5,11 +5,15 @@
 //! operation took effect. An external checker needs only the operation, the two sequence numbers
 //! and the result.
 
+use crate::internal::window::{ForgottenHistory, Window};
 use crate::operation::{Operation, Value};
-use crate::types::{At, Command, Index};
+use crate::types::{At, Command, Index, Nanos};
 
 #[doc(hidden)]
 pub use crate::compat::history::*;
+
+/// Stands for the position of a forgotten operation that follows a retained one of its session.
+const FORGOTTEN: u32 = u32::MAX;
 
 /// A client operation, with the log position at which it took effect and the response to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,7 +79,8 @@ pub struct History {
     /// state machines read only the invocations.
     lifecycles: Vec<OperationLifecycle>,
     /// Each operation's position in the history, indexed by session and then by serial number minus 1.
-    positions_by_session: Vec<Vec<u32>>,
+    positions_by_session: Vec<Window<u32>>,
+    forgotten_count: u64,
     /// The number of invocations and responses so far.
     event_count: u64,
     /// The highest index that a client response has confirmed.
@@ -120,6 +125,9 @@ impl OperationLifecycle {
 impl History {
     /// Every operation, in the order of the requests.
     pub fn operations(&self) -> impl ExactSizeIterator<Item = OperationRecord> {
+        if self.forgotten_count > 0 {
+            ForgottenHistory::unwind();
+        }
         self.lifecycles
             .iter()
             .zip(&self.invocations)
@@ -143,15 +151,68 @@ impl History {
     /// Returns true if the command is the latest one of its session.
     #[inline]
     pub(crate) fn is_latest_in_session(&self, command: Command) -> bool {
-        let session_len = self.positions_by_session.get(command.client() as usize).map_or(0, Vec::len);
-        command.serial() == session_len as u64
+        command.serial() == self.last_serial(command.client())
+    }
+
+    /// Returns true if a client has sent the command, even if it is forgotten.
+    pub(crate) fn was_invoked(&self, command: Command) -> bool {
+        (1..=self.last_serial(command.client())).contains(&command.serial())
+    }
+
+    /// Returns true if a client sent the command before `time`, as is assumed of a forgotten one.
+    pub(crate) fn was_invoked_before(&self, command: Command, time: Nanos) -> bool {
+        self.was_invoked(command) && {
+            let positions = &self.positions_by_session[command.client() as usize];
+            let is_forgotten = command.serial() <= positions.start()
+                || positions.get(command.serial() - 1) == Some(&FORGOTTEN);
+            is_forgotten || self.get(command).is_some_and(|record| record.invoked.time < time)
+        }
+    }
+
+    #[inline]
+    fn last_serial(&self, session: u32) -> u64 {
+        self.positions_by_session.get(session as usize).map_or(0, Window::end)
+    }
+
+    pub(crate) fn operation_count(&self) -> u64 {
+        self.forgotten_count + self.retained_count()
+    }
+
+    pub(crate) fn retained_count(&self) -> u64 {
+        self.invocations.len() as u64
+    }
+
+    /// Forgets the operations for which `is_obsolete` returns true, and moves the others together.
+    pub(crate) fn forget(&mut self, is_obsolete: impl Fn(&OperationRecord) -> bool) {
+        let mut kept_count = 0;
+        for old_position in 0..self.invocations.len() {
+            let (invocation, lifecycle) = (self.invocations[old_position], self.lifecycles[old_position]);
+            let positions = &mut self.positions_by_session[invocation.command.client() as usize];
+            let position = positions.get_mut(invocation.command.serial() - 1).expect("it was invoked");
+            if is_obsolete(&lifecycle.to_record(invocation)) {
+                *position = FORGOTTEN;
+                self.forgotten_count += 1;
+            } else {
+                *position = kept_count as u32;
+                self.invocations[kept_count] = invocation;
+                self.lifecycles[kept_count] = lifecycle;
+                kept_count += 1;
+            }
+        }
+        self.invocations.truncate(kept_count);
+        self.lifecycles.truncate(kept_count);
+        for positions in &mut self.positions_by_session {
+            let count = positions.retained().iter().take_while(|position| **position == FORGOTTEN).count();
+            positions.forget_before(positions.start() + count as u64);
+        }
     }
 
     /// Removes all operations and keeps the allocations.
     pub(crate) fn clear(&mut self) {
         self.invocations.clear();
         self.lifecycles.clear();
-        self.positions_by_session.iter_mut().for_each(Vec::clear);
+        self.positions_by_session.iter_mut().for_each(Window::clear);
+        self.forgotten_count = 0;
         (self.event_count, self.highest_completed_index) = (0, 0);
     }
 
@@ -159,13 +220,13 @@ impl History {
     pub(crate) fn record_invocation(&mut self, at: At, command: Command, operation: Operation) {
         let session = command.client() as usize;
         if session >= self.positions_by_session.len() {
-            self.positions_by_session.resize_with(session + 1, Vec::new);
+            self.positions_by_session.resize_with(session + 1, Window::default);
         }
         let positions_by_session = &mut self.positions_by_session[session];
         assert!(
-            command.serial() == positions_by_session.len() as u64 + 1,
+            command.serial() == positions_by_session.end() + 1,
             "{command} is out of sequence after {} operations of its session",
-            positions_by_session.len()
+            positions_by_session.end()
         );
         positions_by_session.push(self.invocations.len() as u32);
         self.event_count += 1;
@@ -217,8 +278,11 @@ impl History {
     #[inline]
     fn position_of(&self, command: Command) -> Option<usize> {
         let positions_by_session = self.positions_by_session.get(command.client() as usize)?;
-        let index_in_session = usize::try_from(command.serial() - 1).ok()?;
-        positions_by_session.get(index_in_session).map(|&position| position as usize)
+        let position = *positions_by_session.get(command.serial().wrapping_sub(1))?;
+        if position == FORGOTTEN {
+            ForgottenHistory::unwind();
+        }
+        Some(position as usize)
     }
 }
 

@@ -34,6 +34,7 @@
 //! | `state/observations.rs` | a node's observed state before and after a step |
 //! | [`membership`], `state/quorums.rs` | configurations, and which one a node's quorums are checked against |
 //! | `state/by_term.rs` | a map keyed by term that stays small even if terms are huge |
+//! | `internal/window.rs` | a vector whose start a long run forgets, without weakening a check |
 //!
 //! `coverage.rs` counts coverage [`markers`]: events that show whether a passing run tested
 //! anything.

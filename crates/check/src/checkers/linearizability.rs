@@ -67,6 +67,15 @@ impl LinearizabilityChecker {
         self.mismatched_keys.clear();
     }
 
+    /// Returns true once a response has not matched the log, because later ones are checked by a search.
+    pub(crate) fn needs_whole_history(&self) -> bool {
+        !self.mismatched_keys.is_empty()
+    }
+
+    pub(crate) fn forget_before(&mut self, index: Index) {
+        self.model.forget_before(index);
+    }
+
     /// Applies an operation to the model and returns its result. `index` must increase with each call.
     #[inline]
     pub(crate) fn apply(&mut self, index: Index, operation: Operation) -> Value {

@@ -7,6 +7,7 @@
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
+use crate::internal::window::Window;
 use crate::property::Property;
 use crate::state::prefix_hashes::PrefixHash;
 use crate::types::{At, Command, Entry, Index, Term};
@@ -17,7 +18,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LogMatchingChecker {
     /// The observed entry with the highest term at each log index, starting at index 1.
-    entries: Vec<ObservedEntry>,
+    entries: Window<ObservedEntry>,
     /// The observed entries whose term is lower than the highest term seen at their index.
     older_term_entries: BTreeMap<(Index, Term), ObservedEntry>,
     /// The first conflict found in the current step: its index, the known entry and the new entry.
@@ -40,17 +41,22 @@ impl LogMatchingChecker {
         self.first_conflict = None;
     }
 
+    /// Forgets the entries before `index`, which some log must have reached.
+    pub(crate) fn forget_before(&mut self, index: Index) {
+        self.entries.forget_before(index - 1);
+        self.older_term_entries = self.older_term_entries.split_off(&(index, 0));
+    }
+
     /// Records that a node's log has `entry` at `index`. Entries are passed in log order, so `index` is
     /// at most one past the longest log so far. The exception is an entry that follows a snapshot which
     /// matches no observed log. Such an entry is ignored.
     #[inline]
     pub(crate) fn on_entry(&mut self, at: At, index: Index, entry: Entry, prefix_hash: PrefixHash) {
         let new_entry = ObservedEntry { term: entry.term, command: entry.command, prefix_hash, at };
-        let observed_len = self.entries.len();
-        let Some(observed) = self.entries.get_mut(index as usize - 1) else {
+        let Some(observed) = self.entries.get_mut(index - 1) else {
             // A node may install a snapshot that matches no observed log, so its next entry can lie
             // beyond all known indexes. Skip such an entry, because storing it would leave a gap.
-            if index as usize - 1 == observed_len {
+            if index - 1 == self.entries.end() {
                 self.entries.push(new_entry);
             }
             return;
@@ -73,13 +79,13 @@ impl LogMatchingChecker {
 
     /// The highest index that was observed in any log.
     pub(crate) fn last_index(&self) -> Index {
-        self.entries.len() as Index
+        self.entries.end()
     }
 
     /// The hash of the log prefix that ends at this index and term; `None` if no observed log has such
     /// an entry.
     pub(crate) fn prefix_hash_at(&self, index: Index, term: Term) -> Option<PrefixHash> {
-        let observed = self.entries.get(usize::try_from(index.checked_sub(1)?).ok()?)?;
+        let observed = self.entries.get(index.checked_sub(1)?)?;
         if observed.term == term {
             Some(observed.prefix_hash)
         } else {
@@ -89,7 +95,7 @@ impl LogMatchingChecker {
 
     /// The last entry of the log prefix with this last index and hash; `None` if it was never observed.
     pub(crate) fn entry(&self, index: Index, prefix_hash: PrefixHash) -> Option<Entry> {
-        let observed = self.entries.get(usize::try_from(index.checked_sub(1)?).ok()?)?;
+        let observed = self.entries.get(index.checked_sub(1)?)?;
         let older_entries =
             || self.older_term_entries.range((index, 0)..=(index, Term::MAX)).map(|(_, observed)| observed);
         let observed = if observed.prefix_hash == prefix_hash {
@@ -104,7 +110,7 @@ impl LogMatchingChecker {
     #[inline]
     pub(crate) fn on_step(&mut self, at: At, violations: &mut Findings) {
         // Count Log Matching as checked only once some log has an entry.
-        if !self.entries.is_empty() {
+        if !self.entries.retained().is_empty() {
             violations.mark_checked(Property::LogMatching);
         }
         if let Some((index, first_entry, second_entry)) = self.first_conflict.take() {

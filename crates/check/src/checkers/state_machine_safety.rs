@@ -8,6 +8,7 @@
 
 use crate::finding::Findings;
 use crate::finding::statement::{Effect, Evidence, Statement};
+use crate::internal::window::Window;
 use crate::operation::Value;
 use crate::property::Property;
 use crate::types::StateMachineState;
@@ -18,7 +19,9 @@ use std::ops::RangeInclusive;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StateMachineSafetyChecker {
     /// For each log index from 1, the command, result and state on the first node that applied it.
-    first_applied_entries: Vec<AppliedEntry>,
+    first_applied_entries: Window<AppliedEntry>,
+    /// How many of the forgotten entries had a command that no client sent.
+    pub(crate) forgotten_unrequested_count: u64,
     /// How far each node has applied since its last start.
     last_applied_by_node: Vec<LastApplied>,
 }
@@ -61,6 +64,7 @@ impl LastApplied {
 impl StateMachineSafetyChecker {
     pub(crate) fn reset(&mut self, node_count: usize) {
         self.first_applied_entries.clear();
+        self.forgotten_unrequested_count = 0;
         self.last_applied_by_node.clear();
         self.last_applied_by_node.resize(node_count, LastApplied::default());
     }
@@ -74,7 +78,26 @@ impl StateMachineSafetyChecker {
     /// The highest index that any node has applied.
     #[inline]
     pub(crate) fn last_applied_index(&self) -> Index {
-        self.first_applied_entries.len() as Index
+        self.first_applied_entries.end()
+    }
+
+    /// The highest index that some node had applied before `time`, or else the last forgotten one.
+    pub(crate) fn last_index_applied_before(&self, time: Nanos) -> Index {
+        let entries = &self.first_applied_entries;
+        entries.start() + entries.retained().partition_point(|entry| entry.at.time < time) as Index
+    }
+
+    /// The applied commands that are not forgotten.
+    pub(crate) fn retained_commands(&self) -> impl Iterator<Item = Command> {
+        self.first_applied_entries.retained().iter().filter_map(|entry| entry.command)
+    }
+
+    /// Forgets the entries before `index`, which some node must have applied.
+    pub(crate) fn forget_before(&mut self, index: Index, was_invoked: impl Fn(Command) -> bool) {
+        let entries = &mut self.first_applied_entries;
+        let commands = entries.slice(entries.start(), index - 1).iter().filter_map(|entry| entry.command);
+        self.forgotten_unrequested_count += commands.filter(|command| !was_invoked(*command)).count() as u64;
+        entries.forget_before(index - 1);
     }
 
     /// The command, result and state on the first node that applied `index`; `None` if no node has.
@@ -102,7 +125,7 @@ impl StateMachineSafetyChecker {
                     divergence_evidence(index, previous_hash, first_apply, applied_entry)
                 });
             }
-            None if position_of_index(index) == self.first_applied_entries.len() => {
+            None if position_of_index(index) == self.first_applied_entries.end() => {
                 self.first_applied_entries.push(applied_entry);
                 return true;
             }
@@ -201,8 +224,8 @@ fn snapshot_mismatch_evidence(
 
 /// Converts a log index to a vector position. Index 0 has no entry, and maps to an out-of-range
 /// position.
-fn position_of_index(index: Index) -> usize {
-    index.checked_sub(1).and_then(|position| usize::try_from(position).ok()).unwrap_or(usize::MAX)
+fn position_of_index(index: Index) -> u64 {
+    index.wrapping_sub(1)
 }
 
 /// Reports a node that skipped an index or applied one again.

@@ -139,9 +139,15 @@ pub(crate) fn check_commits_durable(
     quorums: &QuorumTracker,
     violations: &mut Findings,
 ) {
+    let durable_nodes_at = |index| {
+        nodes_with_durable_prefix(logs, index, commits.hash_at(index).expect("committed indexes have ids"))
+    };
+    // A disk that holds the last committed entry holds all earlier ones, including the forgotten ones.
+    if quorums.is_still_durable(durable_nodes_at(commits.last_index())) {
+        return;
+    }
     for index in 1..=commits.last_index() {
-        let prefix_hash = commits.hash_at(index).expect("committed indexes have ids");
-        let durable_nodes = nodes_with_durable_prefix(logs, index, prefix_hash);
+        let durable_nodes = durable_nodes_at(index);
         if !quorums.is_still_durable(durable_nodes) {
             violations.report(Property::CommitDurability, at, || {
                 let (durable_count, voter_count) = quorums.count_voters(durable_nodes);

@@ -9,6 +9,7 @@ mod audit;
 mod deferred;
 mod effects;
 mod elections;
+mod forgetting;
 mod lost_state;
 mod membership;
 mod pre_vote;
@@ -542,7 +543,7 @@ impl Checks {
 
     /// Combines a node's new and previous observations into one step. Also records an advance of the
     /// commit index, if the node's log reaches that index.
-    #[inline]
+    #[inline(always)]
     fn observe_step(&mut self, at: At, state: Observation, log_change: Option<LogChange>) -> ObservedStep {
         let LastObservation { state: before, at: before_at, valid_commit_index: previous_commit_index } =
             self.nodes.last_observed[at.node.slot()];
@@ -550,7 +551,7 @@ impl Checks {
         let index = state.commit_index;
         // A commit index beyond the log is not recorded. The monotonicity checker reports it.
         let commit_advanced = index > previous_commit_index && index <= state.last_index;
-        let commit = memory_log.hash_at(index).filter(|_| commit_advanced).map(|prefix_hash| {
+        let commit = commit_advanced.then(|| memory_log.hash_at(index)).flatten().map(|prefix_hash| {
             let status = self.commits.record(memory_log, index);
             if let CommitStatus::NewlyCommitted(_) = status {
                 self.fresh_reads.on_commit(at, state.term, index);

@@ -37,7 +37,12 @@ pub(crate) struct CommittedLog(PrefixHashes);
 impl CommittedLog {
     /// Removes all entries and keeps the allocation.
     pub(crate) fn clear(&mut self) {
-        self.0.truncate(0);
+        self.0.clear();
+    }
+
+    /// See [`PrefixHashes::forget_before`].
+    pub(crate) fn forget_before(&mut self, index: Index, kept_indexes: impl Iterator<Item = Index>) {
+        self.0.forget_before(index, kept_indexes);
     }
 
     /// The highest index that any node has reported as committed.

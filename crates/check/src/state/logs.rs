@@ -52,10 +52,15 @@ pub(crate) type DurableHashes = Vec<PrefixHash>;
 impl TrackedLog {
     /// Removes all entries and keeps the allocations.
     pub(crate) fn clear(&mut self) {
-        self.in_memory.truncate(0);
+        self.in_memory.clear();
         self.disk_only_hashes.clear();
         self.lost_copies.clear();
         (self.common_index, self.snapshot) = (0, (0, 0));
+    }
+
+    /// The index up to which the node has compacted its log in memory, and its disk holds the same entries.
+    pub(crate) fn compacted_index(&self) -> Index {
+        self.snapshot.0.min(self.common_index)
     }
 
     /// Copies the prefix hashes of the durable log, up to `last_index`.
@@ -122,7 +127,7 @@ impl TrackedLog {
             prefix_hash = extend_prefix_hash(prefix_hash, entry);
             // While the disk agrees with memory, extend the shared prefix instead of storing the hash twice.
             if self.disk_only_hashes.is_empty()
-                && self.in_memory.hash_at(self.common_index + 1) == Some(prefix_hash)
+                && self.in_memory.recent_hash_at(self.common_index + 1) == Some(prefix_hash)
             {
                 self.common_index += 1;
             } else {
@@ -253,7 +258,9 @@ impl TrackedLog {
     fn unshare_entries_after(&mut self, last_index: Index) {
         while self.common_index > last_index {
             self.disk_only_hashes.push_front(
-                self.in_memory.hash_at(self.common_index).expect("memory reaches up to where both agree"),
+                self.in_memory
+                    .recent_hash_at(self.common_index)
+                    .expect("memory reaches up to where both agree"),
             );
             self.common_index -= 1;
         }
@@ -261,11 +268,9 @@ impl TrackedLog {
 
     /// Extends the shared prefix over entries that memory and disk have in common. Call this after memory changes.
     fn extend_shared_prefix(&mut self) {
-        while self
-            .disk_only_hashes
-            .front()
-            .is_some_and(|prefix_hash| self.in_memory.hash_at(self.common_index + 1) == Some(*prefix_hash))
-        {
+        while self.disk_only_hashes.front().is_some_and(|prefix_hash| {
+            self.in_memory.recent_hash_at(self.common_index + 1) == Some(*prefix_hash)
+        }) {
             self.disk_only_hashes.pop_front();
             self.common_index += 1;
         }

@@ -5,6 +5,7 @@
 //! bypassed the log can be compared with the state at its read index. The caller passes each
 //! operation once.
 
+use crate::internal::window::ForgottenHistory;
 use crate::operation::{Operation, Value};
 use crate::types::Index;
 use std::collections::BTreeMap;
@@ -20,12 +21,24 @@ pub(crate) struct ValueVersion {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct KeyValueModel {
     versions_by_key: BTreeMap<u32, Vec<ValueVersion>>,
+    /// The lowest index at which the values are known.
+    first_index: Index,
 }
 
 impl KeyValueModel {
     /// Removes all versions and keeps the allocations.
     pub(crate) fn clear(&mut self) {
         self.versions_by_key.values_mut().for_each(Vec::clear);
+        self.first_index = 0;
+    }
+
+    /// Forgets the versions that were overwritten at or before `index`.
+    pub(crate) fn forget_before(&mut self, index: Index) {
+        for versions in self.versions_by_key.values_mut() {
+            let visible_count = versions.partition_point(|version| version.index <= index);
+            versions.drain(..visible_count.saturating_sub(1));
+        }
+        self.first_index = index;
     }
 
     /// Applies an operation and returns its result. `index` must increase with each call.
@@ -44,6 +57,9 @@ impl KeyValueModel {
     /// The last version of `key` written at or before log index `index`; value 0 if there is none.
     #[inline]
     pub(crate) fn version_at(&self, key: u32, index: Index) -> ValueVersion {
+        if index < self.first_index {
+            ForgottenHistory::unwind();
+        }
         let versions = self.versions_by_key.get(&key).map_or(&[][..], Vec::as_slice);
         let visible_count = match versions.last() {
             // Most reads are of the latest version, and need no binary search.

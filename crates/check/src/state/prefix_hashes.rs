@@ -5,6 +5,7 @@
 //! collision. This module computes the hashes from the entries that a replica exposes, so the
 //! checkers do not rely on what a system reports about its own log.
 
+use crate::internal::window::{ForgottenHistory, Window};
 use crate::types::{Command, Entry, Index};
 
 /// A chained hash that identifies a log prefix: all entries up to some index.
@@ -38,32 +39,78 @@ fn fold_multiply(a: u64, b: u64) -> u64 {
 /// The hashes of all prefixes of one log, by last index. Index 0 holds the hash of the empty
 /// prefix.
 #[derive(Clone, Debug)]
-pub(crate) struct PrefixHashes(Vec<PrefixHash>);
+pub(crate) struct PrefixHashes {
+    hashes: Window<PrefixHash>,
+    /// The hashes that were kept when those around them were forgotten, sorted by index.
+    landmarks: Vec<(Index, PrefixHash)>,
+}
 
 impl Default for PrefixHashes {
     fn default() -> Self {
-        Self(vec![EMPTY_PREFIX_HASH])
+        let mut empty_log = Self { hashes: Window::default(), landmarks: Vec::new() };
+        empty_log.clear();
+        empty_log
     }
 }
 
 impl PrefixHashes {
+    /// Removes all entries and keeps the allocations.
+    pub(crate) fn clear(&mut self) {
+        self.hashes.clear();
+        self.hashes.push(EMPTY_PREFIX_HASH);
+        self.landmarks.clear();
+    }
+
+    /// The lowest index from which no hash is forgotten.
+    pub(crate) fn first_index(&self) -> Index {
+        self.hashes.start()
+    }
+
     /// The index of the last entry.
     #[inline]
     pub(crate) fn last_index(&self) -> Index {
-        self.0.len() as Index - 1
+        self.hashes.end() - 1
     }
 
     /// The hash of the log prefix that ends at `index`; `None` if the log is shorter.
     #[inline]
     pub(crate) fn hash_at(&self, index: Index) -> Option<PrefixHash> {
-        self.0.get(usize::try_from(index).ok()?).copied()
+        let offset = usize::try_from(index.wrapping_sub(self.hashes.start())).unwrap_or(usize::MAX);
+        match self.hashes.retained().get(offset) {
+            Some(prefix_hash) => Some(*prefix_hash),
+            None if index < self.hashes.start() => Some(self.landmark_at(index)),
+            None => None,
+        }
+    }
+
+    /// Like [`Self::hash_at`], but faster, for an index that is not forgotten.
+    #[inline]
+    pub(crate) fn recent_hash_at(&self, index: Index) -> Option<PrefixHash> {
+        self.hashes.get(index).copied()
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn landmark_at(&self, index: Index) -> PrefixHash {
+        match self.landmarks.binary_search_by_key(&index, |landmark| landmark.0) {
+            Ok(position) => self.landmarks[position].1,
+            Err(_) if index == 0 => EMPTY_PREFIX_HASH,
+            Err(_) => ForgottenHistory::unwind(),
+        }
+    }
+
+    /// Forgets the hashes before `index`, except at the ascending `kept_indexes`. The log must reach `index`.
+    pub(crate) fn forget_before(&mut self, index: Index, kept_indexes: impl Iterator<Item = Index>) {
+        self.landmarks.extend(kept_indexes.filter_map(|kept| Some((kept, *self.hashes.get(kept)?))));
+        self.hashes.forget_before(index);
     }
 
     /// Appends an entry and returns the hash of the extended log.
     #[inline]
     pub(crate) fn push(&mut self, entry: Entry) -> PrefixHash {
-        let prefix_hash = self.hash_with_next_entry(self.last_index(), entry);
-        self.0.push(prefix_hash);
+        let last_hash = self.hashes.retained().last().expect("the last hash is never forgotten");
+        let prefix_hash = extend_prefix_hash(*last_hash, entry);
+        self.hashes.push(prefix_hash);
         prefix_hash
     }
 
@@ -71,40 +118,40 @@ impl PrefixHashes {
     /// log.
     #[inline]
     pub(crate) fn hash_with_next_entry(&self, index: Index, entry: Entry) -> PrefixHash {
-        extend_prefix_hash(self.0[index as usize], entry)
+        extend_prefix_hash(self.recent_hash_at(index).expect("the log reaches the index"), entry)
     }
 
     /// Removes the entries after `last_index`. A shorter log does not change.
+    #[inline]
     pub(crate) fn truncate(&mut self, last_index: Index) {
-        self.0.truncate(
-            usize::try_from(last_index).map_or(usize::MAX, |last_index| last_index.saturating_add(1)),
-        );
+        self.hashes.truncate_after(last_index);
     }
 
     /// The highest index, at most `last_index`, up to which both logs are equal. `other` must reach `last_index`.
     pub(crate) fn common_index(&self, other: &Self, last_index: Index) -> Index {
-        let hash_pairs = self.0.iter().zip(&other.0[..=last_index as usize]);
         // Equal hashes imply equal prefixes, so the first match from the end is the last common index.
-        let mismatch_count =
-            hash_pairs.rev().position(|(own_hash, other_hash)| own_hash == other_hash).unwrap_or(0);
-        last_index.min(self.last_index()) - mismatch_count as Index
+        (1..=last_index.min(self.last_index()))
+            .rfind(|&index| self.hash_at(index) == other.hash_at(index))
+            .unwrap_or(0)
     }
 
     /// The prefix hashes after `from_index`, up to and including `last_index`. The log must reach `last_index`.
+    #[inline]
     pub(crate) fn hashes_between(&self, from_index: Index, last_index: Index) -> &[PrefixHash] {
-        &self.0[from_index as usize + 1..=last_index as usize]
+        self.hashes.slice(from_index + 1, last_index + 1)
     }
 
     /// Appends one prefix hash for each new entry, in log order.
+    #[inline]
     pub(crate) fn extend(&mut self, hashes: impl IntoIterator<Item = PrefixHash>) {
-        self.0.extend(hashes);
+        for prefix_hash in hashes {
+            self.hashes.push(prefix_hash);
+        }
     }
 
     /// Copies the entries of `other` after the end of this log, up to `last_index`. `other` must reach `last_index`.
     pub(crate) fn extend_from_log(&mut self, other: &Self, last_index: Index) {
-        for &prefix_hash in &other.0[self.0.len()..=last_index as usize] {
-            self.0.push(prefix_hash);
-        }
+        self.extend(other.hashes_between(self.last_index(), last_index).iter().copied());
     }
 }
 

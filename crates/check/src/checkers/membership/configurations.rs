@@ -4,6 +4,7 @@
 use crate::membership::Membership;
 use crate::state::prefix_hashes::{PrefixHash, PrefixHashes};
 use crate::types::{Entry, Index};
+use std::ops::Range;
 
 /// A configuration and the index of its entry; 0 for the initial configuration.
 pub(crate) type IndexedConfig = (Index, Membership);
@@ -46,6 +47,11 @@ impl ConfigEntries {
             self.entries.insert(insert_position, new_entry);
         }
         Some(members)
+    }
+
+    /// The indexes in `range` at which any log has held a configuration entry, in ascending order.
+    pub(crate) fn indexes_in(&self, range: Range<Index>) -> impl Iterator<Item = Index> {
+        self.entries.iter().map(|entry| entry.0).filter(move |index| range.contains(index))
     }
 
     /// Returns true if any log has held an entry with the configuration `members`.
