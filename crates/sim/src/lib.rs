@@ -33,6 +33,7 @@ mod compat;
 pub mod contract_types;
 mod environment;
 pub mod explore;
+mod forgetting;
 pub mod interleave;
 #[doc(hidden)]
 pub mod internal;

@@ -1,17 +1,14 @@
 //! Ends a run before the run exhausts memory, because a failed allocation aborts the whole process.
 //!
-//! The operation history and the trace grow with the length of a run, and a fixed limit would
-//! reject runs that fit on a larger machine. Instead, a large run periodically makes a test
+//! The trace, and a history that cannot be forgotten, grow with the length of a run. A fixed limit
+//! would reject runs that fit on a larger machine. Instead, a large run periodically makes a test
 //! allocation to find out whether there is room to grow.
 
 use crate::environment::Environment;
 use crate::verdict::Verdict;
-use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
+use crate::verdict::kind::{ExpectationKind, HasExpectationKind, SIMULATOR_LIMIT};
 use crate::world::scene::RunObserver;
 use std::hint::black_box;
-
-/// The number of simulation events between two checks of memory use.
-const EVENTS_PER_MEMORY_CHECK: u64 = 1 << 12;
 
 /// No test allocation is made while a run's estimated memory use is below this many bytes.
 const MEMORY_CHECK_THRESHOLD_BYTES: u64 = 32 << 20;
@@ -27,13 +24,11 @@ const BYTES_PER_INDEXED_RECORD: u64 = 128;
 /// The estimated memory use of one trace record when the trace is rendered as text.
 const BYTES_PER_RENDERED_RECORD: u64 = 448;
 
-/// The prefix of the message that [`out_of_memory_message`] returns.
-const OUT_OF_MEMORY_PREFIX: &str = "out of memory";
+/// What identifies the message that [`out_of_memory_message`] returns.
+const OUT_OF_MEMORY: &str = "out of memory";
 
 /// Estimates the memory use of one run, and detects when the run must end for lack of memory.
 pub(crate) struct MemoryGuard {
-    /// The event count at which memory use is checked next.
-    next_check_at_event: u64,
     /// The size of the latest test allocation. No new test is needed until the estimated memory use
     /// exceeds this size.
     last_test_allocation_bytes: u64,
@@ -47,25 +42,14 @@ impl MemoryGuard {
         let trace_may_be_rendered = observer.is_none_or(RunObserver::wants_contents);
         let bytes_per_trace_record =
             if trace_may_be_rendered { BYTES_PER_RENDERED_RECORD } else { BYTES_PER_INDEXED_RECORD };
-        Self {
-            next_check_at_event: EVENTS_PER_MEMORY_CHECK,
-            last_test_allocation_bytes: MEMORY_CHECK_THRESHOLD_BYTES,
-            bytes_per_trace_record,
-        }
+        Self { last_test_allocation_bytes: MEMORY_CHECK_THRESHOLD_BYTES, bytes_per_trace_record }
     }
 
-    /// Returns true if the run must end because there is not enough memory for the run to grow.
-    #[inline]
-    pub(crate) fn is_memory_exhausted(&mut self, environment: &Environment) -> bool {
-        environment.counters.event_count >= self.next_check_at_event && !self.has_memory_to_grow(environment)
-    }
-
-    #[cold]
-    fn has_memory_to_grow(&mut self, environment: &Environment) -> bool {
-        self.next_check_at_event = environment.counters.event_count + EVENTS_PER_MEMORY_CHECK;
+    /// Returns false if the run must end because there is not enough memory for the run to grow.
+    pub(crate) fn has_memory_to_grow(&mut self, environment: &Environment) -> bool {
         let trace_record_count = environment.trace.records().len() as u64;
-        let estimated_bytes = operation_count(environment) * BYTES_PER_OPERATION
-            + environment.stored_entry_count * BYTES_PER_LOG_ENTRY
+        let estimated_bytes = environment.checks.retained_operation_count() * BYTES_PER_OPERATION
+            + environment.uncompacted_entry_count() * BYTES_PER_LOG_ENTRY
             + trace_record_count * self.bytes_per_trace_record;
         if estimated_bytes <= self.last_test_allocation_bytes {
             return true;
@@ -90,7 +74,7 @@ pub fn has_memory_to_render_trace(verdict: &Verdict) -> bool {
 pub fn ran_out_of_memory(verdict: &Verdict) -> bool {
     verdict.unmet().any(|unmet_expectation| {
         unmet_expectation.kind() == ExpectationKind::Termination
-            && unmet_expectation.measured.starts_with(OUT_OF_MEMORY_PREFIX)
+            && unmet_expectation.measured.contains(OUT_OF_MEMORY)
     })
 }
 
@@ -107,14 +91,10 @@ fn can_allocate(bytes: u64) -> bool {
 /// Describes how far a run got before it ran out of memory.
 pub(crate) fn out_of_memory_message(environment: &Environment) -> String {
     format!(
-        "{OUT_OF_MEMORY_PREFIX} after {} ms of virtual time, {} steps and {} client operations; shorten `run_for` \
-         or reduce the load",
+        "{SIMULATOR_LIMIT}: {OUT_OF_MEMORY} after {} ms of virtual time, {} steps and {} client operations; \
+         shorten `run_for` or reduce the load",
         environment.now / 1_000_000,
         environment.step_count,
-        operation_count(environment)
+        environment.checks.operation_count()
     )
-}
-
-fn operation_count(environment: &Environment) -> u64 {
-    environment.checks.history().operations().len() as u64
 }

@@ -3,6 +3,7 @@
 use crate::environment::node_messages::MAX_MESSAGES_IN_FLIGHT;
 use crate::environment::{Environment, MAX_STORED_LOG_ENTRIES};
 use crate::explore::{Bounds, Exploration, Explorer, Granularity};
+use crate::forgetting::Forgetting;
 use crate::interleave::Interleaver;
 use crate::memory::{MemoryGuard, out_of_memory_message};
 use crate::net::payloads::Payloads;
@@ -10,6 +11,7 @@ use crate::record::admin_requests::AdminCounts;
 use crate::record::periods::Periods;
 use crate::record::trace::{Record, TraceRetention};
 use crate::replica::{Message, System, Unsupported};
+use crate::verdict::kind::SIMULATOR_LIMIT;
 use crate::verdict::{RecoveryOutcome, Verdict};
 use crate::world::World;
 use crate::world::expectations::unmet_termination_expectation;
@@ -18,14 +20,15 @@ use crate::world::liveness::message_storm::{are_most_entries_in_messages, descri
 use crate::world::scene::RunObserver;
 use crate::world::systems::NodeSystems;
 use std::fmt;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::finding::{Finding, Findings};
 use whitewater_check::internal::exercised::{ExercisedChecks, OptionalCheck};
+use whitewater_check::internal::window::ForgottenHistory;
 use whitewater_check::property::Property;
-use whitewater_check::types::NodeId;
+use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::internal::Measurements;
 use whitewater_scenario::plan::{Expect, Plan};
 
@@ -37,6 +40,12 @@ pub use crate::compat::run::*;
 /// load over zero-latency links produce 8 million events per second.
 const BASE_EVENT_BUDGET: u64 = 10_000_000;
 const LOG2_NANOS_PER_EXTRA_EVENT: u32 = 6;
+
+/// No run has more events than this, because steps, messages and queued events are numbered with 32 bits.
+const MAX_EVENTS: u64 = 4_000_000_000;
+
+/// The number of events after which a run forgets old history, checks its memory and reports its progress.
+const EVENTS_PER_UPKEEP: u64 = 1 << 12;
 
 /// The maximum number of client operations that may await a response at once. Open-loop clients
 /// reach the limit if they send faster than the cluster responds.
@@ -65,7 +74,7 @@ pub struct Settings {
     pub history: bool,
     /// Whether to run the independent linearizability checker on the history after the run. Can be slow.
     pub judge: bool,
-    /// Aborts the run after this many events.
+    /// Aborts the run after this many events, or after four billion at the latest.
     pub max_events: u64,
 }
 
@@ -81,7 +90,7 @@ impl Default for Settings {
             story: false,
             history: false,
             judge: false,
-            max_events: 1_000_000_000,
+            max_events: MAX_EVENTS,
         }
     }
 }
@@ -93,6 +102,8 @@ pub struct RunMonitor {
     runs_started: AtomicU64,
     event_count: AtomicU64,
     cancelled: AtomicBool,
+    time: AtomicU64,
+    run_for: AtomicU64,
 }
 
 impl RunMonitor {
@@ -118,6 +129,19 @@ impl RunMonitor {
     #[must_use]
     pub fn is_cancelled(&self) -> bool {
         self.cancelled.load(Ordering::Relaxed)
+    }
+
+    /// The virtual time that the current run has reached, and its `run_for`. Both are 0 between runs and at the start of
+    /// one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn simulated_time(&self) -> (Nanos, Nanos) {
+        (self.time.load(Ordering::Relaxed), self.run_for.load(Ordering::Relaxed))
+    }
+
+    fn set_simulated_time(&self, time: Nanos, run_for: Nanos) {
+        self.time.store(time.min(run_for), Ordering::Relaxed);
+        self.run_for.store(run_for, Ordering::Relaxed);
     }
 
     /// Stores the number of events handled so far, for the watchdog thread to read.
@@ -288,7 +312,16 @@ impl<S: System> Default for Simulation<S> {
 
 impl<S: System> Runner for Simulation<S> {
     fn run(&mut self, plan: Plan, settings: &Settings) -> Result<Verdict, Unsupported> {
-        self.simulate(plan, settings, None)
+        if let Some(forgetting) = Forgetting::for_run(&plan, settings) {
+            let attempt = AssertUnwindSafe(|| self.simulate(plan.clone(), settings, None, Some(forgetting)));
+            match catch_unwind(attempt) {
+                Ok(result) => return result,
+                // A check needs something that was forgotten. The run is deterministic, so it can start over.
+                Err(payload) if payload.is::<ForgottenHistory>() => {}
+                Err(payload) => resume_unwind(payload),
+            }
+        }
+        self.simulate(plan, settings, None, None)
     }
 
     fn refusal(&mut self, plan: &Plan) -> Option<Unsupported> {
@@ -301,7 +334,7 @@ impl<S: System> Runner for Simulation<S> {
         settings: &Settings,
         observer: Box<dyn RunObserver>,
     ) -> Result<Verdict, Unsupported> {
-        self.simulate(plan, settings, Some(observer))
+        self.simulate(plan, settings, Some(observer), None)
     }
 
     fn explorer(
@@ -380,6 +413,7 @@ impl<S: System> Simulation<S> {
         mut plan: Plan,
         settings: &Settings,
         observer: Option<Box<dyn RunObserver>>,
+        forgetting: Option<Forgetting>,
     ) -> Result<Verdict, Unsupported> {
         self.failure_causes.clear();
         // If the scenario expects a violation, report the violation even if it is a known failure.
@@ -423,7 +457,11 @@ impl<S: System> Simulation<S> {
         world.environment.action_log = settings.story.then(Box::default);
         (world.step_digests, world.observer) = (settings.ladder.then(Vec::new), observer);
         // A panic in the system under test is a result of the run, not a reason to abort the campaign.
-        let result_or_panic = catch_unwind(AssertUnwindSafe(|| world.run(settings, self.monitor.as_deref())));
+        let monitor = self.monitor.as_deref();
+        let result_or_panic = catch_unwind(AssertUnwindSafe(|| world.run(settings, monitor, forgetting)));
+        if let Some(monitor) = monitor {
+            monitor.set_simulated_time(0, 0);
+        }
         let panic_finding = match result_or_panic {
             // The run ran out of memory while keeping a full trace, and might fit without one. Return an
             // error rather than a failed verdict, so that tracing never changes a run's verdict.
@@ -435,6 +473,7 @@ impl<S: System> Simulation<S> {
                     run_result.err().or(world.livelock_detector.diagnosis.take());
                 None
             }
+            Err(payload) if payload.is::<ForgottenHistory>() => resume_unwind(payload),
             Err(panic_payload) => Some(world.panic_to_violation(panic_payload)),
         };
         let (verdict, causes) = world.build_verdict(panic_finding, settings, exemptions);
@@ -471,12 +510,28 @@ fn should_stop_on_violations(findings: &Findings, settings: &Settings) -> bool {
 
 impl<S: System> World<S> {
     /// Runs the event loop until the run ends. Returns an error with a description if memory runs out.
-    fn run(&mut self, settings: &Settings, monitor: Option<&RunMonitor>) -> Result<(), String> {
+    fn run(
+        &mut self,
+        settings: &Settings,
+        monitor: Option<&RunMonitor>,
+        mut forgetting: Option<Forgetting>,
+    ) -> Result<(), String> {
         let mut memory_guard = MemoryGuard::new(self.observer.as_deref());
+        let (mut event_limit, mut next_upkeep) = (0, EVENTS_PER_UPKEEP);
         self.start();
-        while !self.should_end_run(settings) && self.handle_next_event() {
-            if memory_guard.is_memory_exhausted(&self.environment) {
-                return Err(out_of_memory_message(&self.environment));
+        while !self.should_end_run(settings, &mut event_limit) && self.handle_next_event() {
+            if self.environment.counters.event_count >= next_upkeep {
+                next_upkeep = self.environment.counters.event_count + EVENTS_PER_UPKEEP;
+                // The results of the recovery phase depend on which operations were invoked in it.
+                if let Some(forgetting) = forgetting.as_mut().filter(|_| self.recovery.is_none()) {
+                    forgetting.forget_old_history(&mut self.environment);
+                }
+                if !memory_guard.has_memory_to_grow(&self.environment) {
+                    return Err(out_of_memory_message(&self.environment));
+                }
+                if let Some(monitor) = monitor {
+                    monitor.set_simulated_time(self.environment.now, self.plan.run_for);
+                }
             }
             if let Some(monitor) = monitor {
                 monitor.set_event_count(self.environment.counters.event_count);
@@ -494,61 +549,85 @@ impl<S: System> World<S> {
         Ok(())
     }
 
-    fn should_end_run(&mut self, settings: &Settings) -> bool {
+    /// `event_limit` caches [`Self::event_limit`], which never falls.
+    fn should_end_run(&mut self, settings: &Settings, event_limit: &mut u64) -> bool {
+        let event_count = self.environment.counters.event_count;
         let findings = self.environment.checks.findings();
         !findings.is_empty() && should_stop_on_violations(findings, settings)
             || self.stop_requested
-            || self.exceeds_limits(settings)
+            || event_count >= *event_limit && {
+                *event_limit = self.event_limit(settings);
+                event_count >= *event_limit
+            }
+            || self.holds_too_much()
             || self.environment.step_count >= self.livelock_detector.next_check_step && self.detect_livelock()
             || self.environment.step_count >= self.storm_detector.next_check_step
                 && self.storm_detector.check(&self.environment)
             || self.is_finished()
     }
 
-    /// Returns true if the run has exceeded a resource limit. Without limits, a system that answers
+    /// Returns true if the run holds too many messages, entries or requests. Without limits, a system that answers
     /// each message with two more would exhaust memory long before the run's virtual time is over.
-    fn exceeds_limits(&self, settings: &Settings) -> bool {
-        let Environment { counters, messages, stored_entry_count: stored_entries, .. } = &self.environment;
-        counters.event_count >= settings.max_events
-            || counters.event_count >= self.current_event_limit()
-            || messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT
-            || *stored_entries > MAX_STORED_LOG_ENTRIES
-            || self.environment.clients.pending_operation_count() > MAX_PENDING_CLIENT_OPERATIONS
+    fn holds_too_much(&self) -> bool {
+        let environment = &self.environment;
+        environment.messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT
+            // The first count is an upper bound of the second, and cheaper.
+            || environment.stored_entry_count > MAX_STORED_LOG_ENTRIES
+                && environment.uncompacted_entry_count() > MAX_STORED_LOG_ENTRIES
+            || environment.clients.pending_operation_count() > MAX_PENDING_CLIENT_OPERATIONS
     }
 
     /// The number of events that the run may have handled by now. The limit grows with virtual time.
-    fn current_event_limit(&self) -> u64 {
-        BASE_EVENT_BUDGET + (self.environment.now >> LOG2_NANOS_PER_EXTRA_EVENT)
+    fn event_limit(&self, settings: &Settings) -> u64 {
+        let budget = BASE_EVENT_BUDGET + (self.environment.now >> LOG2_NANOS_PER_EXTRA_EVENT);
+        budget.min(settings.max_events).min(MAX_EVENTS)
     }
 
-    /// Describes the limit that the run has exceeded, if any.
-    fn describe_exceeded_limit(&self, settings: &Settings) -> Option<String> {
-        let Environment { counters, messages, .. } = &self.environment;
-        let limit_message = self.exceeds_limits(settings).then(|| {
-            // Report the first exceeded limit. For a message storm, also list the busiest links.
-            let (description, is_message_storm) = if counters.event_count >= settings.max_events {
-                (format!("still running after {} events", settings.max_events), false)
-            } else if counters.event_count >= self.current_event_limit() {
-                let description =
-                    format!("{} events within {} ms", counters.event_count, self.environment.now / 1_000_000);
-                // Either timers or messages can exhaust the event budget. A high message sequence number
-                // on some link shows that messages did.
-                let storm_messages_per_link = counters.event_count / u64::from(self.plan.nodes).pow(2) / 2;
-                (description, messages.used_values().any(|message| u64::from(message.sequence) > storm_messages_per_link))
-            } else if self.environment.clients.pending_operation_count() > MAX_PENDING_CLIENT_OPERATIONS {
-                (format!("more than {MAX_PENDING_CLIENT_OPERATIONS} client operations are pending; reduce the load"), false)
-            } else if messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT {
-                (format!("more than {MAX_MESSAGES_IN_FLIGHT} messages in flight"), true)
+    /// Describes the first limit that the run has exceeded, if any, as a storm or as a limit of the simulator.
+    fn describe_resource_limit(&self, settings: &Settings) -> Option<String> {
+        let Environment { counters, messages, clients, now, .. } = &self.environment;
+        let (event_count, millis) = (counters.event_count, now / 1_000_000);
+        let storm = |description: String| describe_message_storm(&self.environment, &description);
+        Some(if event_count >= settings.max_events.min(MAX_EVENTS) {
+            format!(
+                "{SIMULATOR_LIMIT}: {event_count} events, after {millis} ms of virtual time; shorten `run_for` or \
+                 reduce the load"
+            )
+        } else if event_count >= self.event_limit(settings) {
+            let description = format!("{event_count} events within {millis} ms");
+            // Either timers or messages can exhaust the event budget. A high message sequence number
+            // on some link shows that messages did.
+            let storm_messages_per_link = event_count / u64::from(self.plan.nodes).pow(2) / 2;
+            let is_storm =
+                messages.used_values().any(|message| u64::from(message.sequence) > storm_messages_per_link);
+            if is_storm { storm(description) } else { description }
+        } else if !self.holds_too_much() {
+            return None;
+        } else if clients.pending_operation_count() > MAX_PENDING_CLIENT_OPERATIONS {
+            format!(
+                "{SIMULATOR_LIMIT}: more than {MAX_PENDING_CLIENT_OPERATIONS} client operations are pending; \
+                 reduce the load"
+            )
+        } else if messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT {
+            storm(format!("more than {MAX_MESSAGES_IN_FLIGHT} messages in flight"))
+        } else {
+            let description = format!("more than {MAX_STORED_LOG_ENTRIES} entries in logs and messages");
+            if are_most_entries_in_messages(&self.environment) {
+                storm(description)
             } else {
-                let description = format!("more than {MAX_STORED_LOG_ENTRIES} entries in logs and messages");
-                (description, are_most_entries_in_messages(&self.environment))
-            };
-            if is_message_storm { describe_message_storm(&self.environment, &description) } else { description }
-        });
+                format!(
+                    "{SIMULATOR_LIMIT}: {description}; let the nodes take snapshots, or shorten `run_for`"
+                )
+            }
+        })
+    }
+
+    /// Describes why the run was ended early, if it was.
+    fn describe_exceeded_limit(&self, settings: &Settings) -> Option<String> {
         self.livelock_detector
             .diagnosis
             .clone()
-            .or(limit_message)
+            .or_else(|| self.describe_resource_limit(settings))
             .or_else(|| self.storm_detector.diagnosis(&self.environment))
     }
 

@@ -6,7 +6,7 @@ pub use whitewater_scenario::ladder::StepDigest;
 
 use crate::record::actions::ActionLog;
 use crate::record::trace::Record;
-use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
+use crate::verdict::kind::{ExpectationKind, HasExpectationKind, SIMULATOR_LIMIT};
 use whitewater_check::finding::{Finding, InvariantViolation};
 use whitewater_check::history::History;
 use whitewater_check::markers::Markers;
@@ -144,6 +144,7 @@ impl ExpectationResult {
             ExpectationKind::Recovery | ExpectationKind::SearchFinishes | ExpectationKind::TimelineRuns => {
                 measured.clone()
             }
+            ExpectationKind::Termination if measured.starts_with(SIMULATOR_LIMIT) => measured.clone(),
             ExpectationKind::Termination => format!("run did not terminate: {measured}"),
             ExpectationKind::Violation(property) => {
                 let suffix = if measured.parse::<Property>().is_ok() { " was violated instead" } else { "" };

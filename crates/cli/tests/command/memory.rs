@@ -5,8 +5,8 @@
 use crate::common::{command_with_ulimit, stderr, stdout, temp_dir_with};
 
 /// Runs a CLI command line with the address space limited to `limit_megabytes`, in a folder that holds a
-/// six-hour scenario with the given `clients_json`. Returns the exit code, and stderr followed by
-/// stdout.
+/// six-hour scenario without snapshots, with the given `clients_json`. Returns the exit code, and stderr
+/// followed by stdout.
 fn run_with_memory_limit(
     limit_megabytes: u32,
     test_name: &str,
@@ -14,7 +14,8 @@ fn run_with_memory_limit(
     command_line: &str,
 ) -> (Option<i32>, String) {
     let scenario = format!(
-        r#"{{ "version": 1, "name": "load", "about": "A.", "nodes": 3, "run_for": "6h", "clients": [{clients_json}] }}"#
+        r#"{{ "version": 1, "name": "load", "about": "A.", "nodes": 3, "run_for": "6h",
+            "system": {{ "whitewater": {{ "snapshot_every": 0 }} }}, "clients": [{clients_json}] }}"#
     );
     let folder = temp_dir_with(test_name, &[("load.json", &scenario)]);
     let mut command = command_with_ulimit(

@@ -267,8 +267,11 @@ impl<'a> RunOverview<'a> {
             format_time(run_end),
             event_counts(&self.summary.totals)
         );
-        let times = || self.commits.iter().map(|commit| commit.time).take_while(|time| *time <= run_end);
-        let gaps = [0].into_iter().chain(times()).zip(times().chain([run_end]));
+        let commits = || self.commits.iter().take_while(|commit| commit.time <= run_end);
+        let starts = [(0, u32::MAX)].into_iter().chain(commits().map(|commit| (commit.time, commit.b)));
+        let ends = commits().map(|commit| (commit.time, commit.a)).chain([(run_end, 0)]);
+        // The outline of a long run omits commits, which leaves gaps in the indexes too.
+        let gaps = starts.zip(ends).filter(|(from, to)| to.1 <= from.1).map(|(from, to)| (from.0, to.0));
         if let Some(longest) = longest_outage(&self.periods.outages) {
             // A gap in commits is not what a client sees, and would be a second answer to the same question.
             let (length, start) =

@@ -23,6 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
+use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::internal::capacity_heading;
 use whitewater_sim::verdict::ExpectationResult;
 
@@ -172,6 +173,15 @@ fn ungrouped_failures(
     {
         let mut output = fail_line(UNMET_EXPECTATION_HEADING, &scenario.run_count_suffix(count.runs));
         output.append(detail_line(format!("expected: {}", ExpectationResult::title_for_key(expectation))));
+        // A campaign saves a storm or a livelock, so that has a group.
+        if ExpectationKind::from_key(expectation) == ExpectationKind::Termination {
+            output.append(detail_line(
+                "a run that exceeds the simulator's memory or a campaign's events is not saved;",
+            ));
+            output.append(detail_line(
+                "shorten `run_for`, reduce the load, or use `run`, which allows more events",
+            ));
+        }
         output.append(replay_line(&scenario.subject.rerun_command(count.seed, "")));
         failures.push((Severity::Expectation, output));
     }

@@ -134,7 +134,7 @@ pub(crate) struct Environment {
     pub digest: Digest,
     pub counters: RunCounters,
     pub metrics: RunMetrics,
-    /// The total number of log entries in all nodes' logs and all stored messages.
+    /// The total number of log entries in all nodes' logs, compacted or not, and all stored messages.
     pub stored_entry_count: u64,
     /// The run's events, logged as scenario actions that reproduce the run. `None` unless the run's
     /// settings enable the log.
@@ -247,6 +247,13 @@ impl Environment {
         self.counters = RunCounters::default();
         (self.stored_entry_count, self.changed_condition_inputs) = (0, StateDependencies::ALL);
         self.metrics.reset(plan, client_settings);
+    }
+
+    /// The number of entries in all logs and stored messages, without those that snapshots have replaced.
+    pub(crate) fn uncompacted_entry_count(&self) -> u64 {
+        let compacted_counts = iter::zip(&self.processes, &self.observations)
+            .map(|(process, observation)| process.disk.snapshot().last_index.min(observation.last_index));
+        compacted_counts.fold(self.stored_entry_count, u64::saturating_sub)
     }
 
     /// Ends the measures, at the end of `run_for` or of a run that did not get there.

@@ -123,7 +123,7 @@ impl EventQueue {
     ///
     /// # Panics
     ///
-    /// After 2^32 pushes in one run. A run's event limit ends the run long before that.
+    /// After 2^32 pushes in one run. A run's event limit ends the run before that.
     #[inline]
     pub(crate) fn push(&mut self, time: Nanos, packed_event: u32) {
         self.last_push_number = self.last_push_number.checked_add(1).expect("a run ends before 2^32 events");

@@ -13,6 +13,9 @@ use whitewater_scenario::plan::Quantifier;
 const TIMELINE_RUNS_KEY: &str = "every act of the timeline comes due";
 const TERMINATION_KEY: &str = "comes to an end";
 
+/// How the reason for ending a run begins if the run has outgrown the simulator, which is no fault of the system.
+pub const SIMULATOR_LIMIT: &str = "simulator limit reached";
+
 const VIOLATES_PREFIX: &str = "violates ";
 const LEADER_WITHIN_PREFIX: &str = "leader within ";
 const COMMITTED_AT_LEAST_PREFIX: &str = "committed at least ";

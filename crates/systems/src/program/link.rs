@@ -17,9 +17,9 @@ use whitewater_sim::replica::{Replica, UnsupportedChange};
 /// The version of the JSON line protocol, sent in the `hello` event.
 const PROTOCOL_VERSION: u32 = 1;
 
-/// A run that sends more events than this limit is aborted. The longest built-in scenario needs a
-/// tenth of the limit, and a Python program takes about half a minute to reach it.
-const MAX_EVENTS_PER_RUN: u32 = 500_000;
+/// A run that sends more events than this limit fails. The simulator ends a run that is merely long a little
+/// earlier, so only an endless exchange of messages gets here. A Python program takes about half a minute for that.
+const MAX_EVENTS_PER_RUN: u32 = 510_000;
 
 /// A process that speaks the line protocol.
 pub trait Peer {

@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter::Peekable;
 use std::ops::RangeInclusive;
 use whitewater_check::checks::{Checks, StateMachineState};
+use whitewater_check::internal::window::Window;
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::types::{Command, Index, NodeId};
 
@@ -27,9 +28,11 @@ pub(crate) struct StateMachines {
     /// One state machine that all nodes share to save memory. At each index it has applied the command
     /// that the first node to reach that index applied.
     shared_machine: StateMachine,
+    /// The state at the first index that the checks have not forgotten. Later states are rebuilt from it.
+    oldest_machine: StateMachine,
     node_states: Vec<NodeState>,
     /// The states saved for snapshots, indexed by handle.
-    captured_states: Vec<CapturedState>,
+    captured_states: Window<CapturedState>,
     /// The metadata that the system under test has attached to saved states, by handle.
     snapshot_metadata: BTreeMap<StateName, Box<[u8]>>,
     /// The handles from `Effects::capture_ignoring_no_ops`. A snapshot of such a state may have a
@@ -71,6 +74,7 @@ impl StateMachines {
     /// Resets to `node_count` empty state machines, reusing the existing allocations.
     pub(crate) fn reset(&mut self, node_count: usize) {
         self.shared_machine.reset();
+        self.oldest_machine.reset();
         self.node_states.resize_with(node_count, NodeState::default);
         self.node_states.iter_mut().for_each(NodeState::reset);
         self.captured_states.clear();
@@ -78,18 +82,29 @@ impl StateMachines {
         self.handles_ignoring_no_ops.clear();
     }
 
+    /// Prepares for `checks` to forget the entries before `index`, and forgets the states captured before it.
+    pub(crate) fn forget_before(&mut self, index: Index, checks: &Checks) {
+        replay_up_to(&mut self.oldest_machine, index, checks);
+        let is_old = |handle: &StateName| self.captured_state(*handle).applied < index;
+        let old_count = self.state_handles().take_while(is_old).count();
+        let first_handle = StateName(self.captured_states.start() + old_count as u64);
+        self.captured_states.forget_before(first_handle.0);
+        self.snapshot_metadata = self.snapshot_metadata.split_off(&first_handle);
+        self.handles_ignoring_no_ops = self.handles_ignoring_no_ops.split_off(&first_handle);
+    }
+
     /// Returns a new state handle. The handle refers to the initial state until `capture` is called
     /// with it.
     pub(crate) fn new_handle(&mut self) -> StateName {
         self.captured_states.push(CapturedState::Shared(StateMachineState { applied: 0, hash: 0 }));
-        StateName(self.captured_states.len() as u64 - 1)
+        StateName(self.captured_states.end() - 1)
     }
 
     /// Saves a node's current state under `handle`. The contents are copied only if the node has its
     /// own state machine.
     pub(crate) fn capture(&mut self, node: NodeId, handle: StateName) {
         let NodeState { has_own_machine, machine } = &self.node_states[node.slot()];
-        self.captured_states[handle.0 as usize] = match has_own_machine {
+        *self.captured_states.get_mut(handle.0).expect("the handle is new") = match has_own_machine {
             true => CapturedState::FullCopy(Box::new(machine.clone())),
             false => CapturedState::Shared(machine.index_and_hash()),
         };
@@ -101,7 +116,7 @@ impl StateMachines {
     ///
     /// If the handle is unknown, which is a bug in the system under test.
     pub(crate) fn attach_bytes(&mut self, handle: StateName, bytes: &[u8]) {
-        if handle.0 as usize >= self.captured_states.len() {
+        if self.captured_states.get(handle.0).is_none() {
             fail_unknown_handle(handle);
         }
         self.snapshot_metadata.insert(handle, bytes.into());
@@ -109,7 +124,9 @@ impl StateMachines {
 
     /// The bytes attached to a captured state.
     pub(crate) fn snapshot_metadata(&self, handle: StateName) -> &[u8] {
-        self.snapshot_metadata.get(&handle).map_or(&[], |bytes| bytes)
+        // Looking up the state unwinds if it is forgotten, and its bytes with it.
+        let bytes = self.captured_states.get(handle.0).and_then(|_| self.snapshot_metadata.get(&handle));
+        bytes.map_or(&[], |bytes| bytes)
     }
 
     /// Restores a node's state machine to the state saved under `handle`. Returns that state's applied
@@ -121,7 +138,7 @@ impl StateMachines {
     pub(crate) fn restore(&mut self, node: NodeId, handle: StateName) -> StateMachineState {
         let state = self.captured_state(handle);
         let NodeState { has_own_machine, machine } = &mut self.node_states[node.slot()];
-        match &self.captured_states[handle.0 as usize] {
+        match self.captured_states.get(handle.0).expect("its state was just read") {
             CapturedState::Shared(StateMachineState { applied: applied_index, hash }) => {
                 machine.reset();
                 (*has_own_machine, machine.last_applied, machine.state_hash) = (false, *applied_index, *hash);
@@ -165,7 +182,7 @@ impl StateMachines {
     ///
     /// As [`StateMachines::restore`] does.
     pub(crate) fn captured_state(&self, handle: StateName) -> StateMachineState {
-        match usize::try_from(handle.0).ok().and_then(|index| self.captured_states.get(index)) {
+        match self.captured_states.get(handle.0) {
             Some(CapturedState::Shared(state)) => *state,
             Some(CapturedState::FullCopy(machine)) => machine.index_and_hash(),
             None => fail_unknown_handle(handle),
@@ -178,7 +195,7 @@ impl StateMachines {
     }
 
     pub(crate) fn state_handles(&self) -> impl Iterator<Item = StateName> {
-        (0..self.captured_states.len() as u64).map(StateName)
+        (self.captured_states.start()..self.captured_states.end()).map(StateName)
     }
 
     /// The last index that a node has applied, and the hash of its state.
@@ -312,7 +329,7 @@ impl StateMachines {
     /// Returns the node's own state machine, first building one from the shared state if the node has
     /// none.
     fn ensure_own_machine(&mut self, node: NodeId, checks: &Checks) -> &mut StateMachine {
-        let Self { shared_machine, node_states, .. } = self;
+        let Self { shared_machine, oldest_machine, node_states, .. } = self;
         let NodeState { has_own_machine, machine } = &mut node_states[node.slot()];
         if !std::mem::replace(has_own_machine, true) {
             if machine.last_applied == shared_machine.last_applied {
@@ -321,12 +338,12 @@ impl StateMachines {
                 // The node lags behind the shared state machine, so rebuild the node's state by replaying the
                 // commands up to its applied index.
                 let applied_index = machine.last_applied;
-                machine.reset();
-                for index in 1..=applied_index {
-                    let command =
-                        checks.first_applied(index).and_then(|first_application| first_application.command);
-                    machine.apply(index, pair_with_operation(command, checks));
+                if (1..=applied_index).contains(&oldest_machine.last_applied) {
+                    machine.clone_from(oldest_machine);
+                } else {
+                    machine.reset();
                 }
+                replay_up_to(machine, applied_index, checks);
             }
         }
         machine
@@ -338,6 +355,16 @@ impl NodeState {
     fn reset(&mut self) {
         self.has_own_machine = false;
         self.machine.reset();
+    }
+}
+
+/// Advances `machine` to `last_index` with the commands that were first applied at each index.
+fn replay_up_to(machine: &mut StateMachine, last_index: Index, checks: &Checks) {
+    for index in machine.last_applied + 1..=last_index {
+        let command = checks.first_applied(index).and_then(|first_application| first_application.command);
+        // A duplicate changes nothing, and its operation may be forgotten.
+        let new_command = command.filter(|command| !machine.has_applied(*command));
+        machine.apply(index, pair_with_operation(new_command, checks));
     }
 }
 

@@ -296,6 +296,7 @@ fn node_applying_same_commands_as_others_stores_no_state_machine_copy() {
     harness.execute(StateMachineOp::ApplyCommitted(2, 2));
     harness.restore(1, 0);
     assert_eq!(own_machine_sizes(&harness), [(false, 0); 3]);
-    let is_shared_state = matches!(harness.state_machines.captured_states[0], CapturedState::Shared(_));
+    let is_shared_state =
+        matches!(harness.state_machines.captured_states.retained()[0], CapturedState::Shared(_));
     assert!(is_shared_state, "a state on the line");
 }

@@ -2,6 +2,7 @@
 
 use crate::environment::Environment;
 use crate::environment::node_messages::Envelope;
+use crate::verdict::kind::SIMULATOR_LIMIT;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use whitewater_check::observe::Kind;
@@ -25,6 +26,9 @@ const WINDOWS_PER_STORM: u32 = 30;
 const MAX_MESSAGES_IN_STORMY_WINDOW: usize = 50_000;
 const MAX_ENTRIES_IN_STORMY_WINDOW: u64 = 2_000_000;
 
+/// The simulator stores all that an external program sends in a run, so such a run ends after this many steps.
+const MAX_PROGRAM_STEPS: u32 = 500_000;
+
 /// Ends an external program's storm long before the general resource limits would, because its steps are slow.
 #[derive(Debug)]
 pub(crate) struct StormDetector {
@@ -34,6 +38,7 @@ pub(crate) struct StormDetector {
     in_flight_before_storm: usize,
     stormy_window_count: u32,
     has_found_storm: bool,
+    has_reached_step_limit: bool,
 }
 
 impl StormDetector {
@@ -45,16 +50,20 @@ impl StormDetector {
             in_flight_before_storm: 0,
             stormy_window_count: 0,
             has_found_storm: false,
+            has_reached_step_limit: false,
         }
     }
 
-    /// Ends the current window. Returns true if the run is in a storm.
+    /// Ends the current window. Returns true if the run is in a storm, or has reached its step limit.
     #[cold]
     pub(crate) fn check(&mut self, environment: &Environment) -> bool {
         let in_flight = environment.messages.used_slot_count();
         let other_events = STEPS_PER_WINDOW.saturating_sub(std::mem::take(&mut self.message_step_count));
+        let is_mostly_messages = other_events < STEPS_PER_WINDOW / MAX_MESSAGES_PER_OTHER_EVENT;
+        // An endless exchange of messages is the program's failure, which its link reports a little later.
+        self.has_reached_step_limit = environment.step_count >= MAX_PROGRAM_STEPS && !is_mostly_messages;
         // When a clog ends, many messages arrive too, but then fewer and fewer are in flight.
-        let is_stormy = other_events < STEPS_PER_WINDOW / MAX_MESSAGES_PER_OTHER_EVENT
+        let is_stormy = is_mostly_messages
             && in_flight > MAX_CALM_MESSAGES_PER_NODE * environment.processes.len()
             && in_flight >= self.in_flight_before_storm;
         if is_stormy {
@@ -64,12 +73,18 @@ impl StormDetector {
         }
         self.next_check_step = environment.step_count.saturating_add(STEPS_PER_WINDOW);
         let is_large = in_flight > MAX_MESSAGES_IN_STORMY_WINDOW
-            || environment.stored_entry_count > MAX_ENTRIES_IN_STORMY_WINDOW;
+            || environment.uncompacted_entry_count() > MAX_ENTRIES_IN_STORMY_WINDOW;
         self.has_found_storm = self.stormy_window_count >= WINDOWS_PER_STORM || is_stormy && is_large;
-        self.has_found_storm
+        self.has_found_storm || self.has_reached_step_limit
     }
 
     pub(crate) fn diagnosis(&self, environment: &Environment) -> Option<String> {
+        if self.has_reached_step_limit {
+            return Some(format!(
+                "{SIMULATOR_LIMIT}: a program may take {MAX_PROGRAM_STEPS} steps in a run; shorten `run_for` or \
+                 reduce the load"
+            ));
+        }
         self.has_found_storm.then(|| {
             let description = format!(
                 "the last {} steps had over {MAX_MESSAGES_PER_OTHER_EVENT} messages per timer or request, and {} are in flight",
@@ -108,5 +123,5 @@ pub(crate) fn describe_message_storm(environment: &Environment, limit_descriptio
 pub(crate) fn are_most_entries_in_messages(environment: &Environment) -> bool {
     let entries_in_messages: u64 =
         environment.messages.used_values().map(|message| u64::from(message.info.entries)).sum();
-    entries_in_messages > environment.stored_entry_count / 2
+    entries_in_messages > environment.uncompacted_entry_count() / 2
 }

@@ -534,16 +534,7 @@ impl<S: System> World<S> {
     /// recovery phase, and those that no client issued.
     pub(crate) fn commits_during_recovery(&self) -> u64 {
         let Some(recovery) = self.recovery else { return 0 };
-        let checks = &self.environment.checks;
-        let commands = (1..=checks.last_applied()).filter_map(|index| checks.first_applied(index)?.command);
-        // Commands that no client issued, such as configuration entries, are not scenario load either.
-        let is_not_scenario_command = |command: &Command| {
-            checks
-                .history()
-                .get(*command)
-                .is_none_or(|operation| operation.invoked.time >= recovery.started_at)
-        };
-        commands.filter(is_not_scenario_command).count() as u64
+        self.environment.checks.count_commands_not_invoked_before(recovery.started_at)
     }
 
     /// The outcome of the recovery phase.

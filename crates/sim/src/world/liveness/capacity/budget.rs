@@ -97,7 +97,7 @@ impl<S: System> World<S> {
     }
 
     pub(super) fn operation_count(&self) -> u64 {
-        self.environment.checks.history().operations().len() as u64
+        self.environment.checks.operation_count()
     }
 
     /// The time until the node has received, written and applied all that is queued for it.
