@@ -11,8 +11,11 @@ use whitewater_check::types::Nanos;
 #[doc(hidden)]
 pub use crate::compat::duration::*;
 
-/// One day in nanoseconds: the longest duration allowed.
+/// One day in nanoseconds: the longest latency, timeout or fault allowed.
 pub const DAY: Nanos = 86_400_000_000_000;
+
+/// The longest run, and so the longest duration allowed.
+pub(crate) const WEEK: Nanos = 7 * DAY;
 
 /// The duration units, longest first, each with its length in nanoseconds.
 const DURATION_UNITS: [(&str, Nanos); 6] = [
@@ -24,14 +27,14 @@ const DURATION_UNITS: [(&str, Nanos); 6] = [
     ("ns", 1),
 ];
 
-const TOO_LONG_MESSAGE: &str = "a duration must be at most 24h";
+const TOO_LONG_MESSAGE: &str = "a duration must be at most 168h";
 
 /// Parses a duration into nanoseconds. A duration is a number followed by a unit (`ns`, `us`, `ms`,
 /// `s`, `m` or `h`), or several such pairs with the largest unit first, as in `1h30m`.
 ///
 /// # Errors
 ///
-/// If the text is malformed, is not a whole number of nanoseconds, or exceeds 24 hours.
+/// If the text is malformed, is not a whole number of nanoseconds, or exceeds a week.
 pub fn parse(text: &str) -> Result<Nanos, SyntaxError> {
     let mut lexer = Lexer::new(text);
     let mut token = lexer.next();
@@ -45,7 +48,7 @@ pub fn parse(text: &str) -> Result<Nanos, SyntaxError> {
             return Err(token.error("use each unit once, largest first, as in \"1h30m\""));
         }
         total_nanos += scale_to_nanos(token.text, unit_nanos).map_err(|message| token.error(message))?;
-        if total_nanos > DAY {
+        if total_nanos > WEEK {
             return Err(token.error(TOO_LONG_MESSAGE));
         }
         (previous_unit_nanos, token) = (unit_nanos, lexer.next());
@@ -92,7 +95,7 @@ fn scale_to_nanos(number: &str, unit_nanos: Nanos) -> Result<Nanos, &'static str
         }
         nanos += scaled_fraction / scale;
     }
-    Nanos::try_from(nanos).ok().filter(|&nanos| nanos <= DAY).ok_or(TOO_LONG_MESSAGE)
+    Nanos::try_from(nanos).ok().filter(|&nanos| nanos <= WEEK).ok_or(TOO_LONG_MESSAGE)
 }
 
 /// Formats nanoseconds exactly, in scenario file syntax. Uses the largest unit, up to seconds, that
@@ -167,6 +170,7 @@ mod tests {
             ("1440m", DAY),
             ("8h", DAY / 3),
             ("24h", DAY),
+            ("168h", WEEK),
             ("1.5h", 5_400_000_000_000),
             ("1h30m", 5_400_000_000_000),
             ("1h 2m3.5s4ns", 3_723_500_000_004),
@@ -190,15 +194,15 @@ mod tests {
             ("1d", 1, "unit"),
             ("1h30", 4, "unit"),
             ("30m1h", 3, "largest first"),
-            ("25h", 0, "at most 24h"),
-            ("24h1ns", 3, "at most 24h"),
+            ("169h", 0, "at most 168h"),
+            ("168h1ns", 4, "at most 168h"),
             ("5msec", 1, "unit"),
             ("1s 2s", 3, "each unit once"),
             ("1s x", 3, "end"),
             ("0.5ns", 0, "whole number of nanoseconds"),
             ("1.0000000001s", 0, "whole number of nanoseconds"),
-            ("1441m", 0, "at most 24h"),
-            ("99999999999999999999999s", 0, "at most 24h"),
+            ("10081m", 0, "at most 168h"),
+            ("99999999999999999999999s", 0, "at most 168h"),
             ("1e3s", 1, "unit"),
             ("NaN", 0, "duration"),
             (".5s", 0, "duration"),

@@ -62,7 +62,7 @@ pub(crate) fn parse_scenario_name(text: &str) -> Result<String, &'static str> {
 }
 
 /// Parses a wall-clock duration such as `8h` or `1h30m`. Unlike a duration in a scenario file, it
-/// may exceed 24 hours.
+/// may exceed a week.
 pub(crate) fn parse_wall_time(text: &str) -> Result<Duration, &'static str> {
     let parse_duration = |text: &str| duration::parse(text).ok().map(Duration::from_nanos);
     let parse_with_hours = || {

@@ -169,7 +169,7 @@ impl JsonSchema for DurationSpec {
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
             "description": "A number and a unit (ns, us, ms, s, m or h), or several with the largest unit \
-                            first. At most 24h.",
+                            first. At most 24h, or 168h for `run_for` and times within it.",
             "type": "string",
             "pattern": r"^\s*([0-9]+(\.[0-9]+)?\s*(ns|us|ms|s|m|h)\s*)+$",
             "examples": ["150ms", "1.5s", "10us", "1h30m"],

@@ -33,7 +33,7 @@ const FIELD_PLACEHOLDERS: [(&str, &str); 28] = [
     ("version", "1"),
     ("name", "\"x\""),
     ("nodes", "63"),
-    ("run_for", "\"86400s\""),
+    ("run_for", "\"604800s\""),
     ("node", "\"n1\""),
     ("term", "1000000"),
     ("count", "1"),

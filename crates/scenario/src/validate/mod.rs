@@ -19,7 +19,7 @@ mod values;
 pub(crate) mod variants;
 mod warn;
 
-use crate::duration::DAY;
+use crate::duration::{DAY, WEEK};
 use crate::file::random_value::MaybeRandom;
 use crate::file::system::with_option_path;
 use crate::file::target::highest_node_number;
@@ -95,7 +95,7 @@ impl<'a> Validator<'a> {
             .run_for
             .possible_range()
             .filter(|&(low, _)| low >= MILLISECOND)
-            .map_or(DAY, |(low, _)| low);
+            .map_or(WEEK, |(low, _)| low);
         Self { scenario, text, span_tree, repairs, min_node_count, min_run_duration, problems: Vec::new() }
     }
 }
@@ -105,7 +105,7 @@ impl Validator<'_> {
         self.require_object(root_path);
         self.check_header(file, root_path);
         self.check_integer(&root_path.field("nodes"), &file.nodes, 1..=NodeId::MAX as u64);
-        self.check_duration(&root_path.field("run_for"), &file.run_for, MILLISECOND..=DAY);
+        self.check_duration(&root_path.field("run_for"), &file.run_for, MILLISECOND..=WEEK);
         if let Some(deadline) = &file.settle_within {
             self.check_duration(&root_path.field("settle_within"), deadline, MILLISECOND..=DAY);
         }

@@ -64,7 +64,7 @@ const TYPE_ERROR_CASES: &[ErrorCase] = &[
     ("\"8s\"", "\"8\"", 7, 14, "expected a unit", ""),
     ("\"8s\"", "\"8sec\"", 7, 14, "expected a unit", ""),
     ("\"8s\"", "\"-8s\"", 7, 14, "expected a duration", ""),
-    ("\"8s\"", "\"999999999m\"", 7, 14, "at most 24h", ""),
+    ("\"8s\"", "\"999999999m\"", 7, 14, "at most 168h", ""),
     ("\"8s\"", "{ \"betwen\": [\"1s\", \"2s\"] }", 7, 16, "unknown name `betwen`", "`between`"),
     ("\"8s\"", "{ \"between\": [\"1s\"] }", 7, 27, "expected two values", ""),
     ("\"8s\"", "{ \"between\": [\"1s\", \"2s\", \"3s\"] }", 7, 27, "expected two values", ""),
