@@ -17,6 +17,7 @@ use crate::runner::summary::Summary;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
+use whitewater_check::types::Nanos;
 use whitewater_scenario::internal::MeasureBound;
 use whitewater_sim::internal::{CapacitySample, ExpectationKind, Periods};
 use whitewater_sim::verdict::Verdict;
@@ -46,14 +47,16 @@ pub fn pooled_bounds(summary: &Summary) -> BTreeMap<usize, MeasureBound> {
 }
 
 /// Like [`run_with_causes`](crate::run::run_with_causes). `on_verdict` sees each run with the index of its batch.
-/// `outline` receives the faults, elections and commits of the first run that ends.
+/// `outline` receives the faults, elections and commits of the first run that ends. While no run ends, `on_wait` is
+/// called ten times per second with the virtual time and the `run_for` of the run that has the most time left.
 pub fn run_with_outline(
     batches: &[Batch<'_>],
     options: &RunOptions,
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
     on_verdict: &mut dyn FnMut(usize, &Verdict),
+    on_wait: &mut dyn FnMut(Nanos, Nanos),
     outline: Option<&OnceLock<RunOutline>>,
 ) -> (Vec<Summary>, CauseCounts) {
-    run_batches(batches, options, abort, on_event, on_verdict, outline)
+    run_batches(batches, options, abort, on_event, on_verdict, on_wait, outline)
 }

@@ -8,6 +8,7 @@ use crate::input::load::LoadedScenario;
 use crate::input::variants::{VariantChoice, axes, combinations};
 use crate::output::eprint;
 use crate::output::progress::RunProgress;
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -77,16 +78,19 @@ impl ComparisonRequest<'_> {
             ));
         }
         let mut groups = Vec::from_iter(batches.iter().map(|batch| SeedGroups::new(batch.seeds)));
-        let mut progress =
-            RunProgress::new(batches.iter().map(|batch| batch.seeds.count()).sum(), global_args);
+        let progress = RefCell::new(RunProgress::new(
+            batches.iter().map(|batch| batch.seeds.count()).sum(),
+            global_args,
+        ));
         let mut on_event = |event: RunEvent<'_>| {
             if let RunEvent::Run { done, total, failed } = event {
-                progress.update(done, total, failed);
+                progress.borrow_mut().update(done, total, failed);
             }
         };
         let on_verdict = &mut |variant: usize, verdict: &_| groups[variant].add(verdict);
+        let on_wait = &mut |time, run_for| progress.borrow_mut().update_simulated_time(time, run_for);
         let (summaries, causes) =
-            run_with_outline(&batches, &self.options, stop_flag, &mut on_event, on_verdict, None);
+            run_with_outline(&batches, &self.options, stop_flag, &mut on_event, on_verdict, on_wait, None);
         let mut report =
             TestReport::of_scenarios(rows.into_iter().map(|row| row.scenario_info).collect(), summaries);
         report.causes = causes;

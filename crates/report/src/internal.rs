@@ -10,7 +10,14 @@ pub use crate::sections::checks::{check_not_run_message, unexercised_core_check_
 pub use crate::sections::component::{ComponentRunReport, component_failure_name};
 pub use crate::sections::headline::{FailureSection, failure_name};
 
+use whitewater_check::types::Nanos;
 use whitewater_components::internal::ComponentResults;
+
+/// Formats a virtual time briefly, such as `3h12m`.
+#[must_use]
+pub fn format_time(time: Nanos) -> String {
+    crate::format::format_time(time)
+}
 
 /// Formats the JSON line with the results of a state machine or a log store.
 #[must_use]

@@ -17,7 +17,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
-use whitewater_check::types::{At, NodeId};
+use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_sim::internal::memory;
 use whitewater_sim::run::{RunMonitor, Settings};
 use whitewater_sim::trace::TraceRetention;
@@ -93,7 +93,7 @@ pub fn run_with_causes(
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
 ) -> (Vec<Summary>, CauseCounts) {
-    run_batches(batches, options, abort, on_event, &mut |_, _| {}, None)
+    run_batches(batches, options, abort, on_event, &mut |_, _| {}, &mut |_, _| {}, None)
 }
 
 pub(crate) fn run_batches(
@@ -102,6 +102,7 @@ pub(crate) fn run_batches(
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
     on_verdict: &mut dyn FnMut(usize, &Verdict),
+    on_wait: &mut dyn FnMut(Nanos, Nanos),
     outline: Option<&OnceLock<RunOutline>>,
 ) -> (Vec<Summary>, CauseCounts) {
     let cause_log = CauseLog::default();
@@ -121,7 +122,7 @@ pub(crate) fn run_batches(
         let workers: Vec<_> = monitors.iter().map(spawn_worker).collect();
         // Drop the original sender, so that the channel disconnects when the last worker exits.
         drop(result_sender);
-        let finished_runs = ResultStream { receiver: result_receiver, abort, monitors: &monitors };
+        let finished_runs = ResultStream { receiver: result_receiver, abort, monitors: &monitors, on_wait };
         let finished_runs = finished_runs.inspect(|run| {
             if let Ok((verdict, _)) = &run.result {
                 on_verdict(run.job_index, verdict);
@@ -169,6 +170,7 @@ struct ResultStream<'a> {
     receiver: Receiver<FinishedRun>,
     abort: &'a AtomicBool,
     monitors: &'a [Arc<RunMonitor>],
+    on_wait: &'a mut dyn FnMut(Nanos, Nanos),
 }
 
 impl Iterator for ResultStream<'_> {
@@ -181,8 +183,13 @@ impl Iterator for ResultStream<'_> {
             }
             match self.receiver.recv_timeout(ABORT_POLL_INTERVAL) {
                 Ok(run) => return Some(run),
-                // The timeout only serves to poll `abort` while all runs are still in progress.
-                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Timeout) => {
+                    let times = self.monitors.iter().map(|monitor| monitor.simulated_time());
+                    let slowest =
+                        times.max_by_key(|&(time, run_for)| (run_for.saturating_sub(time), run_for));
+                    let (time, run_for) = slowest.unwrap_or_default();
+                    (self.on_wait)(time, run_for);
+                }
                 Err(RecvTimeoutError::Disconnected) => return None,
             }
         }

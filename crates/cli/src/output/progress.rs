@@ -9,8 +9,9 @@ use std::io::{IsTerminal, stderr};
 use std::time::{Duration, Instant};
 use whitewater_campaign::fuzz;
 use whitewater_campaign::group::FailureGroup;
+use whitewater_check::types::Nanos;
 use whitewater_report::format::format_number;
-use whitewater_report::internal::failure_name;
+use whitewater_report::internal::{failure_name, format_time};
 
 /// The delay before the first plain progress line. Each later line is printed when the elapsed
 /// time has doubled.
@@ -19,6 +20,9 @@ const FIRST_LINE_DELAY: Duration = Duration::from_secs(2);
 /// Failures are announced live only after the campaign has run this long. A shorter campaign shows
 /// them only in its final report.
 const FAILURE_ANNOUNCEMENT_DELAY: Duration = Duration::from_millis(500);
+
+/// The progress within a run is shown if its `run_for` is at least this long.
+const MIN_LONG_RUN: Nanos = 60_000_000_000;
 
 /// How progress is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,6 +124,11 @@ impl Drop for ProgressDisplay {
 /// The progress display of a fixed number of runs.
 pub(crate) struct RunProgress {
     display: ProgressDisplay,
+    /// How to show a single run, until it turns out to be long.
+    single_run_kind: Option<ProgressKind>,
+    finished_runs: u128,
+    total_runs: u128,
+    failed_runs: u64,
     start_time: Instant,
 }
 
@@ -134,34 +143,71 @@ impl RunProgress {
                 bar_length,
                 template,
             ),
+            single_run_kind: (total_runs == 1).then(|| ProgressKind::from_args(global_args)),
+            finished_runs: 0,
+            total_runs,
+            failed_runs: 0,
             start_time: Instant::now(),
         }
     }
 
     /// Updates the display after a run.
     pub(crate) fn update(&mut self, finished_runs: u128, total_runs: u128, failed_runs: u64) {
+        self.finished_runs = finished_runs;
+        self.failed_runs = failed_runs;
+        if total_runs == 1 {
+            self.display = ProgressDisplay::Silent;
+            self.single_run_kind = None;
+        }
         if let ProgressDisplay::Bar(bar) = &self.display {
             // The template formats the counts, so a passing run costs no allocation.
             if failed_runs > 0 {
-                bar.set_message(format!(", {} failed", format_number(failed_runs)));
+                bar.set_message(failed_suffix(failed_runs));
             }
             bar.set_position(u64::try_from(finished_runs).unwrap_or(u64::MAX));
         }
-        let message = || {
-            format!(
-                "{} of {} runs, {} failed",
-                format_number(finished_runs),
-                format_number(total_runs),
-                format_number(failed_runs)
-            )
-        };
+        let message = || run_counts_text(finished_runs, total_runs, failed_runs);
         self.display.print_if_due(self.start_time.elapsed(), message);
+    }
+
+    /// Updates the display while runs are in progress, with the virtual time of the one that has the most left.
+    pub(crate) fn update_simulated_time(&mut self, time: Nanos, run_for: Nanos) {
+        if run_for < MIN_LONG_RUN {
+            return;
+        }
+        let Self { finished_runs, total_runs, failed_runs, .. } = *self;
+        let elapsed = self.start_time.elapsed();
+        let text = format!("{} of {} simulated", format_time(time), format_time(run_for));
+        if let Some(kind) = self.single_run_kind.take() {
+            self.display = ProgressDisplay::new(kind);
+        }
+        if total_runs == 1 {
+            self.display.update(elapsed, time / (run_for / 1_000), || text);
+        } else if let ProgressDisplay::Bar(bar) = &self.display {
+            bar.set_message(format!("{}, {text}", failed_suffix(failed_runs)));
+        } else {
+            let counts = || run_counts_text(finished_runs, total_runs, failed_runs);
+            self.display.print_if_due(elapsed, || format!("{}, {text} in the slowest", counts()));
+        }
     }
 
     /// Hides the progress bar while `print` writes other output.
     pub(crate) fn suspend(&self, print: impl FnOnce()) {
         self.display.suspend(print);
     }
+}
+
+fn failed_suffix(failed_runs: u64) -> String {
+    if failed_runs == 0 { String::new() } else { format!(", {} failed", format_number(failed_runs)) }
+}
+
+fn run_counts_text(finished_runs: u128, total_runs: u128, failed_runs: u64) -> String {
+    format!(
+        "{} of {} runs, {} failed",
+        format_number(finished_runs),
+        format_number(total_runs),
+        format_number(failed_runs)
+    )
 }
 
 /// The progress display of a campaign.

@@ -20,6 +20,7 @@ use crate::output::campaign::report_environment;
 use crate::output::progress::RunProgress;
 use crate::output::{Output, eprint, print_and_silence, print_error};
 use crate::replay::node_logs;
+use std::cell::RefCell;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -175,14 +176,14 @@ fn run_batches(
             rows.iter().filter(|row| row.batch.is_ok()).map(|row| &row.scenario_info).collect();
         eprint(format_args!("{}, {}", start_message(&runnable_scenarios), batch.seeds));
     }
-    let mut progress = RunProgress::new(total_runs, global_args);
+    let progress = RefCell::new(RunProgress::new(total_runs, global_args));
     let outline = printer.outline;
     let mut on_event = |event: RunEvent<'_>| match event {
         RunEvent::Run { done: finished_runs, total, failed: failed_runs } => {
-            progress.update(finished_runs, total, failed_runs)
+            progress.borrow_mut().update(finished_runs, total, failed_runs)
         }
         RunEvent::Leg(_, summary) => {
-            progress.suspend(|| printer.print_next_result(summary));
+            progress.borrow().suspend(|| printer.print_next_result(summary));
             // Stop on an output error. A closed pipe does not count as an error: the runs continue, so that
             // the exit code is accurate.
             if printer.has_write_error() {
@@ -190,8 +191,9 @@ fn run_batches(
             }
         }
     };
+    let on_wait = &mut |time, run_for| progress.borrow_mut().update_simulated_time(time, run_for);
     let (summaries, causes) =
-        run_with_outline(&batches, options, stop_flag, &mut on_event, &mut |_, _| {}, outline);
+        run_with_outline(&batches, options, stop_flag, &mut on_event, &mut |_, _| {}, on_wait, outline);
     drop(progress);
     let mut summaries = summaries.into_iter();
     let summary_of = |row: &PreparedScenario<'_>| match &row.batch {
