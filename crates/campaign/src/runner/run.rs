@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
 use whitewater_check::types::{At, Nanos, NodeId};
-use whitewater_sim::internal::memory;
+use whitewater_sim::internal::{SIMULATOR_LIMIT, memory};
 use whitewater_sim::run::{RunMonitor, Settings};
 use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::{Outcome, Verdict};
@@ -247,6 +247,11 @@ fn explain_failures(batch: &Batch<'_>, options: &RunOptions, summary: &mut Summa
     }
     let mut determinism_failures = Vec::new();
     for failed_run in [&mut summary.violation, &mut summary.missed].into_iter().flatten() {
+        // An explanation would look for the cause in the system, which has done nothing wrong.
+        let has_reached_limit = failed_run.unmet().any(|unmet| unmet.measured.starts_with(SIMULATOR_LIMIT));
+        if has_reached_limit && failed_run.failures().next().is_none() {
+            continue;
+        }
         if failed_run.events > MAX_EVENTS_FOR_EXPLANATION {
             _ = summary.stories.insert(failed_run.seed, run_too_long_notice(failed_run));
             continue;

@@ -23,8 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
-use whitewater_sim::internal::ExpectationKind;
-use whitewater_sim::internal::capacity_heading;
+use whitewater_sim::internal::{ExpectationKind, capacity_heading};
 use whitewater_sim::verdict::ExpectationResult;
 
 #[doc(hidden)]
