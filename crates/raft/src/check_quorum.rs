@@ -51,8 +51,7 @@ impl<C: Clone> Node<C> {
     /// Steps down if this leader has not heard from a majority for an election timeout, so that its
     /// clients retry on another node (thesis §6.2). Returns true if it stepped down.
     pub(crate) fn step_down_if_isolated(&mut self, out: &mut impl Effects<C>) -> bool {
-        let is_isolated =
-            self.features.check_quorum && !self.has_active_quorum(self.features.election_timeout_max);
+        let is_isolated = self.features.check_quorum && !self.has_active_quorum(self.quorum_timeout());
         if is_isolated {
             self.become_follower(self.state.current_term, None, out);
         }
@@ -64,7 +63,10 @@ impl<C: Clone> Node<C> {
     #[inline]
     pub(crate) fn ignores_vote_request(&self, from: NodeId, message: &Message<'_, C>) -> bool {
         matches!(message.body, Body::RequestVote { .. })
-            && (self.rules.ignores_candidate)(&self.rule_view(from, message), self.has_active_leader())
+            && (self.rules.ignores_candidate)(
+                &self.rule_view(from, message),
+                self.has_active_leader() || self.sticks_to_leader(from),
+            )
     }
 }
 

@@ -32,6 +32,10 @@ impl DiskState {
         self.stale_sync_count = self.pending_sync_count;
     }
 
+    pub(crate) fn is_syncing(&self) -> bool {
+        self.pending_sync_count > 0
+    }
+
     pub(crate) fn start_async_sync(&mut self) {
         self.pending_sync_count += 1;
     }

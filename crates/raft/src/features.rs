@@ -5,6 +5,8 @@
 
 use alloc::vec::Vec;
 
+#[doc(hidden)]
+pub use crate::habits::Habits;
 use crate::members::NodeSet;
 use crate::types::{Index, NodeId};
 
@@ -55,6 +57,9 @@ pub struct Features {
     pub election_timeout_min: Time,
     /// The max election timeout of the cluster. A leadership transfer that takes longer is aborted.
     pub election_timeout_max: Time,
+    /// Departures from the thesis that change only the timing. The simulator's presets use them.
+    #[doc(hidden)]
+    pub habits: Habits,
 }
 
 impl Features {

@@ -30,6 +30,7 @@ impl<C: Clone> Node<C> {
         if has_gap || !(self.rules.previous_matches)(&self.rule_view(from, message)) {
             return self.send_append_rejection(from, prev_log_index, out);
         }
+        let old_last_index = self.state.log.last_index();
         let changed_from = self.merge_entries(from, message, entries);
         // A configuration takes effect as soon as it is in the log, committed or not (§6).
         if let Some(from_index) = changed_from.filter(|_| self.features.members) {
@@ -37,10 +38,13 @@ impl<C: Clone> Node<C> {
         }
         self.state.commit_index = (self.rules.follower_commit)(&self.rule_view(from, message));
         self.apply_committed(out);
-        // The leader counts the acknowledgement toward a commit, so the entries must be durable first.
-        self.persist(changed_from, out);
         // Acknowledge only what this request has verified. Later entries may be from another leader.
         let match_index = prev_log_index + entries.len() as Index;
+        if self.features.habits.group_commit {
+            return self.acknowledge_when_durable(from, match_index, (changed_from, old_last_index), out);
+        }
+        // The leader counts the acknowledgement toward a commit, so the entries must be durable first.
+        self.persist(changed_from, out);
         self.send_append_reply(from, Verdict::Accepted { match_index }, out);
     }
 
@@ -71,6 +75,10 @@ impl<C: Clone> Node<C> {
         // acknowledged, so that the leader moves on to the entries after it.
         if let Some(install_decision) = (self.rules.install)(&self.rule_view(from, message)) {
             self.install_snapshot(snapshot, install_decision, out);
+        }
+        // If nothing was installed, the entries that the snapshot covers may still be waiting for their sync.
+        if self.features.habits.group_commit {
+            return self.acknowledge_when_durable(from, snapshot.last_index, (None, 0), out);
         }
         // The reply carries the current term, which must be durable even if nothing was installed.
         self.persist(None, out);
@@ -157,7 +165,7 @@ impl<C: Clone> Node<C> {
         );
     }
 
-    fn send_append_reply(&self, to: NodeId, verdict: Verdict, out: &mut impl Effects<C>) {
+    pub(crate) fn send_append_reply(&self, to: NodeId, verdict: Verdict, out: &mut impl Effects<C>) {
         let body = Body::AppendEntriesReply(verdict);
         out.send(to, Message { term: self.state.current_term, body });
     }

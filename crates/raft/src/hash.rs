@@ -16,6 +16,7 @@ impl<C: Hash> Hash for Node<C> {
             granted_pre_votes: pre_votes,
             transfer,
             learner_catch_up_round: catch_up_round,
+            owed_acknowledgement,
             reads,
             snapshot_transfers,
             retained_log,
@@ -49,6 +50,9 @@ impl<C: Hash> Hash for Node<C> {
             .hash(hasher);
         if let Some(round) = catch_up_round {
             round.hash(hasher);
+        }
+        if let Some(owed) = owed_acknowledgement {
+            owed.hash(hasher);
         }
         if let Some(log) = retained_log {
             log.hash(hasher);

@@ -56,18 +56,24 @@ impl<C: Clone> Node<C> {
     /// Appends a command to the log, and sends it to the followers that are ready for a batch (§5.3).
     pub(crate) fn propose<E: Effects<C>>(&mut self, command: C, out: &mut E) -> Index {
         let index = self.append(Some(command), out);
-        let window = self.send_window;
-        let max_entries_if_ready = |progress: &Progress, out: &E| {
-            let sendable_entries = window.sendable_entries(progress, out);
-            progress.is_ready(index, sendable_entries).then_some(sendable_entries)
-        };
         // Heartbeats are only needed when idle (§5.2), so postpone the next one if every follower was
         // sent entries. Do not postpone it while reads are pending, because the heartbeat timer also
         // resends the ReadIndex confirmation request.
-        if self.send_to_all(max_entries_if_ready, out) && !self.reads.has_pending() {
+        if self.send_to_ready_followers(out) && !self.reads.has_pending() {
             out.set_timer(Timer::Heartbeat, Reason::Leading);
         }
         index
+    }
+
+    /// Sends a batch to each follower that is ready for one. Returns true if all were.
+    #[inline(always)]
+    pub(crate) fn send_to_ready_followers<E: Effects<C>>(&mut self, out: &mut E) -> bool {
+        let (window, last_index) = (self.send_window, self.last_sendable_index());
+        let max_entries_if_ready = |progress: &Progress, out: &E| {
+            let sendable_entries = window.sendable_entries(progress, out);
+            window.is_ready(progress, last_index, sendable_entries).then_some(sendable_entries)
+        };
+        self.send_to_all(max_entries_if_ready, out)
     }
 
     /// Appends an entry and starts writing it. It may be sent before it is durable (thesis §10.2.1).
@@ -78,11 +84,19 @@ impl<C: Clone> Node<C> {
         index
     }
 
-    fn write_log_from(&mut self, from_index: Index, out: &mut impl Effects<C>) {
+    pub(crate) fn write_log_from(&mut self, from_index: Index, out: &mut impl Effects<C>) {
         let suffix = Suffix { from: from_index, entries: self.state.log.suffix(from_index) };
         out.write(Record { hard_state: None, snapshot: None, suffix: Some(suffix) });
-        out.sync_async(self.state.log.last_index());
-        self.disk.start_async_sync();
+        self.start_sync(out);
+    }
+
+    /// Starts to sync the log in the background. With group commit, that may wait for the sync in progress.
+    #[inline]
+    pub(crate) fn start_sync(&mut self, out: &mut impl Effects<C>) {
+        if !(self.features.habits.group_commit && self.disk.is_syncing()) {
+            out.sync_async(self.state.log.last_index());
+            self.disk.start_async_sync();
+        }
     }
 
     /// Sends each follower at most `max_entries_for(progress)` entries, or no message if that is
@@ -115,7 +129,11 @@ impl<C: Clone> Node<C> {
         let Some(prev_log_term) = log.term_at(prev_log_index) else {
             return self.send_snapshot_unless_in_flight(peer_slot, out);
         };
-        let entries = log.slice(prev_log_index + 1, max_entries);
+        let mut entries = log.slice(prev_log_index + 1, max_entries);
+        if self.features.habits.syncs_before_sending {
+            let durable_count = self.disk.durable_index.saturating_sub(prev_log_index);
+            entries = &entries[..durable_count.min(entries.len() as Index) as usize];
+        }
         let last_sent_index = prev_log_index + entries.len() as Index;
         let body =
             Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit: state.commit_index };
@@ -165,7 +183,11 @@ impl<C: Clone> Node<C> {
         }
         // The reply frees space in the send window, so send the entries that were held back.
         let sendable_entries = self.send_window.sendable_entries(&self.state.progress[peer_slot], out);
-        if self.state.progress[peer_slot].is_ready(last_index, sendable_entries) {
+        if self.send_window.is_ready(
+            &self.state.progress[peer_slot],
+            self.last_sendable_index(),
+            sendable_entries,
+        ) {
             self.send_entries(peer_slot, sendable_entries, out);
         }
         // If this follower is the target of a leadership transfer, it may now be ready for TimeoutNow

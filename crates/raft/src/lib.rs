@@ -218,6 +218,7 @@ mod election;
 pub mod features;
 mod flow_control;
 mod follower;
+mod habits;
 mod hash;
 mod leader;
 pub mod log;

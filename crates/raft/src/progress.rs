@@ -30,12 +30,22 @@ pub(crate) struct SendWindow {
     pub(crate) max_in_flight: u64,
     /// The same in bytes. One message may exceed it.
     pub(crate) max_bytes_in_flight: u64,
+    /// Whether even a small batch is sent while others are in flight.
+    pipelines: bool,
 }
 
 impl SendWindow {
     pub(crate) fn new(entries_per_append: usize, features: &Features) -> Self {
         let Features { max_in_flight, max_bytes_in_flight, .. } = *features;
-        Self { entries_per_append, max_in_flight, max_bytes_in_flight }
+        Self { entries_per_append, max_in_flight, max_bytes_in_flight, pipelines: features.habits.pipelines }
+    }
+
+    /// Returns true if the leader should send at most `max_batch` of its entries up to `last_index` now.
+    #[inline]
+    pub(crate) fn is_ready(self, progress: &Progress, last_index: Index, max_batch: usize) -> bool {
+        progress.next_index <= last_index
+            && (progress.is_ready(last_index, max_batch)
+                || self.pipelines && progress.mode == Mode::Replicate && max_batch > 0)
     }
 
     /// The max number of entries that the leader may send now to the follower with this `progress`.

@@ -16,6 +16,7 @@ use crate::catch_up::SnapshotTransfers;
 use crate::disk::DiskState;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
 use crate::features::{Features, LastContact, LeadershipTransfer, LearnerCatchUpRound, ReadIndexState, Time};
+use crate::habits::OwedAcknowledgement;
 use crate::log::Log;
 use crate::members::{ConfigHistory, Members};
 use crate::message::{Body, Extension, Message};
@@ -47,6 +48,7 @@ pub struct Node<C> {
     pub(crate) granted_pre_votes: Vec<NodeId>,
     pub(crate) transfer: Option<LeadershipTransfer>,
     pub(crate) learner_catch_up_round: Option<LearnerCatchUpRound>,
+    pub(crate) owed_acknowledgement: Option<OwedAcknowledgement>,
     pub(crate) reads: ReadIndexState,
     pub(crate) snapshot_transfers: SnapshotTransfers,
     /// Leader only: the entries just before its log that a follower still needs.
@@ -148,6 +150,7 @@ impl<C: Clone> Node<C> {
             granted_pre_votes: Vec::new(),
             transfer: None,
             learner_catch_up_round: None,
+            owed_acknowledgement: None,
             reads: ReadIndexState::default(),
             snapshot_transfers: SnapshotTransfers::default(),
             retained_log: None,
@@ -195,6 +198,10 @@ impl<C: Clone> Node<C> {
             }
             // Learners and removed nodes do not start elections.
             Role::Follower | Role::Candidate if !self.may_campaign() => {
+                // It may have been promoted without knowing it, and then its vote is needed.
+                if self.features.habits.sticky_leader {
+                    self.state.leader = None;
+                }
                 out.set_timer(Timer::Election, Reason::Started);
             }
             // Check that the election can be won before incrementing the term (thesis §9.6).
@@ -343,12 +350,18 @@ impl<C: Clone> Node<C> {
         let has_advanced = self.disk.finish_async_sync(up_to);
         // The leader's own copy may complete a quorum (thesis §10.2.1).
         if has_advanced && self.state.role == Role::Leader {
+            if self.features.habits.syncs_before_sending {
+                self.send_to_ready_followers(out);
+            }
             self.advance_commit(out);
             // The commit may have included a configuration entry (§6).
             if self.features.members {
                 self.advance_membership_change(out);
             }
             self.maybe_compact(out);
+        }
+        if self.features.habits.group_commit {
+            self.continue_group_commit(out);
         }
         self.check_invariants();
     }
