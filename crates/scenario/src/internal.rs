@@ -2,6 +2,7 @@
 
 pub use crate::bytes::format_bytes;
 pub use crate::file::condition::ALWAYS_TRUE;
+pub use crate::model::action::degradation::{LinkEffect, LinkFault, Slowdown};
 pub use crate::model::annotations::{
     DecodedAction, DecodedEntry, capacity_of, chaos_actions, client_settings_of, has_partial_writes,
     restart_options_mut, set_capacity, set_client_settings, set_partial_writes, timeline_actions,
@@ -10,6 +11,7 @@ pub use crate::model::annotations::{
 pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
 pub use crate::model::client_settings::{ClientRetries, ClientSettings};
 pub use crate::model::disruption::{DISRUPTION_OPTION, members_imply_check_quorum};
+pub use crate::model::geography::{ClientPlace, Geography};
 pub use crate::model::landmarks::{LimitCount, landmarks_of, track_bound, with_landmarks};
 pub use crate::model::measures::{
     MeasureBound, MeasureDetails, MeasureName, Measurements, Quantity, RunMeasure, RunValue, Statistic,
@@ -18,6 +20,7 @@ pub use crate::scenario::from_plan::from_plan;
 pub use crate::scenario::overrides::VARIANT_PATH;
 pub use crate::validate::variants::MAX_VARIANTS;
 
+use crate::file::preset::Preset;
 use crate::model::per_node::split_node_prefix;
 use crate::model::plan::SystemConfig;
 use crate::scenario::Scenario;
@@ -93,4 +96,10 @@ mod tests {
         ];
         assert_eq!(Vec::from_iter(config.node_settings()), expected);
     }
+}
+
+/// The name of the scenario's `preset`.
+#[must_use]
+pub fn preset_of(scenario: &Scenario) -> Option<&'static str> {
+    scenario.file.preset.map(Preset::name)
 }

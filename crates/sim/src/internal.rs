@@ -2,7 +2,7 @@
 
 pub use crate::capacity::series::CapacitySample;
 pub use crate::measures::bounds::{bound_key, check_measure_bound};
-pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedMessages, Periods};
+pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages, Periods};
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind, SIMULATOR_LIMIT};
 pub use crate::world::liveness::allowances::DESIGN_REASONS;
 pub use crate::world::liveness::message_storm::MESSAGE_STORM;

@@ -16,7 +16,7 @@ use whitewater_check::property::{Property, PropertyClass};
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::internal::{
-    CapacityPlan, ClientRetries, ClientSettings, set_capacity, set_client_settings, set_partial_writes,
+    CapacityPlan, ClientSettings, set_capacity, set_client_settings, set_partial_writes,
 };
 use whitewater_scenario::plan::{Action, ClockPlan, CrashMode, InitialState, Plan, TimelineEntry};
 use whitewater_sim::run::{Runner, Settings};
@@ -58,7 +58,7 @@ pub(super) struct TargetFailure {
     /// The sizes and rates, which are stored in the same way.
     pub capacity: Option<CapacityPlan>,
     /// How the clients look for the leader, likewise.
-    pub client_retries: ClientRetries,
+    pub client_settings: ClientSettings,
 }
 
 /// The point in a candidate's run at which the failure is detected.
@@ -186,10 +186,7 @@ impl TargetFailure {
     /// Returns a candidate plan with the settings that candidates do not carry.
     pub(super) fn complete_plan(&self, plan: &Plan) -> Plan {
         let mut plan = plan.clone();
-        set_client_settings(
-            &mut plan,
-            ClientSettings { retries: self.client_retries, ..ClientSettings::default() },
-        );
+        set_client_settings(&mut plan, self.client_settings.clone());
         set_capacity(&mut plan, self.capacity.clone());
         set_partial_writes(&mut plan, self.has_partial_writes);
         plan

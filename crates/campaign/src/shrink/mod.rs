@@ -44,8 +44,8 @@ use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::internal::{
-    CapacityPlan, ClientRetries, ClientSettings, capacity_of, client_settings_of, set_capacity,
-    set_client_settings, set_partial_writes,
+    CapacityPlan, ClientSettings, capacity_of, client_settings_of, set_capacity, set_client_settings,
+    set_partial_writes,
 };
 use whitewater_scenario::plan::{Action, Plan};
 use whitewater_sim::decoded::TraceEvent;
@@ -161,7 +161,7 @@ pub fn shrink_with(
         cause_labels: Some(trail(&verdict.trace, violation)),
         cause,
         capacity,
-        client_retries: client_settings_of(&failing_case.plan).retries,
+        client_settings: workload_settings(&failing_case.plan),
         // A run without a partial record is the same without the mode, and must not shrink into a
         // failure that needs one.
         has_partial_writes: verdict.trace.iter().any(is_partial_write),
@@ -218,6 +218,12 @@ fn count_injected_faults(verdict: &Verdict, time: Nanos) -> usize {
             .filter(|timeline_entry| is_fault(timeline_entry) && scheduled_time(timeline_entry) <= time)
             .count()
     })
+}
+
+/// The settings of the plan's clients that affect its run.
+fn workload_settings(plan: &Plan) -> ClientSettings {
+    let ClientSettings { retries, geography, .. } = client_settings_of(plan);
+    ClientSettings { retries, geography, ..ClientSettings::default() }
 }
 
 /// The failing plan without the parts that candidates do not carry.
@@ -414,7 +420,7 @@ impl TargetFailure {
             cause_labels: None,
             cause: None,
             capacity: None,
-            client_retries: ClientRetries::default(),
+            client_settings: ClientSettings::default(),
             has_partial_writes: false,
         }
         .run_settings(Settings::default().max_events)

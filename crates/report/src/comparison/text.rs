@@ -3,6 +3,7 @@
 use crate::ci::markdown::escape_markdown;
 use crate::comparison::{COLUMNS, Cell, Column, Comparison, DOWNTIME, Row, noise};
 use crate::sections::measures::{format_short, measure_warnings, omissions};
+use crate::sections::preset::describe_preset;
 use crate::sections::scenario_line::status_label;
 use crate::text::format::{pad_to_width, pluralize, printable};
 use crate::text::markdown_table::{self, Align};
@@ -146,6 +147,18 @@ impl Comparison<'_> {
                 .iter()
                 .map(|row| client_settings_of(&row.variant.subject.scenario.plan(self.seeds().first()))),
         );
+        let presets = BTreeSet::from_iter(self.rows.iter().filter_map(|row| {
+            let subject = &row.variant.subject;
+            describe_preset(
+                &subject.scenario,
+                &subject.scenario.plan(self.seeds().first()),
+                &subject.tested_system().system,
+            )
+        }));
+        // If there are more, the timeouts are what the rows compare.
+        if presets.len() <= 2 {
+            notes.extend(presets.into_iter().map(|text| (Style::Dim, text)));
+        }
         let thresholds = BTreeSet::from_iter(settings.iter().map(|settings| settings.outage_threshold));
         let details = || {
             self.rows.iter().filter_map(|row| row.measurements.details).filter(|details| details.had_requests)

@@ -16,6 +16,8 @@ pub(super) enum FaultMark {
     Delay,
     Duplicate,
     Throttle,
+    SlowLinks,
+    SlowDisk,
     Clock,
     Timeout,
     DataLoss,
@@ -26,19 +28,23 @@ impl FaultMark {
     fn of(effect: &FaultEffect) -> Option<Self> {
         match effect {
             FaultEffect::Crash
+            | FaultEffect::Kill
+            | FaultEffect::Stop
             | FaultEffect::Pause
             | FaultEffect::Partition(..)
             | FaultEffect::Clog(_)
             | FaultEffect::Disk(
                 DiskState::Stalled | DiskState::Failing | DiskState::Full | DiskState::Works,
             ) => None,
-            FaultEffect::Intercept(_, Interference::Drop) => Some(Self::Drop),
+            FaultEffect::Intercept(_, Interference::Drop) | FaultEffect::CutLinks(_) => Some(Self::Drop),
             FaultEffect::Intercept(_, Interference::Hold) => Some(Self::Hold),
             FaultEffect::Intercept(_, Interference::Delay(_)) | FaultEffect::Straggle(..) => {
                 Some(Self::Delay)
             }
             FaultEffect::Intercept(_, Interference::Duplicate(_)) => Some(Self::Duplicate),
             FaultEffect::Throttle(_) => Some(Self::Throttle),
+            FaultEffect::SlowLinks(_) => Some(Self::SlowLinks),
+            FaultEffect::SlowDisk => Some(Self::SlowDisk),
             FaultEffect::Drift(_) | FaultEffect::Jump(_) => Some(Self::Clock),
             FaultEffect::Timeout => Some(Self::Timeout),
             FaultEffect::Disk(DiskState::Damaged | DiskState::Wiped) | FaultEffect::Restore => {
@@ -55,6 +61,8 @@ impl FaultMark {
             Self::Delay => ('>', "> delayed"),
             Self::Duplicate => ('&', "& duplicated"),
             Self::Throttle => ('s', "s throttled"),
+            Self::SlowLinks => ('l', "l slow links"),
+            Self::SlowDisk => ('f', "f slow fsyncs"),
             Self::Clock => ('k', "k clock fault"),
             Self::Timeout => ('t', "t forced timeout"),
             Self::DataLoss => ('w', "w data lost"),

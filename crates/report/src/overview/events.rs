@@ -67,14 +67,27 @@ impl Event {
 }
 
 /// Lists the events in `records`, which must not include the recovery check.
-pub(super) fn scenario_events(records: &[Record], mut timeline: Vec<TimelineEntry>) -> Vec<Event> {
+pub(super) fn scenario_events(
+    records: &[Record],
+    mut timeline: Vec<TimelineEntry>,
+    faults: &[FaultPeriod],
+) -> Vec<Event> {
     // A note says what the author expects, which this seed or system may not do.
     timeline.iter_mut().for_each(|entry| entry.note = None);
     // An election's line here also names rival leaders, so it replaces that of the key events.
     let mut by_position = fault_events(records, &timeline);
     by_position.extend(node_events(records, &timeline));
     let mut events: Vec<Event> = Vec::new();
-    for event in by_position.into_values() {
+    for mut event in by_position.into_values() {
+        // The trace records the end of every process as a crash.
+        let is_shutdown = |fault: &FaultPeriod| {
+            matches!(fault.effect, FaultEffect::Stop | FaultEffect::Kill)
+                && fault.nodes & event.nodes != 0
+                && (fault.start..fault.end).contains(&event.time)
+        };
+        if event.text == "crashes" && faults.iter().any(is_shutdown) {
+            event.text = "exits".to_owned();
+        }
         let mut recent = events
             .iter_mut()
             .rev()
@@ -138,6 +151,9 @@ pub(super) fn random_fault_events<'a>(
             FaultEffect::Intercept(..)
                 | FaultEffect::Straggle(..)
                 | FaultEffect::Throttle(_)
+                | FaultEffect::CutLinks(_)
+                | FaultEffect::SlowLinks(_)
+                | FaultEffect::SlowDisk
                 | FaultEffect::Timeout
         )
     };
@@ -152,6 +168,9 @@ pub(super) fn random_fault_events<'a>(
             repeats[0].effect,
             FaultEffect::Intercept(FaultedMessages { kind: None, is_single: false, .. }, _)
                 | FaultEffect::Throttle(_)
+                | FaultEffect::CutLinks(_)
+                | FaultEffect::SlowLinks(_)
+                | FaultEffect::SlowDisk
         );
         let rank = if affects_whole_links { Rank::Plot } else { Rank::Detail };
         if repeats.len() > MAX_LISTED_REPEATS {

@@ -16,6 +16,7 @@ use crate::overview::layout::{height, paragraph, shorten_node_lists};
 use crate::overview::states::node_changes;
 use crate::sections::activity::{event_counts, property_phrases};
 use crate::sections::measures::{format_short_time, measure_notes, single_run_phrases};
+use crate::sections::preset::describe_preset;
 use crate::sections::scenario_line::{has_failed, status_label};
 use crate::subject::Subject;
 use crate::text::format::{format_time, pluralize};
@@ -24,7 +25,7 @@ use whitewater_campaign::internal::RunOutline;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::observe::Role;
 use whitewater_scenario::internal::DISRUPTION_OPTION;
-use whitewater_scenario::internal::{ClientRetries, ScenarioExt};
+use whitewater_scenario::internal::{ClientRetries, ScenarioExt, client_settings_of};
 use whitewater_scenario::plan::{MEMBERS_OPTION, Plan, Quantifier};
 use whitewater_scenario::text::node_names;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, Periods};
@@ -195,8 +196,12 @@ impl<'a> RunOverview<'a> {
         }
         // A campaign draws every rate, and they would take the room of its events.
         settings.truncate(if chaos.is_empty() { usize::MAX } else { 3 });
+        let region_count =
+            client_settings_of(&self.subject.scenario.plan(self.plan.seed)).geography.regions.len();
+        settings.extend((region_count > 0).then(|| pluralize(region_count as u64, "region")));
+        settings.extend(describe_preset(&self.subject.scenario, &self.plan, &self.verdict.system));
         let traits = [
-            (!network.links.is_empty(), "uneven links"),
+            (!network.links.is_empty() && region_count == 0, "uneven links"),
             (clock.drift_ppm > 0 && chaos.is_empty(), "clock drift"),
             (!chaos.is_empty(), "random faults"),
         ];
@@ -234,7 +239,8 @@ impl<'a> RunOverview<'a> {
     fn events(&self, chart: &Chart<'_>) -> Vec<Event> {
         let records = &self.records[..self.recovery_position];
         let drawn_count = records.partition_point(|record| record.time <= *chart.times().end());
-        let mut events = scenario_events(&records[..drawn_count], self.plan.timeline.clone());
+        let mut events =
+            scenario_events(&records[..drawn_count], self.plan.timeline.clone(), &self.periods.faults);
         let drawn_faults = self.periods.faults.iter().filter(|fault| chart.times().contains(&fault.start));
         events.extend(random_fault_events(drawn_faults, records, &self.plan));
         if let Some(outage) = longest_outage(&self.periods.outages) {

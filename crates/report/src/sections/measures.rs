@@ -1,5 +1,6 @@
 //! Formats the requested measures: as text, and as summary statistics for JSON.
 
+use crate::sections::preset::describe_preset;
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText};
@@ -196,16 +197,21 @@ pub(crate) fn measure_notes(subject: &Subject, summary: &Summary) -> Vec<(Style,
     let Some(details) = measurements.details.filter(|details| details.had_requests) else {
         return Vec::new();
     };
+    let plan = subject.scenario.plan(subject.seeds.first());
+    // The overview of a single run names the preset in its heading.
+    let preset = describe_preset(&subject.scenario, &plan, &subject.tested_system().system)
+        .filter(|_| summary.totals.runs > 1);
+    let mut notes = Vec::from_iter(preset.map(|text| (Style::Dim, text)));
     if !measurements.histograms.keys().copied().any(is_seen_by_clients) {
-        return Vec::new();
+        return notes;
     }
-    let settings = client_settings_of(&subject.scenario.plan(subject.seeds.first()));
+    let settings = client_settings_of(&plan);
     let has_threshold =
         [MeasureName::PerRun(RunMeasure::Downtime), MeasureName::Basic(Measure::Unavailability)]
             .iter()
             .any(|measure| measurements.histograms.contains_key(measure));
     let threshold = has_threshold.then_some(settings.outage_threshold);
-    let mut notes = Vec::from_iter(
+    notes.extend(
         omissions(threshold, details.longest_start_up, summary.totals.runs).map(|text| (Style::Dim, text)),
     );
     notes.extend(

@@ -96,8 +96,16 @@ fn affected_node_mask(action: &Action, record: &Record) -> Option<u64> {
         );
         return is_admin_request.then_some(record.node.bit());
     }
+    if let Action::Traffic(TrafficAction::Stop(_)) = action
+        && AdminEvent::from_record(record) == Some(AdminEvent::TransferAsked)
+    {
+        return Some(record.node.bit());
+    }
     match (action, record.what) {
-        (Action::Crash(_), RecordKind::Crashed)
+        (
+            Action::Crash(_) | Action::Traffic(TrafficAction::Kill(_) | TrafficAction::Stop(_)),
+            RecordKind::Crashed,
+        )
         | (Action::Restart(_), RecordKind::Started)
         | (Action::Pause(_), RecordKind::Paused)
         | (Action::Resume(_), RecordKind::Resumed)

@@ -3,7 +3,7 @@
 use crate::text::format::format_time;
 use whitewater_scenario::plan::{Direction, Endpoint, Interference};
 use whitewater_scenario::text::{format_rate, node_names};
-use whitewater_sim::internal::{FaultEffect, FaultPeriod, FaultedMessages};
+use whitewater_sim::internal::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages};
 use whitewater_sim::trace::{DiskState, PartitionShape};
 
 /// A short label for a fault in a cluster of `node_count` nodes, such as `drop n1 to n3`.
@@ -12,6 +12,11 @@ pub(crate) fn fault_label(fault: &FaultPeriod, node_count: u8) -> String {
     let nodes = name(fault.nodes);
     match &fault.effect {
         FaultEffect::Crash => format!("crash {nodes}"),
+        FaultEffect::Kill => format!("kill {nodes}"),
+        FaultEffect::Stop => format!("stop {nodes}"),
+        FaultEffect::CutLinks(links) => format!("cut {}", describe_links(links, node_count)),
+        FaultEffect::SlowLinks(links) => format!("slow {}", describe_links(links, node_count)),
+        FaultEffect::SlowDisk => format!("slow disk of {nodes}"),
         FaultEffect::Pause => format!("pause {nodes}"),
         FaultEffect::Partition(PartitionShape::Isolated, _) => format!("isolate {nodes}"),
         FaultEffect::Partition(PartitionShape::Deaf, _) => format!("block messages to {nodes}"),
@@ -67,6 +72,16 @@ fn name_nodes(nodes: u64, node_count: u8) -> String {
         "all".to_owned()
     } else {
         node_names(nodes)
+    }
+}
+
+fn describe_links(links: &FaultedLinks, node_count: u8) -> String {
+    let (nodes, peers) = (name_nodes(links.nodes, node_count), name_nodes(links.peers, node_count));
+    match links.direction {
+        Direction::Both if links.peers.count_ones() == u32::from(node_count) => format!("links of {nodes}"),
+        Direction::Both => format!("links {nodes} | {peers}"),
+        Direction::In => format!("links {peers} to {nodes}"),
+        Direction::Out => format!("links {nodes} to {peers}"),
     }
 }
 

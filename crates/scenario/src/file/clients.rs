@@ -4,6 +4,7 @@ use crate::duration::DurationSpec;
 use crate::file::distribution::DistributionSpec;
 use crate::file::probability::Probability;
 use crate::file::random_value::{MaybeRandom, Sampler};
+use crate::file::target::NodeSet;
 use crate::model::plan::{ClientPacing, ClientPlan};
 use crate::random::draws::Chance;
 use crate::syntax::path::JsonPath;
@@ -38,6 +39,10 @@ pub(crate) struct ClientGroup {
     /// How long a client waits for a response before it retries on another node. Default: 500ms.
     #[serde(default = "default_response_timeout")]
     pub(crate) timeout: MaybeRandom<DurationSpec>,
+    /// The region that the clients are in. Default: that of `node`.
+    pub(crate) region: Option<String>,
+    /// The only node to which the clients send requests. Default: they look for the leader.
+    pub(crate) node: Option<NodeSet>,
 }
 
 fn default_key_count() -> MaybeRandom<u64> {

@@ -1,8 +1,9 @@
 //! Distributions in a scenario file: a constant duration, `{"uniform": [a, b]}`,
-//! `{"exponential": {"mean": m}}` or `{"lognormal": {"median": m, "p99": p}}`. Each parameter may
-//! itself be random.
+//! `{"exponential": {"mean": m}}`, `{"lognormal": {"median": m, "p99": p}}` or `{"histogram": lines}`. Each
+//! duration may itself be random.
 
-use crate::duration::DurationSpec;
+use crate::duration::{DAY, DurationSpec};
+use crate::file::histogram::HistogramSpec;
 use crate::file::random_value::{MaybeRandom, Sampler};
 use crate::random::distribution::Distribution;
 use crate::syntax::path::JsonPath;
@@ -24,6 +25,8 @@ pub(crate) enum DistributionSpec {
     ExponentialParams(ExponentialParams),
     /// A lognormal distribution.
     LognormalParams(LognormalParams),
+    /// A measured distribution.
+    Histogram(HistogramSpec),
 }
 
 /// An exponential distribution.
@@ -59,29 +62,32 @@ impl DistributionSpec {
                 Distribution::exponential(lower_bound(&params.mean)).sample(1 << 31)
             }
             Self::LognormalParams(params) => lower_bound(&params.median),
+            Self::Histogram(_) => self.typical_duration().unwrap_or(0),
         }
     }
 
     /// A representative duration in nanoseconds: the constant, the uniform maximum, the exponential
-    /// mean or the lognormal median. If this parameter is random, returns its smallest possible value,
+    /// mean or else the median. If this parameter is random, returns its smallest possible value,
     /// or `None` if it has no possible value.
     pub(crate) fn typical_duration(&self) -> Option<Nanos> {
         let duration = match self {
             Self::Constant(time) | Self::Uniform(_, time) => time,
             Self::ExponentialParams(params) => &params.mean,
             Self::LognormalParams(params) => &params.median,
+            Self::Histogram(spec) => return Some(spec.read().ok()?.histogram.sample(1 << 31)),
         };
         duration.possible_range().map(|(low, _)| low)
     }
 
-    /// Converts the distribution to its form in one run's plan, sampling any random parameters.
+    /// Converts the distribution to its form in one run's plan, sampling any random parameters. Invalid ones
+    /// must not cause a panic, because validation resolves actions to find their targets.
     pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> Distribution {
         match self {
             Self::Constant(duration) => Distribution::constant(sampler.sample(path, duration).0),
             Self::Uniform(low, high) => {
                 let path = path.field("uniform");
                 let low = sampler.sample(&path.item(0), low);
-                Distribution::uniform(low.0, sampler.sample(&path.item(1), high).0)
+                Distribution::uniform(low.0, sampler.sample(&path.item(1), high).0.max(low.0))
             }
             Self::ExponentialParams(params) => {
                 let path = path.field("exponential");
@@ -89,9 +95,15 @@ impl DistributionSpec {
             }
             Self::LognormalParams(params) => {
                 let path = path.field("lognormal");
-                let median = sampler.sample(&path.field("median"), &params.median);
-                Distribution::lognormal(median.0, sampler.sample(&path.field("p99"), &params.p99).0)
+                let median = sampler.sample(&path.field("median"), &params.median).0.clamp(1, DAY);
+                Distribution::lognormal(
+                    median,
+                    sampler.sample(&path.field("p99"), &params.p99).0.clamp(median, DAY),
+                )
             }
+            Self::Histogram(spec) => spec
+                .read()
+                .map_or(Distribution::constant(0), |reading| Distribution::measured(reading.histogram)),
         }
     }
 }
@@ -104,6 +116,7 @@ enum DistributionObject {
     Uniform(MaybeRandom<DurationSpec>, MaybeRandom<DurationSpec>),
     Exponential(ExponentialParams),
     Lognormal(LognormalParams),
+    Histogram(HistogramSpec),
     Between(DurationSpec, DurationSpec),
     OneOf(Vec<DurationSpec>),
 }
@@ -138,6 +151,7 @@ impl<'de> Visitor<'de> for DistributionVisitor {
             DistributionObject::Uniform(low, high) => DistributionSpec::Uniform(low, high),
             DistributionObject::Exponential(params) => DistributionSpec::ExponentialParams(params),
             DistributionObject::Lognormal(params) => DistributionSpec::LognormalParams(params),
+            DistributionObject::Histogram(spec) => DistributionSpec::Histogram(spec),
             DistributionObject::Between(low, high) => {
                 DistributionSpec::Constant(MaybeRandom::Between(low, high))
             }

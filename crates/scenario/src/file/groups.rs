@@ -1,6 +1,6 @@
 //! The groups of a partition in a scenario file: `"halves"`, `[["n1", "n2"], "n3"]`, `[["leader", "follower"]]`.
 
-use crate::file::target::{TargetSpec, highest_node_number};
+use crate::file::target::{HALVES_KEYWORD, REST_KEYWORDS, TargetSpec, highest_node_number};
 use crate::model::plan::{Action, Target, TrafficAction};
 use serde::Deserialize;
 use serde::de::{self, Deserializer, IntoDeserializer, SeqAccess, Visitor};
@@ -14,12 +14,6 @@ pub(crate) enum PartitionGroups {
     /// Explicit groups. Unlisted nodes form one more group.
     Explicit(Vec<Group>),
 }
-
-/// The keyword for [`PartitionGroups::RandomHalves`].
-pub(crate) const HALVES_KEYWORD: &str = "halves";
-
-/// The words for the nodes that are in no other group. `followers` means that only if the leader is in one.
-pub(crate) const REST_KEYWORDS: [&str; 3] = ["rest", "others", "followers"];
 
 /// One side of a partition. It is never empty.
 #[derive(Clone, Debug, Default)]

@@ -14,12 +14,15 @@ pub(crate) mod distribution;
 pub(crate) mod exemptions;
 pub(crate) mod expect;
 pub(crate) mod groups;
+pub(crate) mod histogram;
 pub(crate) mod message;
 pub(crate) mod names;
 pub(crate) mod option_value;
+pub(crate) mod preset;
 pub(crate) mod probability;
 pub(crate) mod random_value;
 pub(crate) mod rate;
+pub(crate) mod regions;
 pub(crate) mod resolve;
 pub(crate) mod schema;
 pub(crate) mod system;
@@ -36,8 +39,10 @@ use crate::file::condition::ConditionSpec;
 use crate::file::distribution::DistributionSpec;
 use crate::file::exemptions::{KnownFailure, Waiver};
 use crate::file::expect::Expectation;
+use crate::file::preset::Preset;
 use crate::file::probability::Probability;
 use crate::file::random_value::MaybeRandom;
+use crate::file::regions::RegionSpec;
 use crate::file::system::SystemSpec;
 use crate::file::target::NodeSet;
 use crate::model::client_settings::ClientRetries;
@@ -85,8 +90,12 @@ pub(crate) struct ScenarioFile {
     /// The Raft implementation under test. Default: `whitewater`, the built-in Raft.
     #[serde(default)]
     pub(crate) system: SystemSpec,
-    /// The min and max election timeout. Default: 150ms and 300ms.
+    /// Makes the built-in Raft behave like a product, by changing the defaults of the timeouts, the system's options,
+    /// `network.in_order` and `client_retries`.
+    pub(crate) preset: Option<Preset>,
+    /// The min and max election timeout. With a `preset`, one duration is the min, and the max is twice that. Default: 150ms and 300ms.
     #[serde(default = "default_election_timeout")]
+    #[schemars(schema_with = "crate::file::schema::election_timeout_schema")]
     pub(crate) election_timeout: (MaybeRandom<DurationSpec>, MaybeRandom<DurationSpec>),
     /// The heartbeat interval. Default: 50ms.
     #[serde(default = "default_heartbeat")]
@@ -94,6 +103,10 @@ pub(crate) struct ScenarioFile {
     /// Message latency, loss, duplication and reordering.
     #[serde(default)]
     pub(crate) network: NetworkSpec,
+    /// Each [region](#region), by name. Every node and every client is then in one of them.
+    #[serde(default)]
+    #[schemars(extend("examples" = [{"east": {"nodes": ["n1", "n2"], "rtt": {"west": "70ms"}}, "west": {"nodes": "n3"}}]))]
+    pub(crate) regions: BTreeMap<String, RegionSpec>,
     /// Fsync latency, and which writes survive a crash.
     #[serde(default)]
     pub(crate) disk: DiskSpec,

@@ -18,6 +18,7 @@ use crate::file::{
 use crate::model::annotations::{set_capacity, set_client_settings, set_partial_writes};
 use crate::model::capacity::CapacityPlan;
 use crate::model::client_settings::{ClientSettings, DEFAULT_OUTAGE_THRESHOLD};
+use crate::model::geography::Geography;
 use crate::model::plan;
 use crate::model::plan::{
     AnnotatedAction, ChaosTrigger, ClockPlan, DiskPlan, InitialState, LinkPlan, NetworkPlan, Plan,
@@ -50,6 +51,7 @@ impl ScenarioFile {
         let node_count = sampler.sample(&root_path.field("nodes"), &self.nodes) as u8;
         let fsync_latency = self.disk.sync.as_ref();
         let disk_path = root_path.field("disk");
+        let geography = self.resolve_geography(sampler, &root_path.field("regions"));
         let mut plan = Plan {
             name: self.name.clone(),
             seed,
@@ -62,7 +64,12 @@ impl ScenarioFile {
             settles: self.settle,
             system: self.system.resolve(sampler, &root_path.field("system")),
             timing: self.resolve_timing(sampler, root_path),
-            network: self.network.resolve(sampler, &root_path.field("network"), (1 << node_count) - 1),
+            network: self.network.resolve(
+                sampler,
+                &root_path.field("network"),
+                (1 << node_count) - 1,
+                &geography,
+            ),
             stored: resolve_each(&self.start, &root_path.field("start"), |initial_state, path| {
                 initial_state.resolve(sampler, path)
             }),
@@ -104,17 +111,18 @@ impl ScenarioFile {
             plan.actions_mut().for_each(allow_undetected_loss);
         }
         plan.timeline.extend(self.expect.iter().filter_map(Expectation::to_timeline_entry));
-        set_client_settings(&mut plan, self.resolve_client_settings());
+        set_client_settings(&mut plan, self.resolve_client_settings(geography));
         set_capacity(&mut plan, self.resolve_capacity(sampler, root_path));
         plan.drawn = std::mem::replace(sampler, Sampler::new(seed)).into_sampled_values();
         set_partial_writes(&mut plan, self.disk.partial_writes);
         plan
     }
 
-    fn resolve_client_settings(&self) -> ClientSettings {
+    fn resolve_client_settings(&self, geography: Geography) -> ClientSettings {
         let bounds = self.expect.iter().filter_map(Expectation::measure_bound);
         ClientSettings {
             retries: self.retries(),
+            geography,
             outage_threshold: self.outage_threshold.map_or(DEFAULT_OUTAGE_THRESHOLD, |threshold| threshold.0),
             measures: self.measure.iter().filter_map(|measure| measure.per_run()).collect(),
             bounds: bounds.filter(|bound| bound.measure.per_run().is_some()).collect(),
@@ -174,7 +182,13 @@ fn sample_probability(
 }
 
 impl NetworkSpec {
-    fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>, all_nodes_mask: u64) -> NetworkPlan {
+    fn resolve(
+        &self,
+        sampler: &mut Sampler,
+        path: &JsonPath<'_>,
+        all_nodes_mask: u64,
+        geography: &Geography,
+    ) -> NetworkPlan {
         let default_link = LinkPlan {
             latency: resolve_distribution(
                 sampler,
@@ -196,9 +210,20 @@ impl NetworkSpec {
                 Chance::NEVER,
             ),
         };
-        let links = resolve_each(&self.links, &path.field("links"), |link, path| {
-            link.resolve(sampler, path, &default_link, all_nodes_mask)
-        });
+        let region_links = geography.links(&default_link);
+        let mut links = region_links.clone();
+        for (index, spec) in self.links.iter().enumerate() {
+            let (from, to, link) =
+                spec.resolve(sampler, &path.field("links").item(index), &default_link, all_nodes_mask);
+            links.push((from, to, link.clone()));
+            // An override without a latency keeps that of the regions.
+            for (senders, receivers, region_link) in region_links.iter().filter(|_| spec.latency.is_none()) {
+                if from & senders != 0 && to & receivers != 0 {
+                    let latency = region_link.latency.clone();
+                    links.push((from & senders, to & receivers, LinkPlan { latency, ..link.clone() }));
+                }
+            }
+        }
         let latency_asymmetry =
             sample_probability(sampler, &path.field("asymmetry"), self.asymmetry.as_ref(), Chance::NEVER);
         let network_plan = NetworkPlan { all: default_link, links, asymmetry: latency_asymmetry };

@@ -9,7 +9,8 @@ use crate::duration::DurationSpec;
 use crate::file::condition::{ConditionSpec, coverage_marker_names};
 use crate::file::distribution::{DistributionSpec, ExponentialParams, LognormalParams};
 use crate::file::expect::MeasureLimit;
-use crate::file::groups::{HALVES_KEYWORD, PartitionGroups, REST_KEYWORDS};
+use crate::file::groups::PartitionGroups;
+use crate::file::histogram::{HistogramSpec, PastedLines};
 use crate::file::message::{MessageKind, RaftMessageKind};
 use crate::file::names::PropertyName;
 use crate::file::option_value::OptionValue;
@@ -17,7 +18,7 @@ use crate::file::probability::Probability;
 use crate::file::random_value::MaybeRandom;
 use crate::file::rate::ClockRate;
 use crate::file::system::SystemSpec;
-use crate::file::target::{NodeSet, TARGET_ROLES, TargetSpec};
+use crate::file::target::{HALVES_KEYWORD, NODE_FIELDS, NodeSet, REST_KEYWORDS, TARGET_ROLES, TargetSpec};
 use crate::file::{MAX_KEYS, ScenarioFile};
 use crate::model::measures::MeasureName;
 use schemars::transform::{Transform, transform_subschemas};
@@ -62,7 +63,10 @@ const DEFINITION_TITLES: &[(&str, &str)] = &[
     ("StateLoss", "Loss of state"),
     ("Time", "Duration"),
     ("Timed", "Message delay"),
-    ("Traffic", "Link action"),
+    ("Traffic", "Clog"),
+    ("SlowLink", "Slow link"),
+    ("SlowDisk", "Slow disk"),
+    ("PastedLines", "Pasted lines"),
     ("Wish", "Operation"),
 ];
 
@@ -75,6 +79,7 @@ pub fn schema() -> String {
         schema["$defs"].get_mut(definition_key).expect("every title has a definition")["title"] =
             json!(title);
     }
+    require_regions_for_names(&mut schema);
     format!("{schema:#}\n")
 }
 
@@ -240,6 +245,11 @@ impl JsonSchema for ClockRate {
     }
 }
 
+pub(crate) fn election_timeout_schema(generator: &mut SchemaGenerator) -> Schema {
+    let bounds = generator.subschema_for::<(MaybeRandom<DurationSpec>, MaybeRandom<DurationSpec>)>();
+    json_schema!({"anyOf": [bounds, generator.subschema_for::<DurationSpec>()]})
+}
+
 impl JsonSchema for DistributionSpec {
     fn schema_name() -> Cow<'static, str> {
         "Distribution".into()
@@ -249,6 +259,7 @@ impl JsonSchema for DistributionSpec {
         let duration_schema = generator.subschema_for::<MaybeRandom<DurationSpec>>().to_value();
         let exponential = generator.subschema_for::<ExponentialParams>().to_value();
         let lognormal = generator.subschema_for::<LognormalParams>().to_value();
+        let histogram = json!({"anyOf": [generator.subschema_for::<PastedLines>(), generator.subschema_for::<HistogramSpec>()]});
         json_schema!({
             "description": "A constant duration, or a distribution that is sampled for each event.",
             "anyOf": [
@@ -256,6 +267,7 @@ impl JsonSchema for DistributionSpec {
                 single_field_object("uniform", "Uniform between a min and a max.", &pair_schema(&duration_schema)),
                 single_field_object("exponential", "Exponential: the intervals between independent events.", &exponential),
                 single_field_object("lognormal", "Lognormal: mostly near the median, with a long tail.", &lognormal),
+                single_field_object("histogram", "Measured: the pasted buckets of a Prometheus histogram.", &histogram),
             ],
             "examples": [
                 "5ms",
@@ -273,13 +285,38 @@ impl JsonSchema for NodeSet {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let node_schema = json!({"type": "string", "pattern": NODE_NAME_PATTERN});
+        let node_schema =
+            json!({"type": "string", "if": {"pattern": NODE_NAME_PATTERN}, "else": region_name_schema()});
         json_schema!({
-            "description": "A node name (n1 to n63), or a list of names.",
+            "description": "A node name (n1 to n63), or a list of names. In actions, links and initial states, a \
+                region's name stands for its nodes.",
             "anyOf": [node_schema, {"type": "array", "items": node_schema, "minItems": 1, "uniqueItems": true}],
             "examples": ["n1", ["n1", "n2"]],
         })
     }
+}
+
+fn region_name_schema() -> Value {
+    let roles = TARGET_ROLES.iter().map(|(name, _)| *name);
+    let reserved = Vec::from_iter(roles.chain(REST_KEYWORDS).chain([HALVES_KEYWORD])).join("|");
+    json!({"type": "string", "pattern": "^[A-Za-z0-9_-]+$", "not": {"pattern": format!("^(n[0-9]+|{reserved})$")}})
+}
+
+/// Requires `regions` in a file that names one, so that editors still mark a misspelled role in any other.
+fn require_regions_for_names(schema: &mut Value) {
+    let no_name = json!({"not": region_name_schema()});
+    let no_names =
+        json!({"not": region_name_schema(), "items": {"not": region_name_schema(), "items": no_name}});
+    let arguments = json!({"patternProperties": {format!("^({})$", NODE_FIELDS.join("|")): no_names}});
+    let entries = json!({"items": {"properties": {"do": {"additionalProperties": arguments}}}});
+    let without_names = json!({"properties": {
+        "timeline": entries,
+        "chaos": {"items": {"properties": {"pick": entries}}},
+        "network": {"properties": {"links": {"items": arguments}}},
+        "start": {"items": arguments},
+    }});
+    schema["if"] = json!({"required": ["regions"]});
+    schema["else"] = without_names;
 }
 
 /// Matches the node names n1 to n63.

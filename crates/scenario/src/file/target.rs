@@ -21,6 +21,16 @@ pub(crate) const TARGET_ROLES: [(&str, Target); 11] = [
     ("learner", Target::Learner),
 ];
 
+/// The fields of actions, links and initial states that name nodes, and so can name regions.
+pub(crate) const NODE_FIELDS: [&str; 9] =
+    ["node", "peer", "from", "to", "groups", "with", "voters", "learners", "ask"];
+
+/// The keyword for a partition into two random halves.
+pub(crate) const HALVES_KEYWORD: &str = "halves";
+
+/// The words for the nodes that are in no other group. `followers` means that only if the leader is in one.
+pub(crate) const REST_KEYWORDS: [&str; 3] = ["rest", "others", "followers"];
+
 /// The names that a "did you mean" hint may suggest for an unknown action target.
 const TARGET_SUGGESTIONS: [&str; 12] = [
     "leader",
@@ -44,6 +54,14 @@ pub(crate) struct TargetSpec(pub(crate) Target);
 /// A non-empty set of nodes, as a bitmask.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NodeSet(pub(crate) u64);
+
+/// Returns true if `name` selects nodes in any scenario, so that no region can have it.
+pub(crate) fn is_target(name: &str) -> bool {
+    looks_like_node_name(name)
+        || TARGET_ROLES.iter().any(|(role, _)| *role == name)
+        || REST_KEYWORDS.contains(&name)
+        || name == HALVES_KEYWORD
+}
 
 /// The 1-based number of the highest node in a bitmask.
 pub(crate) fn highest_node_number(node_mask: u64) -> u64 {

@@ -40,6 +40,8 @@ pub(crate) fn text_with_sampled_values(
     }
     write_exemptions(&mut json, exemptions);
     json.remove_field("variants");
+    // The text states all that the preset has set, so the run stays the same if a release changes the preset.
+    json.remove_field("preset");
     json.remove_field("found");
     failure.iter().for_each(|failure| json.push_field("found", failure.to_json()));
     json.to_file_text()

@@ -3,6 +3,7 @@
 
 use crate::model::capacity::CapacityPlan;
 use crate::model::client_settings::ClientSettings;
+use crate::model::geography::Geography;
 use crate::model::plan::{
     Action, AdminRequest, AnnotatedAction, Chaos, ChaosTrigger, Expect, FaultChoice, Plan, Quantifier,
     TimelineEntry, Trigger,
@@ -124,7 +125,13 @@ pub fn set_capacity(plan: &mut Plan, capacity: Option<CapacityPlan>) {
 /// The settings of the plan's clients and their measures.
 #[must_use]
 pub fn client_settings_of(plan: &Plan) -> ClientSettings {
-    plan.timeline.iter().find_map(TimelineEntry::client_settings).cloned().unwrap_or_default()
+    let mut settings =
+        plan.timeline.iter().find_map(TimelineEntry::client_settings).cloned().unwrap_or_default();
+    // The shrinker removes nodes, links and clients.
+    if !settings.geography.describes(plan) {
+        settings.geography = Geography::default();
+    }
+    settings
 }
 
 /// Replaces the settings of the plan's clients. Code that replaces a plan's timeline must set them again.

@@ -1,5 +1,6 @@
 //! What a scenario says about its clients and their measures that [`Plan`](crate::plan::Plan) has no field for.
 
+use crate::model::geography::Geography;
 use crate::model::measures::{MeasureBound, RunMeasure};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -10,11 +11,14 @@ pub(crate) const DEFAULT_OUTAGE_THRESHOLD: Nanos = 150_000_000;
 
 /// How clients look for the leader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case", expecting = "\"backoff\" or \"on_timeout\"")]
+#[serde(rename_all = "snake_case", expecting = "\"backoff\", \"next_node\" or \"on_timeout\"")]
 pub enum ClientRetries {
     /// Follow a hint, or else try another node after a short backoff, and avoid nodes that do not respond.
     #[default]
     Backoff,
+    /// Stay with a node until it refuses or times out, and then try the next one. Ignore hints, and a late answer
+    /// from a node that the client has left. For systems whose followers forward requests.
+    NextNode,
     /// Follow three hints, and otherwise wait for the timeout and try the next node. Such a client can miss
     /// a working leader, so its measures can show outages that another client would not see.
     OnTimeout,
@@ -24,6 +28,7 @@ impl ClientRetries {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Backoff => "backoff",
+            Self::NextNode => "next_node",
             Self::OnTimeout => "on_timeout",
         }
     }
@@ -34,6 +39,8 @@ impl ClientRetries {
 pub struct ClientSettings {
     /// How the clients look for the leader.
     pub retries: ClientRetries,
+    /// Where they are.
+    pub geography: Geography,
     /// Longer outages count as downtime.
     pub outage_threshold: Nanos,
     /// What to measure.
@@ -46,6 +53,7 @@ impl Default for ClientSettings {
     fn default() -> Self {
         Self {
             retries: ClientRetries::default(),
+            geography: Geography::default(),
             outage_threshold: DEFAULT_OUTAGE_THRESHOLD,
             measures: Vec::new(),
             bounds: Vec::new(),

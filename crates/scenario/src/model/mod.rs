@@ -6,6 +6,7 @@ mod bound;
 pub(crate) mod capacity;
 pub(crate) mod client_settings;
 pub(crate) mod disruption;
+pub(crate) mod geography;
 pub(crate) mod landmarks;
 pub(crate) mod measures;
 pub mod per_node;

@@ -16,6 +16,7 @@
 //! larger ratio the error is larger. No value in a table exceeds one day.
 
 use crate::duration::{DAY, DisplayDuration};
+use crate::random::histogram::Histogram;
 use crate::random::quantiles::{
     EXPONENTIAL_QUANTILES, FRACTION_BITS, MEDIAN_INDEX, NORMAL_LOWER_QUANTILES, NORMAL_P99, QUANTILE_COUNT,
 };
@@ -34,11 +35,11 @@ pub enum Distribution {
         /// The maximum minus the minimum.
         width: Nanos,
     },
-    /// An exponential or lognormal distribution, sampled from a table of quantiles.
+    /// An exponential, lognormal or measured distribution, sampled from a table of quantiles.
     Quantiles(Box<Quantiles>),
 }
 
-/// An exponential or lognormal distribution, as a table of quantiles.
+/// An exponential, lognormal or measured distribution, as a table of quantiles.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Quantiles {
     parameters: DistributionParams,
@@ -47,10 +48,17 @@ pub struct Quantiles {
     quantile_values: [Nanos; QUANTILE_COUNT],
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum DistributionParams {
-    Exponential { mean: Nanos },
-    Lognormal { median: Nanos, p99: Nanos },
+    /// Its tail is too long for the table, which gives only its min and max.
+    Measured(Histogram),
+    Exponential {
+        mean: Nanos,
+    },
+    Lognormal {
+        median: Nanos,
+        p99: Nanos,
+    },
 }
 
 impl Distribution {
@@ -112,6 +120,31 @@ impl Distribution {
         }))
     }
 
+    pub(crate) fn measured(histogram: Histogram) -> Self {
+        let last = QUANTILE_COUNT as u64 - 1;
+        let quantile_values =
+            std::array::from_fn(|i| histogram.sample((u64::from(u32::MAX) * i as u64 / last) as u32));
+        Self::Quantiles(Box::new(Quantiles {
+            parameters: DistributionParams::Measured(histogram),
+            quantile_values,
+        }))
+    }
+
+    /// The distribution of half the duration, such as one way of a round trip.
+    pub(crate) fn halved(&self) -> Self {
+        match self {
+            Self::Constant(duration) => Self::Constant(duration / 2),
+            Self::Uniform { low, width } => Self::uniform(low / 2, (low + width) / 2),
+            Self::Quantiles(table) => match &table.parameters {
+                DistributionParams::Exponential { mean } => Self::exponential(mean / 2),
+                DistributionParams::Lognormal { median, p99 } => {
+                    Self::lognormal(median.div_ceil(2), p99.div_ceil(2))
+                }
+                DistributionParams::Measured(histogram) => Self::measured(histogram.halved()),
+            },
+        }
+    }
+
     /// Maps random bits to a duration. The mapping is monotonic.
     #[inline]
     #[must_use]
@@ -154,6 +187,9 @@ impl Quantiles {
     /// and the next 28 bits give the position between that quantile and the next.
     #[inline]
     fn sample(&self, random_bits: u32) -> Nanos {
+        if let DistributionParams::Measured(histogram) = &self.parameters {
+            return histogram.sample(random_bits);
+        }
         let is_upper_half = random_bits >> 31 == 1;
         let tail_distance = if is_upper_half { !random_bits } else { random_bits }.max(1 << 15);
         let power_of_two_index = 16 - tail_distance.leading_zeros();
@@ -185,6 +221,7 @@ impl fmt::Display for Distribution {
                 )
             }
             Self::Quantiles(quantile_table) => match quantile_table.parameters {
+                DistributionParams::Measured(ref histogram) => histogram.fmt(f),
                 DistributionParams::Exponential { mean } => {
                     write!(f, r#"{{"exponential": {{"mean": "{}"}}}}"#, DisplayDuration(mean))
                 }

@@ -2,4 +2,5 @@
 
 pub mod distribution;
 pub mod draws;
+pub(crate) mod histogram;
 pub(crate) mod quantiles;

@@ -9,6 +9,7 @@ pub(crate) mod from_plan;
 pub(crate) mod overrides;
 mod parse;
 mod recover;
+mod shorthands;
 pub mod system_config;
 
 pub use crate::file::capsule;
@@ -47,6 +48,8 @@ pub struct Scenario {
     pub(crate) file: ScenarioFile,
     /// The source text, with `--set` overrides applied and comments removed.
     text: String,
+    /// The same with its preset and its regions' names expanded.
+    expanded_text: String,
     warnings: Vec<Diagnostic>,
     timeline_entry_lines: Vec<Option<usize>>,
     /// The source positions of the system's name, options and bugs. Each is stored as a diagnostic with
@@ -89,6 +92,7 @@ impl Scenario {
         let ParsedFile {
             file,
             text,
+            expanded_text,
             warnings,
             timeline_entry_lines,
             system_config_locations,
@@ -102,6 +106,7 @@ impl Scenario {
         Ok(Self {
             file,
             text,
+            expanded_text,
             warnings,
             timeline_entry_lines,
             system_config_locations,
@@ -237,7 +242,7 @@ impl Scenario {
     #[must_use]
     pub fn resolved_text(&self, plan: &Plan, failure: Option<&RecordedFailure>) -> String {
         crate::file::write_resolved::text_with_sampled_values(
-            &self.text,
+            &self.expanded_text,
             &self.plan(plan.seed),
             &plan.system,
             failure,

@@ -27,7 +27,7 @@ pub(super) struct Overrider<'a> {
 }
 
 /// A problem, and the index of the source that its range refers to.
-type SourcedProblem = (usize, Problem);
+pub(super) type SourcedProblem = (usize, Problem);
 
 /// An override in a variant, and where it is written.
 struct VariantSetting {
@@ -137,17 +137,22 @@ impl Overrider<'_> {
                 return setting.clone();
             }
         }
-        let Ok(file) = JsonNode::parse(self.text.text()) else { return setting.clone() };
+        let Some(system) = self.make_room_for_options() else { return setting.clone() };
+        self.has_short_options |= name != "bug";
+        setting.with_prefix(&["system", &system])
+    }
+
+    /// Returns the name of the system, after giving it an object for options if it has a bare name.
+    pub(super) fn make_room_for_options(&mut self) -> Option<String> {
+        let file = JsonNode::parse(self.text.text()).ok()?;
         let system = self.system_name(&file);
-        // `"system": "noraft"` has no place for options yet.
         if let Some(bare_name) =
             child(&file, "system").filter(|node| self.text.text()[node.range.clone()].starts_with('"'))
         {
             self.text.insert(bare_name.range.end, ": {}}".to_owned());
             self.text.insert(bare_name.range.start, "{".to_owned());
         }
-        self.has_short_options |= name != "bug";
-        setting.with_prefix(&["system", &system])
+        Some(system)
     }
 
     fn system_name(&self, file: &JsonNode) -> String {
@@ -165,7 +170,7 @@ pub(super) fn variant_names(file: &JsonNode) -> Vec<String> {
     variants.iter().map(|variant| variant.name.clone()).collect()
 }
 
-fn child<'a>(object: &'a JsonNode, name: &str) -> Option<&'a JsonNode> {
+pub(super) fn child<'a>(object: &'a JsonNode, name: &str) -> Option<&'a JsonNode> {
     object.child(PathStep::Field(name)).map(|child| child.node)
 }
 

@@ -8,6 +8,7 @@
 use crate::file::ScenarioFile;
 use crate::scenario::overrides::{Overrider, VARIANT_PATH, variant_names};
 use crate::scenario::recover::Repairer;
+use crate::scenario::shorthands;
 use crate::scenario::system_config::{ConfigPart, config_part_ranges};
 use crate::syntax::diagnostic::{Diagnostic, Severity, Source};
 use crate::syntax::json5::json5_replacements;
@@ -30,6 +31,8 @@ pub(crate) struct ParsedFile {
     pub(crate) file: ScenarioFile,
     /// The source text, with overrides applied and comments blanked out.
     pub(crate) text: String,
+    /// The same with its shorthands expanded.
+    pub(crate) expanded_text: String,
     pub(crate) warnings: Vec<Diagnostic>,
     /// The 1-based line of each timeline entry, or `None` for an entry from a `--set` override.
     pub(crate) timeline_entry_lines: Vec<Option<usize>>,
@@ -82,6 +85,12 @@ fn parse_without_variants(source: Source<'_>, overrides: &[Setting]) -> Result<P
         return Err(override_errors);
     }
     let has_short_options = overrider.has_short_options;
+    let text = patched_text.text().to_owned();
+    let shorthand_errors = shorthands::expand(&mut patched_text);
+    if !shorthand_errors.is_empty() {
+        let locate = |(source_index, problem)| to_diagnostic(source_by_index(source_index), problem);
+        return Err(shorthand_errors.into_iter().map(locate).collect());
+    }
     let (parsed_file, problems) = deserialize_and_validate(&mut patched_text);
     let is_valid = problems.iter().all(|problem| problem.severity == Severity::Warning);
     let diagnostics = to_diagnostics(problems, &patched_text, source_by_index);
@@ -97,7 +106,8 @@ fn parse_without_variants(source: Source<'_>, overrides: &[Setting]) -> Result<P
             file.system.decide_disruption(file.found.is_some());
             Ok(ParsedFile {
                 file,
-                text: patched_text.into_text(),
+                text,
+                expanded_text: patched_text.into_text(),
                 warnings: diagnostics,
                 timeline_entry_lines,
                 system_config_locations,
@@ -163,8 +173,10 @@ fn deserialize_and_validate(text: &mut PatchedText) -> (Option<(ScenarioFile, Js
     let (mut problems, repairs) = repairer.into_parts();
     if let Some((file, span_tree)) = &parsed_file {
         problems.extend(find_errors(file, text.text(), span_tree, &repairs));
-        if problems.is_empty() {
-            problems = find_warnings(file, text.text(), span_tree, &repairs);
+        if problems.iter().all(|problem| problem.severity == Severity::Warning) {
+            problems.extend(find_warnings(file, text.text(), span_tree, &repairs));
+        } else {
+            problems.retain(|problem| problem.severity != Severity::Warning);
         }
     }
     (parsed_file, problems)

@@ -29,7 +29,9 @@ const SINGLE_FIELD_MESSAGE: &str = "expected an object with a single field";
 
 /// The value that error recovery inserts for each missing required field, by field name. The values
 /// are chosen to cause as few further errors as possible, and errors inside them are suppressed.
-const FIELD_PLACEHOLDERS: [(&str, &str); 28] = [
+const FIELD_PLACEHOLDERS: [(&str, &str); 30] = [
+    ("buckets", "\"\""),
+    ("sync", "\"1s\""),
     ("version", "1"),
     ("name", "\"x\""),
     ("nodes", "63"),

@@ -1,5 +1,5 @@
 //! Converts JSON5 syntax to JSON with comments: unquoted keys, single-quoted strings, and numbers
-//! such as `+1`, `.5` and `0xff`.
+//! such as `+1`, `.5` and `0xff`. Also converts text between backticks, which may span lines and has no escapes.
 //!
 //! A JSON5 parser would discard source positions. Here each replacement keeps its original byte
 //! range, so errors point at what the user typed.
@@ -16,6 +16,7 @@ pub(crate) fn json5_replacements(text: &str) -> Vec<(Range<usize>, String)> {
         let (length, replacement) = match ch {
             '/' => (comment_length(rest), None),
             '"' | '\'' => scan_string(rest, ch),
+            '`' => scan_pasted_text(rest),
             'a'..='z' | 'A'..='Z' | '_' | '$' => scan_identifier(rest),
             '0'..='9' | '+' | '-' | '.' => scan_number(rest),
             _ => (ch.len_utf8(), None),
@@ -60,6 +61,14 @@ fn scan_string(text: &str, quote: char) -> (usize, Option<String>) {
         }
     }
     (text.len(), None)
+}
+
+/// Returns the length of a text between backticks, and its JSON form. A lone backtick is left unchanged.
+fn scan_pasted_text(text: &str) -> (usize, Option<String>) {
+    match text[1..].split_once('`') {
+        Some((pasted, _)) => (pasted.len() + 2, Some(serde_json::Value::from(pasted).to_string())),
+        None => (1, None),
+    }
 }
 
 /// Returns the length of the identifier at the start of `text`. If the identifier is an object key,

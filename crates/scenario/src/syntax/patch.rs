@@ -59,6 +59,12 @@ impl PatchedText {
         self.replace_with_insertions(range.clone(), 0, vec![(json, range)]);
     }
 
+    /// Replaces a byte range of the patched text. Errors in the new text are reported where the old one came from.
+    pub(crate) fn substitute(&mut self, range: Range<usize>, json: String) {
+        let (source_index, source_range) = self.source_range_of(&range);
+        self.replace_with_insertions(range, source_index, vec![(json, source_range)]);
+    }
+
     /// Blanks out comments and trailing commas, preserving all offsets.
     ///
     /// # Errors

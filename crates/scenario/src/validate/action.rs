@@ -1,8 +1,11 @@
 //! Validates the arguments of a scenario's actions (faults, repairs and requests).
 
 use crate::duration::DAY;
+use crate::file::action::SlowLinkArgs;
 use crate::file::action::{Action, RestartArgs};
+use crate::file::target::TargetSpec;
 use crate::model::plan::FIXED_OPTIONS;
+use crate::model::plan::Target;
 use crate::syntax::path::JsonPath;
 use crate::validate::{MILLISECOND, Validator};
 
@@ -40,8 +43,12 @@ impl Action {
                 validator.check_optional_integer(&path.field("count"), request.count.as_ref(), 1, 1_000);
             }
             Self::Flap(args) => {
+                validator.check_peer(args.node, args.peer, path);
                 validator.check_duration(&path.field("every"), &args.every, MILLISECOND..=DAY)
             }
+            Self::Isolate(args) => validator.check_peer(args.node, args.peer, path),
+            Self::SlowLink(args) => validator.check_slow_link(args, path),
+            Self::SlowDisk(args) => validator.check_distribution(&path.field("sync"), Some(&args.sync)),
             Self::Throttle(args) => validator.check_throttle(args, path),
             Self::Drift(args) => validator.require_nonempty_range(&path.field("rate"), Some(&args.rate)),
             Self::Jump(args) => validator.check_duration(&path.field("by"), &args.by, MILLISECOND..=DAY),
@@ -58,7 +65,8 @@ impl Action {
             | Self::Heartbeat(_)
             | Self::Pause(_)
             | Self::Resume(_)
-            | Self::Isolate(_)
+            | Self::Kill(_)
+            | Self::Stop(_)
             | Self::Bridge(_)
             | Self::Ring
             | Self::CutQuorum(_)
@@ -78,6 +86,32 @@ impl Action {
 }
 
 impl Validator<'_> {
+    fn check_peer(&mut self, node: TargetSpec, peer: Option<TargetSpec>, path: &JsonPath<'_>) {
+        let Some(TargetSpec(peer)) = peer else { return };
+        let path = path.field("peer");
+        let mut is_one_node = peer == Target::Leader;
+        if let Target::Nodes(peers) = peer {
+            self.check_nodes_exist(&path, peers);
+            is_one_node = peers.count_ones() == 1;
+        }
+        if is_one_node && peer == node.0 {
+            self.report_problem(&path, "a node has no link to itself; name another `peer`".to_owned());
+        }
+    }
+
+    fn check_slow_link(&mut self, args: &SlowLinkArgs, path: &JsonPath<'_>) {
+        self.check_peer(args.node, args.peer, path);
+        self.check_distribution(&path.field("latency"), args.latency.as_ref());
+        if let Some(jitter) = &args.jitter {
+            self.check_duration(&path.field("jitter"), jitter, 0..=DAY);
+        }
+        self.require_nonempty_range(&path.field("loss"), args.loss.as_ref());
+        if args.latency.is_none() && args.jitter.is_none() && args.loss.is_none() && self.parsed_cleanly(path)
+        {
+            self.report_problem(path, "expected `latency`, `jitter` or `loss`".to_owned());
+        }
+    }
+
     fn check_restart_options(&mut self, args: &RestartArgs, path: &JsonPath<'_>) {
         let Some(options) = &args.options else { return };
         if options.is_empty() && self.parsed_cleanly(path) {

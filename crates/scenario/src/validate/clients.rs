@@ -17,6 +17,7 @@ impl Validator<'_> {
     pub(super) fn check_client_group(&mut self, client_group: &ClientGroup, path: &JsonPath<'_>) {
         self.check_integer(&path.field("count"), &client_group.count, 1..=1_000);
         self.check_request_pacing(client_group, path);
+        self.check_client_place(client_group, path);
         self.check_integer(&path.field("keys"), &client_group.keys, 1..=MAX_KEYS);
         self.require_nonempty_range(&path.field("reads"), Some(&client_group.reads));
         self.require_nonempty_range(&path.field("skew"), client_group.skew.as_ref());

@@ -13,6 +13,7 @@ mod conditions;
 mod expect;
 mod groups;
 mod initial_state;
+mod regions;
 mod targets;
 mod timeline;
 mod values;
@@ -44,7 +45,7 @@ const MAX_TERM: u64 = 1_000_000;
 /// The schema's file name, without a directory.
 const SCHEMA_FILE_NAME: &str = "scenario.schema.json";
 
-/// Returns a file's semantic errors. `repairs` lists the malformed values that the parser removed
+/// Returns a file's semantic errors, and warnings about what had to be assumed. `repairs` lists the malformed values that the parser removed
 /// or replaced in order to continue; those values are not reported again.
 pub(crate) fn find_errors(
     file: &ScenarioFile,
@@ -120,6 +121,7 @@ impl Validator<'_> {
             .for_each(|node| self.check_nodes_exist(&system_path.field(&node.to_string()), node.bit()));
         self.check_timing(file, root_path);
         self.check_network(file, &root_path.field("network"));
+        self.check_regions(file, &root_path.field("regions"));
         let disk_path = root_path.field("disk");
         self.require_object(&disk_path);
         self.check_distribution(&disk_path.field("sync"), file.disk.sync.as_ref());

@@ -99,7 +99,7 @@ impl Validator<'_> {
         let action_name = action.name();
         if !action.can_be_undone() {
             self.report_problem(path, format!("`{action_name}` is instantaneous; remove `standing`"));
-        } else if action.requires_duration() {
+        } else if action.requires_duration() || matches!(action, Action::SlowLink(_) | Action::SlowDisk(_)) {
             self.report_problem(path, format!("`{action_name}` must end; replace `standing` with `for`"));
         }
     }

@@ -5,7 +5,9 @@ use crate::duration::{DAY, DisplayDuration, DurationSpec};
 use crate::file::distribution::DistributionSpec;
 use crate::file::probability::Probability;
 use crate::file::random_value::{MaybeRandom, Sampleable};
+use crate::syntax::diagnostic::Severity;
 use crate::syntax::path::JsonPath;
+use crate::syntax::problem::Problem;
 use crate::validate::Validator;
 use std::ops::RangeInclusive;
 use whitewater_check::types::Nanos;
@@ -24,6 +26,19 @@ impl Validator<'_> {
                 self.check_duration(&path.item(0), low, 0..=DAY);
                 self.check_duration(&path.item(1), high, 0..=DAY);
                 self.check_bounds_ordered(&path, low, high);
+            }
+            Some(DistributionSpec::Histogram(spec)) => {
+                let path = path.field("histogram");
+                match spec.read() {
+                    Err(problem) if self.parsed_cleanly(&path) => self.report_problem(&path, problem),
+                    Err(_) => {}
+                    Ok(reading) => {
+                        let range = self.byte_range_of(&path);
+                        let warning =
+                            |text| Problem { severity: Severity::Warning, ..Problem::new(range, text) };
+                        self.problems.extend(reading.assumption.map(warning));
+                    }
+                }
             }
             Some(DistributionSpec::ExponentialParams(params)) => {
                 let path = path.field("exponential");

@@ -26,6 +26,7 @@ impl Validator<'_> {
         self.warn_slow_disk(file, root_path);
         self.warn_endless_split_vote(file, root_path);
         self.warn_suspicious_targets(file, root_path);
+        self.warn_about_deployment(file, root_path);
         self.warn_if_membership_disabled(file, &root_path.field("expect"));
         let network_path = root_path.field("network");
         self.check_each(&file.network.links, &network_path.field("links"), Self::warn_empty_link_override);
@@ -242,8 +243,10 @@ impl Outage {
         restart_time_ranges: &[(Nanos, Nanos)],
     ) -> Option<Self> {
         let (_, start_time) = timeline_entry.at.as_ref()?.possible_range()?;
-        let (Action::Crash(CrashArgs { node, after_effects: None }) | Action::Pause(NodeArgs { node })) =
-            timeline_entry.act.as_ref()?
+        let (Action::Crash(CrashArgs { node, after_effects: None })
+        | Action::Pause(NodeArgs { node })
+        | Action::Kill(NodeArgs { node })
+        | Action::Stop(NodeArgs { node })) = timeline_entry.act.as_ref()?
         else {
             return None;
         };
@@ -277,6 +280,8 @@ fn may_restart_or_resume_nodes(action: &Action) -> bool {
             | Action::Restore(_)
             | Action::Resume(_)
             | Action::Crash(_)
+            | Action::Kill(_)
+            | Action::Stop(_)
             | Action::Pause(_)
             | Action::FailDisk(_)
             | Action::FillDisk(_)

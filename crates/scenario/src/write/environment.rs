@@ -6,6 +6,7 @@ use crate::file::to_json::{
     chance_to_json, distribution_to_json, duration_to_json, json_list, json_object, nodes_to_json,
     number_to_json,
 };
+use crate::model::geography::Geography;
 use crate::model::plan::{ClientPacing, ClientPlan, ClockPlan, CrashMode, DiskPlan, LinkPlan, NetworkPlan};
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;
@@ -21,12 +22,12 @@ const DEFAULT_KEY_COUNT: u32 = 4;
 const DEFAULT_RESPONSE_TIMEOUT: u64 = 500_000_000;
 
 /// Serializes the network and its per-link overrides.
-pub(super) fn network_to_json(network: &NetworkPlan, all_nodes_mask: u64) -> Json {
+pub(super) fn network_to_json(network: &NetworkPlan, all_nodes_mask: u64, geography: &Geography) -> Json {
     let mut json = json_object([]);
     push_link_overrides(
         &mut json,
         &network.all,
-        &Distribution::uniform(DEFAULT_LATENCY_RANGE.0, DEFAULT_LATENCY_RANGE.1),
+        Some(&Distribution::uniform(DEFAULT_LATENCY_RANGE.0, DEFAULT_LATENCY_RANGE.1)),
         ZERO_FAULT_PROBABILITIES,
     );
     if network.is_ordered() {
@@ -35,14 +36,16 @@ pub(super) fn network_to_json(network: &NetworkPlan, all_nodes_mask: u64) -> Jso
     if network.asymmetry != Chance::NEVER {
         json.push_field("asymmetry", chance_to_json(network.asymmetry));
     }
-    let links = network.links.iter().map(|(from, to, link)| {
+    // The regions stand for the first links, and a later one without a latency would inherit theirs.
+    let inherited_latency = geography.regions.is_empty().then_some(&network.all.latency);
+    let links = network.links.iter().skip(geography.links(&network.all).len()).map(|(from, to, link)| {
         let mut json = json_object([]);
         for (field_name, node_mask) in [("from", *from), ("to", *to)] {
             if node_mask != all_nodes_mask {
                 json.push_field(field_name, nodes_to_json(node_mask));
             }
         }
-        push_link_overrides(&mut json, link, &network.all.latency, fault_probabilities(&network.all));
+        push_link_overrides(&mut json, link, inherited_latency, fault_probabilities(&network.all));
         json
     });
     add_field_if_nonempty(&mut json, "links", json_list(links));
@@ -53,10 +56,10 @@ pub(super) fn network_to_json(network: &NetworkPlan, all_nodes_mask: u64) -> Jso
 fn push_link_overrides(
     json: &mut Json,
     link: &LinkPlan,
-    default_latency: &Distribution,
+    default_latency: Option<&Distribution>,
     default_probabilities: [Chance; 3],
 ) {
-    if link.latency != *default_latency {
+    if Some(&link.latency) != default_latency {
         json.push_field("latency", distribution_to_json(&link.latency));
     }
     let field_names = ["loss", "duplicate", "reorder"];
@@ -105,8 +108,22 @@ pub(super) fn clock_to_json(clock: &ClockPlan) -> Json {
     json
 }
 
-/// Serializes a client group.
-pub(super) fn client_group_to_json(client_group: &ClientPlan) -> Json {
+/// Serializes the client groups with their places.
+pub(super) fn clients_to_json(groups: &[ClientPlan], geography: &Geography) -> Json {
+    json_list(groups.iter().enumerate().map(|(index, group)| {
+        let mut json = client_group_to_json(group);
+        let place = geography.clients.get(index).copied().unwrap_or_default();
+        if let Some(region) = place.region {
+            json.push_field("region", Json::string(&geography.regions[region].0));
+        }
+        if let Some(node) = place.node {
+            json.push_field("node", nodes_to_json(node.bit()));
+        }
+        json
+    }))
+}
+
+fn client_group_to_json(client_group: &ClientPlan) -> Json {
     let (field_name, interval) = match &client_group.pace {
         ClientPacing::Every(interval) => ("every", interval),
         ClientPacing::Think(interval) => ("think", interval),

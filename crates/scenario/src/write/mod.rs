@@ -9,6 +9,7 @@ mod environment;
 use crate::file::capacity::{capacity_to_json, size_to_json};
 use crate::file::capsule::RecordedFailure;
 use crate::file::exemptions::write_exemptions;
+use crate::file::regions::regions_to_json;
 use crate::file::system::DEFAULT_SYSTEM;
 use crate::file::to_json::{duration_to_json, json_list, json_object, nodes_to_json, number_to_json};
 use crate::file::write_resolved::{retries_to_json, system_to_json};
@@ -18,7 +19,7 @@ use crate::model::measures::{MeasureName, Quantity};
 use crate::model::plan::{Bound, Expect, InitialState, Plan, SystemConfig, Timing};
 use crate::syntax::json::Json;
 use crate::write::actions::{chaos_to_json, needs_beyond_raft, timeline_entry_to_json};
-use crate::write::environment::{client_group_to_json, clock_to_json, disk_to_json, network_to_json};
+use crate::write::environment::{clients_to_json, clock_to_json, disk_to_json, network_to_json};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::types::Nanos;
 
@@ -61,12 +62,14 @@ pub(crate) fn format_plan(
     add_timing_fields(&mut file_json, &plan.timing);
     let capacity = capacity_of(plan);
     capacity.iter().for_each(|capacity| file_json.push_field("capacity", capacity_to_json(capacity)));
+    let geography = client_settings_of(plan).geography;
     let sections = [
-        ("network", network_to_json(&plan.network, all_nodes_mask(plan))),
+        ("network", network_to_json(&plan.network, all_nodes_mask(plan), &geography)),
+        ("regions", regions_to_json(&geography)),
         ("disk", disk_to_json(&plan.disk, has_partial_writes(plan))),
         ("clock", clock_to_json(&plan.clock)),
         ("start", json_list(plan.stored.iter().map(initial_state_to_json))),
-        ("clients", json_list(plan.clients.iter().map(client_group_to_json))),
+        ("clients", clients_to_json(&plan.clients, &geography)),
         ("timeline", json_list(timeline_actions(plan).map(timeline_entry_to_json))),
         ("chaos", json_list(plan.chaos.iter().map(chaos_to_json))),
     ];

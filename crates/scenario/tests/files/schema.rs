@@ -48,6 +48,7 @@ fn validate_keyword(
         "anyOf" => expect_array(keyword_value).iter().any(is_valid),
         "oneOf" => expect_array(keyword_value).iter().filter(|subschema| is_valid(subschema)).count() == 1,
         "not" => !is_valid(keyword_value),
+        "if" => is_valid(keyword_value) || is_valid(&schema_keywords["else"]),
         "enum" => expect_array(keyword_value).contains(value),
         "const" => keyword_value == value,
         "type" => has_type(value, expect_str(keyword_value)),
@@ -66,7 +67,8 @@ fn validate_keyword(
         "uniqueItems" => value
             .as_array()
             .is_none_or(|list| (1..list.len()).all(|index| !list[..index].contains(&list[index]))),
-        "$schema"
+        "else"
+        | "$schema"
         | "$defs"
         | "title"
         | "description"

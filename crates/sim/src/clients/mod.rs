@@ -25,7 +25,7 @@ use std::ops::Range;
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose, uniform_between};
-use whitewater_scenario::internal::ClientRetries;
+use whitewater_scenario::internal::{ClientPlace, ClientRetries};
 use whitewater_scenario::plan::{ClientPacing, ClientPlan};
 use workload::LastSeenValue;
 
@@ -105,6 +105,8 @@ struct Client {
     /// The node that the client believes to be the leader.
     presumed_leader: NodeId,
     nodes: NodeKnowledge,
+    /// The only node to which the client sends requests.
+    attached_to: Option<NodeId>,
     /// The number of requests that are waiting for a response, and how many of them are writes.
     pending_count: u32,
     pending_write_count: u32,
@@ -120,8 +122,7 @@ pub(crate) struct Clients {
     /// Indexed by session ID.
     sessions: Vec<Session>,
     node_count: u8,
-    /// Whether the workload has `"client_retries": "backoff"`.
-    workload_backs_off: bool,
+    workload_retries: ClientRetries,
     /// Whether retries without backoff try every node in turn. Set if the run has membership changes, because removed
     /// nodes may give stale leader hints indefinitely.
     retries_round_robin: bool,
@@ -142,7 +143,7 @@ impl Clients {
         node_count: u8,
         keys: &KeyGenerator,
     ) {
-        self.workload_backs_off = retries == ClientRetries::Backoff;
+        self.workload_retries = retries;
         self.plans.clear();
         self.plans.extend_from_slice(plans);
         self.clients.clear();
@@ -164,6 +165,32 @@ impl Clients {
             }
         }
         self.first_active_client..self.count()
+    }
+
+    /// Attaches the clients of each group to the node of its place, and detaches the others.
+    pub(crate) fn attach(&mut self, places: &[ClientPlace]) {
+        for client in &mut self.clients {
+            if let ClientKind::Workload(group) = client.kind {
+                client.attached_to = places.get(group as usize).and_then(|place| place.node);
+                client.presumed_leader = client.attached_to.unwrap_or(client.presumed_leader);
+            }
+        }
+    }
+
+    /// The position in `Plan::clients` of the group that owns the session.
+    pub(crate) fn group_of(&self, session_id: u32) -> Option<usize> {
+        if let ClientKind::Workload(group) = self.session_owner(session_id).kind {
+            Some(group as usize)
+        } else {
+            None
+        }
+    }
+
+    /// The commands for which clients wait at `node`.
+    pub(crate) fn commands_pending_at(&self, node: NodeId) -> Vec<Command> {
+        let sessions =
+            (0..).zip(&self.sessions).filter(|(_, session)| session.is_pending && session.target == node);
+        sessions.map(|(id, session)| Command::new(id, session.last_serial)).collect()
     }
 
     /// Makes clients try nodes round-robin after a timeout, regardless of any leader hints.
@@ -331,11 +358,16 @@ impl Clients {
             return None;
         }
         let (client_id, op_number, operation) = (session.client, session.op_number, session.operation?);
-        let backs_off = session.backs_off;
+        let (backs_off, target) = (session.backs_off, session.target);
+        let stays = responder != target && self.next_node_in_turn(command.client()).is_some();
+        // Such a client has closed its connections to other nodes. A leader answers a forwarded read on the target's behalf.
+        if stays && !operation.is_read() {
+            return None;
+        }
         self.end_operation(command.client());
         self.completed_operation_count += 1;
         let client = &mut self.clients[client_id as usize];
-        client.presumed_leader = responder;
+        client.presumed_leader = if stays { target } else { responder };
         if backs_off {
             client.nodes.record_answer(responder, operation.is_read(), now);
         }
@@ -365,6 +397,7 @@ impl Clients {
             operation_count: 0,
             presumed_leader,
             nodes: NodeKnowledge::default(),
+            attached_to: None,
             pending_count: 0,
             pending_write_count: 0,
             last_seen_value: None,
@@ -392,7 +425,9 @@ impl Clients {
         }
         let (timeout, backs_off) = match self.clients[client as usize].kind {
             ClientKind::Workload(plan_index) => {
-                (Some(self.plans[plan_index as usize].timeout), self.workload_backs_off)
+                let is_attached = self.clients[client as usize].attached_to.is_some();
+                let backs_off = self.workload_retries != ClientRetries::OnTimeout || is_attached;
+                (Some(self.plans[plan_index as usize].timeout), backs_off)
             }
             ClientKind::LivenessWriter(timeout) => (Some(timeout), false),
             ClientKind::ScriptedWriter | ClientKind::Scripted(_) | ClientKind::Probe => (None, false),

@@ -4,6 +4,7 @@ use crate::clients::search::{Attempt, Circumstances};
 use crate::clients::{ClientKind, Clients, RETRY_DRAW_INDEX, Request};
 use whitewater_check::operation::Operation;
 use whitewater_check::types::{Command, Nanos, NodeId};
+use whitewater_scenario::internal::ClientRetries;
 
 /// How many consecutive redirects a request follows before a client that does not back off waits for the timeout.
 const MAX_REDIRECTS: u8 = 3;
@@ -58,10 +59,14 @@ impl Clients {
         }
         let invoked_at = session.invoked_at;
         if self.backs_off(session_id) {
-            let circumstances = self.circumstances(session_id, now);
+            let (circumstances, next_node) =
+                (self.circumstances(session_id, now), self.next_node_in_turn(session_id));
             let session = &mut self.sessions[session_id as usize];
             let nodes = &mut self.clients[session.client as usize].nodes;
-            let attempt = session.search.on_timer(session.target, nodes, &circumstances);
+            let attempt = match next_node {
+                None => session.search.on_timer(session.target, nodes, &circumstances),
+                Some(to) => session.search.attempt_in_turn(to, &circumstances),
+            };
             TimeoutAction::Retry(self.send_attempt(session_id, attempt, now))
         } else if !is_liveness_writer && now - invoked_at >= timeout.saturating_mul(TIMEOUTS_BEFORE_GIVING_UP)
         {
@@ -93,6 +98,7 @@ impl Clients {
             ClientKind::Scripted(_) | ClientKind::Probe => false,
         };
         if follows_hints && self.backs_off(session_id) {
+            let hint = hint.filter(|_| self.next_node_in_turn(session_id).is_none());
             return self.continue_search(session_id, from, hint, now);
         }
         // Without the redirect limit, nodes with stale hints could bounce a request between them.
@@ -104,6 +110,21 @@ impl Clients {
     /// Returns true if the session's client looks for the leader with a `Search`.
     pub(crate) fn backs_off(&self, session_id: u32) -> bool {
         self.sessions[session_id as usize].backs_off
+    }
+
+    /// The node that the session tries next, if its client is attached to a node or goes to each in turn.
+    pub(super) fn next_node_in_turn(&self, session_id: u32) -> Option<NodeId> {
+        let session = &self.sessions[session_id as usize];
+        let rotates = session.backs_off && self.workload_retries == ClientRetries::NextNode;
+        let next_node = || NodeId((session.target.0 + 1) % self.node_count);
+        self.session_owner(session_id).attached_to.or_else(|| rotates.then(next_node))
+    }
+
+    /// The number of the latest attempt at `command`, if it is pending and its client does not choose its nodes.
+    pub(crate) fn cancellable_attempt(&self, command: Command) -> Option<u32> {
+        let session =
+            self.sessions.get(command.client() as usize).filter(|session| session.is_waiting_for(command))?;
+        self.next_node_in_turn(command.client()).map(|_| session.attempt_count)
     }
 
     fn continue_search(

@@ -152,6 +152,12 @@ impl Search {
         self.attempt(to, nodes, circumstances)
     }
 
+    /// The attempt of a client that does not choose its nodes.
+    pub(super) fn attempt_in_turn(&mut self, to: NodeId, circumstances: &Circumstances) -> Attempt {
+        self.tried |= to.bit();
+        Attempt { to, patience: circumstances.timeout }
+    }
+
     /// The node that has served the client since the latest attempt, which was then lost or misdirected.
     fn working_leader(
         &self,

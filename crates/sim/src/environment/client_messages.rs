@@ -1,7 +1,6 @@
 //! Messages between clients and nodes: requests, answers, refusals, and timeouts of clients.
 //!
-//! Clients are outside the cluster, so partitions never separate a client from a node. Client
-//! messages still have latency and may be lost.
+//! Client messages have latency and may be lost. Partitions affect only clients in regions; see `client_routes`.
 
 use crate::clients::{NewOperation, Request, Response, TimeoutAction};
 use crate::contract_types::{LeaseStatus, raise_contract_violation};
@@ -77,14 +76,14 @@ impl Environment {
     }
 
     /// Sends a node's response over the simulated network to the client that issued `command`.
-    fn send_response(&mut self, from: NodeId, command: Command, response: Response) {
+    pub(crate) fn send_response(&mut self, from: NodeId, command: Command, response: Response) {
         if !self.clients.has_issued(command) && self.checks_enabled {
             // No client issued this command. The checker reports a response to such a command as a violation.
             let at = self.current_step_of(from);
             return self.checks.on_response(at, command, 0, None);
         }
         self.clients.record_response(from, command, response);
-        let Some(delay) = self.client_latency(command, true) else {
+        let Some(delay) = self.client_latency(command, from, true) else {
             return self.trace_node_event(
                 from,
                 RecordKind::AnswerLost,
@@ -114,7 +113,7 @@ impl Environment {
     pub(crate) fn send_request(&mut self, request: Request) {
         let Request { command, to, .. } = request;
         self.arm_client_timer(command);
-        let Some(delay) = self.client_latency(command, false) else {
+        let Some(delay) = self.client_latency(command, to, false) else {
             return self.trace_client_event(RecordKind::RequestLost, to, command);
         };
         let request_slot = self.requests.allocate();
@@ -155,10 +154,16 @@ impl Environment {
     }
 
     /// The network delay of a request or its response; `None` if it is lost.
-    fn client_latency(&self, command: Command, is_response: bool) -> Option<Nanos> {
+    fn client_latency(&self, command: Command, node: NodeId, is_response: bool) -> Option<Nanos> {
         let random_bits =
             self.clients.has_issued(command).then(|| self.clients.draw_network_bits(command, is_response))?;
-        self.network.client_latency(random_bits)
+        let delay = self.network.client_latency(random_bits)?;
+        if !self.client_routes.is_empty()
+            && let Some(group) = self.clients.group_of(command.client())
+        {
+            return self.delay_on_route((group, node, is_response), delay, random_bits);
+        }
+        Some(delay)
     }
 
     /// Handles an answer that has reached its client.

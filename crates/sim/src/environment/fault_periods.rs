@@ -1,12 +1,12 @@
 //! Feeds the [`FaultLog`](crate::record::periods::FaultLog). Each function does nothing unless the run keeps one.
 
 use crate::environment::Environment;
-use crate::record::periods::{FaultEffect, FaultKey, FaultedMessages, Periods};
+use crate::record::periods::{FaultEffect, FaultKey, FaultedLinks, FaultedMessages, Periods};
 use crate::record::trace::PartitionShape;
 use std::collections::BTreeSet;
 use whitewater_check::observe::MessageInfo;
 use whitewater_check::types::NodeId;
-use whitewater_scenario::plan::{Endpoint, Interference, MessageFilter, Nth};
+use whitewater_scenario::plan::{Direction, Endpoint, Interference, MessageFilter, Nth};
 
 impl Environment {
     /// The outages and faults so far. Empty unless the run keeps a trace or an outline.
@@ -72,6 +72,17 @@ impl Environment {
         }
     }
 
+    /// Notes a fault of the links between two bitmasks of nodes.
+    pub(crate) fn note_link_fault(
+        &mut self,
+        id: u32,
+        (nodes, peers, direction): (u64, u64, Direction),
+        effect: fn(FaultedLinks) -> FaultEffect,
+    ) {
+        let peers = peers & self.all_nodes();
+        self.note_fault(FaultKey::Id(id), nodes | peers, effect(FaultedLinks { nodes, peers, direction }));
+    }
+
     pub(crate) fn note_straggle(
         &mut self,
         id: u32,
@@ -98,7 +109,7 @@ impl Environment {
         }
     }
 
-    /// Notes the end of each partition, clog, interception and throttle that is no longer in force.
+    /// Notes the end of each partition, clog, interception, throttle and slowdown that is no longer in force.
     pub(crate) fn note_ended_link_faults(&mut self) {
         if let Some(fault_log) = &mut self.trace.fault_log {
             let throttle_ids = self.capacity.throttles.iter().map(|throttle| throttle.id);
@@ -107,6 +118,7 @@ impl Environment {
                 .partition_ids()
                 .chain(self.interceptor.fault_ids())
                 .chain(throttle_ids)
+                .chain(self.slowdowns.ids())
                 .collect();
             fault_log.end_all_except(self.now, |id| active_ids.contains(&id));
         }

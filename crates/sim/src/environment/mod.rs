@@ -6,19 +6,23 @@
 
 mod capacity;
 pub(crate) mod client_messages;
+mod client_routes;
 pub(crate) mod connection;
 mod fault_periods;
 pub(crate) mod lost_state;
 pub(crate) mod node_messages;
+pub(crate) mod slowdowns;
 pub(crate) mod step;
 pub(crate) mod storage;
 
 use crate::capacity::Capacity;
 use crate::clients::{Clients, Request, Response};
 use crate::contract_types::{LeaseStatus, TimerId};
+use crate::environment::client_routes::{Routes, plan_routes};
 use crate::environment::connection::Connections;
 use crate::environment::lost_state::LostState;
 use crate::environment::node_messages::{Envelope, MAX_MESSAGE_SLOTS};
+use crate::environment::slowdowns::Slowdowns;
 use crate::measures::RunMetrics;
 use crate::net::intercept::Interceptor;
 use crate::net::network::Network;
@@ -95,6 +99,8 @@ pub(crate) struct Environment {
     pub queue: EventQueue,
     pub network: Network,
     pub connections: Connections,
+    pub slowdowns: Slowdowns,
+    pub client_routes: Vec<Routes>,
     pub capacity: Capacity,
     /// Executed writes, whose memory the next deferred ones reuse.
     #[expect(clippy::vec_box, reason = "the boxes are what is reused")]
@@ -158,6 +164,8 @@ impl Environment {
             queue: EventQueue::default(),
             network: Network::default(),
             connections: Connections::default(),
+            slowdowns: Slowdowns::default(),
+            client_routes: Vec::new(),
             capacity: Capacity::default(),
             spare_writes: Vec::new(),
             interceptor: Interceptor::default(),
@@ -207,6 +215,7 @@ impl Environment {
         self.network.reset(node_count, &plan.network, &self.keys);
         self.connections.reset(node_count, plan.network.is_ordered());
         self.interceptor.reset();
+        self.slowdowns.end(|_| true);
         self.processes.truncate(node_count);
         for node_index in 0..node_count {
             let id = NodeId(node_index as u8);
@@ -232,6 +241,8 @@ impl Environment {
         self.responses.reset();
         let client_settings = client_settings_of(plan);
         self.clients.reset(&plan.clients, client_settings.retries, plan.nodes, &self.keys);
+        self.clients.attach(&client_settings.geography.clients);
+        self.client_routes = plan_routes(&client_settings.geography, plan.nodes);
         self.timing = plan.timing;
         self.sync_latency = plan.disk.sync.clone();
         self.mean_latency_cache.take();

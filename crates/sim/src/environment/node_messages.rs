@@ -71,7 +71,17 @@ impl Environment {
             self.checks.on_send(at, to, info);
             self.checks.on_send_commit_index(at, info);
         }
-        let (outcome, sequence) = self.network.send(from, to, info);
+        let (mut outcome, sequence) = self.network.send(from, to, info);
+        if !self.slowdowns.links.is_empty() {
+            let (links, random_bits) =
+                ((from.bit(), to.bit()), self.network.extra_random_bits(from, to, info.kind));
+            outcome = self.slowdowns.degrade(
+                links,
+                outcome,
+                (self.now, self.connections.are_enabled()),
+                random_bits,
+            );
+        }
         // Fast path for the common case, in which nothing intercepts or logs messages.
         let (record_kind, delay, delivery) =
             match self.interceptor.can_skip_interception() && self.action_log.is_none() {

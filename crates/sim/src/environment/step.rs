@@ -206,7 +206,10 @@ impl Environment {
     pub(crate) fn arm_election_timer(&mut self, node: NodeId, observation: &Observation) {
         let process = &mut self.processes[node.slot()];
         process.election_timer_requested = false;
-        let timeout = process.draw_election_timeout(observation.term, observation.role, &self.timing);
+        let timeout = match process.chosen_election_timeout {
+            None => process.draw_election_timeout(observation.term, observation.role, &self.timing),
+            Some(timeout) => timeout,
+        };
         self.set_timer(node, TimerId::ELECTION, timeout);
         // Handling a pre-vote request must not change the receiver's state, including its timer.
         if self.checks.may_be_handling_pre_vote(node) {

@@ -196,8 +196,8 @@ impl Environment {
             return self.fail_disk_operation(node);
         }
         let rng_key = process.disk_rng_key;
-        let finish_time =
-            process.disk.sync(self.now, sync_token, process.current_step, &self.sync_latency, rng_key);
+        let latency = |start, bits| self.slowdowns.sync_latency(node.bit(), start, &self.sync_latency, bits);
+        let finish_time = process.disk.sync(self.now, sync_token, process.current_step, latency, rng_key);
         // Only asynchronous fsyncs have a token. Otherwise the node handles no events until the fsync ends.
         process.is_blocked_on_sync = sync_token.is_none();
         // The event carries the incarnation (restart count), so that the completion is ignored if the node

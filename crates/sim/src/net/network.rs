@@ -148,6 +148,13 @@ impl Network {
         (outcome, link.last_sent_sequence)
     }
 
+    /// Random bits for the latest message of this kind on a link, independent of those that `send` has used.
+    pub(crate) fn extra_random_bits(&self, from: NodeId, to: NodeId, kind: Kind) -> u64 {
+        let link = &self.links[from.slot() * self.node_count + to.slot()];
+        let (term, count) = link.send_counts_by_kind[kind.table_index()];
+        link.rng_key.subkey(kind.table_index() as u64).draw_pair(term, count.into())
+    }
+
     /// Returns true if the link is cut now.
     pub(crate) fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
         self.blocked_receivers[from.slot()] & to.bit() != 0
@@ -219,8 +226,7 @@ impl Network {
         !self.is_cut(a, b) && !self.is_cut(b, a)
     }
 
-    /// Returns the delay of a client request or response, or `None` if the message is lost. Clients are
-    /// outside the cluster, so partitions do not affect clients.
+    /// Returns the delay of a client request or response, or `None` if the message is lost at random.
     pub(crate) fn client_latency(&self, random_bits: u64) -> Option<Nanos> {
         let plan = &self.link_plans[0];
         let lost = !self.random_faults_stopped && plan.loss.happens(random_bits, 16);

@@ -159,6 +159,16 @@ impl TimerState {
     }
 }
 
+/// How a process ends while its machine stays up. The machine then refuses connections to it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Shutdown {
+    #[default]
+    None,
+    /// The process serves no more clients, and hands over leadership.
+    Stopping,
+    Exited,
+}
+
 /// How many election timeouts a node has drawn in one term and role.
 #[derive(Clone, Copy, Debug, Default)]
 struct ElectionTimeoutCounter {
@@ -204,6 +214,9 @@ pub(crate) struct Process {
     pub is_handling_disk_failure: bool,
     /// Whether the process stops by itself at the end of the step.
     pub is_halting: bool,
+    pub shutdown: Shutdown,
+    /// The duration of the election timer, if the system has chosen one itself.
+    pub chosen_election_timeout: Option<Nanos>,
     pub clock: Clock,
     pub disk: Disk,
     /// The key of the random stream for this node's disk latencies and crash outcomes.
@@ -238,6 +251,8 @@ impl Process {
             disk_failed_in_step: false,
             is_handling_disk_failure: false,
             is_halting: false,
+            shutdown: Shutdown::None,
+            chosen_election_timeout: None,
             clock: Clock::default(),
             disk: Disk::default(),
             disk_rng_key: keys.key(KeyPurpose::Disk, u64::from(node.0)),
@@ -310,6 +325,7 @@ impl Process {
             (false, false, false, false);
         (self.effects_until_crash, self.disk_failed_in_step, self.is_halting) = (None, false, false);
         self.election_timer_requested = false;
+        self.chosen_election_timeout = None;
         for timer in self.builtin_timers.iter_mut().chain(&mut self.custom_timers) {
             timer.cancel();
         }

@@ -131,6 +131,7 @@ impl ActionLog {
                 timeline_entry.act,
                 Action::Crash(_)
                     | Action::CrashAfterEffects(..)
+                    | Action::Traffic(TrafficAction::Stop(_) | TrafficAction::Kill(_))
                     | Action::Administer(_, AdminRequest::Wipe(_) | AdminRequest::Restore(_))
             );
             timeline_entry.lasts = (timeline_entry.act.can_end() && !is_crash).then(|| (now - time).max(1));

@@ -43,6 +43,10 @@ pub struct FaultPeriod {
 pub enum FaultEffect {
     /// The nodes are down.
     Crash,
+    /// The processes were killed.
+    Kill,
+    /// The processes were stopped gracefully.
+    Stop,
     /// The processes are paused.
     Pause,
     /// Links are cut. For [`PartitionShape::Groups`] the list has every side, and for other shapes it is empty. The
@@ -54,6 +58,12 @@ pub enum FaultEffect {
     Intercept(FaultedMessages, Interference),
     /// One message on each link is late and its retries are dropped. One endpoint may lose all its other messages.
     Straggle(FaultedMessages, Option<Endpoint>),
+    /// Chosen links are cut.
+    CutLinks(FaultedLinks),
+    /// Chosen links are slow or lossy.
+    SlowLinks(FaultedLinks),
+    /// The disks are slow.
+    SlowDisk,
     /// Links, disks or state machines are slowed down.
     Throttle(Throttle),
     /// The disks stall, fail or are full, or they were just damaged or wiped.
@@ -66,6 +76,17 @@ pub enum FaultEffect {
     Jump(Nanos),
     /// The election timers fired early.
     Timeout,
+}
+
+/// The links that a fault affects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FaultedLinks {
+    /// A bitmask of the nodes at one end.
+    pub nodes: u64,
+    /// A bitmask of the nodes at the other end.
+    pub peers: u64,
+    /// The affected direction, as seen from `nodes`.
+    pub direction: Direction,
 }
 
 /// The messages that a fault affects.
@@ -86,16 +107,18 @@ pub struct FaultedMessages {
 impl FaultEffect {
     fn family(&self) -> Family {
         match self {
-            Self::Crash => Family::Crash,
+            Self::Crash | Self::Kill | Self::Stop => Family::Crash,
+            Self::CutLinks(FaultedLinks { direction: Direction::Both, .. }) => Family::Partition,
+            Self::CutLinks(_) => Family::OneWay,
             Self::Pause => Family::Pause,
             Self::Partition(PartitionShape::Isolated, _) => Family::Isolate,
             Self::Partition(PartitionShape::Deaf | PartitionShape::Mute, _) => Family::OneWay,
             Self::Partition(PartitionShape::Groups, _) => Family::Partition,
             Self::Partition(PartitionShape::Bridge, _) => Family::Bridge,
             Self::Partition(PartitionShape::Ring, _) => Family::Ring,
-            Self::Clog(_) | Self::Throttle(_) => Family::Clog,
+            Self::Clog(_) | Self::Throttle(_) | Self::SlowLinks(_) => Family::Clog,
             Self::Intercept(..) | Self::Straggle(..) => Family::Intercept,
-            Self::Disk(DiskState::Stalled) => Family::StallDisk,
+            Self::Disk(DiskState::Stalled) | Self::SlowDisk => Family::StallDisk,
             Self::Disk(DiskState::Failing | DiskState::Works) => Family::FailDisk,
             Self::Disk(DiskState::Full) => Family::FillDisk,
             Self::Disk(DiskState::Damaged) => Family::Damage,

@@ -2,6 +2,7 @@
 //!
 //! See [`Effects`] for the ordering rules.
 
+mod habits;
 mod metadata;
 mod reported_outcomes;
 mod sizes;

@@ -22,13 +22,13 @@ pub(crate) mod start;
 pub(crate) mod systems;
 pub(crate) mod watch;
 
-use crate::clients::Request;
+use crate::clients::{Request, Response};
 use crate::contract_types::{Timer, TimerId};
 use crate::environment::Environment;
 use crate::environment::node_messages::Envelope;
 use crate::net::payloads::Payloads;
 use crate::node::disk::DiskCondition;
-use crate::node::process::{InboxEvent, TimerStatus};
+use crate::node::process::{InboxEvent, Shutdown, TimerStatus};
 use crate::queue::EventQueue;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::{RecordDetail, RecordKind};
@@ -304,6 +304,11 @@ impl<S: System> World<S> {
     fn on_request(&mut self, request_slot: u32) {
         let request = self.environment.requests[request_slot].take();
         self.environment.requests.release(request_slot);
+        if let Some(Request { to, command, .. }) = request
+            && self.environment.processes[to.slot()].shutdown != Shutdown::None
+        {
+            return self.environment.send_response(to, command, Response::Redirect(None));
+        }
         // A request to a crashed node is silently lost. The client retries after its timeout.
         if let Some(request) = request.filter(|request| self.environment.processes[request.to.slot()].is_up)
             && (self.recovery.is_none() || self.admit_recovery_request(request))

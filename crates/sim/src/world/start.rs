@@ -1,6 +1,7 @@
 //! Starts the cluster, and starts or restarts a node from the contents of its disk.
 
 use crate::node::disk::TornWrite;
+use crate::node::process::Shutdown;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::effects::Effects;
@@ -68,6 +69,7 @@ impl<S: System> World<S> {
         lost_state.started_outdated_nodes |= lost_state.outdated_nodes & node.bit();
         lost_state.nodes_with_disk_errors &= !node.bit();
         (process.is_up, process.is_starting) = (true, true);
+        process.shutdown = Shutdown::None;
         process.incarnation += 1;
         // Give each incarnation its own random disk behaviour, so that the number of syncs before a crash
         // does not change the random numbers after the restart.

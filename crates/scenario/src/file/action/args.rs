@@ -36,7 +36,7 @@ pub(crate) struct CrashArgs {
     pub(crate) after_effects: Option<MaybeRandom<u64>>,
 }
 
-/// The arguments of `isolate` and `clog`.
+/// The arguments of `clog`.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `node`")]
 #[schemars(rename = "Traffic")]
@@ -45,17 +45,6 @@ pub(crate) struct LinkFaultArgs {
     pub(crate) node: TargetSpec,
     /// Affect only this direction. Default: both.
     pub(crate) one_way: Option<TrafficDirection>,
-}
-
-/// The arguments of `flap`.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, expecting = "an object with `node` and `every`")]
-#[schemars(rename = "Flap")]
-pub(crate) struct FlapLinksArgs {
-    /// The target nodes.
-    pub(crate) node: TargetSpec,
-    /// The length of each isolated period and of each connected period.
-    pub(crate) every: MaybeRandom<DurationSpec>,
 }
 
 /// The arguments of `drift`.

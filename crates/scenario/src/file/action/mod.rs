@@ -5,30 +5,34 @@
 //! validation uses, and the conversions between these actions and the actions of a run's plan.
 
 mod args;
+mod degradation;
 mod late_message;
 mod members;
 mod operator;
 mod throttle;
 
 pub(crate) use args::{ClientOperation, ClientRequestArgs, CrashArgs, LeaderTransferArgs, NodeArgs};
+pub(crate) use degradation::SlowLinkArgs;
 pub(crate) use members::MembershipRequest;
 pub(crate) use operator::{RestartArgs, allow_undetected_loss};
 pub(crate) use throttle::ThrottleArgs;
 
-use crate::file::action::args::{ClockDriftArgs, ClockJumpArgs, FlapLinksArgs, LinkFaultArgs, PartitionArgs};
+use crate::file::action::args::{ClockDriftArgs, ClockJumpArgs, LinkFaultArgs, PartitionArgs};
 use crate::file::action::args::{
     link_fault_to_json, message_fault_to_json, node_action_to_json, request_to_json, resolve_direction,
     selector_to_json,
 };
+use crate::file::action::degradation::{FlapLinksArgs, IsolateArgs, SlowDiskArgs, links_to_json};
 use crate::file::action::late_message::LateMessageArgs;
 use crate::file::action::members::{AddNodesArgs, RemoveNodesArgs, ReplaceNodesArgs, SetMembersArgs};
 use crate::file::action::operator::{StateLossArgs, restart_to_json, state_loss_to_json};
-use crate::file::groups::HALVES_KEYWORD;
 use crate::file::message::{FilterWithLatency, MessageFilter};
 use crate::file::random_value::Sampler;
 use crate::file::rate::ClockRate;
+use crate::file::target::HALVES_KEYWORD;
 use crate::file::to_json::{
-    duration_to_json, json_list, json_object, nodes_to_json, number_to_json, target_to_json,
+    distribution_to_json, duration_to_json, json_list, json_object, nodes_to_json, number_to_json,
+    target_to_json,
 };
 use crate::model::plan;
 use crate::syntax::json::Json;
@@ -70,14 +74,20 @@ declare_actions! {
     /// Restart crashed nodes from their persisted state.
     "restart" => Restart(RestartArgs),
         r#"{ "at": "3s", "do": { "restart": { "node": "crashed" } } }"#;
+    /// Kill processes, as `kill -9` does. Unlike after a `crash`, no write is lost, and clients are refused at once.
+    "kill" => Kill(NodeArgs),
+        r#"{ "at": "1s", "do": { "kill": { "node": "leader" } }, "for": "2s" }"#;
+    /// Stop processes gracefully. They refuse clients at once, and a leader transfers leadership first if it can.
+    "stop" => Stop(NodeArgs),
+        r#"{ "at": "1s", "do": { "stop": { "node": "leader" } }, "for": "2s" }"#;
     /// Pause processes. Incoming messages queue until they resume.
     "pause" => Pause(NodeArgs),
         r#"{ "at": "1s", "do": { "pause": { "node": "follower" } }, "for": "500ms" }"#;
     /// Resume paused processes.
     "resume" => Resume(NodeArgs),
         r#"{ "at": "2s", "do": { "resume": { "node": "all" } } }"#;
-    /// Disconnect each target from all other nodes. With `one_way`, block only one direction.
-    "isolate" => Isolate(LinkFaultArgs),
+    /// Disconnect each target from all other nodes, or only from `peer`. With `one_way`, block only one direction.
+    "isolate" => Isolate(IsolateArgs),
         r#"{ "when": "leader elected", "do": { "isolate": { "node": "leader", "one_way": "in" } } }"#;
     /// Partition the network into groups that cannot reach each other.
     "partition" => Partition(PartitionArgs),
@@ -98,9 +108,12 @@ declare_actions! {
     /// Clog random nodes one by one, then unclog them in a different order. Requires `for`.
     "swizzle" => Swizzle(NodeArgs),
         r#"{ "at": "1s", "do": { "swizzle": { "node": "all" } }, "for": "2s" }"#;
-    /// Repeatedly isolate and reconnect nodes. Requires `for`.
+    /// Repeatedly isolate and reconnect nodes, or only their links with `peer`. Requires `for`.
     "flap" => Flap(FlapLinksArgs),
         r#"{ "at": "1s", "do": { "flap": { "node": "n3", "every": "100ms" } }, "for": "2s" }"#;
+    /// Add latency, jitter or loss to the links of nodes, or only to those with `peer`.
+    "slow_link" => SlowLink(SlowLinkArgs),
+        r#"{ "at": "1s", "do": { "slow_link": { "node": "leader", "latency": "80ms", "loss": 0.05 } }, "for": "2s" }"#;
     /// Slow down the links, disks or state machines of nodes. Requires `capacity`. Without `for`, it lasts until the
     /// end of the capacity check.
     "throttle" => Throttle(ThrottleArgs),
@@ -112,6 +125,9 @@ declare_actions! {
     /// scheduled. Requires `for`.
     "quiet" => Quiet,
         r#"{ "at": "2s", "do": "quiet", "for": "3s" }"#;
+    /// Slow down disks: each fsync takes `sync`, but ends with the fault at the latest.
+    "slow_disk" => SlowDisk(SlowDiskArgs),
+        r#"{ "at": "1s", "do": { "slow_disk": { "node": "leader", "sync": "400ms" } }, "for": "2s" }"#;
     /// Stall disks: fsync does not return.
     "stall_disk" => StallDisk(NodeArgs),
         r#"{ "at": "1s", "do": { "stall_disk": { "node": "leader" } }, "for": "1s" }"#;
@@ -242,15 +258,20 @@ impl Action {
             Self::Restart(args) => args.resolve(sampler, &path),
             Self::Pause(args) => plan::Action::Pause(args.node.0),
             Self::Resume(args) => plan::Action::Resume(args.node.0),
-            Self::Isolate(args) => plan::Action::Isolate(args.node.0, resolve_direction(args.one_way)),
+            Self::Isolate(args) => args.resolve(),
+            Self::Kill(args) => plan::Action::Traffic(plan::TrafficAction::Kill(args.node.0)),
+            Self::Stop(args) => plan::Action::Traffic(plan::TrafficAction::Stop(args.node.0)),
+            Self::SlowLink(args) => args.resolve(sampler, &path),
+            Self::SlowDisk(args) => {
+                let latency = args.sync.resolve(sampler, &path.field("sync"));
+                plan::Action::Traffic(plan::TrafficAction::SlowDisk(args.node.0, latency))
+            }
             Self::Partition(partition) => partition.groups.to_action(),
             Self::Bridge(args) => plan::Action::Bridge(args.node.0),
             Self::Ring => plan::Action::Ring,
             Self::Clog(args) => plan::Action::Clog(args.node.0, resolve_direction(args.one_way)),
             Self::Swizzle(args) => plan::Action::Swizzle(args.node.0),
-            Self::Flap(flap_args) => {
-                plan::Action::Flap(flap_args.node.0, sampler.sample(&path.field("every"), &flap_args.every).0)
-            }
+            Self::Flap(args) => args.resolve(sampler, &path),
             Self::Throttle(args) => args.resolve(sampler, &path),
             Self::Heal => plan::Action::Heal,
             Self::StallDisk(args) => plan::Action::StallDisk(args.node.0),
@@ -398,6 +419,12 @@ fn traffic_action_to_json(action: &plan::TrafficAction) -> Json {
         }
         plan::TrafficAction::CutQuorum(node) => node_action_to_json("cut_quorum", *node, []),
         plan::TrafficAction::Throttle(throttle) => throttle::throttle_to_json(throttle),
+        plan::TrafficAction::Links(fault) => links_to_json(fault),
+        plan::TrafficAction::SlowDisk(node, latency) => {
+            node_action_to_json("slow_disk", *node, [("sync", distribution_to_json(latency))])
+        }
+        plan::TrafficAction::Stop(node) => node_action_to_json("stop", *node, []),
+        plan::TrafficAction::Kill(node) => node_action_to_json("kill", *node, []),
         plan::TrafficAction::Quiet => Json::string("quiet"),
     }
 }

@@ -4,6 +4,7 @@
 //! methods of [`Action`] are derived from [`Action::properties`].
 
 mod annotated;
+pub(crate) mod degradation;
 mod late_message;
 mod membership_change;
 mod throttle;
@@ -15,6 +16,7 @@ pub use membership_change::MembershipChange;
 pub use throttle::Throttle;
 pub use traffic::{MessageSelector, Nth, TrafficAction};
 
+use crate::model::action::degradation::LinkEffect;
 use crate::model::action::traffic::describe_message_fault;
 use crate::text::{format_duration, format_rate, node_names};
 use std::collections::BTreeMap;
@@ -394,6 +396,21 @@ impl Action {
             }
             Self::Traffic(TrafficAction::Throttle(throttle)) => {
                 undoable_fault(Family::Clog, Some(&mut throttle.node))
+            }
+            Self::Traffic(TrafficAction::Links(fault)) => {
+                let family = match (&fault.effect, fault.direction) {
+                    (LinkEffect::Cut, Direction::Both) => Family::Partition,
+                    (LinkEffect::Cut, Direction::In | Direction::Out) => Family::OneWay,
+                    (LinkEffect::Flap(_), _) => Family::Flap,
+                    (LinkEffect::Slow(_), _) => Family::Clog,
+                };
+                undoable_fault(family, Some(&mut fault.node))
+            }
+            Self::Traffic(TrafficAction::SlowDisk(target, _)) => {
+                undoable_fault(Family::StallDisk, Some(target))
+            }
+            Self::Traffic(TrafficAction::Stop(target) | TrafficAction::Kill(target)) => {
+                undoable_fault(Family::Crash, Some(target))
             }
             Self::Traffic(TrafficAction::Quiet) => {
                 ActionProperties { can_be_undone: true, ..non_fault_action(None) }

@@ -1,6 +1,8 @@
 //! Network actions whose targets are resolved by role or at random when the action runs.
 
+use crate::model::action::degradation::{LinkFault, describe_distribution};
 use crate::model::action::{Interference, LateMessagePlan, MessageFilter, Target, Throttle, describe_target};
+use crate::random::distribution::Distribution;
 use crate::text::{format_duration, node_names};
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Term;
@@ -33,6 +35,15 @@ pub enum TrafficAction {
     Partition(Vec<Vec<Target>>),
     /// Slows down links or nodes. It has no effect without the scenario's `capacity`.
     Throttle(Throttle),
+    /// Cuts, flaps or slows down chosen links.
+    #[doc(hidden)]
+    Links(LinkFault),
+    /// Makes each fsync of these nodes take this long.
+    SlowDisk(Target, Distribution),
+    /// Shuts processes down gracefully: they refuse clients, hand over leadership if the system does, and exit.
+    Stop(Target),
+    /// Ends processes at once. Their machines stay up, so no write is lost and connections are refused.
+    Kill(Target),
 }
 
 /// Selects messages for an action. Unlike a [`MessageFilter`], it can refer to nodes by role.
@@ -137,6 +148,10 @@ impl TrafficAction {
             | Self::CutQuorum(_)
             | Self::Quiet
             | Self::Throttle(_)
+            | Self::Links(_)
+            | Self::SlowDisk(..)
+            | Self::Stop(_)
+            | Self::Kill(_)
             | Self::Partition(_) => None,
             Self::Intercept(selector, _) | Self::Deliver(selector) | Self::DeliverCopy(selector) => {
                 Some(selector)
@@ -160,6 +175,12 @@ impl TrafficAction {
                 ..*late_message_fault
             }),
             Self::CutQuorum(target) => Self::CutQuorum(remap(*target)?),
+            Self::Links(fault) => {
+                Self::Links(LinkFault { node: remap(fault.node)?, peer: remap(fault.peer)?, ..fault.clone() })
+            }
+            Self::SlowDisk(target, latency) => Self::SlowDisk(remap(*target)?, latency.clone()),
+            Self::Stop(target) => Self::Stop(remap(*target)?),
+            Self::Kill(target) => Self::Kill(remap(*target)?),
             Self::Throttle(throttle) => Self::Throttle(Throttle {
                 node: remap(throttle.node)?,
                 peer: remap(throttle.peer)?,
@@ -199,6 +220,14 @@ impl TrafficAction {
                 format!("partition into {} | the rest", sides.join(" | "))
             }
             Self::Throttle(throttle) => throttle.describe(resolved_nodes),
+            Self::Links(fault) => fault.describe(resolved_nodes),
+            Self::SlowDisk(target, latency) => format!(
+                "slow the fsyncs of {} to {}",
+                describe_target(*target, resolved_nodes),
+                describe_distribution(latency)
+            ),
+            Self::Stop(target) => format!("stop {} gracefully", describe_target(*target, resolved_nodes)),
+            Self::Kill(target) => format!("kill {}", describe_target(*target, resolved_nodes)),
             Self::Quiet => "suspend random faults".to_owned(),
             Self::Intercept(selector, interference) => describe_message_fault(selector, *interference),
             Self::Deliver(selector) => format!("deliver {} now", selector.describe()),

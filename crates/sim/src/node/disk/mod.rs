@@ -34,7 +34,6 @@ use crate::node::disk::metadata::{Metadata, MetadataUpdate};
 use crate::queue::fifo::Fifo;
 use std::hash::{Hash, Hasher};
 use whitewater_check::types::{Entry, Index, Nanos, Term};
-use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{Key, uniform_between};
 
 /// One disk write. The write's entries, snapshot and metadata are stored in separate queues
@@ -347,13 +346,14 @@ impl Disk {
         (first_index, entry_count)
     }
 
-    /// Starts an fsync of everything written so far. Returns the time at which the fsync finishes.
+    /// Starts an fsync of everything written so far. Returns the time at which the fsync finishes. `latency`
+    /// gives its duration, from its start and random bits.
     pub(crate) fn sync(
         &mut self,
         now: Nanos,
         sync_token: Option<u64>,
         requested_in_step: u32,
-        latency: &Distribution,
+        latency: impl FnOnce(Nanos, u32) -> Nanos,
         rng_key: Key,
     ) -> Nanos {
         // Do not count records that an earlier pending fsync covers, because that fsync finishes first.
@@ -361,9 +361,10 @@ impl Disk {
         self.records_in_pending_syncs += record_count;
         self.pending_syncs.push(PendingSync { record_count, sync_token, requested_in_step });
         self.random_draw_count += 1;
-        let latency = latency.sample((rng_key.draw(self.random_draw_count) >> 32) as u32);
+        let random_bits = (rng_key.draw(self.random_draw_count) >> 32) as u32;
         // A disk runs fsyncs sequentially, so the new fsync starts when the previous fsync ends.
-        self.last_sync_ends_at = self.last_sync_ends_at.max(now).saturating_add(latency);
+        let start = self.last_sync_ends_at.max(now);
+        self.last_sync_ends_at = start.saturating_add(latency(start, random_bits));
         self.last_sync_ends_at
     }
 

@@ -28,7 +28,7 @@ fn complete_sync(disk: &mut Disk) -> CompletedSync {
 fn write_is_durable_only_after_sync_completes() {
     let mut disk = Disk::default();
     disk.write(Some(HardState { term: 3, vote: None }), Some((1, &[no_op_entry(3)])));
-    let finish_time = disk.sync(10, None, 7, &Distribution::constant(5), disk_rng_key());
+    let finish_time = disk.sync(10, None, 7, |_, _| 5, disk_rng_key());
     assert_eq!((finish_time, disk.log.as_slice(), disk.hard_state().term), (15, &[][..], 0));
     assert_eq!(
         complete_sync(&mut disk),
@@ -41,9 +41,9 @@ fn write_is_durable_only_after_sync_completes() {
 fn fsync_makes_only_earlier_writes_durable() {
     let mut disk = Disk::default();
     disk.write(None, Some((1, &[no_op_entry(1)])));
-    disk.sync(0, Some(1), 1, &Distribution::constant(5), disk_rng_key());
+    disk.sync(0, Some(1), 1, |_, _| 5, disk_rng_key());
     disk.write(None, Some((2, &[no_op_entry(2)])));
-    let finish_time = disk.sync(1, Some(2), 2, &Distribution::constant(5), disk_rng_key());
+    let finish_time = disk.sync(1, Some(2), 2, |_, _| 5, disk_rng_key());
     assert_eq!(finish_time, 10, "syncs of one disk run one after the other");
     complete_sync(&mut disk);
     assert_eq!(disk.log.as_slice(), [no_op_entry(1)]);
@@ -67,10 +67,10 @@ fn syncs_aborted_by_crash_do_not_delay_later_syncs() {
     let mut disk = Disk::default();
     disk.write(None, Some((1, &[no_op_entry(1)])));
     for _ in 0..100 {
-        disk.sync(0, None, 1, &Distribution::constant(5), disk_rng_key());
+        disk.sync(0, None, 1, |_, _| 5, disk_rng_key());
     }
     disk.discard_unsynced();
-    assert_eq!(disk.sync(10, None, 2, &Distribution::constant(5), disk_rng_key()), 15);
+    assert_eq!(disk.sync(10, None, 2, |_, _| 5, disk_rng_key()), 15);
 }
 
 #[test]
@@ -316,7 +316,7 @@ impl DiskHarness {
                 self.write(hard_state, snapshot_index, suffix)
             }
             DiskOp::Sync => {
-                self.disk.sync(0, None, 0, &Distribution::constant(1), disk_rng_key());
+                self.disk.sync(0, None, 0, |_, _| 1, disk_rng_key());
                 self.model.records_per_pending_sync.push(
                     self.model.unsynced_records.len()
                         - self.model.records_per_pending_sync.iter().sum::<usize>(),

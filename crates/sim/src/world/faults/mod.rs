@@ -4,10 +4,12 @@
 //! them, and only the simulator applies them, in `apply_action`. An action that has a duration or
 //! several stages returns a [`FollowUp`], which is scheduled to end or continue the action.
 
+mod degradation;
 mod groups;
 pub(crate) mod nemesis;
 pub(crate) mod node;
 pub(crate) mod operator;
+mod shutdown;
 pub(crate) mod targets;
 pub(crate) mod timeline;
 pub(crate) mod traffic;
@@ -23,10 +25,11 @@ use crate::record::periods::{FaultEffect, FaultKey};
 use crate::record::trace::{PartitionShape, RecordDetail, RecordKind};
 use crate::replica::System;
 use crate::world::World;
+use crate::world::faults::degradation::Links;
 use crate::world::faults::operator::is_operator_action;
 use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, uniform_between};
-use whitewater_scenario::plan::{Action, Direction, Interference, MessageFilter, Nth, Target};
+use whitewater_scenario::plan::{Action, Direction, Interference, MessageFilter, Nth, Target, TrafficAction};
 use whitewater_scenario::predicate::StateDependencies;
 
 /// A scheduled operation that ends a fault or runs the next stage of an action. Sets of nodes are
@@ -62,6 +65,12 @@ pub(crate) enum FollowUp {
     StopOutdatedNodes,
     /// End the throttle with this ID.
     EndThrottle(u32),
+    /// End the slow links or the slow disks with this ID.
+    EndSlowdown(u32),
+    /// Cut the links again. The other fields are as for `ContinueFlapping`.
+    FlapLinks(Links, Nanos, Nanos),
+    /// See whether this incarnation of a stopping leader may exit, as it does at the given time anyway.
+    PollTransfer(NodeId, u32, Nanos),
     Nothing,
 }
 
@@ -83,7 +92,10 @@ impl FollowUp {
             Self::RetryMembershipChange(change_id) => (12, u64::from(change_id)),
             Self::DeliverMessage(message_slot) => (13, u64::from(message_slot)),
             Self::StopOutdatedNodes => (14, 0),
-            Self::EndThrottle(id) => (15, u64::from(id)),
+            // The tag has four bits, and fault IDs are unique.
+            Self::EndThrottle(id) | Self::EndSlowdown(id) => (15, u64::from(id)),
+            Self::FlapLinks(links, ..) => (11, links.nodes),
+            Self::PollTransfer(node, ..) => (0, u64::from(node.0)),
         }
     }
 }
@@ -122,6 +134,9 @@ impl PermanentFaults {
                 | FollowUp::DeliverMessage(_)
                 | FollowUp::StopOutdatedNodes
                 | FollowUp::EndThrottle(_)
+                | FollowUp::EndSlowdown(_)
+                | FollowUp::FlapLinks(..)
+                | FollowUp::PollTransfer(..)
                 | FollowUp::Nothing => {}
             }
         }
@@ -196,6 +211,11 @@ impl<S: System> World<S> {
             FollowUp::DeliverMessage(message_slot) => self.deliver_ignoring_clog(message_slot),
             FollowUp::StopOutdatedNodes => self.stop_outdated_nodes(),
             FollowUp::EndThrottle(id) => self.end_throttles(|throttle| throttle.id == id),
+            FollowUp::EndSlowdown(id) => self.end_slowdowns(|other| other == id),
+            FollowUp::FlapLinks(links, period, end_time) => self.flap_links(links, period, end_time),
+            FollowUp::PollTransfer(node, incarnation, deadline) => {
+                self.poll_transfer(node, incarnation, deadline)
+            }
             FollowUp::Nothing => {}
         }
         // A follow-up can change any cluster state, so re-evaluate all watched conditions.
@@ -207,8 +227,13 @@ impl<S: System> World<S> {
     /// `None` if no node matches its target.
     pub(crate) fn resolve_target(&self, action: &Action, key: Key) -> Option<u64> {
         // Crashing or pausing a node that is already down has no effect, and must not count as a fault.
-        let needs_live_node =
-            matches!(action, Action::Crash(_) | Action::CrashAfterEffects(..) | Action::Pause(_));
+        let needs_live_node = matches!(
+            action,
+            Action::Crash(_)
+                | Action::CrashAfterEffects(..)
+                | Action::Pause(_)
+                | Action::Traffic(TrafficAction::Stop(_) | TrafficAction::Kill(_))
+        );
         match action.target() {
             None => Some(0),
             Some(target) if needs_live_node => self.select_live_nodes(target, key),
@@ -271,6 +296,9 @@ impl<S: System> World<S> {
             Action::Ring => follow_up = self.partition_as_ring()?,
             Action::Heal => {
                 self.environment.network.heal(&[]);
+                for id in std::mem::take(&mut self.nemesis.link_cut_ids) {
+                    self.release_held_messages(|interceptor| interceptor.end_interception(id));
+                }
                 self.environment.note_ended_link_faults();
                 self.environment.trace_cluster_event(RecordKind::Healed, 0, 0);
             }

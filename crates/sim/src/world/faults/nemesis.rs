@@ -32,6 +32,8 @@ pub(crate) struct Nemesis {
     pub follow_ups: Vec<FollowUp>,
     /// A bitmask of the nodes whose clock rate a fault has changed at any point in the run.
     pub drifting_clocks: u64,
+    /// The IDs of the interceptions that have cut links since the last `heal`, which ends them.
+    pub link_cut_ids: Vec<u32>,
     /// The disk wipes of cluster members so far.
     pub disk_wipes: Vec<DiskWipe>,
     /// The last ID assigned to a partition or a message fault.
@@ -76,6 +78,7 @@ impl Nemesis {
             fault_rules: rule_states.collect(),
             follow_ups: Vec::new(),
             drifting_clocks: 0,
+            link_cut_ids: Vec::new(),
             disk_wipes: Vec::new(),
             last_fault_id: 0,
             faults_suspended_until: 0,

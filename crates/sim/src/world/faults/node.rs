@@ -5,7 +5,7 @@
 use crate::contract_types::{LeaseStatus, TimerId};
 use crate::environment::Environment;
 use crate::node::disk::DiskCondition;
-use crate::node::process::{DeferredEffect, InboxEvent, TimerState};
+use crate::node::process::{DeferredEffect, InboxEvent, Shutdown, TimerState};
 use crate::queue::event::ScheduledEvent;
 use crate::record::periods::{FaultEffect, FaultKey};
 use crate::record::trace::{DiskState, RecordDetail, RecordKind};
@@ -39,11 +39,22 @@ impl<S: System> World<S> {
         }
         let unsynced_count = process.disk.unsynced_record_count();
         // Neither a node that stops itself nor a crash of the recovery check is a fault of the scenario.
-        if !process.is_halting && self.recovery.is_none() {
+        // A `stop` or a `kill` has been noted as such.
+        let has_exited = process.shutdown == Shutdown::Exited;
+        if !has_exited {
+            process.shutdown = Shutdown::None;
+        }
+        if !process.is_halting && self.recovery.is_none() && !has_exited {
             environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Crash);
         }
         environment.note_fault_end(FaultKey::Pause(node));
-        let surviving_count = environment.persist_crash_survivors(node);
+        let surviving_count = if has_exited {
+            // The operating system writes what the process has left behind.
+            environment.make_durable(node, unsynced_count);
+            unsynced_count
+        } else {
+            environment.persist_crash_survivors(node)
+        };
         environment.processes[node.slot()].disk.discard_unsynced();
         let at = environment.current_step_of(node);
         environment.metrics.on_crash(node, environment.now);
@@ -105,6 +116,9 @@ impl<S: System> World<S> {
     pub(crate) fn restart(&mut self, nodes: u64) {
         self.for_each_node(nodes, |world, node| {
             world.environment.processes[node.slot()].effects_until_crash = None;
+            if world.environment.processes[node.slot()].shutdown == Shutdown::Stopping {
+                world.exit(node);
+            }
             if !world.environment.processes[node.slot()].is_up {
                 // Some implementations remain leader across a restart. Such a leader could not hear from its
                 // peers while it was down, so restart its CheckQuorum timeout.

@@ -243,7 +243,10 @@ impl<S: System> World<S> {
         let needs_link = matches!(
             action,
             Action::Traffic(
-                TrafficAction::CutQuorum(_) | TrafficAction::Partition(_) | TrafficAction::Throttle(_)
+                TrafficAction::CutQuorum(_)
+                    | TrafficAction::Partition(_)
+                    | TrafficAction::Throttle(_)
+                    | TrafficAction::Links(_)
             )
         );
         let target = if needs_link { None } else { action.target() };

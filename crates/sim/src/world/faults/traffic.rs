@@ -94,6 +94,18 @@ impl<S: System> World<S> {
                 duration,
             ),
             TrafficAction::Throttle(throttle) => self.start_throttle(*throttle, nodes, duration, key),
+            TrafficAction::Links(fault) => self.start_link_fault(fault, nodes, duration, key),
+            TrafficAction::SlowDisk(_, latency) => Some(self.slow_down_disks(nodes, latency, duration)),
+            TrafficAction::Stop(_) => {
+                self.log_action(Action::Traffic(TrafficAction::Stop(Target::Nodes(nodes))), duration);
+                self.stop(nodes, key);
+                Some(FollowUp::Restart(nodes))
+            }
+            TrafficAction::Kill(_) => {
+                self.log_action(Action::Traffic(TrafficAction::Kill(Target::Nodes(nodes))), duration);
+                self.for_each_node(nodes, Self::kill);
+                Some(FollowUp::Restart(nodes))
+            }
             TrafficAction::Quiet => {
                 self.nemesis.suspend(self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX)));
                 Some(FollowUp::Nothing)
@@ -109,7 +121,7 @@ impl<S: System> World<S> {
         duration: Option<Nanos>,
         key: Key,
     ) -> Option<FollowUp> {
-        let peers = self.throttled_peers(&limits, nodes, key)?;
+        let peers = self.choose_peers(limits.peer, nodes, key)?;
         limits.node = Target::Nodes(nodes);
         limits.peer = if limits.peer == Target::All { Target::All } else { Target::Nodes(peers) };
         self.log_action(Action::Traffic(TrafficAction::Throttle(limits)), duration);
@@ -123,10 +135,10 @@ impl<S: System> World<S> {
         Some(FollowUp::EndThrottle(id))
     }
 
-    /// Chooses the other ends of the throttled links. Returns `None` if no other node has that role.
-    fn throttled_peers(&self, throttle: &Throttle, nodes: u64, key: Key) -> Option<u64> {
+    /// Chooses the other ends of the links of `nodes`. Returns `None` if no other node has that role.
+    pub(super) fn choose_peers(&self, peer: Target, nodes: u64, key: Key) -> Option<u64> {
         let mut selector = MessageSelector::default();
-        (selector.from, selector.to) = (Target::Nodes(nodes), throttle.peer);
+        (selector.from, selector.to) = (Target::Nodes(nodes), peer);
         Some(self.resolve_sender_and_receiver(&selector, key)?.to_filter()?.to)
     }
 
@@ -178,7 +190,11 @@ impl<S: System> World<S> {
     }
 
     /// Partitions the nodes in each bitmask of `groups` from all other nodes.
-    fn partition_from_rest(&mut self, groups: &[u64], duration: Option<Nanos>) -> Option<FollowUp> {
+    pub(super) fn partition_from_rest(
+        &mut self,
+        groups: &[u64],
+        duration: Option<Nanos>,
+    ) -> Option<FollowUp> {
         let follow_up = self.cut_links(PartitionShape::Groups, groups, partition_reachability(groups))?;
         self.log_action(Action::Partition(groups.to_vec()), duration);
         Some(follow_up)
@@ -302,7 +318,11 @@ impl<S: System> World<S> {
         if let Action::Traffic(TrafficAction::Throttle(throttle)) = action {
             return self
                 .select_nodes(throttle.node, key)
-                .is_some_and(|nodes| self.throttled_peers(throttle, nodes, key).is_some());
+                .is_some_and(|nodes| self.choose_peers(throttle.peer, nodes, key).is_some());
+        }
+        if let Action::Traffic(TrafficAction::Links(fault)) = action {
+            let nodes = self.select_nodes(fault.node, key);
+            return nodes.is_some_and(|nodes| self.choose_peers(fault.peer, nodes, key).is_some());
         }
         let Some(selector) = action.message_selector() else { return false };
         let Some(selector) = self.resolve_sender_and_receiver(&selector, key) else { return false };

@@ -182,6 +182,10 @@ impl<S: System> World<S> {
         self.delivery_times = DeliveryTimes::new_enabled(self.plan.nodes);
         let permanent_faults = PermanentFaults::from_follow_ups(&self.timeline.permanent_faults);
         self.environment.network.stop_random_faults();
+        self.end_slowdowns(|_| true);
+        // The check needs clients that can reach whichever nodes it keeps up.
+        self.environment.client_routes.clear();
+        self.environment.clients.attach(&[]);
         let remaining_cuts = self.heal_partitions_except(&permanent_faults.partition_ids);
         self.release_held_messages(|interceptor| {
             interceptor.end_interceptions_except(&permanent_faults.interception_ids)

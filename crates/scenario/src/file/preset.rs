@@ -1,0 +1,60 @@
+//! Presets: the defaults that make the built-in Raft behave like a product. `docs/deployments.md` gives the source of each.
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+/// A product whose timing the built-in Raft can imitate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase", expecting = "\"etcd\" or \"consul\"")]
+pub(crate) enum Preset {
+    /// etcd with its default flags: an election timeout of 1s, and PreVote.
+    Etcd,
+    /// Consul with its default `raft_multiplier` of 5. For a multiplier of 1, set `election_timeout` to `"1s"`.
+    Consul,
+}
+
+impl Preset {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Etcd => "etcd",
+            Self::Consul => "consul",
+        }
+    }
+
+    /// The defaults that apply to any system, written as overrides.
+    pub(crate) fn settings(self) -> [&'static str; 3] {
+        let election_timeout = match self {
+            Self::Etcd => r#"election_timeout=["1s", "2s"]"#,
+            Self::Consul => r#"election_timeout=["5s", "10s"]"#,
+        };
+        // Whatever its multiplier, a Consul leader contacts each follower at least every two `CommitTimeout`s.
+        [election_timeout, "heartbeat=100ms", "network.in_order=true"]
+    }
+
+    /// The options of the built-in Raft.
+    pub(crate) fn options(self) -> impl Iterator<Item = (&'static str, u64)> {
+        let shared = ["check_quorum", "read_index", "flow_control", "pipeline", "group_commit", "forward"];
+        let own: &[(&str, u64)] = match self {
+            Self::Etcd => &[
+                ("pre_vote", 1),
+                ("blocking_sync", 1),
+                ("backend_commit_ms", 100),
+                ("tick_timer", 1),
+                ("leader_lease", 100),
+                ("periodic_quorum_check", 1),
+            ],
+            Self::Consul => &[
+                ("sync_before_send", 1),
+                ("fsyncs_per_write", 2),
+                ("polled_timer", 1),
+                ("sticky_leader", 1),
+                ("leader_lease", 50),
+                ("fail_fast", 1),
+                // `RPCHoldTimeout / JitterFraction`
+                ("leader_poll_ms", 7_000 / 16),
+                ("transfer_on_stop", 0),
+            ],
+        };
+        shared.into_iter().map(|name| (name, 1)).chain(own.iter().copied())
+    }
+}

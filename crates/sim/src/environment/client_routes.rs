@@ -1,0 +1,60 @@
+//! The way between a client in a region and a node. It shares the fate of the links of that region's nodes.
+
+use crate::environment::Environment;
+use crate::net::network::SendOutcome;
+use whitewater_check::types::{Nanos, NodeId};
+use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::internal::Geography;
+use whitewater_scenario::text::nodes_in_mask;
+
+/// The routes of one group of clients.
+#[derive(Debug)]
+pub(crate) struct Routes {
+    /// A bitmask of the nodes in the group's region.
+    local_nodes: u64,
+    /// The one-way latency to each node, unless it is the network's own.
+    latencies: Vec<Option<Distribution>>,
+}
+
+/// The routes of each client group. Empty in a scenario without regions.
+pub(super) fn plan_routes(geography: &Geography, node_count: u8) -> Vec<Routes> {
+    let routes_from = |region: usize| {
+        let latency = |node| geography.latency(region, geography.region_of(NodeId(node))?);
+        Routes { local_nodes: geography.regions[region].1, latencies: (0..node_count).map(latency).collect() }
+    };
+    geography.clients.iter().map_while(|place| place.region.map(routes_from)).collect()
+}
+
+impl Environment {
+    /// The delay of a request from a client of `group` to `node`, or of a response; `None` if it is lost. `delay` is that
+    /// of the network itself.
+    #[cold]
+    pub(super) fn delay_on_route(
+        &self,
+        (group, node, is_response): (usize, NodeId, bool),
+        delay: Nanos,
+        random_bits: u64,
+    ) -> Option<Nanos> {
+        let Routes { local_nodes, latencies } = &self.client_routes[group];
+        let delay = latencies[node.slot()]
+            .as_ref()
+            .map_or(delay, |latency| latency.sample((random_bits >> 32) as u32));
+        if *local_nodes == 0 || local_nodes & node.bit() != 0 {
+            return Some(delay);
+        }
+        let is_blocked = |local: NodeId| {
+            let (from, to) = if is_response { (node, local) } else { (local, node) };
+            self.network.is_cut(from, to) || self.interceptor.blocks_all_messages(from, to)
+        };
+        if nodes_in_mask(*local_nodes).all(is_blocked) {
+            return None;
+        }
+        let links = if is_response { (node.bit(), *local_nodes) } else { (*local_nodes, node.bit()) };
+        let outcome = SendOutcome::Arrives { delay, duplicate_delay: None };
+        match self.slowdowns.degrade(links, outcome, (self.now, self.connections.are_enabled()), random_bits)
+        {
+            SendOutcome::Arrives { delay, .. } => Some(delay),
+            SendOutcome::Cut | SendOutcome::Lost => None,
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! Faults of chosen links, and slow disks.
+
+use crate::environment::slowdowns::{SlowDisks, SlowLinks};
+use crate::record::periods::{FaultEffect, FaultKey};
+use crate::replica::System;
+use crate::world::World;
+use crate::world::faults::FollowUp;
+use whitewater_check::types::Nanos;
+use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::draws::Key;
+use whitewater_scenario::internal::{LinkEffect, LinkFault};
+use whitewater_scenario::plan::{Action, Direction, Interference, MessageFilter, Target, TrafficAction};
+
+/// The links between two bitmasks of nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Links {
+    pub nodes: u64,
+    /// `u64::MAX` stands for all nodes.
+    peers: u64,
+    direction: Direction,
+}
+
+impl Links {
+    /// The senders and the receivers of each direction. One that is not affected has none.
+    fn directions(self) -> [(u64, u64); 2] {
+        let outgoing = if self.direction == Direction::In { (0, 0) } else { (self.nodes, self.peers) };
+        let incoming = if self.direction == Direction::Out { (0, 0) } else { (self.peers, self.nodes) };
+        [outgoing, incoming]
+    }
+
+    fn action(self, effect: LinkEffect) -> Action {
+        Action::Traffic(TrafficAction::Links(LinkFault::between(
+            self.nodes,
+            self.peers,
+            self.direction,
+            effect,
+        )))
+    }
+}
+
+impl<S: System> World<S> {
+    /// Returns `None` if no other node has the peer's role.
+    pub(super) fn start_link_fault(
+        &mut self,
+        fault: &LinkFault,
+        nodes: u64,
+        duration: Option<Nanos>,
+        key: Key,
+    ) -> Option<FollowUp> {
+        let links =
+            Links { nodes, peers: self.choose_peers(fault.peer, nodes, key)?, direction: fault.direction };
+        match &fault.effect {
+            LinkEffect::Cut => self.cut_chosen_links(links, duration),
+            LinkEffect::Flap(period) => {
+                let end_time = self.environment.now.saturating_add(duration.unwrap_or(0));
+                // A period of 0 would flap forever without time advancing.
+                self.flap_links(links, (*period).max(1), end_time);
+                Some(FollowUp::Nothing)
+            }
+            LinkEffect::Slow(slowdown) => {
+                self.log_action(links.action(fault.effect.clone()), duration);
+                let (id, until) = (self.nemesis.next_fault_id(), self.end_of_slowdown(duration));
+                let slow_links =
+                    SlowLinks { id, directions: links.directions(), until, slowdown: slowdown.clone() };
+                self.environment.slowdowns.links.push(slow_links);
+                self.environment.note_link_fault(
+                    id,
+                    (nodes, links.peers, links.direction),
+                    FaultEffect::SlowLinks,
+                );
+                Some(FollowUp::EndSlowdown(id))
+            }
+        }
+    }
+
+    /// Cuts the links for one `period`, and schedules the next cut one period after this one ends.
+    pub(super) fn flap_links(&mut self, links: Links, period: Nanos, end_time: Nanos) {
+        let time_left = end_time.saturating_sub(self.environment.now);
+        if time_left > 0
+            && self.recovery.is_none()
+            && let Some(repair) = self.cut_chosen_links(links, Some(period.min(time_left)))
+        {
+            self.schedule_follow_up(period.min(time_left), repair);
+            self.schedule_follow_up(period.saturating_mul(2), FollowUp::FlapLinks(links, period, end_time));
+        }
+    }
+
+    fn cut_chosen_links(&mut self, links: Links, duration: Option<Nanos>) -> Option<FollowUp> {
+        // A region that is cut off is a partition, which traces and explanations can show as one.
+        if links.direction == Direction::Both && links.peers == self.nodes_where(|_| true) & !links.nodes {
+            return self.partition_from_rest(&[links.nodes], duration);
+        }
+        self.log_action(links.action(LinkEffect::Cut), duration);
+        let id = self.nemesis.next_fault_id();
+        for (from, to) in links.directions().into_iter().filter(|(from, _)| *from != 0) {
+            let filter = MessageFilter { kind: None, from, to, term: None, nth: None };
+            self.environment.interceptor.begin_interception(id, filter, Interference::Drop);
+        }
+        self.nemesis.link_cut_ids.push(id);
+        self.environment.note_link_fault(
+            id,
+            (links.nodes, links.peers, links.direction),
+            FaultEffect::CutLinks,
+        );
+        Some(FollowUp::EndInterception(id))
+    }
+
+    pub(super) fn slow_down_disks(
+        &mut self,
+        nodes: u64,
+        latency: &Distribution,
+        duration: Option<Nanos>,
+    ) -> FollowUp {
+        self.log_action(
+            Action::Traffic(TrafficAction::SlowDisk(Target::Nodes(nodes), latency.clone())),
+            duration,
+        );
+        let (id, since, until) =
+            (self.nemesis.next_fault_id(), self.environment.now, self.end_of_slowdown(duration));
+        self.environment.slowdowns.disks.push(SlowDisks {
+            id,
+            nodes,
+            since,
+            until,
+            latency: latency.clone(),
+        });
+        self.environment.note_fault(FaultKey::Id(id), nodes, FaultEffect::SlowDisk);
+        FollowUp::EndSlowdown(id)
+    }
+
+    /// A slowdown ends with `run_for` at the latest, unless it begins after that.
+    fn end_of_slowdown(&self, duration: Option<Nanos>) -> Nanos {
+        let (now, run_for) = (self.environment.now, self.plan.run_for);
+        let end = duration.map_or(run_for, |duration| now.saturating_add(duration));
+        if self.recovery.is_none() { end.min(run_for) } else { end }
+    }
+
+    pub(crate) fn end_slowdowns(&mut self, has_ended: impl Fn(u32) -> bool) {
+        self.environment.slowdowns.end(has_ended);
+        self.environment.note_ended_link_faults();
+    }
+}

@@ -1,0 +1,74 @@
+//! `stop` and `kill`: a process ends, but its machine stays up.
+
+use crate::clients::Response;
+use crate::node::process::{InboxEvent, Shutdown};
+use crate::record::periods::{FaultEffect, FaultKey};
+use crate::replica::{Ability, System};
+use crate::world::World;
+use crate::world::faults::FollowUp;
+use crate::world::faults::targets::pick_random_nodes;
+use whitewater_check::observe::Role;
+use whitewater_check::types::{Nanos, NodeId};
+use whitewater_scenario::draws::Key;
+use whitewater_scenario::text::nodes_in_mask;
+
+impl<S: System> World<S> {
+    pub(super) fn kill(&mut self, node: NodeId) {
+        self.environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Kill);
+        self.exit(node);
+    }
+
+    /// Stops `nodes` gracefully. A leader first transfers leadership to a node that stays, if its system can.
+    pub(super) fn stop(&mut self, nodes: u64, key: Key) {
+        for node in nodes_in_mask(nodes) {
+            self.environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Stop);
+            let system = self.systems.for_node(node);
+            let transfers = system.abilities().contains(&Ability::Transfer)
+                && system.effective_option("transfer_on_stop") != Some(0)
+                && self.environment.observations[node.slot()].role == Role::Leader;
+            let is_connected = |peer: NodeId| {
+                self.environment.network.are_connected(node, peer)
+                    && !self.environment.interceptor.blocks_all_messages(node, peer)
+            };
+            let candidates =
+                self.current_members().voters & self.live_nodes() & !nodes & self.nodes_where(is_connected);
+            match nodes_in_mask(pick_random_nodes(candidates, 1, key)).next().filter(|_| transfers) {
+                None => self.exit(node),
+                Some(target) => {
+                    let process = &mut self.environment.processes[node.slot()];
+                    process.shutdown = Shutdown::Stopping;
+                    let deadline = self.environment.now.saturating_add(self.plan.timing.election_timeout_max);
+                    let poll = FollowUp::PollTransfer(node, process.incarnation, deadline);
+                    self.schedule_follow_up(self.plan.timing.heartbeat, poll);
+                    self.receive(node, InboxEvent::TransferLeadership(target));
+                }
+            }
+        }
+    }
+
+    /// Ends a stopping process if another node leads or it has waited until `deadline`. Like etcd, it looks once per heartbeat.
+    pub(super) fn poll_transfer(&mut self, node: NodeId, incarnation: u32, deadline: Nanos) {
+        let process = &self.environment.processes[node.slot()];
+        // It has crashed or restarted meanwhile.
+        if process.shutdown != Shutdown::Stopping || process.incarnation != incarnation {
+            return;
+        }
+        if self.leader().is_some_and(|leader| leader != node) || self.environment.now >= deadline {
+            self.exit(node);
+        } else {
+            self.schedule_follow_up(
+                self.plan.timing.heartbeat,
+                FollowUp::PollTransfer(node, incarnation, deadline),
+            );
+        }
+    }
+
+    pub(super) fn exit(&mut self, node: NodeId) {
+        self.environment.processes[node.slot()].shutdown = Shutdown::Exited;
+        self.crash(node);
+        // The clients that were waiting see their connections close.
+        for command in self.environment.clients.commands_pending_at(node) {
+            self.environment.send_response(node, command, Response::Redirect(None));
+        }
+    }
+}
