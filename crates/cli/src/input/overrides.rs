@@ -64,7 +64,9 @@ impl ScenarioOverrides {
     /// Returns the text of a suite scenario such as `suite/small`, adapted to the system under test,
     /// or the reason why that system cannot run the scenario. `None` if `name` is not in the suite.
     pub(super) fn suite_scenario_text(&self, name: &str) -> Option<Result<String, String>> {
-        suite::adapted_text(name, &self.selected_system, uses_default_config(&self.args))
+        let text = suite::adapted_text(name, &self.selected_system, uses_default_config(&self.args))?;
+        let has_preset = self.args.settings.iter().any(|setting| setting.starts_with("preset="));
+        Some(text.map(|text| if has_preset { suite::adapt_to_preset(&text) } else { text }))
     }
 
     /// Parses a scenario with all overrides applied. Also returns the reason to skip the scenario, if

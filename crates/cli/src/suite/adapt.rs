@@ -61,18 +61,33 @@ pub(super) fn adapt_scenario(
             let longest_timeout = probe.longest_timeout(MAX_STRETCH_FACTOR * OUTLASTED_TIMEOUT);
             stretch_durations(&mut scenario_json, longest_timeout.div_ceil(OUTLASTED_TIMEOUT).max(1));
         }
-        // Replace the trigger "two leaders exist", which may never fire: with CheckQuorum, a leader may
-        // step down before its successor is elected.
-        for action in scenario_json.get_mut("timeline").and_then(Value::as_array_mut).into_iter().flatten() {
-            if action["when"] == "count(leaders) > 1" {
-                action["when"] = "leader elected".into();
-            }
-        }
+        wait_for_one_leader(&mut scenario_json);
         filter_nested_lists(&mut scenario_json, "start", "/entries/one_of", |entry_count| {
             entry_count.as_u64() <= Some(MAX_INITIAL_ENTRIES)
         });
     }
     Ok(format!("{scenario_json:#}\n"))
+}
+
+/// Prepares the text of an adapted scenario for `--set preset=...`. It keeps the timeouts that it was written for.
+pub(crate) fn adapt_to_preset(text: &str) -> String {
+    let mut fields: Map<String, Value> =
+        serde_json::from_str(text).expect("an adapted scenario is plain JSON");
+    fields.entry("election_timeout").or_insert(json!(["150ms", "300ms"]));
+    fields.entry("heartbeat").or_insert(json!("50ms"));
+    let mut scenario_json = Value::Object(fields);
+    wait_for_one_leader(&mut scenario_json);
+    format!("{scenario_json:#}\n")
+}
+
+/// Replaces the trigger "two leaders exist", which may never fire: with CheckQuorum, a leader may step down before its
+/// successor is elected.
+fn wait_for_one_leader(scenario_json: &mut Value) {
+    for action in scenario_json.get_mut("timeline").and_then(Value::as_array_mut).into_iter().flatten() {
+        if action["when"] == "count(leaders) > 1" {
+            action["when"] = "leader elected".into();
+        }
+    }
 }
 
 /// Multiplies every duration that is written in milliseconds.

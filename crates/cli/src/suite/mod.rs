@@ -10,7 +10,7 @@ mod coverage;
 pub(crate) mod features;
 mod probe;
 
-pub(crate) use adapt::adapted_options;
+pub(crate) use adapt::{adapt_to_preset, adapted_options};
 pub(crate) use catalog::{SUITE_SCENARIOS, SuiteScenario};
 pub(crate) use probe::FeatureProbe;
 

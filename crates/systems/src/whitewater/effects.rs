@@ -5,6 +5,7 @@
 
 use crate::whitewater::Server;
 use crate::whitewater::driver::{Driver, FaultyDriverState};
+use crate::whitewater::habits::Habits;
 use crate::whitewater::members::{
     decode_members, encode_members, snapshot_members, to_membership, to_node_set,
 };
@@ -34,6 +35,7 @@ pub(super) struct DriverState {
     pub(super) heartbeat_interval: Nanos,
     pub(super) faulty_driver_state: FaultyDriverState,
     pub(super) options: Options,
+    pub(super) habits: Option<Box<Habits>>,
     entry_buffer: Vec<Entry>,
     /// The term and vote, if a faulty driver has postponed writing them until the end of the step.
     pub(super) delayed_hard_state: Option<HardState>,
@@ -48,6 +50,7 @@ impl DriverState {
             heartbeat_interval,
             faulty_driver_state: FaultyDriverState::default(),
             options,
+            habits: None,
             entry_buffer: Vec::new(),
             delayed_hard_state: None,
             has_delayed_fsync: false,
@@ -200,12 +203,18 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
         if self.driver_state.driver == Driver::EntriesBeforeSync {
             self.driver_state.has_delayed_fsync = true;
         } else if self.driver_state.delayed_hard_state.is_none() && !self.driver_state.has_delayed_fsync {
-            self.effects.sync();
+            match &self.driver_state.habits {
+                None => self.effects.sync(),
+                Some(habits) => habits.sync(self.effects),
+            }
         }
     }
 
     fn sync_async(&mut self, synced_index: Index) {
-        self.effects.sync_async(synced_index);
+        match &self.driver_state.habits {
+            None => self.effects.sync_async(synced_index),
+            Some(habits) => habits.sync_async(synced_index, self.effects),
+        }
     }
 
     fn send(&mut self, to: raft::NodeId, message: Message<'_, Command>) {
@@ -235,7 +244,10 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
                 self.effects.mark_bug_triggered();
                 self.effects.cancel_timer(Timer::Election);
             }
-            NodeTimer::Election => self.effects.set_election_timer(),
+            NodeTimer::Election => match &mut self.driver_state.habits {
+                None => self.effects.set_election_timer(),
+                Some(habits) => habits.set_election_timer(reason, self.effects),
+            },
             NodeTimer::Heartbeat if driver == Driver::SlowHeartbeats => {
                 self.effects.mark_bug_triggered();
                 self.effects.set_interval_timer(SLOW_HEARTBEAT_FACTOR * heartbeat_interval);
@@ -261,6 +273,9 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
 
     fn apply(&mut self, first_index: Index, entries: &[raft::Entry<Command>]) {
         let is_client_command = |command: &Command| Membership::from_command(*command).is_none();
+        if let Some(habits) = &mut self.driver_state.habits {
+            habits.on_apply(first_index, entries, self.effects);
+        }
         if self.driver_state.applies_entries_correctly() {
             return match self.driver_state.has_dynamic_membership() {
                 false => self.effects.apply_all(first_index, entries.iter().map(|entry| entry.command)),
@@ -322,6 +337,9 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
     }
 
     fn reply(&mut self, index: Index, command: &Command) {
+        if self.driver_state.habits.as_ref().is_some_and(|habits| habits.forwards()) {
+            return;
+        }
         // Configuration entries have no client to reply to.
         if !self.driver_state.has_dynamic_membership() || Membership::from_command(*command).is_none() {
             self.effects.reply(*command, index);

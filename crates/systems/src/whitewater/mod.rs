@@ -7,6 +7,7 @@
 //! | the list of faulty drivers | `driver` |
 //! | membership conversions | `members` |
 //! | scenario options | `options` |
+//! | the timing of etcd and Consul | `habits` |
 //! | how faulty drivers modify messages | `faulty_messages` |
 //! | detection of the steps that a planted bug affects | `bug_steps` |
 //! | the same node behind its service API, as a second system | `service` |
@@ -20,6 +21,7 @@ pub mod bugs;
 mod driver;
 mod effects;
 mod faulty_messages;
+mod habits;
 mod members;
 mod options;
 mod rule_tables;
@@ -32,6 +34,7 @@ pub use crate::whitewater::wire::Wire;
 
 use crate::whitewater::bug_steps::{EffectHasher, ShadowNodes};
 use crate::whitewater::effects::{DriverEffects, DriverState};
+use crate::whitewater::habits::Habits;
 use crate::whitewater::options::Options;
 use crate::whitewater::rule_tables::RuleTables;
 use std::borrow::Cow;
@@ -92,6 +95,10 @@ impl System for Whitewater {
     }
 
     fn explorable(&self) -> Result<(), Unsupported> {
+        if self.options.habits.concern_the_driver() {
+            let reason = "explore does not model the timers and the forwarding of a preset; remove `preset` and its options";
+            return Err(Unsupported(reason.to_owned()));
+        }
         let reason = "depend on step numbers, which explore does not model; remove them";
         let unsupported_error = |_| Err(Unsupported(format!("{HONEST_AFTER} and {HONEST_IN} {reason}")));
         self.options.bug_disabled_steps.map_or(Ok(()), unsupported_error)
@@ -121,6 +128,7 @@ impl System for Whitewater {
         };
         let stored_state = to_stored_state(hard_state, &start_state, &log);
         let mut driver_state = DriverState::new(driver, start_state.heartbeat, *options);
+        driver_state.habits = Habits::new(options.habits, options.lease_reads, &start_state);
         driver_state.on_recovery(start_state.snapshot.last_index, &log, effects);
         let (features, now) =
             (options.features(&start_state), if options.needs_clock() { effects.clock() } else { 0 });
@@ -239,9 +247,96 @@ impl Replica for Server {
     type Message = Wire;
 
     fn handle(&mut self, event: Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
+        if self.driver_state.habits.is_some() {
+            return self.handle_with_habits(event, effects);
+        }
         if self.needs_clock {
             self.node.set_clock(effects.clock());
         }
+        self.handle_event(event, effects);
+    }
+
+    fn timer(&mut self, timer_id: u8, effects: &mut Effects<'_, Self>) {
+        self.handle_habit_timer(timer_id, effects);
+    }
+
+    fn transfer(&mut self, to: NodeId, effects: &mut Effects<'_, Self>) {
+        // The node needs a clock to time out the transfer.
+        self.needs_clock = true;
+        self.resume_after_sync(effects);
+        self.node.set_clock(self.node_time(effects));
+        let target = raft::NodeId(to.0);
+        if self.shadow_nodes.is_some() {
+            self.detect_bug_on_transfer(target, effects);
+        }
+        let Self { node, driver_state, .. } = self;
+        if !node.transfer(target, &mut DriverEffects { driver_state, effects }) {
+            effects.transferred(to, Transferred::Refused);
+        }
+        self.driver_state.finish_step(effects);
+        self.finish_step_with_habits(effects);
+    }
+
+    fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
+        self.resume_after_sync(effects);
+        self.node.set_clock(self.node_time(effects));
+        if self.shadow_nodes.is_some() {
+            self.detect_bug_on_membership_change(target, effects);
+        }
+        self.propose_membership(target, effects);
+        self.driver_state.finish_step(effects);
+        self.finish_step_with_habits(effects);
+    }
+
+    fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
+        self.resume_after_sync(effects);
+        if self.shadow_nodes.is_some() {
+            self.detect_bug_on_snapshot(effects);
+        }
+        let Self { node, driver_state, .. } = self;
+        node.compact(&mut DriverEffects { driver_state, effects });
+        self.driver_state.finish_step(effects);
+        self.finish_step_with_habits(effects);
+    }
+
+    fn fingerprint(&self) -> Option<u64> {
+        let Self { node, driver_state, last_index_by_client, pending_membership, needs_clock, .. } = self;
+        let votes_and_progress = self.has_custom_rules.then(|| (&node.state().votes, &node.state().progress));
+        Some(fingerprint(&(
+            node,
+            &driver_state.faulty_driver_state,
+            driver_state.delayed_hard_state,
+            driver_state.has_delayed_fsync,
+            last_index_by_client,
+            pending_membership,
+            needs_clock,
+            votes_and_progress,
+        )))
+    }
+
+    fn fingerprint_of(message: &Wire) -> Option<u64> {
+        Some(fingerprint(&(&message.header, &message.entries)))
+    }
+
+    fn describe(message: &Wire) -> MessageInfo {
+        if let Some(relayed) = message.relayed {
+            return relayed.info(message.header.term);
+        }
+        wire::message_info(&message.as_message())
+    }
+
+    fn log_position(message: &Wire) -> Option<(Index, Term)> {
+        wire::log_position(&message.header)
+    }
+
+    fn entries(message: &Wire) -> Option<Vec<Entry>> {
+        matches!(message.header.body, Body::AppendEntries { .. }).then(|| message.to_sim_entries())
+    }
+}
+
+impl Server {
+    #[inline(always)]
+    fn handle_event(&mut self, event: Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
         if self.shadow_nodes.is_some() {
             self.detect_bug_on_event(&event, effects);
         }
@@ -271,72 +366,6 @@ impl Replica for Server {
         self.driver_state.finish_step(effects);
     }
 
-    fn transfer(&mut self, to: NodeId, effects: &mut Effects<'_, Self>) {
-        // The node needs a clock to time out the transfer.
-        self.needs_clock = true;
-        self.node.set_clock(effects.clock());
-        let target = raft::NodeId(to.0);
-        if self.shadow_nodes.is_some() {
-            self.detect_bug_on_transfer(target, effects);
-        }
-        let Self { node, driver_state, .. } = self;
-        if !node.transfer(target, &mut DriverEffects { driver_state, effects }) {
-            effects.transferred(to, Transferred::Refused);
-        }
-        self.driver_state.finish_step(effects);
-    }
-
-    fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
-        self.node.set_clock(effects.clock());
-        if self.shadow_nodes.is_some() {
-            self.detect_bug_on_membership_change(target, effects);
-        }
-        self.propose_membership(target, effects);
-        self.driver_state.finish_step(effects);
-    }
-
-    fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
-        if self.shadow_nodes.is_some() {
-            self.detect_bug_on_snapshot(effects);
-        }
-        let Self { node, driver_state, .. } = self;
-        node.compact(&mut DriverEffects { driver_state, effects });
-        self.driver_state.finish_step(effects);
-    }
-
-    fn fingerprint(&self) -> Option<u64> {
-        let Self { node, driver_state, last_index_by_client, pending_membership, needs_clock, .. } = self;
-        let votes_and_progress = self.has_custom_rules.then(|| (&node.state().votes, &node.state().progress));
-        Some(fingerprint(&(
-            node,
-            &driver_state.faulty_driver_state,
-            driver_state.delayed_hard_state,
-            driver_state.has_delayed_fsync,
-            last_index_by_client,
-            pending_membership,
-            needs_clock,
-            votes_and_progress,
-        )))
-    }
-
-    fn fingerprint_of(message: &Wire) -> Option<u64> {
-        Some(fingerprint(&(&message.header, &message.entries)))
-    }
-
-    fn describe(message: &Wire) -> MessageInfo {
-        wire::message_info(&message.as_message())
-    }
-
-    fn log_position(message: &Wire) -> Option<(Index, Term)> {
-        wire::log_position(&message.header)
-    }
-
-    fn entries(message: &Wire) -> Option<Vec<Entry>> {
-        matches!(message.header.body, Body::AppendEntries { .. }).then(|| message.to_sim_entries())
-    }
-}
-
-impl Server {
     /// The index that the driver treats as durable once an fsync up to `synced_index` has completed.
     fn assumed_durable_index(&self, synced_index: Index) -> Index {
         let assumes_all_writes_synced = self.driver_state.driver == Driver::SyncCoversLaterWrites;

@@ -2,6 +2,7 @@
 
 use crate::whitewater::bug_steps::BugDisabledSteps;
 use crate::whitewater::bugs;
+use crate::whitewater::habits::{HABIT_NAMES, HabitOptions};
 use whitewater_check::types::{Command, Nanos};
 use whitewater_raft::features::Features;
 use whitewater_raft::types::{Entry, NodeId};
@@ -53,6 +54,7 @@ pub(super) struct Options {
     flow_control: Option<bool>,
     /// Whether a leader repairs a follower that has lost acknowledged entries.
     pub(super) repairs_wiped_followers: bool,
+    pub(super) habits: HabitOptions,
     pub(super) bug_disabled_steps: Option<BugDisabledSteps>,
 }
 
@@ -75,6 +77,7 @@ impl Default for Options {
             sizes: None,
             flow_control: None,
             repairs_wiped_followers: false,
+            habits: HabitOptions::default(),
             bug_disabled_steps: None,
         }
     }
@@ -112,6 +115,7 @@ impl Options {
         }
         options.read_index |= options.lease_reads;
         options.check_quorum |= options.lease_reads || members_imply_check_quorum(config);
+        options.habits.reconcile(options.check_quorum)?;
         Ok(options)
     }
 
@@ -124,7 +128,7 @@ impl Options {
             "lease_reads" => Some(self.lease_reads.into()),
             "single_changes" => Some(self.uses_single_server_changes.into()),
             "snapshot_pieces" => Some(self.chunks_per_snapshot.into()),
-            _ => None,
+            _ => self.habits.effective_value(name),
         }
     }
 
@@ -177,8 +181,9 @@ impl Options {
             ("snapshot_pieces", _) => {
                 return Err(Unsupported(format!("snapshot_pieces is {value}; it must be 1 to 1000")));
             }
+            _ if HABIT_NAMES.contains(&name) => self.habits.set(name, value)?,
             _ => {
-                let names = OPTION_NAMES.join(", ");
+                let names = [&OPTION_NAMES[..], &HABIT_NAMES].concat().join(", ");
                 return Err(Unsupported(format!(
                     "whitewater has no option `{name}`; valid options: {names}, {HONEST_AFTER} and {HONEST_IN}"
                 )));
@@ -204,6 +209,7 @@ impl Options {
             (features.max_bytes_in_flight, features.max_retained_bytes) =
                 (scaled(4 * MIB), scaled(self.max_log_bytes));
         }
+        features.habits = self.habits.of_node(start_state);
         features.recover_wiped = self.repairs_wiped_followers;
         features.members = self.initial_voter_count > 0;
         features.single_changes = self.uses_single_server_changes;
@@ -221,7 +227,7 @@ impl Options {
     /// With CheckQuorum, the maximum time before a leader without a quorum steps down. The leader
     /// checks for a quorum on every heartbeat.
     pub(super) fn step_down_timeout(&self, start_state: &StartState<'_>) -> Option<Nanos> {
-        self.check_quorum.then(|| start_state.election_timeout.1 + 2 * start_state.heartbeat)
+        self.check_quorum.then(|| self.habits.max_silence(start_state) + 2 * start_state.heartbeat)
     }
 
     pub(super) fn abilities(&self) -> &'static [Ability] {

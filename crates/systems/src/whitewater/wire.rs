@@ -13,6 +13,25 @@ use whitewater_raft::types as raft;
 pub struct Wire {
     pub(super) header: Message<'static, Command>,
     pub(super) entries: Vec<raft::Entry<Command>>,
+    pub(super) relayed: Option<Relayed>,
+}
+
+/// A message about a forwarded request. The driver handles it, not the node.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Relayed {
+    Request { command: Command, read_only: bool },
+    Appended { command: Command, index: raft::Index },
+}
+
+impl Relayed {
+    pub(super) fn info(self, term: raft::Term) -> MessageInfo {
+        let name = if matches!(self, Self::Request { .. }) { "Forward" } else { "ForwardReply" };
+        MessageInfo {
+            kind: MessageName::new(name).map_or(Kind::Other, Kind::Named),
+            term,
+            ..MessageInfo::default()
+        }
+    }
 }
 
 impl Default for Wire {
@@ -20,17 +39,19 @@ impl Default for Wire {
         Self {
             header: Message { term: 0, body: Body::RequestVoteReply { granted: false } },
             entries: Vec::new(),
+            relayed: None,
         }
     }
 }
 
 impl Clone for Wire {
     fn clone(&self) -> Self {
-        Self { header: self.header, entries: self.entries.clone() }
+        Self { header: self.header, entries: self.entries.clone(), relayed: self.relayed }
     }
 
     fn clone_from(&mut self, other: &Self) {
         self.header = other.header;
+        self.relayed = other.relayed;
         self.entries.clone_from(&other.entries);
     }
 }
@@ -40,6 +61,7 @@ impl Wire {
     #[inline]
     pub(super) fn copy_from(&mut self, message: &Message<'_, Command>) {
         self.entries.clear();
+        self.relayed = None;
         self.header.term = message.term;
         match message.body {
             Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit } => {
@@ -57,6 +79,12 @@ impl Wire {
             Body::InstallSnapshot(snapshot) => self.header.body = Body::InstallSnapshot(snapshot),
             Body::Extension(extension) => self.header.body = Body::Extension(extension),
         }
+    }
+
+    /// Overwrites this message with a relayed one. A node that does not forward ignores it.
+    pub(super) fn set_relayed(&mut self, term: raft::Term, relayed: Relayed) {
+        self.copy_from(&Message { term, body: Body::Extension(Extension::StorageCheck) });
+        self.relayed = Some(relayed);
     }
 
     /// The entries that the message carries, converted to the simulator's type.

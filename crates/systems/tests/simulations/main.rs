@@ -5,6 +5,7 @@
 mod capacity;
 mod catch_up;
 mod chaos;
+mod deployments;
 mod figure_16;
 mod leadership;
 mod liveness;

@@ -12,6 +12,7 @@ mod short_sessions;
 mod storage;
 mod workers;
 
+use crate::whitewater::habits::HABIT_NAMES;
 use crate::whitewater::options::{MIB, Options};
 use crate::whitewater::service::bugs::Bug;
 use crate::whitewater::service::calls::Calls;
@@ -53,6 +54,7 @@ impl System for ServiceApiSystem {
         let is_unsupported_option = |name: &&String| {
             ["single_changes", "recover_wiped", DISRUPTION_OPTION].contains(&name.as_str())
                 || name.starts_with("honest_")
+                || HABIT_NAMES.contains(&name.as_str()) && *name != "transfer_on_stop"
         };
         if let Some((name, _)) =
             config.options.iter().find(|(name, value)| is_unsupported_option(name) && **value > 0)

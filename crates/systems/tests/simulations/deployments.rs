@@ -1,0 +1,176 @@
+//! Tests what clients see of regions, of faults that degrade, and of each habit of the presets.
+
+use crate::runs::run_plan;
+use std::ops::RangeInclusive;
+use whitewater_scenario::internal::{MeasureName, Measurements};
+use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::run::Settings;
+use whitewater_sim::verdict::Outcome;
+
+const WRITER: &str = r#"count: 1, think: "50ms", reads: 0"#;
+const REGIONS: &str = r#"regions: { a: { nodes: "n1", rtt: { b: "80ms", c: "80ms" } }, b: { nodes: "n2", rtt: { c: "10ms" } }, c: { nodes: "n3" } }"#;
+
+/// The values of a measure in 15 runs, in ascending order: the sum in each run, in milliseconds if it is a time. n1 leads
+/// first, and `faults` are timeline entries.
+fn measure(name: &str, fields: &str, client: &str, faults: &[&str]) -> Vec<u64> {
+    let faults = Vec::from_iter(
+        faults.iter().map(|fault| format!(r#"{{ at: {{ between: ["4s", "5s"] }}, {fault} }}"#)),
+    );
+    let text = format!(
+        r#"{{ version: 1, name: "a", nodes: 3, run_for: "16s", election_timeout: ["1s", "2s"], {fields},
+        network: {{ latency: "200us" }}, disk: {{ sync: "100us" }}, clients: [{{ {client} }}], measure: ["{name}"],
+        timeline: [{{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }}, {}] }}"#,
+        faults.join(", ")
+    );
+    let scenario = Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0]));
+    let (measure, unit) = (
+        MeasureName::from_name(name).expect("it is a measure"),
+        if name == "leader_changes" { 1 } else { 1_000_000 },
+    );
+    let mut values = Vec::from_iter((1..=15).map(|seed| {
+        let verdict = run_plan(scenario.plan(seed), &Settings::default());
+        assert!(verdict.outcome() == Outcome::Held, "seed {seed} of {text}");
+        (Measurements::of_run(&verdict.measures).histograms[&measure].sum() / unit) as u64
+    }));
+    values.sort_unstable();
+    values
+}
+
+#[track_caller]
+fn assert_median_outage(expected: RangeInclusive<u64>, fields: &str, client: &str, faults: &[&str]) {
+    let outages = measure("longest_outage", fields, &format!("{WRITER}, {client}"), faults);
+    assert!(expected.contains(&outages[7]), "{outages:?}");
+}
+
+fn runs_with_election(fields: &str, faults: &[&str]) -> usize {
+    measure("leader_changes", fields, WRITER, faults).iter().filter(|changes| **changes > 0).count()
+}
+
+const ETCD: &str = r#"preset: "etcd""#;
+const CONSUL: &str = r#"preset: "consul""#;
+
+#[test]
+fn stalled_leader_is_replaced_in_etcd_and_stops_all_writes_in_consul() {
+    let stall = [r#"do: { stall_disk: { node: "n1" } }, for: "4s""#];
+    assert_eq!([ETCD, CONSUL].map(|preset| runs_with_election(preset, &stall)), [15, 0]);
+    assert_median_outage(1_100..=1_700, ETCD, r#"timeout: "300ms""#, &stall);
+    assert_median_outage(3_900..=4_100, CONSUL, r#"timeout: "300ms""#, &stall);
+}
+
+#[test]
+fn stalled_followers_depose_only_a_leader_whose_heartbeats_wait_for_the_disk() {
+    let followers = [r#"do: { stall_disk: { node: ["n2", "n3"] } }, for: "3s""#];
+    assert_eq!([ETCD, CONSUL].map(|preset| runs_with_election(preset, &followers)), [15, 0]);
+    // A blocked etcd counts no ticks, so it does not notice that the others were silent too.
+    assert_eq!(runs_with_election(ETCD, &[r#"do: { stall_disk: { node: "all" } }, for: "3s""#]), 0);
+}
+
+#[test]
+fn failover_takes_longer_with_a_polled_timer_and_a_sticky_leader() {
+    let kill = [r#"do: { kill: { node: "n1" } }"#];
+    assert_median_outage(1_100..=1_700, ETCD, r#"timeout: "300ms""#, &kill);
+    assert_median_outage(2_500..=3_500, CONSUL, r#"timeout: "300ms""#, &kill);
+    // etcd drops a write that it has forwarded to the dead leader, and Consul reports the error.
+    assert_median_outage(5_000..=5_100, ETCD, r#"timeout: "5s", node: "n2""#, &kill);
+    assert_median_outage(2_500..=3_500, CONSUL, r#"timeout: "5s", node: "n2""#, &kill);
+}
+
+#[test]
+fn graceful_stop_is_brief_only_with_a_transfer() {
+    let stop = [r#"do: { stop: { node: "leader" } }, for: "8s""#];
+    assert_median_outage(0..=100, ETCD, "", &stop);
+    assert_median_outage(0..=100, r#"heartbeat: "100ms""#, "", &stop);
+    assert_median_outage(2_500..=3_500, CONSUL, "", &stop);
+}
+
+#[test]
+fn slow_disk_costs_the_fsyncs_of_one_write_and_leaves_no_backlog() {
+    let slow = [r#"do: { slow_disk: { node: "all", sync: "200ms" } }, for: "5s""#];
+    // Two fsyncs on the leader, and then two on a follower.
+    assert_median_outage(800..=810, CONSUL, r#"timeout: "2s""#, &slow);
+    // The log's fsync, or what remains of the backend's two.
+    assert_median_outage(350..=500, ETCD, r#"timeout: "2s""#, &slow);
+    let busy = measure("longest_outage", ETCD, r#"count: 5, every: "20ms", reads: 0, timeout: "2s""#, &slow);
+    assert!(busy[14] < 700, "{busy:?}");
+    // No attempt is answered in time, and the client has hung up when the answer comes.
+    assert_median_outage(4_800..=5_300, CONSUL, r#"timeout: "300ms""#, &slow);
+}
+
+#[test]
+fn write_through_a_follower_crosses_the_regions_four_times() {
+    for preset in [ETCD, CONSUL] {
+        let fields = format!("{preset}, {REGIONS}");
+        assert_median_outage(160..=165, &fields, r#"node: "n2""#, &[]);
+        assert_median_outage(80..=85, &fields, r#"node: "n1""#, &[]);
+        assert_median_outage(160..=165, &fields, r#"node: "n1", region: "b""#, &[]);
+    }
+}
+
+#[test]
+fn clients_are_cut_off_and_slowed_down_with_their_region() {
+    let fields = format!("{ETCD}, {REGIONS}");
+    for fault in [
+        r#"isolate: { node: "b" }"#,
+        r#"partition: { groups: ["b"] }"#,
+        r#"isolate: { node: "b", one_way: "in" }"#,
+    ] {
+        let fault = format!(r#"do: {{ {fault} }}, for: "5s""#);
+        assert_median_outage(4_900..=6_000, &fields, r#"region: "b""#, &[&fault]);
+        assert_median_outage(80..=85, &fields, r#"node: "n1""#, &[&fault]);
+    }
+    let slow = [r#"do: { slow_link: { node: "b", latency: "100ms" } }, for: "5s""#];
+    assert_median_outage(360..=365, &fields, r#"node: "n1", region: "b""#, &slow);
+}
+
+#[test]
+fn link_faults_affect_only_their_links_and_only_for_a_while() {
+    let on_link = |effect: &str| format!(r#"do: {{ {effect} }}, for: "5s""#);
+    for (effect, through_n2) in [
+        (r#"slow_link: { node: "n1", peer: "n2", latency: "100ms" }"#, 200..=205),
+        (r#"slow_link: { node: "n1", peer: "n2", latency: "100ms", one_way: "out" }"#, 100..=105),
+        (r#"slow_link: { node: "n1", peer: "n2", jitter: "100ms" }"#, 150..=300),
+        (r#"slow_link: { node: "n1", peer: "n2", loss: 0.1 }"#, 200..=1_500),
+        (r#"flap: { node: "n1", peer: "n2", every: "300ms" }"#, 300..=1_600),
+        (r#"isolate: { node: "n1", peer: "n2" }"#, 4_900..=5_600),
+    ] {
+        assert_median_outage(through_n2, ETCD, r#"node: "n2""#, &[&on_link(effect)]);
+        assert_median_outage(0..=5, ETCD, r#"node: "n3""#, &[&on_link(effect)]);
+    }
+    let healed = [r#"do: { isolate: { node: "n1", peer: "n2" } } }, { at: "6s", do: "heal""#];
+    assert_median_outage(1_000..=2_600, ETCD, r#"node: "n2""#, &healed);
+}
+
+#[test]
+fn presets_stay_safe_and_recover_under_every_kind_of_fault() {
+    let faults = [
+        r#"slow_disk: { node: "random", sync: { uniform: ["1ms", "300ms"] } }"#,
+        r#"slow_link: { node: "random", latency: "40ms", jitter: "100ms", loss: 0.2 }"#,
+        r#"flap: { node: "leader", peer: "follower", every: "70ms" }"#,
+        r#"isolate: { node: "leader" }"#,
+        r#"stop: { node: "leader" }"#,
+        r#"kill: { node: "random" }"#,
+        r#"crash: { node: "random", after_effects: { between: [0, 3] } }"#,
+        r#"crash: { node: "all" }"#,
+        r#"fail_disk: { node: "random" }"#,
+        r#"pause: { node: "leader" }"#,
+    ];
+    let picks = faults
+        .map(|fault| format!(r#"{{ do: {{ {fault} }}, for: {{ uniform: ["1ms", "900ms"] }} }}"#))
+        .join(", ");
+    for (preset, in_order) in [(ETCD, true), (ETCD, false), (CONSUL, true), (CONSUL, false)] {
+        let text = format!(
+            r#"{{ version: 1, name: "a", nodes: {{ one_of: [1, 3, 5] }}, run_for: "8s", {preset}, election_timeout: "200ms", heartbeat: "20ms",
+            system: {{ whitewater: {{ snapshot_every: 30 }} }}, network: {{ in_order: {in_order}, reorder: 0.1, duplicate: 0.05 }},
+            clients: [{{ count: 2, every: "30ms", timeout: "150ms" }}, {{ count: 1, think: "10ms", node: "n1" }}],
+            chaos: [{{ every: {{ exponential: {{ mean: "400ms" }} }}, pick: [{picks}] }}] }}"#
+        );
+        let scenario = Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0]));
+        let mut commits = 0;
+        for seed in 1..=40 {
+            let verdict = run_plan(scenario.plan(seed), &Settings::default());
+            assert!(verdict.outcome() == Outcome::Held && verdict.early.is_empty(), "seed {seed} of {text}");
+            commits += verdict.commits;
+        }
+        assert!(commits > 4_000, "{commits}");
+    }
+}
