@@ -1,7 +1,7 @@
 # The targets that write the files in reports/. The Makefile includes this file, so paths start at the repository's root.
 FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 
-.PHONY: zoo samples availability paper bench bench-commands bench-machines bench-stores bench-service bench-capacity bench-file-systems
+.PHONY: zoo samples availability paper bench bench-commands bench-machines bench-stores bench-service bench-capacity bench-deployments bench-file-systems
 
 ##@ Reports
 zoo: ## detect and shrink every planted bug, and write the report
@@ -40,5 +40,9 @@ bench-service: ## measure the kv example with 500 MB of state, and write the rep
 bench-capacity: ## compare simulated catch-up times with those of the kv example, and write the report
 	cargo build --profile dist --package whitewater-cli --package whitewater-raft --features whitewater-raft/serde --bin whitewater --example kv
 	python3 crates/bench/benches/capacity.py $(TARGET)/dist/whitewater $(TARGET)/dist/examples/kv >reports/capacity.md
+bench-deployments: ## compare predicted outages with real ones, and write the report; needs Linux, etcd, Consul and strace
+	cargo build --profile dist --package whitewater-cli
+	python3 crates/bench/benches/deployments $(TARGET)/dist/whitewater --saved $(TARGET)/deployments/trials.jsonl \
+		--report reports/deployments.md $(DEPLOYMENTS)
 bench-file-systems: ## see what ext4 and XFS leave after a power failure, and write the report; needs root
 	python3 crates/bench/benches/file_systems.py >reports/file-systems.md
