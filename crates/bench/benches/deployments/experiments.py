@@ -101,5 +101,11 @@ EXPERIMENTS = (
                timeout=2),
     Experiment("regions", "write latency, three regions, far leader", round_trips=FAR_LEADER, attached_to=2,
                writer_region=2, measure="commit_latency", steady=BOTH),
+    Experiment("flap-link", "link from leader to a follower flaps every 1.5 s for 9 s",
+               Fault("flap", LEADER, 9, peer=2, time=1.5)),
+    Experiment("slow-disks", "all fsyncs take 300 ms for 6 s", Fault("slow_disk", (1, 2, 3), 6, time=0.3), timeout=3,
+               steady=CONSUL),
+    Experiment("kill-two", "leader and a follower killed, 5 nodes, 2 s election timeout, 1 s writer timeout",
+               Fault("kill", (1, 2)), node_count=5, election_timeout=2, timeout=1),
 )
 # fmt: on
