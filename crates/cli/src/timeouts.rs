@@ -81,7 +81,8 @@ impl Timeouts {
 
 /// Parses a wall-clock timeout such as `500ms` or `30s`. It must be at least 1 ms.
 pub(crate) fn parse_timeout(text: &str) -> Result<Duration, &'static str> {
-    let timeout = duration::parse(text).ok().map(Duration::from_nanos);
+    let timeout =
+        duration::parse(text).ok().filter(|nanos| *nanos <= duration::DAY).map(Duration::from_nanos);
     timeout
         .filter(|timeout| timeout.as_millis() > 0)
         .ok_or("expected a duration from 1ms to 1440m, such as 500ms or 30s")

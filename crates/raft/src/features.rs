@@ -5,10 +5,8 @@
 
 use alloc::vec::Vec;
 
-#[doc(hidden)]
-pub use crate::habits::Habits;
 use crate::members::NodeSet;
-use crate::types::{Index, NodeId};
+use crate::types::{Index, NodeId, Term};
 
 /// A reading of the process clock. The driver chooses the unit, which must be the same everywhere.
 pub type Time = u64;
@@ -69,6 +67,36 @@ impl Features {
     pub(crate) fn tracks_replies(&self) -> bool {
         self.check_quorum | self.flow_control | self.members
     }
+}
+
+/// Ways in which a node departs from the thesis. All are off by default.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub struct Habits {
+    /// A leader sends each entry at once, however many are in flight.
+    pub pipelines: bool,
+    /// A node has one [`Effects::sync_async`] in progress at most, and the next one covers all entries that have
+    /// arrived meanwhile. A follower syncs new entries in this way too, and keeps answering heartbeats.
+    pub group_commit: bool,
+    /// A leader sends only entries that its own disk holds.
+    pub syncs_before_sending: bool,
+    /// With CheckQuorum: a node ignores candidates until its own election timer has fired, however long its leader
+    /// has been silent.
+    pub sticky_leader: bool,
+    /// With CheckQuorum: for how long a reply counts, in place of the max election timeout.
+    pub quorum_timeout: Option<Time>,
+    /// With CheckQuorum: a leader checks only once per `quorum_timeout`, so it steps down after one to two of them.
+    /// The value shifts the times of these checks.
+    pub quorum_check_phase: Option<Time>,
+}
+
+/// Entries that a follower has verified, but may acknowledge only once they are durable.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(crate) struct OwedAcknowledgement {
+    pub(crate) leader: NodeId,
+    pub(crate) term: Term,
+    pub(crate) match_index: Index,
 }
 
 /// A quorum-confirmed heartbeat round, from which a leader derives its lease (thesis §6.4.1).

@@ -3,40 +3,11 @@
 //! None of them affects safety. Habits that concern timers and clients belong to the driver.
 
 use crate::effects::Effects;
-use crate::features::Time;
+use crate::features::{Habits, OwedAcknowledgement, Time};
 use crate::message::Verdict;
 use crate::node::Node;
 use crate::progress::Mode;
-use crate::types::{Index, NodeId, Term};
-
-/// Ways in which a node departs from the thesis. All are off by default.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Habits {
-    /// A leader sends each entry at once, however many are in flight.
-    pub pipelines: bool,
-    /// A node has one [`Effects::sync_async`] in progress at most, and the next one covers all entries that have
-    /// arrived meanwhile. A follower syncs new entries in this way too, and keeps answering heartbeats.
-    pub group_commit: bool,
-    /// A leader sends only entries that its own disk holds.
-    pub syncs_before_sending: bool,
-    /// With CheckQuorum: a node ignores candidates until its own election timer has fired, however long its leader
-    /// has been silent.
-    pub sticky_leader: bool,
-    /// With CheckQuorum: for how long a reply counts, in place of the max election timeout.
-    pub quorum_timeout: Option<Time>,
-    /// With CheckQuorum: a leader checks only once per `quorum_timeout`, so it steps down after one to two of them.
-    /// The value shifts the times of these checks.
-    pub quorum_check_phase: Option<Time>,
-}
-
-/// Entries that a follower has verified, but may acknowledge only once they are durable.
-#[derive(Clone, Copy, Debug, Hash)]
-pub(crate) struct OwedAcknowledgement {
-    leader: NodeId,
-    term: Term,
-    match_index: Index,
-}
+use crate::types::{Index, NodeId};
 
 impl<C: Clone> Node<C> {
     /// Tells a follower the commit index now, because a client waits there. Does nothing on other nodes than a leader.

@@ -82,6 +82,12 @@ impl ScenarioExt for Scenario {
     }
 }
 
+/// The name of the scenario's `preset`.
+#[must_use]
+pub fn preset_of(scenario: &Scenario) -> Option<&'static str> {
+    scenario.file.preset.map(Preset::name)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -96,10 +102,4 @@ mod tests {
         ];
         assert_eq!(Vec::from_iter(config.node_settings()), expected);
     }
-}
-
-/// The name of the scenario's `preset`.
-#[must_use]
-pub fn preset_of(scenario: &Scenario) -> Option<&'static str> {
-    scenario.file.preset.map(Preset::name)
 }

@@ -15,8 +15,9 @@ use core::slice;
 use crate::catch_up::SnapshotTransfers;
 use crate::disk::DiskState;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
-use crate::features::{Features, LastContact, LeadershipTransfer, LearnerCatchUpRound, ReadIndexState, Time};
-use crate::habits::OwedAcknowledgement;
+use crate::features::{
+    Features, LastContact, LeadershipTransfer, LearnerCatchUpRound, OwedAcknowledgement, ReadIndexState, Time,
+};
 use crate::log::Log;
 use crate::members::{ConfigHistory, Members};
 use crate::message::{Body, Extension, Message};

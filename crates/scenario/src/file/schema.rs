@@ -308,12 +308,15 @@ fn require_regions_for_names(schema: &mut Value) {
     let no_names =
         json!({"not": region_name_schema(), "items": {"not": region_name_schema(), "items": no_name}});
     let arguments = json!({"patternProperties": {format!("^({})$", NODE_FIELDS.join("|")): no_names}});
-    let entries = json!({"items": {"properties": {"do": {"additionalProperties": arguments}}}});
+    let list_of = |items: &Value| json!({"type": "array", "items": items});
+    let action =
+        json!({"anyOf": [{"type": "string"}, {"type": "object", "additionalProperties": arguments}]});
+    let entries = list_of(&json!({"properties": {"do": action}}));
     let without_names = json!({"properties": {
         "timeline": entries,
-        "chaos": {"items": {"properties": {"pick": entries}}},
-        "network": {"properties": {"links": {"items": arguments}}},
-        "start": {"items": arguments},
+        "chaos": list_of(&json!({"properties": {"pick": entries}})),
+        "network": {"type": "object", "properties": {"links": list_of(&arguments)}},
+        "start": list_of(&arguments),
     }});
     schema["if"] = json!({"required": ["regions"]});
     schema["else"] = without_names;

@@ -1,6 +1,6 @@
 //! Faults of chosen links: cuts, flapping and slowness.
 
-use crate::model::action::{Direction, Target, describe_target};
+use crate::model::action::{Direction, Family, Target, describe_target};
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;
 use crate::text::format_duration;
@@ -48,6 +48,15 @@ impl LinkFault {
     pub fn between(nodes: u64, peers: u64, direction: Direction, effect: LinkEffect) -> Self {
         let peer = if peers == u64::MAX { Target::All } else { Target::Nodes(peers) };
         Self { node: Target::Nodes(nodes), peer, direction, effect }
+    }
+
+    pub(super) fn family(&self) -> Family {
+        match (&self.effect, self.direction) {
+            (LinkEffect::Cut, Direction::Both) => Family::Partition,
+            (LinkEffect::Cut, Direction::In | Direction::Out) => Family::OneWay,
+            (LinkEffect::Flap(_), _) => Family::Flap,
+            (LinkEffect::Slow(_), _) => Family::Clog,
+        }
     }
 
     pub(crate) fn describe(&self, resolved_nodes: u64) -> String {

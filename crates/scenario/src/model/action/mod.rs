@@ -16,7 +16,6 @@ pub use membership_change::MembershipChange;
 pub use throttle::Throttle;
 pub use traffic::{MessageSelector, Nth, TrafficAction};
 
-use crate::model::action::degradation::LinkEffect;
 use crate::model::action::traffic::describe_message_fault;
 use crate::text::{format_duration, format_rate, node_names};
 use std::collections::BTreeMap;
@@ -398,13 +397,7 @@ impl Action {
                 undoable_fault(Family::Clog, Some(&mut throttle.node))
             }
             Self::Traffic(TrafficAction::Links(fault)) => {
-                let family = match (&fault.effect, fault.direction) {
-                    (LinkEffect::Cut, Direction::Both) => Family::Partition,
-                    (LinkEffect::Cut, Direction::In | Direction::Out) => Family::OneWay,
-                    (LinkEffect::Flap(_), _) => Family::Flap,
-                    (LinkEffect::Slow(_), _) => Family::Clog,
-                };
-                undoable_fault(family, Some(&mut fault.node))
+                undoable_fault(fault.family(), Some(&mut fault.node))
             }
             Self::Traffic(TrafficAction::SlowDisk(target, _)) => {
                 undoable_fault(Family::StallDisk, Some(target))

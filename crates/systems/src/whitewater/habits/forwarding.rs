@@ -37,6 +37,8 @@ pub(super) struct Forwarding {
 #[derive(Clone, Copy, Debug)]
 struct WaitingRequest {
     command: Command,
+    /// The node that has forwarded it, at which the client waits.
+    follower: Option<NodeId>,
     /// Which of the client's attempts this is, if the client cancels one when it makes the next.
     attempt: Option<u32>,
     stage: Stage,
@@ -58,8 +60,6 @@ enum Stage {
     /// The leader has been given the request.
     Submitted,
     Appended(Index),
-    /// This node has appended it as the leader, and the client waits at that follower.
-    AppendedFor(NodeId, Index),
     Applied(Index),
 }
 
@@ -90,15 +90,13 @@ impl Forwarding {
         // Another leader may have put another entry there.
         let command_at = |index: Index| entries.get(index.checked_sub(first_index)? as usize)?.command;
         self.requests.retain_mut(|request| {
-            if let Stage::AppendedFor(follower, index) = request.stage
-                && command_at(index) == Some(request.command)
-            {
-                self.followers_to_notify |= follower.bit();
-                return false;
-            }
             if let Stage::Appended(index) = request.stage
                 && command_at(index) == Some(request.command)
             {
+                if let Some(follower) = request.follower {
+                    self.followers_to_notify |= follower.bit();
+                    return false;
+                }
                 request.stage = Stage::Applied(index);
                 request.due = applied_at;
             }
@@ -106,10 +104,16 @@ impl Forwarding {
         });
     }
 
-    fn add(&mut self, command: Command, stage: Stage, effects: &Effects<'_, Server>) {
+    fn add(
+        &mut self,
+        command: Command,
+        follower: Option<NodeId>,
+        stage: Stage,
+        effects: &Effects<'_, Server>,
+    ) {
         let (attempt, due) =
             (effects.cancellable_attempt(command), effects.clock().saturating_add(REQUEST_TIMEOUT));
-        self.requests.push(WaitingRequest { command, attempt, stage, due });
+        self.requests.push(WaitingRequest { command, follower, attempt, stage, due });
     }
 
     /// Drops the requests that their clients have cancelled. If the node polls for a leader, wakes those whose time has
@@ -164,25 +168,18 @@ impl Forwarding {
         let now = effects.clock();
         let has_lost_leadership = std::mem::replace(&mut self.was_leader, is_leader) && !is_leader;
         let has_failed = self.fails_fast && has_lost_leadership;
-        self.requests.retain(|&WaitingRequest { command, stage, due, .. }| {
+        self.requests.retain(|&WaitingRequest { command, follower, stage, due, .. }| {
             match stage {
                 Stage::Applied(index) if due <= now => effects.reply(command, index),
+                Stage::Appended(_) if has_failed => refuse(command, effects),
+                _ if due > now => return true,
                 // The follower has a timeout of its own.
-                Stage::AppendedFor(..) if due <= now => {}
-                Stage::Appended(_) | Stage::AppendedFor(..) if has_failed => refuse(command, effects),
-                Stage::Held { .. } | Stage::Sleeping { .. } | Stage::Submitted | Stage::Appended(_)
-                    if due <= now =>
-                {
-                    refuse(command, effects)
-                }
+                _ if follower.is_some() => {}
                 Stage::Held { .. }
+                | Stage::Sleeping { .. }
                 | Stage::Submitted
                 | Stage::Appended(_)
-                | Stage::AppendedFor(..)
-                | Stage::Applied(_)
-                | Stage::Sleeping { .. } => {
-                    return true;
-                }
+                | Stage::Applied(_) => refuse(command, effects),
             }
             false
         });
@@ -212,15 +209,15 @@ impl Server {
     }
 
     pub(super) fn accept_request(&mut self, command: Command, read_only: bool, effects: &Effects<'_, Self>) {
-        self.forwarding().add(command, Stage::Held { read_only }, effects);
+        self.forwarding().add(command, None, Stage::Held { read_only }, effects);
     }
 
     pub(super) fn handle_relayed(&mut self, from: NodeId, relayed: Relayed, effects: &mut Effects<'_, Self>) {
         match relayed {
             Relayed::Request { command, read_only } => {
-                if let Some(index) = self.submit(command, read_only, effects) {
-                    self.forwarding().add(command, Stage::AppendedFor(from, index), effects);
-                    self.relay(from, Relayed::Appended { command, index }, effects);
+                // Without a leader, a call waits as a client's own does, but a mere message is dropped.
+                if self.node.leader_hint().is_some() || self.forwarding().fails_fast {
+                    self.forwarding().add(command, Some(from), Stage::Held { read_only }, effects);
                 }
             }
             Relayed::Appended { command, index } => {
@@ -232,7 +229,7 @@ impl Server {
                 };
                 // A leader without ReadIndex appends a read, which this node has left to it to answer.
                 if !forwarding.requests.iter().any(is_submitted) {
-                    forwarding.add(command, Stage::Submitted, effects);
+                    forwarding.add(command, None, Stage::Submitted, effects);
                 }
                 for request in forwarding.requests.iter_mut().filter(|request| is_submitted(request)) {
                     request.stage = if is_applied { Stage::Applied(index) } else { Stage::Appended(index) };
@@ -280,10 +277,19 @@ impl Server {
         while let Some(leader) = self.node.leader_hint().map(|leader| NodeId(leader.0))
             && let Some((request, read_only)) = self.forwarding().take_held(leader, effects)
         {
+            let WaitingRequest { command, follower, .. } = request;
             let stage = if leader.0 == self.node.state().id.0 {
-                self.submit(request.command, read_only, effects).map(Stage::Appended)
+                let index = self.submit(command, read_only, effects);
+                if let Some((follower, index)) = follower.zip(index) {
+                    self.relay(follower, Relayed::Appended { command, index }, effects);
+                }
+                index.map(Stage::Appended)
+            } else if follower.is_some() {
+                // The products forward it once more. The client's retry takes about as long.
+                refuse(command, effects);
+                None
             } else {
-                self.relay(leader, Relayed::Request { command: request.command, read_only }, effects);
+                self.relay(leader, Relayed::Request { command, read_only }, effects);
                 (!(read_only && self.uses_read_index)).then_some(Stage::Submitted)
             };
             self.forwarding().requests.extend(stage.map(|stage| WaitingRequest { stage, ..request }));
