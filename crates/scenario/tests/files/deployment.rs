@@ -16,7 +16,7 @@ fn parse(fields: &str) -> Result<Scenario, String> {
 }
 
 fn plan(fields: &str) -> Plan {
-    parse(fields).unwrap().plan(1)
+    parse(fields).expect("the scenario is valid").plan(1)
 }
 
 #[test]

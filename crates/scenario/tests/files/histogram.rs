@@ -13,7 +13,7 @@ fn parse(histogram: &str) -> Result<Scenario, String> {
 }
 
 fn latency(histogram: &str) -> Distribution {
-    parse(histogram).unwrap().plan(1).disk.sync
+    parse(histogram).expect("the histogram is valid").plan(1).disk.sync
 }
 
 /// The number of random values, out of 2^32, that give more than `duration`.
