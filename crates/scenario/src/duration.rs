@@ -67,6 +67,9 @@ fn parse_unit(lexer: &mut Lexer<'_>) -> Result<Nanos, SyntaxError> {
         .find(|(unit_name, _)| unit_token.is_text(unit_name))
         .map(|(_, nanos)| *nanos)
         .ok_or_else(|| {
+            if ["d", "day", "days"].contains(&unit_token.text) {
+                return unit_token.error("there is no unit for days; write a day as 24h".to_owned());
+            }
             let suggestion = closest_match(unit_token.text, DURATION_UNITS.map(|(unit_name, _)| unit_name))
                 .filter(|_| unit_token.kind == TokenKind::Word);
             unit_token

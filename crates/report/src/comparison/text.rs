@@ -175,8 +175,10 @@ impl Comparison<'_> {
             warnings
                 .insert("`outage_threshold` differs, so the rows do not count the same outages".to_owned());
         }
-        for (row, ClientSettings { retries, outage_threshold, .. }) in self.rows.iter().zip(settings) {
-            warnings.extend(measure_warnings(&row.measurements, retries, Some(outage_threshold)));
+        for (row, ClientSettings { outage_threshold, .. }) in self.rows.iter().zip(settings) {
+            let (plan, runs) =
+                (row.variant.subject.scenario.plan(self.seeds().first()), row.variant.summary.totals.runs);
+            warnings.extend(measure_warnings(&row.measurements, &plan, Some(outage_threshold), runs));
             if row.variant.summary.violated > 0 {
                 warnings.insert(
                     "a violation ends its run early, so such a variant's numbers are not compared".to_owned(),

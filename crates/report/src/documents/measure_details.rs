@@ -9,6 +9,8 @@ pub(crate) struct MeasureDetailsJson {
     worst_runs: Vec<WorstRunJson>,
     had_requests: bool,
     longest_start_up_ns: u64,
+    #[serde(default)]
+    unfinished_outages: u64,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -33,6 +35,7 @@ impl MeasureDetailsJson {
         Self {
             worst_runs: worst_runs.collect(),
             had_requests: details.had_requests,
+            unfinished_outages: details.unfinished_outages,
             longest_start_up_ns: details.longest_start_up,
         }
     }
@@ -44,6 +47,7 @@ impl MeasureDetailsJson {
     ) -> Result<MeasureDetails, String> {
         let mut details = MeasureDetails {
             had_requests: self.had_requests,
+            unfinished_outages: self.unfinished_outages,
             longest_start_up: self.longest_start_up_ns,
             ..MeasureDetails::default()
         };

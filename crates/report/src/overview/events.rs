@@ -83,7 +83,7 @@ pub(super) fn scenario_events(
         let is_shutdown = |fault: &FaultPeriod| {
             matches!(fault.effect, FaultEffect::Stop | FaultEffect::Kill)
                 && fault.nodes & event.nodes != 0
-                && (fault.start..fault.end).contains(&event.time)
+                && (fault.start..=fault.end).contains(&event.time)
         };
         if event.text == "crashes" && faults.iter().any(is_shutdown) {
             event.text = "exits".to_owned();

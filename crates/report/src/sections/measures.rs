@@ -11,6 +11,7 @@ use whitewater_scenario::internal::{
     ClientRetries, MeasureName, Measurements, Quantity, RunMeasure, Statistic, client_settings_of,
 };
 use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 
 const INDENT: &str = "     ";
@@ -215,7 +216,8 @@ pub(crate) fn measure_notes(subject: &Subject, summary: &Summary) -> Vec<(Style,
         omissions(threshold, details.longest_start_up, summary.totals.runs).map(|text| (Style::Dim, text)),
     );
     notes.extend(
-        measure_warnings(&measurements, settings.retries, threshold).map(|text| (Style::Notice, text)),
+        measure_warnings(&measurements, &plan, threshold, summary.totals.runs)
+            .map(|text| (Style::Notice, text)),
     );
     notes
 }
@@ -232,24 +234,37 @@ pub(crate) fn omissions(threshold: Option<u64>, longest_start_up: u64, runs: u64
     (!parts.is_empty()).then(|| format!("not counted: {}", parts.join(", and ")))
 }
 
-/// Names the settings that make the measures show outages which are none.
+/// Names the settings that make the measures show outages which are none, or only a part of one.
 pub(crate) fn measure_warnings(
     measurements: &Measurements<'_>,
-    retries: ClientRetries,
+    plan: &Plan,
     threshold: Option<u64>,
+    runs: u64,
 ) -> impl Iterator<Item = String> {
     let latencies = measurements.histograms.get(&MeasureName::Basic(Measure::CommitLatency));
     // Only then is every request slow, whatever share of them an outage has delayed.
-    let is_always_slow = latencies
-        .and_then(|latencies| latencies.quantile(1))
-        .zip(threshold)
-        .is_some_and(|(fastest, limit)| fastest > limit);
+    let all_exceed = |limit: u64| {
+        latencies.and_then(|latencies| latencies.quantile(1)).is_some_and(|fastest| fastest > limit)
+    };
+    let retries = client_settings_of(plan).retries;
+    let is_always_cancelled = retries == ClientRetries::NextNode
+        && plan.clients.iter().map(|group| group.timeout).max().is_some_and(all_exceed);
+    let is_always_slow = threshold.is_some_and(all_exceed) && !is_always_cancelled;
     let warnings = [
         (
             retries == ClientRetries::OnTimeout,
             "these clients retry only `on_timeout`, which can prolong or hide an outage",
         ),
         (is_always_slow, "nearly every request takes longer than `outage_threshold`; raise it"),
+        (
+            is_always_cancelled,
+            "nearly every request takes longer than the clients' `timeout`, which cancels it",
+        ),
+        // The overview of a single run says so itself.
+        (
+            runs > 1 && measurements.details.is_some_and(|details| details.unfinished_outages > 0),
+            "some runs end during an outage, which counts only until the end of `run_for`",
+        ),
     ];
     warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned())
 }

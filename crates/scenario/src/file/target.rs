@@ -76,7 +76,7 @@ impl<'de> Deserialize<'de> for TargetSpec {
 
 impl<'de> Deserialize<'de> for NodeSet {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(NodeSetVisitor)
+        deserializer.deserialize_any(NodeSetVisitor { is_in_list: false })
     }
 }
 
@@ -91,7 +91,9 @@ impl<'de> Visitor<'de> for TargetVisitor {
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<TargetSpec, E> {
         if looks_like_node_name(text) {
-            return NodeSetVisitor.visit_str(text).map(|nodes: NodeSet| TargetSpec(Target::Nodes(nodes.0)));
+            return NodeSetVisitor { is_in_list: false }
+                .visit_str(text)
+                .map(|nodes: NodeSet| TargetSpec(Target::Nodes(nodes.0)));
         }
         let role = TARGET_ROLES.iter().find(|(name, _)| *name == text);
         role.map(|(_, target)| TargetSpec(*target))
@@ -99,11 +101,13 @@ impl<'de> Visitor<'de> for TargetVisitor {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, seq: A) -> Result<TargetSpec, A::Error> {
-        NodeSetVisitor.visit_seq(seq).map(|nodes| TargetSpec(Target::Nodes(nodes.0)))
+        NodeSetVisitor { is_in_list: false }.visit_seq(seq).map(|nodes| TargetSpec(Target::Nodes(nodes.0)))
     }
 }
 
-struct NodeSetVisitor;
+struct NodeSetVisitor {
+    is_in_list: bool,
+}
 
 impl<'de> Visitor<'de> for NodeSetVisitor {
     type Value = NodeSet;
@@ -116,7 +120,7 @@ impl<'de> Visitor<'de> for NodeSetVisitor {
         let node = parse_node_name(text);
         node.map(|node| NodeSet(node.bit())).ok_or_else(|| {
             let is_role = TARGET_ROLES.iter().any(|(name, _)| *name == text);
-            let remedy = if is_role {
+            let remedy = if is_role && self.is_in_list {
                 r#"; an action takes one role, so add an entry with "after": "0s" for another"#
             } else {
                 ""
@@ -150,6 +154,6 @@ struct NodeBit(u64);
 
 impl<'de> Deserialize<'de> for NodeBit {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_str(NodeSetVisitor).map(|nodes| Self(nodes.0))
+        deserializer.deserialize_str(NodeSetVisitor { is_in_list: true }).map(|nodes| Self(nodes.0))
     }
 }

@@ -202,6 +202,8 @@ pub struct MeasureDetails {
     pub had_requests: bool,
     /// The longest wait for the first leader that was not measured.
     pub longest_start_up: Nanos,
+    /// The number of runs that ended during an outage above the threshold.
+    pub unfinished_outages: u64,
     /// Whether the histogram with these details exists only to carry them.
     pub has_own_histogram: bool,
 }
@@ -226,6 +228,7 @@ impl MeasureDetails {
         }
         self.had_requests |= other.had_requests;
         self.longest_start_up = self.longest_start_up.max(other.longest_start_up);
+        self.unfinished_outages += other.unfinished_outages;
         self.has_own_histogram |= other.has_own_histogram;
     }
 

@@ -5,7 +5,7 @@
 use crate::duration::{self, DisplayDuration};
 use crate::file::preset::Preset;
 use crate::file::system::DEFAULT_SYSTEM;
-use crate::file::target::{NODE_FIELDS, NodeSet, is_target};
+use crate::file::target::{NODE_FIELDS, NodeSet, TARGET_ROLES, is_target};
 use crate::scenario::overrides::{Overrider, SourcedProblem, child};
 use crate::syntax::patch::PatchedText;
 use crate::syntax::problem::Problem;
@@ -119,13 +119,26 @@ impl Expander<'_> {
             };
             let outside = self.regions.iter().fold(0, |all, (_, nodes)| all | nodes) & !nodes;
             let names_region = field.name == "node" && self.edits.len() > edit_count;
-            if spares_inner_links && names_region && outside != 0 && child(object, "peer").is_none() {
+            if !spares_inner_links || !names_region || child(object, "peer").is_some() {
+                continue;
+            }
+            if elements(Some(&field.value)).len() > 1 {
+                self.report(
+                    &field.value,
+                    "without `peer`, this action takes one region; add an entry for each".to_owned(),
+                );
+            } else if outside != 0 {
                 self.edits.push((
                     field.key_range.clone(),
                     format!(r#""peer": [{}], "node""#, quoted_names(outside)),
                 ));
             }
         }
+    }
+
+    fn report(&mut self, node: &JsonNode, message: String) {
+        let (source_index, range) = self.text.source_range_of(&node.range);
+        self.problems.push((source_index, Problem::new(range, message)));
     }
 
     /// Expands a name or a list of names. Returns a bitmask of the nodes that they name.
@@ -149,15 +162,20 @@ impl Expander<'_> {
                 self.edits.push((node.range.clone(), format!("{open}{}{close}", quoted_names(nodes))));
                 return nodes;
             }
-            None => match closest_match(&name, self.regions.iter().map(|(region, _)| region.as_str())) {
-                Some(region) if !is_target(&name) => {
-                    format!("unknown region `{name}`; did you mean `{region}`?")
-                }
-                Some(_) | None => return read(self.text, node).map_or(0, |nodes: NodeSet| nodes.0),
-            },
+            None if self.regions.is_empty() || is_target(&name) => {
+                return read(self.text, node).map_or(0, |nodes: NodeSet| nodes.0);
+            }
+            None => {
+                let regions = Vec::from_iter(self.regions.iter().map(|(region, _)| region.as_str()));
+                let known_names = regions.iter().copied().chain(TARGET_ROLES.map(|(role, _)| role));
+                let remedy = closest_match(&name, known_names).map_or_else(
+                    || format!("the regions are {}", regions.join(", ")),
+                    |known| format!("did you mean `{known}`?"),
+                );
+                format!("unknown role or region `{name}`; {remedy}")
+            }
         };
-        let (source_index, range) = self.text.source_range_of(&node.range);
-        self.problems.push((source_index, Problem::new(range, problem)));
+        self.report(node, problem);
         0
     }
 }

@@ -113,6 +113,7 @@ fn add_up(name: &str, all_series: &[Series]) -> Result<Buckets, String> {
 fn split_line(line: &str) -> Option<Sample<'_>> {
     let name_length = line.find(|c: char| !(c.is_ascii_alphanumeric() || c == '_' || c == ':'))?;
     let (name, mut rest) = (&line[..name_length], line[name_length..].trim_start());
+    line[name_length..].strip_prefix(['{', ' ', '\t'])?;
     let mut labels = Vec::new();
     if let Some(inside) = rest.strip_prefix('{') {
         rest = inside.trim_start();
@@ -131,11 +132,11 @@ fn split_line(line: &str) -> Option<Sample<'_>> {
     let mut words = rest.split('#').next()?.split_whitespace();
     let value = words.next()?;
     labels.sort_unstable();
-    words.all(|word| parse_number(word.trim_start_matches('@')).is_some()).then_some(Sample {
-        name,
-        labels,
-        value,
-    })
+    // A smaller number is more likely the rest of a count with a space in it.
+    let is_timestamp = |word: &str| {
+        parse_number(word.trim_start_matches('@')).is_some_and(|time| time >= COUNT_SCALE * 1_000_000_000)
+    };
+    words.all(is_timestamp).then_some(Sample { name, labels, value })
 }
 
 /// Parses a number such as `1.88e+07` exactly, and multiplies it by [`COUNT_SCALE`].

@@ -118,6 +118,8 @@ fn mistakes_name_their_remedy() {
         (REGIONS.replace(r#"nodes: "n3""#, r#"nodes: ["n2", "n3"]"#), "another region already has n2"),
         (REGIONS.replace("office", "leader"), "`leader` already selects nodes"),
         (at(r#"crash: { node: "eest" }"#), "did you mean `east`?"),
+        (at(r#"crash: { node: "tokyo" }"#), "the regions are east, west, office"),
+        (at(r#"isolate: { node: ["east", "west"] }"#), "takes one region"),
         (at(r#"isolate: { node: "office" }"#), "has no nodes"),
         (at(r#"isolate: { node: "n1", peer: "n1" }"#), "no link to itself"),
         (at(r#"slow_link: { node: "n1" }"#), "expected `latency`, `jitter` or `loss`"),

@@ -235,6 +235,7 @@ impl RunMetrics {
             // A scenario with a fixed seed has only one run, whose verdict decides.
             bounds: if plan.free { self.settings.bounds.clone() } else { Vec::new() },
             had_requests: self.outages.had_requests,
+            unfinished_outages: self.outages.ends_in_outage.into(),
             longest_start_up: self.outages.measured_from.unwrap_or(0),
             histograms,
             ..MeasureDetails::default()

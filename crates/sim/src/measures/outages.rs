@@ -55,6 +55,8 @@ pub(crate) struct OutageTracker {
     /// When faults first left no quorum during the start-up.
     pub blocked_at: Option<Nanos>,
     pub had_requests: bool,
+    /// Whether an outage above the threshold was cut off by the end of the run.
+    pub ends_in_outage: bool,
     threshold: Nanos,
     /// Indexed by session.
     waits: Vec<Option<Wait>>,
@@ -198,6 +200,7 @@ impl OutageTracker {
         for start in self.waits.iter().flatten().filter_map(|wait| wait.counts_from) {
             self.latencies.add(start..now);
         }
+        self.ends_in_outage = self.outage_start.is_some_and(|start| now - start > self.threshold);
         self.end_outage(now);
     }
 }

@@ -84,6 +84,17 @@ fn graceful_stop_is_brief_only_with_a_transfer() {
 }
 
 #[test]
+fn overlapping_faults_do_not_shorten_an_outage() {
+    let kills = [
+        r#"do: { kill: { node: "n1" } }, for: "2s" }, { at: "5500ms", do: { stop: { node: ["n1", "n2"] } }, for: "6s""#,
+    ];
+    assert_median_outage(6_000..=9_500, ETCD, "", &kills);
+    // This one delays the first election, and must not pass for the start-up.
+    let early = [r#"do: "heal" }, { at: "0s", do: { slow_disk: { node: "all", sync: "1m" } }, for: "8s""#];
+    assert_median_outage(7_900..=11_000, ETCD, "", &early);
+}
+
+#[test]
 fn slow_disk_costs_the_fsyncs_of_one_write_and_leaves_no_backlog() {
     let slow = [r#"do: { slow_disk: { node: "all", sync: "200ms" } }, for: "5s""#];
     // Two fsyncs on the leader, and then two on a follower.

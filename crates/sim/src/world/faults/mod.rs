@@ -29,7 +29,7 @@ use crate::world::faults::degradation::Links;
 use crate::world::faults::operator::is_operator_action;
 use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, uniform_between};
-use whitewater_scenario::plan::{Action, Direction, Interference, MessageFilter, Nth, Target, TrafficAction};
+use whitewater_scenario::plan::{Action, Direction, Interference, MessageFilter, Nth, Target};
 use whitewater_scenario::predicate::StateDependencies;
 
 /// A scheduled operation that ends a fault or runs the next stage of an action. Sets of nodes are
@@ -161,7 +161,10 @@ impl<S: System> World<S> {
         if let Some(fault_kind) = action.fault_kind() {
             self.environment.counters.fault_count += 1;
             self.environment.counters.faults_by_kind[fault_kind as usize] += 1;
-            if self.environment.metrics.is_starting_up() && !self.has_quorum_despite_faults() {
+            // Whether a slowdown blocks the first election shows only in how late that comes.
+            let is_slowdown = matches!(follow_up, FollowUp::EndSlowdown(_));
+            if self.environment.metrics.is_starting_up() && (is_slowdown || !self.has_quorum_despite_faults())
+            {
                 self.environment.metrics.on_start_up_blocked(self.environment.now);
             }
         }
@@ -186,7 +189,11 @@ impl<S: System> World<S> {
     /// Runs a scheduled operation that ends or continues an earlier action.
     pub(crate) fn run_follow_up(&mut self, follow_up_index: u32) {
         match self.nemesis.follow_ups[follow_up_index as usize] {
-            FollowUp::Restart(nodes) => self.restart(nodes),
+            FollowUp::Restart(nodes) => {
+                let is_due =
+                    |node: NodeId| self.environment.processes[node.slot()].down_until <= self.environment.now;
+                self.restart(nodes & self.nodes_where(is_due))
+            }
             FollowUp::Resume(nodes) => self.resume(nodes),
             FollowUp::HealPartition(id) => self.heal_partition(id),
             FollowUp::EndInterception(id) => {
@@ -227,13 +234,8 @@ impl<S: System> World<S> {
     /// `None` if no node matches its target.
     pub(crate) fn resolve_target(&self, action: &Action, key: Key) -> Option<u64> {
         // Crashing or pausing a node that is already down has no effect, and must not count as a fault.
-        let needs_live_node = matches!(
-            action,
-            Action::Crash(_)
-                | Action::CrashAfterEffects(..)
-                | Action::Pause(_)
-                | Action::Traffic(TrafficAction::Stop(_) | TrafficAction::Kill(_))
-        );
+        let needs_live_node =
+            matches!(action, Action::Crash(_) | Action::CrashAfterEffects(..) | Action::Pause(_));
         match action.target() {
             None => Some(0),
             Some(target) if needs_live_node => self.select_live_nodes(target, key),

@@ -13,6 +13,16 @@ use whitewater_scenario::draws::Key;
 use whitewater_scenario::text::nodes_in_mask;
 
 impl<S: System> World<S> {
+    /// Keeps `nodes` from restarting for `duration`, also those that are down already. Returns the others.
+    pub(super) fn keep_down(&mut self, nodes: u64, duration: Option<Nanos>) -> u64 {
+        let end = self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX));
+        for node in nodes_in_mask(nodes) {
+            let process = &mut self.environment.processes[node.slot()];
+            process.down_until = process.down_until.max(end);
+        }
+        nodes & self.live_nodes()
+    }
+
     pub(super) fn kill(&mut self, node: NodeId) {
         self.environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Kill);
         self.exit(node);

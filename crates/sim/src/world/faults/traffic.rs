@@ -98,12 +98,14 @@ impl<S: System> World<S> {
             TrafficAction::SlowDisk(_, latency) => Some(self.slow_down_disks(nodes, latency, duration)),
             TrafficAction::Stop(_) => {
                 self.log_action(Action::Traffic(TrafficAction::Stop(Target::Nodes(nodes))), duration);
-                self.stop(nodes, key);
+                let running_nodes = self.keep_down(nodes, duration);
+                self.stop(running_nodes, key);
                 Some(FollowUp::Restart(nodes))
             }
             TrafficAction::Kill(_) => {
                 self.log_action(Action::Traffic(TrafficAction::Kill(Target::Nodes(nodes))), duration);
-                self.for_each_node(nodes, Self::kill);
+                let running_nodes = self.keep_down(nodes, duration);
+                self.for_each_node(running_nodes, Self::kill);
                 Some(FollowUp::Restart(nodes))
             }
             TrafficAction::Quiet => {
