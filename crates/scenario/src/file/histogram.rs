@@ -1,8 +1,8 @@
 //! A `histogram` in a scenario file: pasted Prometheus buckets, alone or with their `unit` and `max`.
 
 use crate::duration::{DAY, DisplayDuration, DurationSpec};
+use crate::file::prometheus::{self, Buckets};
 use crate::random::histogram::{COUNT_SCALE, Histogram};
-use crate::syntax::prometheus::{self, Buckets};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};

@@ -20,6 +20,7 @@ pub(crate) mod names;
 pub(crate) mod option_value;
 pub(crate) mod preset;
 pub(crate) mod probability;
+mod prometheus;
 pub(crate) mod random_value;
 pub(crate) mod rate;
 pub(crate) mod regions;

@@ -11,3 +11,4 @@ pub(crate) mod landmarks;
 pub(crate) mod measures;
 pub mod per_node;
 pub mod plan;
+mod region_links;

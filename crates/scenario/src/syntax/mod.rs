@@ -9,7 +9,6 @@ pub(crate) mod lexer;
 pub(crate) mod patch;
 pub(crate) mod path;
 pub(crate) mod problem;
-pub(crate) mod prometheus;
 pub(crate) mod repairs;
 pub mod setting;
 pub(crate) mod spans;

@@ -10,11 +10,12 @@ use crate::world::faults::targets::pick_random_nodes;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::draws::Key;
+use whitewater_scenario::plan::{Action, Target, TrafficAction};
 use whitewater_scenario::text::nodes_in_mask;
 
 impl<S: System> World<S> {
     /// Keeps `nodes` from restarting for `duration`, also those that are down already. Returns the others.
-    pub(super) fn keep_down(&mut self, nodes: u64, duration: Option<Nanos>) -> u64 {
+    fn keep_down(&mut self, nodes: u64, duration: Option<Nanos>) -> u64 {
         let end = self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX));
         for node in nodes_in_mask(nodes) {
             let process = &mut self.environment.processes[node.slot()];
@@ -23,14 +24,19 @@ impl<S: System> World<S> {
         nodes & self.live_nodes()
     }
 
-    pub(super) fn kill(&mut self, node: NodeId) {
-        self.environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Kill);
-        self.exit(node);
+    pub(super) fn kill(&mut self, nodes: u64, duration: Option<Nanos>) -> FollowUp {
+        self.log_action(Action::Traffic(TrafficAction::Kill(Target::Nodes(nodes))), duration);
+        for node in nodes_in_mask(self.keep_down(nodes, duration)) {
+            self.environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Kill);
+            self.exit(node);
+        }
+        FollowUp::Restart(nodes)
     }
 
     /// Stops `nodes` gracefully. A leader first transfers leadership to a node that stays, if its system can.
-    pub(super) fn stop(&mut self, nodes: u64, key: Key) {
-        for node in nodes_in_mask(nodes) {
+    pub(super) fn stop(&mut self, nodes: u64, duration: Option<Nanos>, key: Key) -> FollowUp {
+        self.log_action(Action::Traffic(TrafficAction::Stop(Target::Nodes(nodes))), duration);
+        for node in nodes_in_mask(self.keep_down(nodes, duration)) {
             self.environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Stop);
             let system = self.systems.for_node(node);
             let transfers = system.abilities().contains(&Ability::Transfer)
@@ -54,6 +60,7 @@ impl<S: System> World<S> {
                 }
             }
         }
+        FollowUp::Restart(nodes)
     }
 
     /// Ends a stopping process if another node leads or it has waited until `deadline`. Like etcd, it looks once per heartbeat.

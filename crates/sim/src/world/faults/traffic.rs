@@ -96,18 +96,8 @@ impl<S: System> World<S> {
             TrafficAction::Throttle(throttle) => self.start_throttle(*throttle, nodes, duration, key),
             TrafficAction::Links(fault) => self.start_link_fault(fault, nodes, duration, key),
             TrafficAction::SlowDisk(_, latency) => Some(self.slow_down_disks(nodes, latency, duration)),
-            TrafficAction::Stop(_) => {
-                self.log_action(Action::Traffic(TrafficAction::Stop(Target::Nodes(nodes))), duration);
-                let running_nodes = self.keep_down(nodes, duration);
-                self.stop(running_nodes, key);
-                Some(FollowUp::Restart(nodes))
-            }
-            TrafficAction::Kill(_) => {
-                self.log_action(Action::Traffic(TrafficAction::Kill(Target::Nodes(nodes))), duration);
-                let running_nodes = self.keep_down(nodes, duration);
-                self.for_each_node(running_nodes, Self::kill);
-                Some(FollowUp::Restart(nodes))
-            }
+            TrafficAction::Stop(_) => Some(self.stop(nodes, duration, key)),
+            TrafficAction::Kill(_) => Some(self.kill(nodes, duration)),
             TrafficAction::Quiet => {
                 self.nemesis.suspend(self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX)));
                 Some(FollowUp::Nothing)
