@@ -76,7 +76,7 @@ impl Features {
 pub struct Habits {
     /// A leader sends each entry at once, however many are in flight.
     pub pipelines: bool,
-    /// A node has one [`Effects::sync_async`] in progress at most, and the next one covers all entries that have
+    /// A node has one background sync in progress at most, and the next one covers all entries that have
     /// arrived meanwhile. A follower syncs new entries in this way too, and keeps answering heartbeats.
     pub group_commit: bool,
     /// A leader sends only entries that its own disk holds.

@@ -11,6 +11,7 @@ mod comparison;
 #[cfg(test)]
 mod component;
 mod debugger;
+mod deployments;
 mod events_and_history;
 #[cfg(test)]
 mod existing_repository;
