@@ -77,6 +77,7 @@ impl<C: Clone> Node<C> {
     }
 
     /// Appends an entry and starts writing it. It may be sent before it is durable (thesis §10.2.1).
+    #[inline(always)]
     pub(crate) fn append(&mut self, command: Option<C>, out: &mut impl Effects<C>) -> Index {
         let term = self.state.current_term;
         let index = self.state.log.append(Entry { term, command });
@@ -84,6 +85,7 @@ impl<C: Clone> Node<C> {
         index
     }
 
+    #[inline(always)]
     pub(crate) fn write_log_from(&mut self, from_index: Index, out: &mut impl Effects<C>) {
         let suffix = Suffix { from: from_index, entries: self.state.log.suffix(from_index) };
         out.write(Record { hard_state: None, snapshot: None, suffix: Some(suffix) });
@@ -101,6 +103,7 @@ impl<C: Clone> Node<C> {
 
     /// Sends each follower at most `max_entries_for(progress)` entries, or no message if that is
     /// `None`. Returns true if every follower was sent a message.
+    #[inline(always)]
     fn send_to_all<E: Effects<C>>(
         &mut self,
         max_entries_for: impl Fn(&Progress, &E) -> Option<usize>,

@@ -61,6 +61,7 @@ impl CommittedLog {
     }
 
     /// Records that a node has committed its log up to `index`, which must not be past the end of the log.
+    #[inline(always)]
     pub(crate) fn record(&mut self, log: &PrefixHashes, index: Index) -> CommitStatus {
         let last_index = self.last_index();
         // A prefix hash covers all earlier entries, so one comparison checks every index that both logs

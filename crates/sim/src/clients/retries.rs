@@ -113,6 +113,7 @@ impl Clients {
     }
 
     /// The node that the session tries next, if its client is attached to a node or goes to each in turn.
+    #[inline]
     pub(super) fn next_node_in_turn(&self, session_id: u32) -> Option<NodeId> {
         let session = &self.sessions[session_id as usize];
         let rotates = session.backs_off && self.workload_retries == ClientRetries::NextNode;

@@ -157,13 +157,11 @@ impl Environment {
     fn client_latency(&self, command: Command, node: NodeId, is_response: bool) -> Option<Nanos> {
         let random_bits =
             self.clients.has_issued(command).then(|| self.clients.draw_network_bits(command, is_response))?;
-        let delay = self.network.client_latency(random_bits)?;
-        if !self.client_routes.is_empty()
-            && let Some(group) = self.clients.group_of(command.client())
-        {
-            return self.delay_on_route((group, node, is_response), delay, random_bits);
+        if self.client_routes.is_empty() {
+            self.network.client_latency(random_bits)
+        } else {
+            self.delay_on_route(command, node, is_response, random_bits)
         }
-        Some(delay)
     }
 
     /// Handles an answer that has reached its client.

@@ -2,7 +2,7 @@
 
 use crate::environment::Environment;
 use crate::net::network::SendOutcome;
-use whitewater_check::types::{Nanos, NodeId};
+use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::internal::Geography;
 use whitewater_scenario::text::nodes_in_mask;
@@ -26,15 +26,18 @@ pub(super) fn plan_routes(geography: &Geography, node_count: u8) -> Vec<Routes> 
 }
 
 impl Environment {
-    /// The delay of a request from a client of `group` to `node`, or of a response; `None` if it is lost. `delay` is that
-    /// of the network itself.
+    /// The delay of a request to `node`, or of its response; `None` if it is lost.
     #[cold]
     pub(super) fn delay_on_route(
         &self,
-        (group, node, is_response): (usize, NodeId, bool),
-        delay: Nanos,
+        command: Command,
+        node: NodeId,
+        is_response: bool,
         random_bits: u64,
     ) -> Option<Nanos> {
+        let delay = self.network.client_latency(random_bits)?;
+        // A scripted client is in no region.
+        let Some(group) = self.clients.group_of(command.client()) else { return Some(delay) };
         let Routes { local_nodes, latencies } = &self.client_routes[group];
         let delay = latencies[node.slot()]
             .as_ref()

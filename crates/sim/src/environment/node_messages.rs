@@ -71,23 +71,15 @@ impl Environment {
             self.checks.on_send(at, to, info);
             self.checks.on_send_commit_index(at, info);
         }
-        let (mut outcome, sequence) = self.network.send(from, to, info);
-        if !self.slowdowns.links.is_empty() {
-            let (links, random_bits) =
-                ((from.bit(), to.bit()), self.network.extra_random_bits(from, to, info.kind));
-            outcome = self.slowdowns.degrade(
-                links,
-                outcome,
-                (self.now, self.connections.are_enabled()),
-                random_bits,
-            );
-        }
-        // Fast path for the common case, in which nothing intercepts or logs messages.
-        let (record_kind, delay, delivery) =
-            match self.interceptor.can_skip_interception() && self.action_log.is_none() {
-                true => delivery_from_outcome(outcome, info.kind),
-                false => self.apply_scripted_faults(from, to, info, outcome),
-            };
+        let (outcome, sequence) = self.network.send(from, to, info);
+        // Fast path for the common case, in which nothing intercepts, logs or slows down messages.
+        let (record_kind, delay, delivery) = match self.interceptor.can_skip_interception()
+            && self.action_log.is_none()
+            && self.slowdowns.links.is_empty()
+        {
+            true => delivery_from_outcome(outcome, info.kind),
+            false => self.apply_scripted_faults(from, to, info, outcome),
+        };
         let (bytes, (record_kind, delay, delivery)) = match self.capacity.is_limited {
             false => (0, (record_kind, delay, delivery)),
             true => self.admit_to_link((from, to), info, (record_kind, delay, delivery)),
@@ -138,7 +130,7 @@ impl Environment {
         }
     }
 
-    /// Applies the active scripted interceptions (drop, hold, delay, duplicate) to a message. Also
+    /// Applies the slow links and the scripted interceptions (drop, hold, delay, duplicate) to a message. Also
     /// records the send in the action log, if that log is enabled.
     #[cold]
     fn apply_scripted_faults(
@@ -146,8 +138,18 @@ impl Environment {
         from: NodeId,
         to: NodeId,
         info: &MessageInfo,
-        outcome: SendOutcome,
+        mut outcome: SendOutcome,
     ) -> (RecordKind, Nanos, DeliveryDecision) {
+        if !self.slowdowns.links.is_empty() {
+            let (links, random_bits) =
+                ((from.bit(), to.bit()), self.network.extra_random_bits(from, to, info.kind));
+            outcome = self.slowdowns.degrade(
+                links,
+                outcome,
+                (self.now, self.connections.are_enabled()),
+                random_bits,
+            );
+        }
         let interception = self.interceptor.intercept(from, to, info);
         self.note_intercepted_message(from, to, info);
         if let Some(action_log) = &mut self.action_log {

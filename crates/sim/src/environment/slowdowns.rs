@@ -96,7 +96,16 @@ impl Slowdowns {
         normal: &Distribution,
         random_bits: u32,
     ) -> Nanos {
-        let mut latency = normal.sample(random_bits);
+        let latency = normal.sample(random_bits);
+        if self.disks.is_empty() {
+            latency
+        } else {
+            self.slow_sync_latency(node, start, latency, random_bits)
+        }
+    }
+
+    #[cold]
+    fn slow_sync_latency(&self, node: u64, start: Nanos, mut latency: Nanos, random_bits: u32) -> Nanos {
         for fault in &self.disks {
             if fault.nodes & node != 0 && (fault.since..fault.until).contains(&start) {
                 latency = latency.max(fault.latency.sample(random_bits).min(fault.until - start));

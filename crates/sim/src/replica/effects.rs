@@ -257,6 +257,7 @@ impl<'w, R: Replica> Effects<'w, R> {
 
     /// Starts or resets the election timer. The simulator picks a random timeout at the end of the step,
     /// based on the node's role and term at that point.
+    #[inline(always)]
     pub fn set_election_timer(&mut self) {
         match self.effect_handling() {
             EffectHandling::Execute => self.environment.request_election_timer(self.node),

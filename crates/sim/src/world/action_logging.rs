@@ -19,6 +19,7 @@ impl<S: System> World<S> {
     }
 
     /// Appends a client request to the action log, at the time that the request reaches `node`.
+    #[inline(always)]
     pub(crate) fn log_client_request(&mut self, node: NodeId, command: Command) {
         let environment = &mut self.environment;
         if let Some(action_log) = &mut environment.action_log

@@ -246,6 +246,7 @@ pub struct Server {
 impl Replica for Server {
     type Message = Wire;
 
+    #[inline]
     fn handle(&mut self, event: Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
         if self.driver_state.habits.is_some() {
             return self.handle_with_habits(event, effects);
@@ -335,7 +336,8 @@ impl Replica for Server {
 }
 
 impl Server {
-    #[inline(always)]
+    // One copy, so that the node's handlers have one caller and are inlined into it.
+    #[inline(never)]
     fn handle_event(&mut self, event: Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
         if self.shadow_nodes.is_some() {
             self.detect_bug_on_event(&event, effects);

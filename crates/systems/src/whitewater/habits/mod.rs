@@ -65,16 +65,19 @@ impl Habits {
         })
     }
 
+    #[inline(never)]
     pub(super) fn set_election_timer(&mut self, reason: Reason, effects: &mut Effects<'_, Server>) {
         self.election_timer.set(reason, effects);
     }
 
+    #[inline(never)]
     pub(super) fn sync(&self, effects: &mut Effects<'_, Server>) {
         for _ in 0..self.options.fsyncs_per_write {
             effects.sync();
         }
     }
 
+    #[inline(never)]
     pub(super) fn sync_async(&self, up_to: Index, effects: &mut Effects<'_, Server>) {
         if self.options.blocking_sync {
             return effects.set_timer(START_SYNC_TIMER, 0);
@@ -90,6 +93,7 @@ impl Habits {
         self.forwarding.is_some()
     }
 
+    #[inline(never)]
     pub(super) fn on_apply(
         &mut self,
         first_index: Index,
@@ -169,7 +173,6 @@ impl Server {
         self.pass_to_node(Event::Durable(last_index), effects);
     }
 
-    #[inline(never)]
     fn pass_to_node(&mut self, event: Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
         self.node.set_clock(self.node_time(effects));
         self.handle_event(event, effects);
