@@ -60,7 +60,9 @@ impl ElectionTimer {
     pub(super) fn new(options: &HabitOptions, start_state: &StartState<'_>) -> Self {
         let ((min_timeout, max_timeout), term) = (start_state.election_timeout, start_state.hard_state.term);
         let style = if options.tick_timer {
-            let length = start_state.heartbeat.min((max_timeout - min_timeout) / MIN_HEARTBEATS).max(1);
+            // With so few ticks, the timeouts would differ too little to end a split vote.
+            let has_few_ticks = max_timeout - min_timeout < MIN_HEARTBEATS * start_state.heartbeat;
+            let length = if has_few_ticks { 1 } else { start_state.heartbeat.max(1) };
             let choices = ((max_timeout - min_timeout) / length).max(1);
             let mut ticks = Ticks {
                 random_key: start_state.luck,

@@ -25,7 +25,7 @@ pub(in crate::whitewater) const HABIT_NAMES: [&str; 15] = [
 ];
 
 /// Neither product can be configured with fewer heartbeats per election timeout or lease. A scenario that has fewer gets
-/// shorter ticks and a longer lease, so that its timeouts still differ and its leaders last.
+/// timeouts that are not rounded to ticks, and a longer lease, so that its leaders last.
 pub(super) const MIN_HEARTBEATS: Nanos = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
