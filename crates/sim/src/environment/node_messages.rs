@@ -73,13 +73,11 @@ impl Environment {
         }
         let (outcome, sequence) = self.network.send(from, to, info);
         // Fast path for the common case, in which nothing intercepts, logs or slows down messages.
-        let (record_kind, delay, delivery) = match self.interceptor.can_skip_interception()
-            && self.action_log.is_none()
-            && self.slowdowns.links.is_empty()
-        {
-            true => delivery_from_outcome(outcome, info.kind),
-            false => self.apply_scripted_faults(from, to, info, outcome),
-        };
+        let (record_kind, delay, delivery) =
+            match self.interceptor.can_skip_interception() && self.action_log.is_none() {
+                true => delivery_from_outcome(outcome, info.kind),
+                false => self.apply_scripted_faults(from, to, info, outcome),
+            };
         let (bytes, (record_kind, delay, delivery)) = match self.capacity.is_limited {
             false => (0, (record_kind, delay, delivery)),
             true => self.admit_to_link((from, to), info, (record_kind, delay, delivery)),

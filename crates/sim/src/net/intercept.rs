@@ -153,6 +153,8 @@ pub(crate) struct Interceptor {
     /// Set when a message is intercepted on a link for the first time, because the link may then count
     /// as blocked.
     pub has_new_intercepted_link: bool,
+    /// Set if messages need the slow path for another reason than an interception, which spares the fast one a test.
+    pub is_always_needed: bool,
 }
 
 impl Interceptor {
@@ -163,6 +165,7 @@ impl Interceptor {
         self.late_message_faults.reset();
         self.held_messages.clear();
         self.has_new_intercepted_link = false;
+        self.is_always_needed = false;
     }
 
     /// Starts fault `id`, which drops, holds, delays or duplicates the messages that match `filter`.
@@ -197,7 +200,7 @@ impl Interceptor {
 
     /// Returns true if messages can be sent without calling [`Self::intercept`].
     pub(crate) fn can_skip_interception(&self) -> bool {
-        self.is_idle() && !self.late_message_faults.records_sent_kinds
+        self.is_idle() && !self.is_always_needed
     }
 
     /// Applies all active interceptions to an outgoing message and returns their combined effect.

@@ -227,6 +227,7 @@ impl Network {
     }
 
     /// Returns the delay of a client request or response, or `None` if the message is lost at random.
+    #[inline(always)]
     pub(crate) fn client_latency(&self, random_bits: u64) -> Option<Nanos> {
         let plan = &self.link_plans[0];
         let lost = !self.random_faults_stopped && plan.loss.happens(random_bits, 16);

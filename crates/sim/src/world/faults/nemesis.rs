@@ -122,8 +122,10 @@ impl<S: System> World<S> {
         let random_actions = self.plan.chaos.iter().flat_map(|rule| &rule.pick).map(|choice| &choice.act);
         let mut actions =
             self.plan.timeline.iter().map(|timeline_entry| &timeline_entry.act).chain(random_actions);
-        self.environment.interceptor.late_message_faults.records_sent_kinds =
+        let has_straggle =
             actions.any(|action| matches!(action, Action::Traffic(TrafficAction::Straggle(_))));
+        self.environment.interceptor.late_message_faults.records_sent_kinds = has_straggle;
+        self.environment.interceptor.is_always_needed |= has_straggle;
         for rule_index in 0..self.plan.chaos.len() {
             // A rule with a trigger condition is scheduled later, when the condition becomes true.
             if matches!(self.plan.chaos[rule_index].pace, ChaosTrigger::Every(_)) {
