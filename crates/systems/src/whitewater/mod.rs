@@ -248,10 +248,10 @@ impl Replica for Server {
 
     #[inline]
     fn handle(&mut self, event: Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
-        if self.driver_state.habits.is_some() {
-            return self.handle_with_habits(event, effects);
-        }
         if self.needs_clock {
+            if self.driver_state.habits.is_some() {
+                return self.handle_with_habits(event, effects);
+            }
             self.node.set_clock(effects.clock());
         }
         self.handle_event(event, effects);

@@ -257,5 +257,6 @@ impl Options {
             || self.read_index
             || self.initial_voter_count > 0
             || self.has_flow_control()
+            || self.habits.concern_the_driver()
     }
 }
