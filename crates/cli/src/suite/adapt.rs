@@ -69,11 +69,12 @@ pub(super) fn adapt_scenario(
     Ok(format!("{scenario_json:#}\n"))
 }
 
-/// Prepares the text of an adapted scenario for `--set preset=...`. It keeps the timeouts that it was written for.
+/// Prepares the text of an adapted scenario for `--set preset=...`. Its faults are written for a min election timeout
+/// of 150 ms, and neither product lets an operator choose the max: it is always twice the min.
 pub(crate) fn adapt_to_preset(text: &str) -> String {
     let mut fields: Map<String, Value> =
         serde_json::from_str(text).expect("an adapted scenario is plain JSON");
-    fields.entry("election_timeout").or_insert(json!(["150ms", "300ms"]));
+    fields.insert("election_timeout".to_owned(), json!(["150ms", "300ms"]));
     fields.entry("heartbeat").or_insert(json!("50ms"));
     let mut scenario_json = Value::Object(fields);
     wait_for_one_leader(&mut scenario_json);
