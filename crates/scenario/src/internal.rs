@@ -12,10 +12,10 @@ pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
 pub use crate::model::client_settings::{ClientRetries, ClientSettings};
 pub use crate::model::disruption::{DISRUPTION_OPTION, members_imply_check_quorum};
 pub use crate::model::geography::{ClientPlace, Geography};
-pub use crate::model::landmarks::{LimitCount, landmarks_of, track_bound, with_landmarks};
-pub use crate::model::measures::{
+pub use crate::model::measure::catalog::{
     MeasureBound, MeasureDetails, MeasureName, Measurements, Quantity, RunMeasure, RunValue, Statistic,
 };
+pub use crate::model::measure::landmarks::{LimitCount, landmarks_of, track_bound, with_landmarks};
 pub use crate::scenario::from_plan::from_plan;
 pub use crate::scenario::overrides::VARIANT_PATH;
 pub use crate::validate::variants::MAX_VARIANTS;

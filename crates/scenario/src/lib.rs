@@ -21,7 +21,6 @@ mod file;
 #[doc(hidden)]
 pub mod internal;
 pub mod ladder;
-pub mod measure;
 mod model;
 pub mod predicate;
 mod random;
@@ -31,6 +30,7 @@ pub mod text;
 mod validate;
 mod write;
 
+pub use crate::model::measure;
 pub use crate::model::per_node;
 pub use crate::model::plan;
 pub use crate::random::distribution;

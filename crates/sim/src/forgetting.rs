@@ -4,8 +4,6 @@
 //! result. They aim to spare a correct system that repetition.
 
 use crate::environment::Environment;
-use crate::record::trace::TraceRetention;
-use crate::run::Settings;
 use whitewater_check::types::{Index, Nanos};
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Plan};
 
@@ -32,13 +30,11 @@ pub(crate) struct Forgetting {
 }
 
 impl Forgetting {
-    /// `None` if the run must keep its whole history, or has no use for forgetting.
-    pub(crate) fn for_run(plan: &Plan, settings: &Settings) -> Option<Self> {
-        let keeps_history =
-            settings.history || settings.judge || settings.story || settings.keep == TraceRetention::All;
+    /// `None` if the run has no use for forgetting.
+    pub(crate) fn for_run(plan: &Plan) -> Option<Self> {
         // The step limit of an external program keeps its runs small.
         let is_long = plan.run_for > MAX_SHORT_RUN && plan.system.name != EXTERNAL_SYSTEM;
-        (is_long && settings.checks && !keeps_history && cfg!(panic = "unwind")).then(|| {
+        (is_long && cfg!(panic = "unwind")).then(|| {
             let timeout = plan.clients.iter().map(|clients| clients.timeout).max().unwrap_or(0);
             Self {
                 retry_period: timeout.saturating_mul(TIMEOUTS_OF_RETRIES),

@@ -312,7 +312,9 @@ impl<S: System> Default for Simulation<S> {
 
 impl<S: System> Runner for Simulation<S> {
     fn run(&mut self, plan: Plan, settings: &Settings) -> Result<Verdict, Unsupported> {
-        if let Some(forgetting) = Forgetting::for_run(&plan, settings) {
+        let keeps_history =
+            settings.history || settings.judge || settings.story || settings.keep == TraceRetention::All;
+        if let Some(forgetting) = Forgetting::for_run(&plan).filter(|_| settings.checks && !keeps_history) {
             let attempt = AssertUnwindSafe(|| self.simulate(plan.clone(), settings, None, Some(forgetting)));
             match catch_unwind(attempt) {
                 Ok(result) => return result,

@@ -6,7 +6,7 @@ use crate::duration::DurationSpec;
 use crate::file::condition::ConditionSpec;
 use crate::file::names::PropertyName;
 use crate::model::capacity::CapacityMeasure;
-use crate::model::measures::{MeasureBound, MeasureName, Quantity};
+use crate::model::measure::catalog::{MeasureBound, MeasureName, Quantity};
 use crate::model::plan;
 use crate::model::plan::{Action, AnnotatedAction, Bound, Quantifier, TimelineEntry, Trigger};
 use schemars::JsonSchema;

@@ -47,7 +47,7 @@ use crate::file::regions::RegionSpec;
 use crate::file::system::SystemSpec;
 use crate::file::target::NodeSet;
 use crate::model::client_settings::ClientRetries;
-use crate::model::measures::MeasureName;
+use crate::model::measure::catalog::MeasureName;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! Deserializes the names of checked properties and of measures (metrics) in a scenario file.
 
-use crate::model::measures::MeasureName;
+use crate::model::measure::catalog::MeasureName;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
 use whitewater_check::property::Property;

@@ -20,7 +20,7 @@ use crate::file::rate::ClockRate;
 use crate::file::system::SystemSpec;
 use crate::file::target::{HALVES_KEYWORD, NODE_FIELDS, NodeSet, REST_KEYWORDS, TARGET_ROLES, TargetSpec};
 use crate::file::{MAX_KEYS, ScenarioFile};
-use crate::model::measures::MeasureName;
+use crate::model::measure::catalog::MeasureName;
 use schemars::transform::{Transform, transform_subschemas};
 use schemars::{JsonSchema, Schema, SchemaGenerator, generate::SchemaSettings, json_schema};
 use serde_json::{Value, json};

@@ -45,7 +45,7 @@ impl Default for CapacityPlan {
     }
 }
 
-/// A measure that needs `capacity`. [`Measure`](crate::measure::Measure) cannot get more variants.
+/// A measure that needs `capacity`. [`Measure`](crate::model::measure::Measure) cannot get more variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum CapacityMeasure {
     /// For how long a running member was behind.

@@ -1,7 +1,7 @@
 //! What a scenario says about its clients and their measures that [`Plan`](crate::plan::Plan) has no field for.
 
 use crate::model::geography::Geography;
-use crate::model::measures::{MeasureBound, RunMeasure};
+use crate::model::measure::catalog::{MeasureBound, RunMeasure};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use whitewater_check::types::Nanos;

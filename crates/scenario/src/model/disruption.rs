@@ -6,7 +6,6 @@
 //! [`DISRUPTION_OPTION`]. Every file that is written from a plan states that option, and so keeps its meaning with or
 //! without `found`.
 
-use crate::model::per_node::split_node_prefix;
 use crate::model::plan::{MEMBERS_OPTION, SystemConfig};
 
 /// The system option that lets `check_quorum: false` take effect together with `members`.
@@ -19,7 +18,7 @@ pub(crate) fn implies_check_quorum(system_name: &str) -> bool {
 
 /// Returns true for `check_quorum`, of the cluster or of one node.
 pub(crate) fn is_check_quorum(option_name: &str) -> bool {
-    split_node_prefix(option_name).map_or(option_name, |(_, name)| name) == "check_quorum"
+    option_name.rsplit('.').next() == Some("check_quorum")
 }
 
 /// Returns the value of [`DISRUPTION_OPTION`] that a file must state to describe `system`, if any.

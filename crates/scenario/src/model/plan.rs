@@ -11,7 +11,7 @@ pub use crate::model::action::{
 
 pub use crate::model::bound::Bound;
 
-use crate::measure::Measure;
+use crate::model::measure::Measure;
 use crate::predicate::Predicate;
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;

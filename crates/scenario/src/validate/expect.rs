@@ -2,7 +2,7 @@
 
 use crate::file::expect::{Expectation, MeasureBoundSpec};
 use crate::file::random_value::MaybeRandom;
-use crate::model::measures::MeasureName;
+use crate::model::measure::catalog::MeasureName;
 use crate::syntax::path::JsonPath;
 use crate::validate::Validator;
 

@@ -15,7 +15,7 @@ use crate::file::to_json::{duration_to_json, json_list, json_object, nodes_to_js
 use crate::file::write_resolved::{retries_to_json, system_to_json};
 use crate::model::annotations::{capacity_of, client_settings_of, has_partial_writes, timeline_actions};
 use crate::model::client_settings::DEFAULT_OUTAGE_THRESHOLD;
-use crate::model::measures::{MeasureName, Quantity};
+use crate::model::measure::catalog::{MeasureName, Quantity};
 use crate::model::plan::{Bound, Expect, InitialState, Plan, SystemConfig, Timing};
 use crate::syntax::json::Json;
 use crate::write::actions::{chaos_to_json, needs_beyond_raft, timeline_entry_to_json};

@@ -378,6 +378,11 @@ impl Server {
         }
     }
 
+    fn announce_commit(&mut self, follower: NodeId, effects: &mut Effects<'_, Self>) {
+        let Self { node, driver_state, .. } = self;
+        node.announce_commit(raft::NodeId(follower.0), &mut DriverEffects { driver_state, effects });
+    }
+
     /// Passes a timeout to the node. [`Driver::SameTimeout`] uses the interval timer for both
     /// elections and heartbeats, so the node's role determines which of the two has expired.
     fn handle_timeout(&mut self, timer: Timer, effects: &mut Effects<'_, Self>) {

@@ -4,12 +4,11 @@
 //! A product recognises its entry by a request ID in it. Entries here have no room for one, so the leader reports the index.
 
 use crate::whitewater::Server;
-use crate::whitewater::effects::DriverEffects;
 use crate::whitewater::habits::backend::Backend;
 use crate::whitewater::habits::{HabitOptions, REQUEST_TIMER};
 use crate::whitewater::wire::Relayed;
 use whitewater_check::types::{Command, Index, Nanos, NodeId};
-use whitewater_raft::types::{self as raft, Entry, Role};
+use whitewater_raft::types::{Entry, Role};
 use whitewater_scenario::draws::{mix, uniform_between};
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::contract_types::NotLeader;
@@ -295,8 +294,7 @@ impl Server {
             self.forwarding().requests.extend(stage.map(|stage| WaitingRequest { stage, ..request }));
         }
         for follower in nodes_in_mask(std::mem::take(&mut self.forwarding().followers_to_notify)) {
-            let Self { node, driver_state, .. } = self;
-            node.announce_commit(raft::NodeId(follower.0), &mut DriverEffects { driver_state, effects });
+            self.announce_commit(follower, effects);
         }
         let is_leader = self.node.role() == Role::Leader;
         self.forwarding().respond(is_leader, effects);

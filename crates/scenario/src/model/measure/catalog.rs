@@ -5,9 +5,9 @@
 //! it is. [`Measurements`] hides this from readers.
 
 use crate::bytes::format_bytes;
-use crate::measure::{Histogram, Measure, Unit};
 use crate::model::bound::Bound;
 use crate::model::capacity::CapacityMeasure;
+use crate::model::measure::{Histogram, Measure, Unit};
 use crate::text::format_duration;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

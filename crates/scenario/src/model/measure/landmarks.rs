@@ -1,8 +1,8 @@
 //! The exact values that a [`Histogram`] keeps beside its counts. With them, a percentile is always a value that
 //! was measured, and it lies on the same side of each bound as the true percentile.
 
-use crate::measure::{Histogram, bucket_index};
 use crate::model::bound::Bound;
+use crate::model::measure::{Histogram, bucket_index};
 
 /// The values of a histogram that do not exceed a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

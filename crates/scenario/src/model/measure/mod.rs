@@ -4,8 +4,11 @@
 //! runs can be merged in any order to give the histogram of a multi-seed campaign. No floating point
 //! is used.
 
-use crate::model::landmarks::Landmarks;
-use crate::model::measures::MeasureDetails;
+pub(crate) mod catalog;
+pub(crate) mod landmarks;
+
+use crate::model::measure::catalog::MeasureDetails;
+use crate::model::measure::landmarks::Landmarks;
 use std::fmt;
 
 /// A metric that a scenario can record.
