@@ -76,8 +76,8 @@ def shrink(whitewater: Path, name: str, campaign: str, seeds: int, *arguments: s
 
 def built_in(whitewater: Path, every: int) -> list[Result]:
     zoo = json.loads((CRATES.parent / "reports" / "zoo.json").read_text(encoding="utf-8"))
-    # `liveness` is judged over all seeds, and the campaign `combined` is newer than some releases.
-    bugs = [bug for bug in zoo["bugs"] if bug["bug"] and bug["campaign"] not in ("liveness", "combined")]
+    # `liveness` is judged over all seeds, and the other two campaigns are newer than some releases.
+    bugs = [bug for bug in zoo["bugs"] if bug["bug"] and bug["campaign"] not in ("liveness", "combined", "aftermath")]
     runs = (shrink(whitewater, bug["bug"], bug["campaign"], SEEDS, "--bug", bug["bug"]) for bug in bugs[::every])
     return [result for run in runs for result in run]
 

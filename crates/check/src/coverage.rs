@@ -3,7 +3,7 @@
 //!
 //! This module reports no violations, and no checker depends on it.
 
-use crate::markers::{Marker, Markers};
+use crate::markers::{Marker, Markers, RareEvent};
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use crate::state::commits::{CommitAdvance, CommitStatus};
 use crate::state::observations::ObservedStep;
@@ -17,6 +17,10 @@ pub(crate) struct CoverageTracker {
     latest_election: Election,
     /// For each node, the last term in which it requested votes.
     last_candidate_terms: Vec<Term>,
+    /// For each node, the index of the last configuration entry that it added to its log, or 0.
+    last_config_indexes: Vec<Index>,
+    /// A bitmask of the nodes with a rare event that no action has followed up yet.
+    pub(crate) rare_event_nodes: u64,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -32,6 +36,26 @@ impl CoverageTracker {
         self.latest_election = Election::default();
         self.last_candidate_terms.clear();
         self.last_candidate_terms.resize(node_count, 0);
+        self.last_config_indexes.clear();
+        self.last_config_indexes.resize(node_count, 0);
+        self.rare_event_nodes = 0;
+    }
+
+    pub(crate) fn on_rare_event(&mut self, node: NodeId, event: RareEvent) {
+        self.markers.add_at(Marker::COUNT + event as usize, 1);
+        self.rare_event_nodes |= node.bit();
+    }
+
+    pub(crate) fn on_config_entry(&mut self, node: NodeId, index: Index) {
+        self.last_config_indexes[node.slot()] = index;
+    }
+
+    /// Records that a running node removed its entries from `from_index` on.
+    pub(crate) fn on_truncation(&mut self, node: NodeId, from_index: Index) {
+        if from_index <= self.last_config_indexes[node.slot()] {
+            self.last_config_indexes[node.slot()] = 0;
+            self.on_rare_event(node, RareEvent::ConfigurationTruncated);
+        }
     }
 
     /// Records an outgoing AppendEntries. `last_index` is the end of the sender's log when last
@@ -134,7 +158,9 @@ impl CoverageTracker {
     }
 
     /// Records a crash. `last_state` is the node's last observed state.
-    pub(crate) fn on_crash(&mut self, last_state: &Observation) {
+    pub(crate) fn on_crash(&mut self, node: NodeId, last_state: &Observation) {
+        // The restart reports the configuration entries that have survived.
+        self.last_config_indexes[node.slot()] = 0;
         self.markers.add(Marker::Crashes);
         if last_state.role == Role::Leader && last_state.last_index > last_state.commit_index {
             self.markers.add(Marker::LeaderLostEntries);

@@ -159,10 +159,33 @@ impl fmt::Display for Marker {
     }
 }
 
+/// A coverage marker of one node. Such an event may leave state behind that the node reads only as leader.
+/// [`Marker`] cannot get more variants.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RareEvent {
+    ConfigurationTruncated,
+    InstallInsideLog,
+    CrashInsideStep,
+}
+
+/// The name and the description of each [`RareEvent`], in declaration order.
+const RARE_EVENTS: [(&str, &str); 3] = [
+    ("configuration_truncated", "A configuration entry was removed from a log."),
+    ("install_inside_log", "A node installed a snapshot that ends before its matching log does."),
+    ("crash_inside_step", "A node crashed partway through a step."),
+];
+
+/// The name and the description of every coverage marker: those of [`Marker::ALL`], and then the rare events.
+#[doc(hidden)]
+pub fn all_markers() -> impl Iterator<Item = (&'static str, &'static str)> {
+    Marker::ALL.into_iter().map(|marker| (marker.name(), marker.description())).chain(RARE_EVENTS)
+}
+
 /// How often each coverage marker (notable event) occurred, in one run or in many.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Markers {
-    counts: [u64; Marker::COUNT],
+    counts: [u64; Marker::COUNT + RARE_EVENTS.len()],
     occurred_marker_mask: u32,
 }
 
@@ -176,8 +199,35 @@ impl Markers {
     /// Adds `increment` to the count of a coverage marker.
     #[inline]
     pub fn add_many(&mut self, marker: Marker, increment: u64) {
-        self.counts[marker as usize] += increment;
-        self.occurred_marker_mask |= u32::from(increment > 0) << marker as u32;
+        self.add_at(marker as usize, increment);
+    }
+
+    /// Adds to the count of the marker at this position of [`all_markers`].
+    #[doc(hidden)]
+    #[inline]
+    pub fn add_at(&mut self, position: usize, increment: u64) {
+        self.counts[position] += increment;
+        self.occurred_marker_mask |= u32::from(increment > 0) << position;
+    }
+
+    /// The count of the marker at this position of [`all_markers`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn count_at(&self, position: usize) -> u64 {
+        self.counts[position]
+    }
+
+    /// The name and the count of each of [`all_markers`].
+    #[doc(hidden)]
+    pub fn named_counts(&self) -> impl Iterator<Item = (&'static str, u64)> + use<> {
+        all_markers().map(|(name, _)| name).zip(self.counts)
+    }
+
+    /// Like [`Markers::nonzero_mask`], for [`all_markers`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn full_mask(&self) -> u32 {
+        self.occurred_marker_mask
     }
 
     /// How often a coverage marker occurred.
@@ -190,7 +240,7 @@ impl Markers {
     /// [`Marker::ALL`].
     #[must_use]
     pub fn nonzero_mask(&self) -> u32 {
-        self.occurred_marker_mask
+        self.occurred_marker_mask & ((1 << Marker::COUNT) - 1)
     }
 
     /// Adds the coverage counts of another run.

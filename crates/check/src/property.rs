@@ -308,7 +308,7 @@ impl Property {
                 "A node persists a term or vote before sending it, and an entry before acknowledging it."
             }
             Self::Monotonicity => {
-                "commitIndex, lastApplied and matchIndex never decrease; lastApplied <= commitIndex <= \
+                "commitIndex, lastApplied and matchIndex never decrease; lastApplied <= commitIndex (or the snapshot's index) <= \
                  last log index, and matchIndex < nextIndex. No reply advances matchIndex to an entry of a later term."
             }
             Self::LogOrder => {

@@ -92,7 +92,11 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) {
         let State { log, commit_index, last_applied, .. } = &mut self.state;
-        log.compact_to(snapshot, keep_tail);
+        let mut sendable_snapshot = snapshot;
+        if keep_tail && log.last_index() > snapshot.last_index {
+            sendable_snapshot = (self.feature_rules.snapshot_after_install)(snapshot, *log.snapshot());
+        }
+        log.compact_to(sendable_snapshot, keep_tail);
         (*commit_index, *last_applied) = (snapshot.last_index.max(*commit_index), snapshot.last_index);
         // If the log in memory has no entries after the snapshot, also delete any such entries on disk.
         let log_ends_at_snapshot = log.last_index() == snapshot.last_index;

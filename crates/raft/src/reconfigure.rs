@@ -210,7 +210,7 @@ impl<C: Clone> Node<C> {
         } else {
             self.restore_members(snapshot, out);
         }
-        self.rebuild_peers();
+        self.rebuild_peers(self.state.members.all_nodes());
     }
 
     /// Resets the base configuration to the one that the driver stored with this snapshot.
@@ -266,18 +266,23 @@ impl<C: Clone> Node<C> {
     /// in its log (§6).
     pub(crate) fn update_active_members(&mut self) {
         let IndexedMembers { index, members } = (self.rules.in_force)(&self.state, self.config_history.all());
+        let is_rollback = index < self.state.members_since;
         self.state.members_since = index;
         if members != self.state.members {
+            let mut peers = members.all_nodes();
+            if is_rollback {
+                peers = (self.feature_rules.peers_after_rollback)(peers, self.state.members.all_nodes());
+            }
             self.state.members = members;
-            self.rebuild_peers();
+            self.rebuild_peers(peers);
         }
     }
 
     /// Rebuilds the per-node state for the current configuration, keeping that of the remaining nodes.
-    fn rebuild_peers(&mut self) {
+    fn rebuild_peers(&mut self, peers: NodeSet) {
         let (members, state) = (self.state.members, &self.state);
         // The node list always includes this node, even if it is not a member.
-        let nodes: Vec<NodeId> = members.all_nodes().union(iter::once(state.id).collect()).iter().collect();
+        let nodes: Vec<NodeId> = peers.union(iter::once(state.id).collect()).iter().collect();
         let initial_progress = Progress::new(state.log.last_index());
         let progress = nodes
             .iter()

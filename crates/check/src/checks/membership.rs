@@ -108,7 +108,10 @@ impl Checks {
         (old_config, was_truncating): (Membership, bool),
         replica: &(impl Observe + ?Sized),
     ) {
-        let Self { deferred, quorums, violations, .. } = self;
+        let Self { deferred, quorums, violations, coverage, .. } = self;
+        if let Some(change) = step.log_change.filter(|change| change.removes_entries()) {
+            coverage.on_truncation(step.at.node, change.from_index);
+        }
         let (at, node_bit, initial_config) = (step.at, step.at.node.bit(), quorums.initial_config);
         let (log, snapshot_index) = (&self.logs[at.node.slot()].in_memory, replica.snapshot().0);
         let is_running = self.nodes.running_mask & node_bit != 0;
@@ -120,6 +123,7 @@ impl Checks {
             let Some(members) = deferred.config_entries.record(index, entry, || log.hash_at(index)) else {
                 continue;
             };
+            coverage.on_config_entry(at.node, index);
             // Check each configuration entry once, on the leader that created it. Skip entries recovered at a
             // restart.
             if is_running && step.is_leader() && entry.term == step.after.term {

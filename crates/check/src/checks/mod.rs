@@ -368,7 +368,7 @@ impl Checks {
 
     /// Records that the node crashed, during a step or between steps, and lost its in-memory state.
     pub fn on_crash(&mut self, at: At) {
-        self.coverage.on_crash(&self.nodes.last_observed[at.node.slot()].state);
+        self.coverage.on_crash(at.node, &self.nodes.last_observed[at.node.slot()].state);
         self.nodes.clear_observation(at.node);
         self.state_machine_safety.on_crash(at);
         // A self-vote that was never durable elected no leader, so the node may vote again in that term.

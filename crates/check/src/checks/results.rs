@@ -7,10 +7,10 @@ use crate::finding::Findings;
 use crate::history::History;
 use crate::internal::exercised::{ExercisedChecks, OptionalCheck};
 use crate::linearize::{HistoryVerdict, check_history};
-use crate::markers::Markers;
+use crate::markers::{Markers, RareEvent};
 use crate::operation::Operation;
 use crate::property::Property;
-use crate::types::{Command, Index};
+use crate::types::{Command, Index, NodeId};
 
 impl Checks {
     /// The operation of a command; `None` if no client sent it.
@@ -89,5 +89,24 @@ impl Checks {
     /// [`crate::markers`] lists those events.
     pub fn markers_mut(&mut self) -> &mut Markers {
         &mut self.coverage.markers
+    }
+
+    /// Counts a rare event that only the simulator sees.
+    #[doc(hidden)]
+    pub fn on_rare_event(&mut self, node: NodeId, event: RareEvent) {
+        self.coverage.on_rare_event(node, event);
+    }
+
+    /// A bitmask of the nodes that have had a rare event since [`Checks::forget_rare_events`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn rare_event_nodes(&self) -> u64 {
+        self.coverage.rare_event_nodes
+    }
+
+    /// Removes `node` from [`Checks::rare_event_nodes`].
+    #[doc(hidden)]
+    pub fn forget_rare_events(&mut self, node: NodeId) {
+        self.coverage.rare_event_nodes &= !node.bit();
     }
 }

@@ -10,6 +10,7 @@ use crate::checkers::snapshots::SnapshotChunk;
 use crate::checks::Checks;
 use crate::finding::statement::{Evidence, Statement};
 use crate::internal::exercised::OptionalCheck;
+use crate::markers::RareEvent;
 use crate::observe::Observe;
 use crate::property::Property;
 use crate::state::logs::LogChange;
@@ -69,6 +70,14 @@ impl Checks {
     /// Checks a snapshot that the node restores into its state machine. `index` is the last included
     /// index in the snapshot's metadata.
     pub fn on_snapshot_restore(&mut self, at: At, index: Index, state: StateMachineState) {
+        let log = &self.logs[at.node.slot()].in_memory;
+        let is_running = self.nodes.running_mask & at.node.bit() != 0;
+        if is_running
+            && log.last_index() > index
+            && log.hash_at(index) == self.commits.prefix_hashes().hash_at(index)
+        {
+            self.coverage.on_rare_event(at.node, RareEvent::InstallInsideLog);
+        }
         self.state_machine_safety.on_restore(at, index, state, &mut self.violations);
         self.deferred.snapshot_assemblies[at.node.slot()].on_restore(at, index, &mut self.violations);
     }

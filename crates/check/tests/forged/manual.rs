@@ -1,7 +1,7 @@
 //! Tests that the manual's `properties.md` lists every checked property and coverage marker, with
 //! the same text as the code.
 
-use whitewater_check::markers::Marker;
+use whitewater_check::markers::all_markers;
 use whitewater_check::property::{Property, PropertyClass};
 
 fn assert_manual_has_row(heading: &str, row: &str) {
@@ -27,10 +27,7 @@ fn manual_lists_every_checked_property_under_the_right_heading() {
 
 #[test]
 fn manual_lists_every_coverage_marker() {
-    for marker in Marker::ALL {
-        assert_manual_has_row(
-            "Coverage markers",
-            &format!("| `{}` | {} |", marker.name(), marker.description()),
-        );
+    for (name, description) in all_markers() {
+        assert_manual_has_row("Coverage markers", &format!("| `{name}` | {description} |"));
     }
 }

@@ -72,7 +72,7 @@ const fn randomized(source_name: &'static str, steps_per_run: u64, budget_share:
     }
 }
 
-/// All scenarios of the suite, in the order in which they start.
+/// All scenarios of the suite.
 pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     SuiteScenario::with_text("reads", include_str!("reads.json")),
     SuiteScenario::with_text("idle-failover", include_str!("idle-failover.json")),
@@ -151,6 +151,7 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     randomized("campaign/one-node", 250, 5).for_programs(100, 10),
     randomized("campaign/corners", 250, 30).for_programs(250, 120),
     randomized("campaign/missed-changes", 320, 10).for_programs(320, 50).requiring(NEEDS_MEMBERSHIP_CHANGES),
+    randomized("campaign/aftermath", 870, 35).for_programs(870, 50),
     randomized("campaign/outages", 700, 15).for_programs(700, 40),
     randomized("campaign/aged", 1_100, 12).for_programs(1_600, 25),
     randomized("campaign/membership", 3_900, 40).for_programs(4_000, 100).requiring(NEEDS_MEMBERSHIP_CHANGES),

@@ -6,7 +6,7 @@ use assert_cmd::Command;
 use serde_json::json;
 use std::fs;
 use std::path::PathBuf;
-use whitewater_check::markers::Marker;
+use whitewater_check::markers::all_markers;
 
 /// Runs a fuzz campaign with a planted bug, and returns the campaign's report folder.
 fn failed_campaign_report(folder_name: &str) -> PathBuf {
@@ -42,7 +42,7 @@ fn campaign_page_shows_failures_replay_commands_and_statistics() {
         browser.eval(&format!("return document.querySelectorAll('#{table_id} tbody tr').length"))
     };
     assert_eq!(row_count("scenarios"), json!(1));
-    assert_eq!(row_count("markers"), json!(Marker::COUNT));
+    assert_eq!(row_count("markers"), json!(all_markers().count()));
     let coverage_description =
         browser.eval_text("return document.querySelector('#markers tbody tr td:last-child').textContent");
     assert!(coverage_description.len() > 10, "a marker has no meaning: {coverage_description:?}");

@@ -8,7 +8,7 @@ use super::reads::{counts_for_reads, round_start};
 use crate::features::Time;
 use crate::members::{Members, NodeSet};
 use crate::state::State;
-use crate::types::NodeId;
+use crate::types::{NodeId, Snapshot};
 
 /// Further decisions about reads, pre-votes, snapshots and membership. Copy [`FeatureRules::THESIS`], replace
 /// a field, and pass the result to [`Node::set_feature_rules`](crate::node::Node::set_feature_rules).
@@ -37,6 +37,14 @@ pub struct FeatureRules<C> {
     /// a snapshot, and whether it has replied lately.
     #[doc(hidden)]
     pub retains_entries: fn(bool, bool) -> bool,
+    /// Returns the nodes to which a node sends after its configuration was rolled back, given the members of the
+    /// restored configuration, and those of the removed one.
+    #[doc(hidden)]
+    pub peers_after_rollback: fn(NodeSet, NodeSet) -> NodeSet,
+    /// Returns the snapshot that a node sends to others after an install that kept the end of its log, given the
+    /// installed snapshot and the one that it replaces.
+    #[doc(hidden)]
+    pub snapshot_after_install: fn(Snapshot, Snapshot) -> Snapshot,
 }
 
 impl<C> FeatureRules<C> {
@@ -51,6 +59,8 @@ impl<C> FeatureRules<C> {
         resends_chunk: |answered_heartbeats, backoff| answered_heartbeats >= backoff,
         // A follower is silent for as long as it restores a snapshot.
         retains_entries: |is_catching_up, is_responsive| is_catching_up || is_responsive,
+        peers_after_rollback: |restored, _| restored,
+        snapshot_after_install: |installed, _| installed,
     };
 }
 

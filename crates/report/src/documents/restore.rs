@@ -36,7 +36,7 @@ use whitewater_campaign::summary::{ExpectationCounts, QuantileBound, RunCount, S
 use whitewater_campaign::trail::parse_label;
 use whitewater_campaign::why::Explanation;
 use whitewater_check::internal::exercised::ExercisedChecks;
-use whitewater_check::markers::{Marker, Markers};
+use whitewater_check::markers::{Markers, all_markers};
 use whitewater_check::property::Property;
 use whitewater_components::internal::ComponentResults;
 use whitewater_scenario::family::Family;
@@ -314,8 +314,8 @@ fn restore_scenario(
 fn restore_totals(json: TotalsJson) -> Result<Totals, String> {
     let mut coverage_marker_counts = Markers::default();
     for (name, count) in &json.markers {
-        coverage_marker_counts
-            .add_many(Marker::from_name(name).ok_or_else(|| unknown_name_error("marker", name))?, *count);
+        let position = all_markers().position(|(marker, _)| marker == name);
+        coverage_marker_counts.add_at(position.ok_or_else(|| unknown_name_error("marker", name))?, *count);
     }
     let mut faults_by_family = [0; Family::COUNT];
     for (name, count) in &json.faults_by_kind {

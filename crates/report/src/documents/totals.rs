@@ -68,8 +68,8 @@ pub(super) fn totals_json(totals: &Totals) -> TotalsJson {
         stalled: stalled_runs,
         impossible: unrecoverable_runs,
         markers: coverage_marker_counts
-            .iter()
-            .map(|(coverage_marker, count)| (coverage_marker.name().to_owned(), count))
+            .named_counts()
+            .map(|(name, count)| (name.to_owned(), count))
             .collect(),
     }
 }

@@ -13,7 +13,7 @@ use crate::sections::headline::{failure_name, property_heading, short_property_h
 use crate::text::format::{escape_xml, pluralize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use whitewater_check::markers::Marker;
+use whitewater_check::markers::all_markers;
 use whitewater_check::property::Property;
 use whitewater_components::internal::{ComponentResults, ScenarioResults};
 use whitewater_scenario::internal::MeasureName;
@@ -157,11 +157,8 @@ fn page_title(files: &CampaignFiles) -> String {
 fn descriptions_by_name() -> BTreeMap<&'static str, &'static str> {
     let property_descriptions =
         Property::ALL.into_iter().map(|property| (property.name(), property.description()));
-    let coverage_marker_descriptions = Marker::ALL
-        .into_iter()
-        .map(|coverage_marker| (coverage_marker.name(), coverage_marker.description()));
     let measure_descriptions = MeasureName::all().map(|measure| (measure.name(), measure.description()));
-    property_descriptions.chain(coverage_marker_descriptions).chain(measure_descriptions).collect()
+    property_descriptions.chain(all_markers()).chain(measure_descriptions).collect()
 }
 
 /// Returns the kinds of faults that a capsule (saved failing run) injects: the scripted actions in
@@ -199,7 +196,7 @@ mod tests {
         let descriptions = descriptions_by_name();
         assert_eq!(
             descriptions.len(),
-            Property::ALL.len() + Marker::COUNT + MeasureName::all().count(),
+            Property::ALL.len() + all_markers().count() + MeasureName::all().count(),
             "a name means two things"
         );
         assert!(descriptions.values().all(|description| description.len() > 10), "{descriptions:?}");

@@ -7,7 +7,7 @@ use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText, labeled_list};
 use whitewater_campaign::summary::{ScenarioStatus, Summary, Totals};
-use whitewater_check::markers::Marker;
+use whitewater_check::markers::{Marker, all_markers};
 
 #[doc(hidden)]
 pub use crate::compat::totals::*;
@@ -133,8 +133,8 @@ pub fn totals_text(totals: &Totals) -> StyledText {
     );
     total_line_counts.push(pluralize(totals.faults, "fault"));
     total_line_counts.push(pluralize(totals.steps, "step"));
-    let other_event_counts = totals.markers.iter().filter(|(coverage_marker, _)| {
-        !TOTAL_LINE_EVENTS.iter().any(|(total_line_event, _)| total_line_event == coverage_marker)
+    let other_event_counts = totals.markers.named_counts().filter(|(coverage_marker, _)| {
+        !TOTAL_LINE_EVENTS.iter().any(|(total_line_event, _)| total_line_event.name() == *coverage_marker)
     });
     let mut output = labeled_list("Total:   ", total_line_counts);
     output.append(fault_counts_line("Faults:  ", totals));
@@ -163,13 +163,13 @@ pub(crate) fn fault_counts_line(label: &str, totals: &Totals) -> StyledText {
 fn event_coverage_line(totals: &Totals) -> StyledText {
     let unreached_events: Vec<String> = totals
         .markers
-        .iter()
+        .named_counts()
         .filter(|(_, count)| *count == 0)
-        .map(|(coverage_marker, _)| coverage_marker.to_string())
+        .map(|(coverage_marker, _)| coverage_marker.to_owned())
         .collect();
     let mut output = StyledText::new();
     match unreached_events.is_empty() {
-        true => output.add(Style::Good, format!("All {} markers reached", Marker::COUNT)).end_line(),
+        true => output.add(Style::Good, format!("All {} markers reached", all_markers().count())).end_line(),
         false => output.append(labeled_list("Never reached: ", unreached_events)),
     };
     output
@@ -234,8 +234,8 @@ mod tests {
     #[test]
     fn coverage_line_says_when_all_coverage_markers_were_reached() {
         let mut totals = Totals { runs: 1, ..Totals::default() };
-        Marker::ALL.into_iter().for_each(|coverage_marker| totals.markers.add(coverage_marker));
-        assert_eq!(event_coverage_line(&totals).to_string(), "All 22 markers reached\n");
+        (0..all_markers().count()).for_each(|position| totals.markers.add_at(position, 1));
+        assert_eq!(event_coverage_line(&totals).to_string(), "All 25 markers reached\n");
     }
 
     #[test]

@@ -7,13 +7,13 @@
 use crate::predicate::{self, CompareOp, NodeGroup, Predicate, SyntaxError};
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
-use whitewater_check::markers::Marker;
+use whitewater_check::markers::all_markers;
 
 /// The names of the coverage markers (events counted during a run) that predicates may use. A parsed
 /// predicate refers to a marker by its position in this list.
 #[must_use]
 pub fn coverage_marker_names() -> Vec<&'static str> {
-    Marker::ALL.iter().map(|marker| marker.name()).collect()
+    all_markers().map(|(name, _)| name).collect()
 }
 
 /// A parsed predicate, or its syntax error.

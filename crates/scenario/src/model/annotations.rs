@@ -6,7 +6,7 @@ use crate::model::client_settings::ClientSettings;
 use crate::model::geography::Geography;
 use crate::model::plan::{
     Action, AdminRequest, AnnotatedAction, Chaos, ChaosTrigger, Expect, FaultChoice, Plan, Quantifier,
-    TimelineEntry, Trigger,
+    TimelineEntry, TrafficAction, Trigger,
 };
 use crate::predicate::{Condition, StateDependencies};
 use std::collections::BTreeMap;
@@ -227,12 +227,15 @@ impl Plan {
         self
     }
 
-    /// Returns true if any action's trigger depends on a coverage marker (an event counted during a run).
+    /// Returns true if any action or its trigger depends on a coverage marker (an event counted during a run).
     #[must_use]
     pub fn waits_for_coverage_marker(&self) -> bool {
         let timeline_triggers = self.timeline.iter().filter_map(TimelineEntry::trigger);
         let mut triggers = timeline_triggers.chain(self.chaos.iter().filter_map(Chaos::trigger));
+        let scripted_actions = timeline_actions(self).map(|entry| entry.action);
+        let mut actions = scripted_actions.chain(chaos_actions(self).map(|(_, action)| action));
         triggers.any(|condition| condition.dependencies().intersects(StateDependencies::COVERAGE_MARKERS))
+            || actions.any(|action| *action == Action::Traffic(TrafficAction::ElectAfterRareEvent))
     }
 
     /// Returns an equivalent plan in which every reference to the ID of a removed timeline entry is

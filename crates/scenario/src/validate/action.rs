@@ -71,6 +71,7 @@ impl Action {
             | Self::Ring
             | Self::CutQuorum(_)
             | Self::Quiet
+            | Self::ElectAfterRareEvent
             | Self::Clog(_)
             | Self::Swizzle(_)
             | Self::Heal

@@ -262,3 +262,11 @@ fn network_traffic_actions_survive_serialization_round_trip() {
         assert_eq!(Scenario::parse("a.json", &serialized_plan).unwrap().plan(1).timeline, plan.timeline);
     }
 }
+
+#[test]
+fn election_after_a_rare_event_survives_serialization_round_trip() {
+    let plan = plan_with_fields(r#""nodes": 3, "timeline": [{"at": "1s", "do": "elect_after_rare_event"}]"#);
+    assert_eq!(plan.timeline[0].act, Action::Traffic(TrafficAction::ElectAfterRareEvent));
+    let serialized_plan = Scenario::format_plan(&plan, None, "b");
+    assert_eq!(Scenario::parse("a.json", &serialized_plan).unwrap().plan(1).timeline, plan.timeline);
+}

@@ -15,6 +15,7 @@ mod observer;
 mod operators;
 mod partial_writes;
 mod planted_bugs;
+mod rare_events;
 mod regressions;
 mod rule_mutations;
 mod runs;

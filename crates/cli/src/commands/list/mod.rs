@@ -12,7 +12,7 @@ use crate::input::load::{LoadRequest, LoadedScenario, load};
 use crate::output::{Output, eprint, refuse_to_overwrite_input};
 use clap::ValueEnum;
 use std::path::{Path, PathBuf};
-use whitewater_check::markers::Marker;
+use whitewater_check::markers::all_markers;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_report::list::{Item, document, json_lines, table};
 use whitewater_scenario::internal::MeasureName;
@@ -39,7 +39,7 @@ pub(crate) fn list(
         }
         Some(ListTopic::Faults) => ("faults", fault_docs().into_iter().map(fault_item).collect()),
         Some(ListTopic::Bugs) => ("bugs", planted_in(systems).iter().map(bug_item).collect()),
-        Some(ListTopic::Markers) => ("markers", Marker::ALL.into_iter().map(coverage_counter_item).collect()),
+        Some(ListTopic::Markers) => ("markers", all_markers().map(coverage_counter_item).collect()),
         Some(ListTopic::Measures) => ("measures", MeasureName::all().map(metric_item).collect()),
     };
     if args.topic == Some(ListTopic::Bugs) && items.is_empty() && !global_args.quiet {
@@ -144,8 +144,8 @@ fn property_item(property: Property, format: OutputFormat) -> Item {
     }
 }
 
-fn coverage_counter_item(marker: Marker) -> Item {
-    Item { name: marker.name().to_owned(), about: marker.description().to_owned(), ..Item::default() }
+fn coverage_counter_item((name, about): (&str, &str)) -> Item {
+    Item { name: name.to_owned(), about: about.to_owned(), ..Item::default() }
 }
 
 fn metric_item(measure: MeasureName) -> Item {

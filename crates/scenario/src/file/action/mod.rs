@@ -159,6 +159,11 @@ declare_actions! {
     /// Trigger an election timeout on these nodes.
     "timeout" => Timeout(NodeArgs),
         r#"{ "at": "1s", "do": { "timeout": { "node": "n2" } } }"#;
+    /// Try to make a voter the next leader that has had `configuration_truncated`, `install_inside_log` or
+    /// `crash_inside_step`, and has caught up since. The leader transfers leadership to it, or is crashed for two
+    /// election timeouts, in which the other nodes' vote requests are dropped. Waits until there is such a voter.
+    "elect_after_rare_event" => ElectAfterRareEvent,
+        r#"{ "at": "1s", "do": "elect_after_rare_event" }"#;
     /// Drop matching messages sent from now on.
     "drop" => Drop(MessageFilter),
         r#"{ "at": "1s", "do": { "drop": { "kind": "request_vote", "from": "n2", "nth": 1 } } }"#;
@@ -295,6 +300,7 @@ impl Action {
             Self::Duplicate(filter) => filter.resolve(sampler, &path, plan::Interference::Duplicate),
             Self::Straggle(late_message_args) => late_message_args.resolve(sampler, &path),
             Self::CutQuorum(args) => plan::Action::Traffic(plan::TrafficAction::CutQuorum(args.node.0)),
+            Self::ElectAfterRareEvent => plan::Action::Traffic(plan::TrafficAction::ElectAfterRareEvent),
             Self::Quiet => plan::Action::Traffic(plan::TrafficAction::Quiet),
             Self::Release => plan::Action::Release,
             Self::Deliver(filter) => {
@@ -425,6 +431,7 @@ fn traffic_action_to_json(action: &plan::TrafficAction) -> Json {
         }
         plan::TrafficAction::Stop(node) => node_action_to_json("stop", *node, []),
         plan::TrafficAction::Kill(node) => node_action_to_json("kill", *node, []),
+        plan::TrafficAction::ElectAfterRareEvent => Json::string("elect_after_rare_event"),
         plan::TrafficAction::Quiet => Json::string("quiet"),
     }
 }

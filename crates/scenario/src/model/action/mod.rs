@@ -415,7 +415,10 @@ impl Action {
             | Self::Administer(target, _) => non_fault_action(Some(target)),
             Self::Traffic(TrafficAction::DeliverCopy(_)) => instant_fault(Family::Intercept, None),
             Self::Traffic(TrafficAction::Heartbeat(target)) => non_fault_action(Some(target)),
-            Self::Heal | Self::Release | Self::Nothing | Self::Traffic(TrafficAction::Deliver(_)) => {
+            Self::Heal
+            | Self::Release
+            | Self::Nothing
+            | Self::Traffic(TrafficAction::Deliver(_) | TrafficAction::ElectAfterRareEvent) => {
                 non_fault_action(None)
             }
         }

@@ -44,6 +44,8 @@ pub enum TrafficAction {
     Stop(Target),
     /// Ends processes at once. Their machines stay up, so no write is lost and connections are refused.
     Kill(Target),
+    /// Tries to make a node that has had a rare event, such as a crash inside a step, the next leader.
+    ElectAfterRareEvent,
 }
 
 /// Selects messages for an action. Unlike a [`MessageFilter`], it can refer to nodes by role.
@@ -147,6 +149,7 @@ impl TrafficAction {
             | Self::Straggle(_)
             | Self::CutQuorum(_)
             | Self::Quiet
+            | Self::ElectAfterRareEvent
             | Self::Throttle(_)
             | Self::Links(_)
             | Self::SlowDisk(..)
@@ -164,7 +167,7 @@ impl TrafficAction {
     #[must_use]
     pub fn map_targets(&self, remap: impl Fn(Target) -> Option<Target>) -> Option<Self> {
         Some(match self {
-            Self::Halve | Self::Quiet => self.clone(),
+            Self::Halve | Self::Quiet | Self::ElectAfterRareEvent => self.clone(),
             Self::Partition(groups) => {
                 let remap_group = |group: &Vec<Target>| group.iter().copied().map(&remap).collect();
                 Self::Partition(groups.iter().map(remap_group).collect::<Option<_>>()?)
@@ -228,6 +231,7 @@ impl TrafficAction {
             ),
             Self::Stop(target) => format!("stop {} gracefully", describe_target(*target, resolved_nodes)),
             Self::Kill(target) => format!("kill {}", describe_target(*target, resolved_nodes)),
+            Self::ElectAfterRareEvent => "try to elect a node that has had a rare event".to_owned(),
             Self::Quiet => "suspend random faults".to_owned(),
             Self::Intercept(selector, interference) => describe_message_fault(selector, *interference),
             Self::Deliver(selector) => format!("deliver {} now", selector.describe()),

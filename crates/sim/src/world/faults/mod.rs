@@ -9,6 +9,7 @@ mod groups;
 pub(crate) mod nemesis;
 pub(crate) mod node;
 pub(crate) mod operator;
+mod rare_events;
 mod shutdown;
 pub(crate) mod targets;
 pub(crate) mod timeline;

@@ -12,7 +12,7 @@ use crate::record::trace::{DiskState, RecordDetail, RecordKind};
 use crate::replica::{Ability, ElectionTimer, System};
 use crate::world::World;
 use crate::world::faults::nemesis::DiskWipe;
-use whitewater_check::markers::Marker;
+use whitewater_check::markers::{Marker, RareEvent};
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{CrashMode, ScriptedRequest};
@@ -38,6 +38,7 @@ impl<S: System> World<S> {
             return;
         }
         let unsynced_count = process.disk.unsynced_record_count();
+        let is_inside_step = process.is_blocked_on_sync || process.effects_until_crash == Some(0);
         // Neither a node that stops itself nor a crash of the recovery check is a fault of the scenario.
         // A `stop` or a `kill` has been noted as such.
         let has_exited = process.shutdown == Shutdown::Exited;
@@ -60,6 +61,9 @@ impl<S: System> World<S> {
         environment.metrics.on_crash(node, environment.now);
         if environment.checks_enabled {
             environment.checks.on_crash(at);
+            if is_inside_step {
+                environment.checks.on_rare_event(node, RareEvent::CrashInsideStep);
+            }
         }
         if surviving_count < unsynced_count {
             environment.count_coverage_marker(Marker::WriteLost);

@@ -12,6 +12,7 @@ use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::FollowUp;
 use crate::world::faults::groups::assign_nodes;
+use crate::world::faults::rare_events::{elect_after_rare_event, electable_nodes};
 use crate::world::faults::targets::pick_random_nodes;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::Nanos;
@@ -98,6 +99,7 @@ impl<S: System> World<S> {
             TrafficAction::SlowDisk(_, latency) => Some(self.slow_down_disks(nodes, latency, duration)),
             TrafficAction::Stop(_) => Some(self.stop(nodes, duration, key)),
             TrafficAction::Kill(_) => Some(self.kill(nodes, duration)),
+            TrafficAction::ElectAfterRareEvent => elect_after_rare_event(self, key),
             TrafficAction::Quiet => {
                 self.nemesis.suspend(self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX)));
                 Some(FollowUp::Nothing)
@@ -315,6 +317,9 @@ impl<S: System> World<S> {
         if let Action::Traffic(TrafficAction::Links(fault)) = action {
             let nodes = self.select_nodes(fault.node, key);
             return nodes.is_some_and(|nodes| self.choose_peers(fault.peer, nodes, key).is_some());
+        }
+        if *action == Action::Traffic(TrafficAction::ElectAfterRareEvent) {
+            return electable_nodes(self) != 0;
         }
         let Some(selector) = action.message_selector() else { return false };
         let Some(selector) = self.resolve_sender_and_receiver(&selector, key) else { return false };

@@ -10,7 +10,6 @@ use crate::verdict::ExpectationResult;
 use crate::world::World;
 use crate::world::request_outcomes::AdminRequestLog;
 use completions::CompletionTracker;
-use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{Command, Nanos, NodeId, Term};
@@ -116,7 +115,7 @@ impl<S: System> World<S> {
         if self.observer.is_some() {
             self.notify_observer();
         }
-        let seen_markers = self.environment.checks.markers().nonzero_mask();
+        let seen_markers = self.environment.checks.markers().full_mask();
         // The checker counts coverage markers without setting a change flag, so detect new markers here.
         if self.expectation_watcher.seen_coverage_markers != seen_markers {
             self.expectation_watcher.seen_coverage_markers = seen_markers;
@@ -281,6 +280,6 @@ impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
     }
 
     fn marker(&self, marker_index: usize) -> u64 {
-        self.environment.checks.markers().count(Marker::ALL[marker_index])
+        self.environment.checks.markers().count_at(marker_index)
     }
 }

@@ -1,20 +1,25 @@
 //! Planted bugs that show up only when several Raft extensions are enabled together, or when one
-//! message type is delayed. The `campaign/combined` scenario finds these bugs.
+//! message type is delayed. The `campaign/combined` scenario finds most of these bugs. `campaign/aftermath`
+//! finds those that damage a follower's state which only a leader reads.
 
 use crate::whitewater::bugs::reads::STALE_READ_PROPERTIES;
 use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
 use whitewater_check::types::Command;
 use whitewater_raft::rules::{FeatureRules, leaves_joint};
-use whitewater_raft::types::Role;
+use whitewater_raft::types::{Role, Snapshot};
 
-/// The name of the fuzzing campaign that must find the bugs in this module.
-pub(super) const CAMPAIGN_NAME: &str = "combined";
+const COMBINED: &str = "combined";
+const AFTERMATH: &str = "aftermath";
+
+/// The names of the fuzzing campaigns that must find the bugs in this module.
+pub(super) const CAMPAIGN_NAMES: [&str; 2] = [COMBINED, AFTERMATH];
 
 /// A planted bug in a Raft extension such as PreVote or leases. It may replace one of the
 /// [`FeatureRules`], whereas a plain [`Bug`] can replace only a core rule or the driver.
 pub(super) struct FeatureInteractionBug {
     pub(super) bug: Bug,
+    pub(super) campaign: &'static str,
     pub(super) replace_feature_rule: fn(&mut FeatureRules<Command>),
 }
 
@@ -30,6 +35,8 @@ const FEATURE_INTERACTION_BUGS: &[FeatureInteractionBug] = &[
     READ_QUORUM_COUNTS_LEARNERS,
     LEASE_STARTS_AT_HEARTBEAT_RESEND,
     NEW_SNAPSHOT_RESTARTS_TRANSFER,
+    ROLLBACK_FORGETS_REMOVED_PEER,
+    INSTALL_KEEPS_OLD_SNAPSHOT_STATE,
 ];
 
 /// Leaves the core rules unchanged, for a bug that replaces only one of the [`FeatureRules`].
@@ -45,6 +52,7 @@ pub(super) const ACKNOWLEDGES_CONFIG_BEFORE_COMMIT: FeatureInteractionBug = Feat
         hunted_in: BugCampaign::Membership,
         plant: NO_CORE_RULE_CHANGE,
     },
+    campaign: COMBINED,
     replace_feature_rule: |rules| rules.change_is_complete = |state| !state.members.is_joint(),
 };
 
@@ -62,6 +70,7 @@ pub(super) const INHERITED_JOINT_CONFIG_NEVER_LEFT: FeatureInteractionBug = Feat
             };
         }),
     },
+    campaign: COMBINED,
     replace_feature_rule: |_| {},
 };
 
@@ -80,6 +89,7 @@ pub(super) const LATE_PRE_VOTE_STARTS_ELECTION: FeatureInteractionBug = FeatureI
         hunted_in: BugCampaign::Production,
         plant: NO_CORE_RULE_CHANGE,
     },
+    campaign: COMBINED,
     replace_feature_rule: |rules| rules.awaits_pre_votes = |state| state.role == Role::Follower,
 };
 
@@ -93,6 +103,7 @@ pub(super) const READ_QUORUM_COUNTS_LEARNERS: FeatureInteractionBug = FeatureInt
         hunted_in: BugCampaign::Membership,
         plant: NO_CORE_RULE_CHANGE,
     },
+    campaign: COMBINED,
     replace_feature_rule: |rules| {
         rules.counts_for_reads = |members, voters, node| voters.union(members.learners).contains(node);
     },
@@ -108,6 +119,7 @@ pub(super) const LEASE_STARTS_AT_HEARTBEAT_RESEND: FeatureInteractionBug = Featu
         hunted_in: BugCampaign::Leases,
         plant: NO_CORE_RULE_CHANGE,
     },
+    campaign: COMBINED,
     replace_feature_rule: |rules| rules.round_start = |_, resent_at| resent_at,
 };
 
@@ -121,5 +133,39 @@ pub(super) const NEW_SNAPSHOT_RESTARTS_TRANSFER: FeatureInteractionBug = Feature
         hunted_in: BugCampaign::Snapshots,
         plant: NO_CORE_RULE_CHANGE,
     },
+    campaign: COMBINED,
     replace_feature_rule: |rules| rules.snapshot_patience = 0,
+};
+
+pub(super) const ROLLBACK_FORGETS_REMOVED_PEER: FeatureInteractionBug = FeatureInteractionBug {
+    bug: Bug {
+        name: "rollback-forgets-peer",
+        about: "When a node's removal is truncated from the log, it is not put back on the list of peers.",
+        section: "§6",
+        properties: &[Property::Progress],
+        seen: &[],
+        hunted_in: BugCampaign::Membership,
+        plant: NO_CORE_RULE_CHANGE,
+    },
+    campaign: AFTERMATH,
+    replace_feature_rule: |rules| {
+        rules.peers_after_rollback =
+            |restored, removed| restored.iter().filter(|node| removed.contains(*node)).collect();
+    },
+};
+
+pub(super) const INSTALL_KEEPS_OLD_SNAPSHOT_STATE: FeatureInteractionBug = FeatureInteractionBug {
+    bug: Bug {
+        name: "install-keeps-old-state",
+        about: "After an install that keeps part of the log, a node sends its old snapshot under the new index.",
+        section: "§7",
+        properties: &[Property::StateMachineSafety],
+        seen: &[],
+        hunted_in: BugCampaign::Snapshots,
+        plant: NO_CORE_RULE_CHANGE,
+    },
+    campaign: AFTERMATH,
+    replace_feature_rule: |rules| {
+        rules.snapshot_after_install = |installed, replaced| Snapshot { state: replaced.state, ..installed };
+    },
 };

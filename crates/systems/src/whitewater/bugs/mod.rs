@@ -78,13 +78,13 @@ impl Bug {
     /// The name of the campaign that must find the bug: one of [`campaigns`].
     #[must_use]
     pub fn campaign(&self) -> &'static str {
-        combined::find_by_name(self.name).map_or(self.hunted_in.name(), |_| combined::CAMPAIGN_NAME)
+        combined::find_by_name(self.name).map_or(self.hunted_in.name(), |feature_bug| feature_bug.campaign)
     }
 }
 
 /// The names of all bug-finding campaigns, including those that have no [`BugCampaign`] variant.
 pub fn campaigns() -> impl Iterator<Item = &'static str> + Clone {
-    BugCampaign::ALL.into_iter().map(BugCampaign::name).chain([combined::CAMPAIGN_NAME])
+    BugCampaign::ALL.into_iter().map(BugCampaign::name).chain(combined::CAMPAIGN_NAMES)
 }
 
 /// A fuzzing campaign (a randomized scenario run with many seeds) that must detect planted bugs.
@@ -300,6 +300,7 @@ pub const BUGS: &[Bug] = &[
     combined::INHERITED_JOINT_CONFIG_NEVER_LEFT.bug,
     snapshots::SNAPSHOT_DISCARDS_MATCHING_SUFFIX,
     snapshots::SNAPSHOT_KEEPS_CONFLICTING_SUFFIX,
+    combined::INSTALL_KEEPS_OLD_SNAPSHOT_STATE.bug,
     snapshots::INSTALLS_OLD_SNAPSHOT,
     replication::KEEPS_CONFLICTING_ENTRIES,
     replication::KEEPS_CONFLICTING_TAIL,
@@ -345,6 +346,7 @@ pub const BUGS: &[Bug] = &[
     snapshots::SKIPS_SNAPSHOT_RESTORE_ON_RESTART,
     snapshots::RESTORES_ONLY_OWN_SNAPSHOTS,
     storage::TRUNCATION_NOT_PERSISTED,
+    combined::ROLLBACK_FORGETS_REMOVED_PEER.bug,
     progress::ELECTION_TIMEOUT_NOT_RANDOMIZED,
     snapshots::SNAPSHOT_STATE_NEWER_THAN_ITS_INDEX,
     clients::EXPIRES_SESSIONS_BY_LOCAL_CLOCK,
