@@ -8,6 +8,7 @@ pub use crate::text::{format_number, pluralize, printable};
 pub use crate::why::single_run::{
     apply_expectations_to_run, explain_single_run, explain_unless_contents_are_missing,
 };
+pub use crate::why::write_order::passes_with_ordered_writes;
 
 use crate::jobs::batch::Batch;
 use crate::recording::Recording;

@@ -212,6 +212,12 @@ pub(crate) fn is_receipt_of(record: &Record, message_name: &str) -> bool {
     received_kind(record.what).is_some_and(|kind| kind.standard_name() == message_name)
 }
 
+/// Returns true for the kinds of messages that answer another.
+pub(crate) fn is_reply_kind(kind: Kind) -> bool {
+    matches!(kind, Kind::RequestVoteReply | Kind::AppendEntriesReply)
+        || kind.standard_name().ends_with("Reply")
+}
+
 /// Returns true if `record` is a reply that grants a vote or reports success. A PreVoteReply has no
 /// such flag in the trace: its payload has a `count` of 1 if the pre-vote is granted.
 pub(crate) fn is_positive_reply(record: &Record) -> bool {

@@ -28,7 +28,7 @@ pub(super) fn detail_to_explain_run(
         include_node_log: recorded_detail.include_node_log
             || has_failure && may_have_lost_metadata(recording),
         include_record_contents: recorded_detail.include_record_contents
-            || has_failure && has_corrupted_entry(recording),
+            || has_failure && (has_corrupted_entry(recording) || has_lowered_stored_term(recording)),
         tracked_conditions: if has_failure { Vec::new() } else { unmet_conditions(plan, verdict) },
     }
 }
@@ -51,13 +51,24 @@ fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Conditio
     predicate_conditions.chain(plan.expected_conditions().cloned()).filter(is_unmet).collect()
 }
 
-/// Returns true if a crash lost an unsynced write, and some write in the run contained only
+/// Returns true if a node crashed, and some write in the run contained only
 /// metadata (no term and no entries). The names of such metadata values appear only in the nodes'
 /// diagnostic log output.
 fn may_have_lost_metadata(recording: &Recording) -> bool {
     let trace_events = || recording.trace().records().iter().map(|record| record.event());
-    trace_events().any(|event| matches!(event, TraceEvent::Crashed { lost: 1.., .. }))
+    trace_events().any(|event| matches!(event, TraceEvent::Crashed { .. }))
         && trace_events().any(|event| matches!(event, TraceEvent::Wrote { term: 0, from: None, .. }))
+}
+
+/// Returns true if the term on some disk fell. Only its contents tell a write of term 0 from a write without a term.
+fn has_lowered_stored_term(recording: &Recording) -> bool {
+    recording.node_ids().any(|node| {
+        recording
+            .history(node)
+            .frames
+            .windows(2)
+            .any(|states| states[1].1.stored_term < states[0].1.stored_term)
+    })
 }
 
 /// Returns true if a follower stored an entry from an AppendEntries that no node had ever created,

@@ -4,6 +4,8 @@
 use crate::recording::Moment;
 use crate::recording::node_history::NodeState;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
+use crate::why::facts::Fact::{After, Does, NeverSince};
+use crate::why::facts::{Act, State, say};
 use crate::why::format::{
     format_entry, format_entry_range, format_entry_with_command, format_trigger, join_list,
 };
@@ -40,15 +42,20 @@ impl Explainer<'_> {
         };
         let was_free_to_apply =
             !is_blocked && recording.stored_entry(node, last_applied + 1, last_time_point).is_some();
+        // A node may apply the entry, and only fail to report that.
+        let is_applied = self.records(recording.trace_len(unapplied_since), usize::MAX).any(|(_, record)| {
+            (record.node, record.what) == (node, RecordKind::Applied)
+                && record.event().log_index() == last_applied + 1
+        });
         if was_free_to_apply
+            && !is_applied
             && self.inbox_idle_time(node, unapplied_since.max(disk_log_change.moment), last_time_point)
                 > recording.election_timeout_max
         {
-            let text = format!(
-                "{node} advances commitIndex to {} but never applies entry {}",
-                recording.state(node, unapplied_since).commit_index,
-                last_applied + 1
-            );
+            let (commit_index, index) =
+                (recording.state(node, unapplied_since).commit_index, last_applied + 1);
+            let text = say!("{node} advances commitIndex to {commit_index} but never applies entry {index}")
+                .stating(NeverSince(Act::Applies(index), recording.trace_len(unapplied_since)));
             self.blame_step(node, unapplied_since, "figure 2", text);
         }
     }
@@ -91,9 +98,11 @@ impl Explainer<'_> {
             .last_record_pos(node, RecordKind::Started, 0, pos)
             .map_or(0, |start_pos| self.record_at(start_pos).step);
         let step_ended = recording.moments()[time_point].ended == Some((record.step, node));
+        // A node that persists its commit index may apply at startup what it had committed before.
+        let step_pos = recording.trace().step_start(record.step).map_or(pos, |(pos, _)| pos);
         if let Some(out_of_order_pos) = self.find_out_of_order_apply(node, pos) {
             self.explain_out_of_order_apply(out_of_order_pos);
-        } else if record.step == start_step {
+        } else if record.step == start_step && self.highest_commit_index(node, step_pos) < index {
             let text = (
                 LineTopic::Apply,
                 format!(
@@ -114,10 +123,11 @@ impl Explainer<'_> {
         {
             let text = (
                 LineTopic::Apply,
-                format!(
+                say!(
                     "{node} applies {entry_text}, beyond its commitIndex {}",
-                    recording.state(node, time_point).commit_index
-                ),
+                    After(State::CommitIndex(recording.state(node, time_point).commit_index))
+                )
+                .stating(Does(Act::Applies(index))),
             );
             self.blame_record(pos, "figure 2", text);
         } else {

@@ -5,6 +5,8 @@
 use crate::recording::Moment;
 use crate::recording::node_history::NodeState;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
+use crate::why::facts::Fact::{After, WhenSent};
+use crate::why::facts::{State, say};
 use crate::why::format::{
     format_entry, format_message, format_node_list, format_optional_entry, format_trigger, nodes_in_mask,
 };
@@ -52,18 +54,39 @@ impl Explainer<'_> {
             (Role::Follower | Role::Candidate, RecordKind::Started)
                 if self.was_committed_before_restart(node, index, entry, time_point) => {}
             (Role::Follower | Role::Candidate, _) => {
-                let text = (
-                    LineTopic::Commit,
-                    format!(
-                        "{node} marks {} committed{}, without hearing from a leader",
-                        format_entry(index, entry),
-                        format_trigger(event)
-                    ),
-                );
-                self.blame_step(node, time_point, "§5.3", text);
+                self.explain_local_commit(node, index, entry, time_point, pos)
             }
         }
         self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point));
+    }
+
+    /// Explains a commit by a non-leader in a step that handles no message.
+    fn explain_local_commit(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        entry: Entry,
+        time_point: Moment,
+        pos: usize,
+    ) {
+        let trigger = format_trigger(self.record_at(pos));
+        let text = say!("{node} marks {} committed{trigger}", After(State::Entry(index, Some(entry))));
+        // A follower may act on a leader's message only once its own fsync has finished.
+        let start_pos = self.last_record_pos(node, RecordKind::Started, 0, pos + 1).unwrap_or(0);
+        let mut messages = self.records(start_pos, pos).filter(|(_, record)| {
+            record.node == node
+                && matches!(record.what, RecordKind::Received(Kind::AppendEntries | Kind::InstallSnapshot))
+        });
+        let Some((_, message)) = messages.next_back() else {
+            let text = say!("{}, without hearing from a leader", text);
+            return self.blame_step(node, time_point, "§5.3", (LineTopic::Commit, text));
+        };
+        if self.node_ids().all(|other| self.highest_commit_index(other, pos) < index) {
+            let text = say!("{}, although no node has committed it", text);
+            return self.blame_step(node, time_point, "§5.3", (LineTopic::Commit, text));
+        }
+        self.add_step_line(Priority::FOLLOWER_COMMIT, node, time_point, "§5.3", (LineTopic::Commit, text));
+        self.queue_explanation(ExplainTask::Commit(message.peer, index, time_point));
     }
 
     /// Returns true if a node that has just started may consider `index` committed: either the node's
@@ -541,6 +564,21 @@ impl Explainer<'_> {
                 format_trigger(record)
             );
             self.blame_record(pos, "§7", (LineTopic::Commit, text));
+        } else if let Some(sent_state) =
+            self.finished_step_end(record.cause, leader).map(|end| self.recording.state(leader, end))
+            && self
+                .highest_commit_index(leader, self.recording.trace_len(send_time_point))
+                .max(sent_state.covered)
+                < index
+        {
+            let text = say!(
+                "{node} marks {} committed{}, although {leader}'s commitIndex was {}",
+                format_entry(index, entry),
+                format_trigger(record),
+                WhenSent(State::CommitIndex(sent_state.commit_index))
+            );
+            // The trace does not show the leaderCommit of the message, so either node may be at fault.
+            self.add_line(Priority::UNATTRIBUTED_VIOLATION, pos, "figure 2", (LineTopic::Commit, text));
         } else {
             let text =
                 (LineTopic::Commit, format!("{node} learns from {leader} that index {index} is committed"));

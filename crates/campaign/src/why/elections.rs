@@ -3,8 +3,10 @@
 //! checks that a node votes only once per term, even across restarts.
 
 use crate::recording::Moment;
-use crate::recording::indexed_trace::sent_kind;
+use crate::recording::indexed_trace::{received_kind, sent_kind};
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
+use crate::why::facts::Fact::{Before, NotYet, VotedFor};
+use crate::why::facts::{Act, State, say};
 use crate::why::format::{
     candidate_name, format_entry, format_log_end, format_trigger, join_list, nodes_in_mask,
 };
@@ -39,6 +41,9 @@ impl Explainer<'_> {
             state.role == Role::Leader && state.term == term
         };
         let Some(time_point) = self.recording.history(node).first_moment_where(0, is_leader) else { return };
+        if self.check_leads_without_election(node, term, time_point) {
+            return;
+        }
         let replies = self.vote_replies(node, term, time_point);
         let voter_mask =
             replies.granted_votes.iter().fold(node.bit(), |node_mask, (voter, _)| node_mask | voter.bit());
@@ -93,6 +98,51 @@ impl Explainer<'_> {
         }
         self.queue_explanation(ExplainTask::Votes(node, term));
         self.queue_leader_log_explanations(node, term, time_point);
+    }
+
+    /// Blames a follower that makes itself leader of the term that it is in, in the step that ends at `time_point`.
+    /// An election begins a new term (§5.2).
+    fn check_leads_without_election(&mut self, node: NodeId, term: Term, time_point: Moment) -> bool {
+        let Some((pos, event)) = self.recording.step_event(node, time_point) else { return false };
+        let before = self.recording.state(node, self.recording.moment_before(pos));
+        let votes =
+            self.collect_votes(|voter_and_term| voter_and_term == (node, term)).into_values().flatten();
+        let sent_votes = votes
+            .filter(|(_, vote_pos)| *vote_pos < self.recording.trace_len(time_point))
+            .map(|(vote, _)| vote);
+        let votes =
+            Vec::from_iter(sent_votes.chain(before.stored_vote.filter(|_| before.stored_term == term)));
+        let was_candidate = self
+            .recording
+            .history(node)
+            .frames
+            .iter()
+            .any(|(_, state)| (state.role, state.term) == (Role::Candidate, term));
+        // A system may bootstrap its first leader in the term that its nodes start with.
+        let has_received_term = self.records(0, pos).any(|(_, record)| {
+            record.node == node && Term::from(record.term) == term && received_kind(record.what).is_some()
+        });
+        if !before.up
+            || before.term != term
+            || term == 0
+            || !has_received_term
+            || was_candidate
+            || votes.contains(&node)
+        {
+            return false;
+        }
+        let mut text = say!(
+            "{node} becomes leader of term {term}{}, although it never started an election for that term; it was a {} in it",
+            format_trigger(event),
+            Before(State::Role(before.role))
+        );
+        if let Some(&vote) = votes.first() {
+            text = say!("{}, and had voted for {vote}", text).stating(VotedFor(vote, term));
+        }
+        let text = text.stating(Before(State::Term(term))).stating(NotYet(Act::RequestsVotes(term)));
+        self.blame_step(node, time_point, "§5.2", (LineTopic::Election, text));
+        self.explain_quorum_config(QuorumKind::Election, node, time_point, before.members, node.bit());
+        true
     }
 
     /// Collects the RequestVote replies that `node` received up to `time_point`, since it entered `term` or

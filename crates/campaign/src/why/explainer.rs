@@ -4,6 +4,8 @@
 use crate::recording::indexed_trace::{begins_step, sent_kind};
 use crate::recording::{Moment, Recording};
 use crate::why::Line;
+use crate::why::facts::Sentence;
+use crate::why::facts::verify::Place;
 use crate::why::format::{format_trigger, nodes_in_mask};
 use crate::why::priority::{Priority, line_weight};
 use std::cell::{Cell, OnceCell};
@@ -68,17 +70,23 @@ pub(super) enum LineTopic {
 }
 
 /// The text of an explanation line, paired with the kind of event that the line describes.
-pub(super) struct LineText(LineTopic, String);
+pub(super) struct LineText(LineTopic, Sentence);
 
 impl From<String> for LineText {
     fn from(text: String) -> Self {
-        Self(LineTopic::Other, text)
+        Self(LineTopic::Other, text.into())
     }
 }
 
-impl From<(LineTopic, String)> for LineText {
-    fn from((topic, text): (LineTopic, String)) -> Self {
-        Self(topic, text)
+impl From<Sentence> for LineText {
+    fn from(sentence: Sentence) -> Self {
+        Self(LineTopic::Other, sentence)
+    }
+}
+
+impl<T: Into<Sentence>> From<(LineTopic, T)> for LineText {
+    fn from((topic, text): (LineTopic, T)) -> Self {
+        Self(topic, text.into())
     }
 }
 
@@ -90,6 +98,8 @@ pub(super) struct Explainer<'a> {
     /// The log entry that the explanation is about, with its index: some nodes hold it, others lack it.
     pub(super) disputed_entry: Option<(Index, Entry)>,
     pub(super) lines: Vec<RankedLine>,
+    /// A bitmask of the nodes that keep the cluster from recovering, or on which the violation occurs.
+    pub(super) failing_nodes: u64,
     /// Whether the failure depends on how the nodes measure time, so that clock faults matter.
     pub(super) depends_on_clocks: bool,
     /// The `(node, time point)` pairs at which a node's cluster configuration affected the failure. Each of
@@ -139,6 +149,7 @@ impl<'a> Explainer<'a> {
             recording,
             verdict,
             disputed_entry: None,
+            failing_nodes: 0,
             depends_on_clocks: false,
             configs_to_check: Vec::new(),
             stale_config_step: None,
@@ -278,8 +289,15 @@ impl<'a> Explainer<'a> {
         priority: Option<Priority>,
         (pos, location): (usize, At),
         paper_section: &'static str,
-        LineText(topic, text): LineText,
+        LineText(topic, Sentence { text, facts }): LineText,
     ) {
+        let place = Place::new(self.recording, pos, location);
+        let false_fact = facts.into_iter().find(|fact| !place.supports(*fact));
+        debug_assert_eq!(false_fact, None, "step {} of the run contradicts `{text}`", location.step);
+        // A user is better served by a missing line than by a false one, or by a panic.
+        if false_fact.is_some() {
+            return;
+        }
         let causal_depth = self.causal_depth;
         let line = Line { at: location, text, section: paper_section.into(), broken: priority.is_none() };
         let importance = line_weight(priority, causal_depth);
@@ -309,6 +327,12 @@ impl<'a> Explainer<'a> {
         self.lines.iter().filter(move |ranked_line| {
             ranked_line.line.at.step == step && begins_step(self.record_at(ranked_line.trace_pos).what)
         })
+    }
+
+    /// Returns the time point at which `node` finished `step`, unless a crash or the end of the run interrupted it.
+    pub(super) fn finished_step_end(&self, step: u32, node: NodeId) -> Option<Moment> {
+        let time_point = self.recording.step_end(step, node);
+        (self.recording.moments()[time_point].ended == Some((step, node))).then_some(time_point)
     }
 
     /// Returns the trace record at position `pos`.

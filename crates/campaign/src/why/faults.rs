@@ -294,10 +294,9 @@ impl Explainer<'_> {
     /// Describes the data that the trace record at position `pos` writes to disk. Returns `None` if the
     /// record is not a write.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these records are writes")]
-    fn describe_write(&self, pos: usize) -> Option<String> {
+    pub(super) fn describe_write(&self, pos: usize) -> Option<String> {
         let raft_state_text = match self.record_at(pos).event() {
-            TraceEvent::Wrote { from: None, term: 0, .. } => None,
-            TraceEvent::Wrote { from: None, term, .. } => Some(format!("term {term}")),
+            TraceEvent::Wrote { from: None, .. } => self.written_term(pos).map(|term| format!("term {term}")),
             TraceEvent::Wrote { from: Some(first_index), entries: 0, .. } => {
                 Some(format!("truncation from index {first_index}"))
             }

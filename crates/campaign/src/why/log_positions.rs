@@ -5,6 +5,7 @@
 
 use crate::recording::indexed_trace::is_receipt_of;
 use crate::why::explainer::{Explainer, LineTopic};
+use crate::why::facts::{Sentence, say};
 use crate::why::format::{format_log_end, message_name};
 use crate::why::priority::Priority;
 
@@ -14,8 +15,9 @@ impl Explainer<'_> {
         &mut self,
         request_pos: usize,
         paper_section: &'static str,
-        (topic, text): (LineTopic, String),
+        (topic, text): (LineTopic, impl Into<Sentence>),
     ) {
+        let text: Sentence = text.into();
         let request = self.record_at(request_pos);
         // No candidate can be behind an empty log, so then the request cannot have misled the voter.
         let is_log_empty =
@@ -25,15 +27,20 @@ impl Explainer<'_> {
         } else if self.recording.log_position(request.step).is_none() {
             let fields =
                 if is_receipt_of(request, "AppendEntries") { "prevLogTerm" } else { "last log entry" };
-            let text = format!(
-                "{text}; either this is wrong, or {} sent a wrong {fields} (report `log_position` to see which)",
-                request.peer
+            let text = say!(
+                "{}; either this is wrong, or {} sent a wrong {fields} (report `log_position` to see which)",
+                text,
+                request.peer.to_string()
             );
             self.add_line(Priority::UNATTRIBUTED_VIOLATION, request_pos, paper_section, (topic, text));
         } else if let Some((send_pos, paper_section, misstatement)) = self.find_misstatement(request_pos) {
             self.blame_record(send_pos, paper_section, misstatement);
-            let decision =
-                text.split(';').next().and_then(|text| text.split(", although").next()).unwrap_or_default();
+            let decision = text
+                .text
+                .split(';')
+                .next()
+                .and_then(|text| text.split(", although").next())
+                .unwrap_or_default();
             let text = format!("{decision}, misled by that request");
             self.add_line(Priority::VIOLATION_SYMPTOM, request_pos, paper_section, (topic, text));
         } else {

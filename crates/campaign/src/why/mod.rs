@@ -21,7 +21,8 @@
 //! | a node used a configuration | `membership` |
 //! | a pre-vote or a leadership transfer started an election | `pre_vote`, `transfer` |
 //! | a violation for which the checker identified the faulty step | `extension_violations` |
-//! | a node took, sent or restored a snapshot | `snapshots` |
+//! | a node took, sent or restored a snapshot | `snapshots`, `snapshot_writes` |
+//! | a crash interrupted a step of the failing node | `interrupted_steps` |
 //! | a node ran on with lost state, or halted without a loss | `lost_state` |
 //! | the term or the commit index of a node fell | `terms` |
 //! | the cluster makes no progress, or misses an expectation | `liveness` |
@@ -30,7 +31,8 @@
 //! adds violated protocol invariants. `line_selection` picks and orders the lines, including the
 //! relevant faults from `faults` and `network`. `reported_fields` detects which message fields the
 //! system under test omits, and `quorums` applies the quorum sizes that the system declares.
-//! `format` turns values into text. `priority` ranks the kinds of lines.
+//! `format` turns values into text. `priority` ranks the kinds of lines. `facts` has the reasons and counts that
+//! lines state, and verifies them.
 
 mod applied_entries;
 mod clients;
@@ -39,8 +41,10 @@ mod durability;
 mod elections;
 mod explainer;
 mod extension_violations;
+mod facts;
 mod faults;
 mod format;
+mod interrupted_steps;
 mod invariants;
 mod line_selection;
 mod liveness;
@@ -58,9 +62,11 @@ mod replication;
 mod reported_fields;
 mod roots;
 pub(crate) mod single_run;
+mod snapshot_writes;
 mod snapshots;
 mod terms;
 mod transfer;
+pub(crate) mod write_order;
 
 pub(crate) use crate::why::liveness::expectations::apply_expectations_to_run;
 

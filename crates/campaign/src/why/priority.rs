@@ -73,6 +73,14 @@ impl Priority {
     pub(super) const POSSIBLY_ERASED_VOTE: Self = Self(200);
     /// The simulator stops injecting faults, so the cluster must make progress from here on.
     pub(super) const FAULT_INJECTION_END: Self = Self(200);
+    /// Who is a member of a cluster that has stopped making progress, and which nodes disagree.
+    pub(super) const STALLED_MEMBERSHIP: Self = Self(196);
+    /// The last election in such a cluster, and what ended its leaders' terms.
+    pub(super) const LEADER_CHANGE: Self = Self(195);
+    /// The failing node's last snapshot, interrupted step or truncated configuration.
+    pub(super) const LAST_WRITE: Self = Self(192);
+    /// The last step of a node that does not catch up, and its state afterwards.
+    pub(super) const STUCK_NODE: Self = Self(191);
     /// A summary of the leader's state in a cluster that has stopped making progress.
     pub(super) const STALLED_LEADER: Self = Self(190);
     /// A leader resends an AppendEntries that was rejected.
@@ -158,8 +166,8 @@ impl Priority {
     pub(super) const READ_REQUEST: Self = Self(104);
     /// A leader commits an entry, and the trace shows which followers' acks it counted.
     pub(super) const COMMIT_WITH_KNOWN_ACKS: Self = Self(100);
-    /// A log write that a crash interrupts.
-    pub(super) const INTERRUPTED_WRITE: Self = Self(100);
+    /// The restart of the failing node, with what it found on disk.
+    pub(super) const RECOVERED_STATE: Self = Self(102);
     /// A node restarts.
     pub(super) const NODE_RESTART: Self = Self(100);
     /// A node restores a snapshot.

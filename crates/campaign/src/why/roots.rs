@@ -4,6 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::indexed_trace::is_sent;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
+use crate::why::format::nodes_in_mask;
 use crate::why::format::{format_admin_request, format_entry_with_command, format_message, format_trigger};
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
@@ -63,8 +64,27 @@ impl Explainer<'_> {
         self.run_explain_tasks();
         self.check_configurations();
         self.blame_first_mismatched_ack();
-        if let Some(first_violation) = first_violation.filter(|_| self.lines.len() < 2) {
+        let lacks_lines = self.lines.len() < 2;
+        self.failing_nodes |= first_violation.map_or(0, |violation| violation.at.node.bit());
+        if first_violation.is_some() || verdict.stalled.is_some() {
+            self.show_last_writes(
+                self.recording.trace().records().partition_point(|record| record.time <= end_time),
+            );
+        }
+        if let Some(first_violation) =
+            first_violation.filter(|_| self.lines.len() < 2 || lacks_lines && !self.has_blamed_step())
+        {
             self.explain_failing_step(first_violation);
+        }
+    }
+
+    /// Shows what the failing nodes last did to their disks before trace position `end_pos`.
+    fn show_last_writes(&mut self, end_pos: usize) {
+        self.check_snapshot_writes(end_pos);
+        for node in nodes_in_mask(self.failing_nodes) {
+            self.show_last_snapshot_write(node, end_pos);
+            self.show_last_interrupted_step(node, end_pos);
+            self.show_config_rollback(node, end_pos);
         }
     }
 
@@ -378,7 +398,9 @@ impl Explainer<'_> {
         }
         if violation.property == Property::TermsGoUp {
             let violation_time_point = self.recording.step_end(violation.at.step, node);
-            self.check_term_decrease(node, 0, violation_time_point);
+            if !self.check_term_decrease(node, 0, violation_time_point) {
+                self.check_term_overwrite(node, self.recording.trace_len(violation_time_point));
+            }
         }
         let end_pos = self.recording.trace_len(self.recording.step_end(violation.at.step, node));
         let crash_pos = self.last_record_pos(node, RecordKind::Crashed, 0, end_pos);

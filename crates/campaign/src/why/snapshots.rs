@@ -4,10 +4,10 @@
 use crate::recording::Moment;
 use crate::recording::indexed_trace::{is_sent, received_kind, sent_kind};
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
+use crate::why::facts::say;
 use crate::why::format::{format_entry, format_optional_entry, join_list};
 use crate::why::priority::Priority;
 use std::collections::BTreeSet;
-use whitewater_check::observe::Kind;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::{Payload, TraceEvent};
@@ -147,7 +147,7 @@ impl Explainer<'_> {
         let is_message =
             |event: &Record| received_kind(event.what).is_some() && AdminEvent::from_record(event).is_none();
         let sender = event.filter(|(_, event)| is_message(event)).map(|(_, event)| event.peer);
-        let snapshot_owner_text = sender.map_or("its own".to_owned(), |sender| format!("{sender}'s"));
+        let snapshot_owner_text = sender.map_or("its stored".to_owned(), |sender| format!("{sender}'s"));
         let applied_index = snapshot_state_index(record);
         let mut text = format!("{node} restores {snapshot_owner_text} snapshot at index {index}");
         if applied_index != index {
@@ -179,22 +179,17 @@ impl Explainer<'_> {
             return;
         };
         let (node, applied_index) = (record.node, snapshot_state_index(record));
-        let event = self.recording.trace().step_start(record.step);
-        let event = event.filter(|(_, event)| event.what == RecordKind::Received(Kind::InstallSnapshot));
-        let (arrival_pos, install_event) = event.unzip();
-        let text = match install_event {
-            Some(event) => format!("{node} installs {}'s snapshot at index {index}", event.peer),
-            None => format!("{node} takes a snapshot at index {index}"),
-        };
+        let write = self.snapshot_write_at(pos).expect("the record writes a snapshot");
+        let ((arrival_pos, install_event), text) = (write.arrival.unzip(), write.describe());
         if applied_index == index {
             return self.add_line(Priority::SNAPSHOT_WRITTEN, pos, "§7", (LineTopic::Snapshot, text));
         }
-        let text = format!("{text}, which contains the state at index {applied_index}");
+        let text = say!("{}, which contains the state at index {applied_index}", text);
         let Some((arrival_pos, sender)) =
             arrival_pos.zip(install_event.map(|install_record| install_record.peer))
         else {
             let text = match applied_index < index && self.last_applied_before(node, pos) >= index {
-                true => format!(
+                true => say!(
                     "{node} compacts its log on disk up to index {index}, while its snapshot still \
                  has the old state at index {applied_index}"
                 ),
@@ -208,8 +203,9 @@ impl Explainer<'_> {
             let chunk_noun = if chunk_numbers.len() == 1 { "chunk" } else { "chunks" };
             let text = (
                 LineTopic::Snapshot,
-                format!(
-                    "{text}: it had received {chunk_noun} {} of {chunk_sender}'s snapshot at index {applied_index}",
+                say!(
+                    "{}: it had received {chunk_noun} {} of {chunk_sender}'s snapshot at index {applied_index}",
+                    text,
                     join_list(chunk_numbers)
                 ),
             );
@@ -219,7 +215,10 @@ impl Explainer<'_> {
         let has_wrong_state = |record: &Record| {
             is_write(record) && record.node == sender && snapshot_state_index(record) != index
         };
-        let send_pos = self.recording.trace().send_pos(arrival_pos);
+        // If the node stored another index than the one that was sent, the sender's label is not at fault.
+        let sent_index = self.record_at(arrival_pos).event().log_index();
+        let send_pos =
+            self.recording.trace().send_pos(arrival_pos).filter(|_| [0, index].contains(&sent_index));
         match (self.records(0, pos).any(|(_, record)| has_wrong_state(record)), send_pos) {
             (true, _) => self.explain_snapshot_origin(sender, index, pos),
             (false, Some(send_pos)) if self.last_applied_before(sender, send_pos) == applied_index => {
@@ -229,7 +228,28 @@ impl Explainer<'_> {
                 );
                 self.blame_record(send_pos, "§7", text);
             }
-            (false, _) => {}
+            (false, Some(send_pos)) => {
+                // The trace does not show the state in a message. It must have come from there if the node never had it.
+                let had_state = self.records(0, pos).any(|(_, record)| {
+                    let is_applied =
+                        record.what == RecordKind::Applied && record.event().log_index() == applied_index;
+                    record.node == node && (is_applied || snapshot_state_index(record) == applied_index)
+                });
+                let sent = format!("{sender} sends {node} a snapshot labelled index {index}");
+                if had_state {
+                    let text =
+                        format!("{sent}; either it has the wrong state, or {node} stores its own old one");
+                    self.add_line(Priority::VIOLATION_SYMPTOM, send_pos, "§7", text);
+                } else {
+                    self.blame_record(
+                        send_pos,
+                        "§7",
+                        format!("{sent} that contains the state at index {applied_index}"),
+                    );
+                }
+                self.show_last_snapshot_write(sender, send_pos);
+            }
+            (false, None) => {}
         }
     }
 
@@ -308,12 +328,10 @@ impl Explainer<'_> {
         }
     }
 
-    /// Returns the index of the last entry that `node` applied before trace position `pos`, or 0 if
-    /// there is none.
+    /// Returns the index that `node`'s state machine had reached before trace position `pos`.
     fn last_applied_before(&self, node: NodeId, pos: usize) -> Index {
-        let is_apply = |record: &Record| record.node == node && record.what == RecordKind::Applied;
-        let last_apply = self.records(0, pos).rfind(|(_, record)| is_apply(record));
-        last_apply.map_or(0, |(_, record)| record.event().log_index())
+        let start_pos = self.last_record_pos(node, RecordKind::Started, 0, pos).unwrap_or(0);
+        self.applied_index_between(node, start_pos, pos, &[RecordKind::Applied, RecordKind::Restored])
     }
 
     /// Returns the index of the last snapshot that `node` restored between trace positions `start_pos` and

@@ -3,9 +3,11 @@
 
 use crate::recording::Moment;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
+use crate::why::facts::Fact::{After, Before, Does};
+use crate::why::facts::{Act, State, say};
 use crate::why::format::format_trigger;
 use whitewater_check::types::{NodeId, Term};
-use whitewater_sim::trace::{Record, RecordKind};
+use whitewater_sim::trace::{DiskState, RecordKind};
 
 impl Explainer<'_> {
     /// If `node`'s term decreased between two time points, even across a restart, adds the cause to the
@@ -57,25 +59,34 @@ impl Explainer<'_> {
         if self.report_disk_wipe(node, previous_start_pos, restart_pos, &format!("term {term}")) {
             return true;
         }
-        let writes_higher_term = |record: &Record| {
-            record.node == node && record.what == RecordKind::Wrote && Term::from(record.term) >= term
-        };
-        let Some((higher_write_pos, _)) =
-            self.records(0, restart_pos).rfind(|(_, record)| writes_higher_term(record))
-        else {
-            return false;
-        };
-        let writes_lower_term = |record: &Record| {
-            let is_write = record.node == node && record.what == RecordKind::Wrote;
-            is_write && (1..term).contains(&Term::from(record.term))
-        };
-        let Some((pos, record)) =
-            self.records(higher_write_pos, restart_pos).rfind(|(_, record)| writes_lower_term(record))
-        else {
-            return false;
-        };
-        self.blame_record(pos, "§5.1", format!("{node} persists term {} after term {term}", record.term));
+        self.check_term_overwrite(node, restart_pos)
+    }
+
+    /// Blames `node`'s last write before trace position `end_pos` that lowered the term on its disk, if any.
+    pub(super) fn check_term_overwrite(&mut self, node: NodeId, end_pos: usize) -> bool {
+        let (mut last_term, mut overwrite) = (0, None);
+        for (pos, record) in self.records(0, end_pos).filter(|(_, record)| record.node == node) {
+            if matches!(record.what, RecordKind::Started | RecordKind::Disk(DiskState::Wiped)) {
+                last_term = record.term.into();
+            } else if let Some(term) = self.written_term(pos) {
+                overwrite =
+                    if term < last_term { Some((pos, record.step, term, last_term)) } else { overwrite };
+                last_term = term;
+            }
+        }
+        let Some((pos, step, term, higher_term)) = overwrite else { return false };
+        let trigger = self.recording.trace().step_start(step).map(|(_, event)| format_trigger(event));
+        let text =
+            say!("{node} persists term {term} after term {higher_term}{}", trigger.unwrap_or_default());
+        self.blame_record(pos, "§5.1", text.stating(Does(Act::Record(RecordKind::Wrote))));
         true
+    }
+
+    /// The term that the trace record at position `pos` writes, if it is a write of the term and the vote.
+    pub(super) fn written_term(&self, pos: usize) -> Option<Term> {
+        let record = Some(self.record_at(pos)).filter(|record| record.what == RecordKind::Wrote)?;
+        let written_content = || Some(self.recording.content(pos)?.hard_state?.term);
+        if record.term > 0 { Some(record.term.into()) } else { written_content() }
     }
 
     /// Blames the step that `node` finished at `time_point` if the step lowered commitIndex or lastApplied,
@@ -89,9 +100,10 @@ impl Explainer<'_> {
         if state_before.life == state_after.life && state_after.commit_index < state_before.commit_index {
             let text = (
                 LineTopic::Commit,
-                format!(
+                say!(
                     "{node} lowers commitIndex from {} to {}{trigger_text}",
-                    state_before.commit_index, state_after.commit_index
+                    Before(State::CommitIndex(state_before.commit_index)),
+                    After(State::CommitIndex(state_after.commit_index))
                 ),
             );
             self.blame_step(node, time_point, "figure 2", text);
@@ -103,9 +115,10 @@ impl Explainer<'_> {
         } else if state_before.life == state_after.life
             && state_after.last_applied < state_before.last_applied
         {
-            let text = format!(
+            let text = say!(
                 "{node} lowers lastApplied from {} to {}{trigger_text}",
-                state_before.last_applied, state_after.last_applied
+                Before(State::LastApplied(state_before.last_applied)),
+                After(State::LastApplied(state_after.last_applied))
             );
             self.blame_step(node, time_point, "figure 2", text);
         } else if state_after.commit_index > state_after.last_index {

@@ -62,6 +62,7 @@ pub(crate) const FAILING_SEED_BY_BUG: &[(&str, u64)] = &[
     ("inherited-joint-stays", 7),
     ("install-drops-tail", 35),
     ("install-keeps-conflicting-tail", 16),
+    ("install-keeps-old-state", 12),
     ("installs-old-snapshot", 3),
     ("keeps-conflicting-entries", 2),
     ("keeps-conflicting-tail", 1),
@@ -107,6 +108,7 @@ pub(crate) const FAILING_SEED_BY_BUG: &[(&str, u64)] = &[
     ("restores-nothing-at-start", 1),
     ("restores-only-its-own", 1),
     ("resurrects-truncated", 10),
+    ("rollback-forgets-peer", 9),
     ("same-timeout-for-all", 1),
     ("sends-newer-state", 5),
     ("sessions-expire-by-the-clock", 1),
@@ -147,10 +149,12 @@ pub(crate) const PERFORMANCE_BUGS: [&str; 3] =
 /// - a leader serves a read without hearing from any node, or before its first commit;
 /// - a node is elected, or counts a quorum, without a majority of the members;
 /// - a node votes although it has an active leader;
+/// - a leader sends nothing to a member;
 /// - a leader makes two membership changes at once;
 /// - a node acknowledges an entry that it does not have, votes for a less up-to-date log, or
 ///   ignores a higher term.
 pub(crate) const CITED_SECTION_OVERRIDES: &[(&str, &str)] = &[
+    ("rollback-forgets-peer", "§5.2"),
     ("confirms-alone", "§8"),
     ("confirms-anybody", "§5.1"),
     ("counts-both-halves-together", "§5.2"),
@@ -198,4 +202,6 @@ pub(crate) const EXPECTED_CAUSE_TEXTS: &[(&str, &str)] = &[
     ("transfers-for-ever", "does not abort the transfer"),
     ("mixes-snapshots", "it had received chunk"),
     ("removed-servers-stand", "in its committed configuration"),
+    ("install-keeps-old-state", "a snapshot labelled index"),
+    ("rollback-forgets-peer", "but no request to"),
 ];

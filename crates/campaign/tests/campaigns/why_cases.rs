@@ -43,7 +43,8 @@ const EXPLANATION_CASES: &[ExplanationCase] = &[
         required_phrases: &[
             "n2 has started no election since the faults ended §5.2",
             "n3 has started no election since the faults ended §5.2",
-            "n3 resets its election timer on n1's heartbeat (term 1, prevLogIndex 1), although it is in term 2 breaks §5.2",
+            "n3 resets its election timer on n1's heartbeat (term 1, prevLogIndex 1), although it is in term 2 \
+             (240 such resets on n2 and n3 since the faults ended) breaks §5.2",
         ],
         forbidden_phrases: &["commitIndex is 1 breaks"],
     },

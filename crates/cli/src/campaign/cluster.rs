@@ -12,7 +12,7 @@ use crate::output::campaign::NdjsonStream;
 use crate::output::eprint;
 use crate::output::progress::CampaignProgress;
 use crate::output::report_folder::relative_schema_path;
-use crate::replay::capsule::explain_capsule;
+use crate::replay::capsule::{capsule_passes_with_ordered_writes, explain_capsule};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Receiver;
@@ -53,7 +53,8 @@ impl Part for ClusterPart<'_> {
         let (listener, failure_receiver) = files.create_listener(self.scenario_rows);
         let campaign = state.cluster.0.clone().start(self.jobs.to_vec(), options, listener, args.fail_fast);
         let (causes, deadline) = (campaign.causes(), time_limit.map(|limit| Instant::now() + limit));
-        let mut progress = CampaignProgress::new(campaign.progress(), time_limit, global_args);
+        let mut progress =
+            CampaignProgress::new(campaign.progress(), campaign.work(), time_limit, global_args);
         progress.names_capsules = !self.is_suite;
         let mut observer = ClusterObserver { failure_receiver, stream, state };
         let (mut results, mut hung_workers) =
@@ -69,6 +70,7 @@ impl Part for ClusterPart<'_> {
         self.shrink_and_explain(&mut results, files, options.threads, !args.no_shrink);
         let has_failed = results.has_failed_run();
         state.cluster_end = Some(ClusterEnd {
+            passes_with_ordered_writes: self.all_pass_with_ordered_writes(&results.groups),
             capsule_seeds: results.groups.iter().filter_map(capsule_path_and_seed).collect(),
             hung: hung_workers
                 .iter()
@@ -116,6 +118,16 @@ impl ClusterPart<'_> {
         files.ok_or_record_error(error.map_or(Ok(()), |error| Err(std::io::Error::other(error))));
         files.write(|store| groups.iter_mut().try_for_each(|group| store.keep_smaller_capsule(group)));
         groups_to_explain.into_iter().for_each(|index| self.explain_failure_group(&mut groups[index]));
+    }
+
+    /// Returns true if some failures were explained, and all of them are due to reordered writes.
+    fn all_pass_with_ordered_writes(&self, groups: &[FailureGroup]) -> bool {
+        let explained_groups = groups.iter().filter(|group| !group.story.lines.is_empty());
+        let mut capsules = explained_groups.filter_map(|group| group.capsule.as_ref()).peekable();
+        capsules.peek().is_some()
+            && capsules.all(|capsule| {
+                capsule_passes_with_ordered_writes(capsule.as_ref(), self.program, self.systems)
+            })
     }
 
     fn explain_failure_group(&self, group: &mut FailureGroup) {

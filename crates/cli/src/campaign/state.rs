@@ -41,6 +41,7 @@ pub(super) struct ClusterEnd {
     pub(super) causes: CauseCounts,
     pub(super) hung: Vec<HungRun>,
     pub(super) capsule_seeds: BTreeMap<String, u64>,
+    pub(super) passes_with_ordered_writes: bool,
 }
 
 /// The state of a campaign.
@@ -285,6 +286,7 @@ impl<'a> CampaignState<'a> {
         );
         let mut report = self.build_report(&results.summaries, &results.groups);
         (report.record.hung, report.capsule_seeds) = (results.hung, results.capsule_seeds);
+        report.passes_with_ordered_writes = results.passes_with_ordered_writes;
         self.regressions.take().into_iter().for_each(|regressions| regressions.add_to_report(&mut report));
         self.finalize_report(report, &results.started_seeds, self.stop_flag.load(Ordering::Relaxed))
     }

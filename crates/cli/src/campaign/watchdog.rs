@@ -57,7 +57,7 @@ pub(crate) fn supervise(
                 campaign.cancel();
             }
             hooks.on_tick(&mut progress);
-            progress.update(&campaign.progress(), now);
+            progress.update(&campaign.progress(), campaign.work(), now);
             let statuses = campaign.worker_statuses();
             hung_workers = detector.hung_workers(&statuses, now);
             // A suspected hang only pauses the campaign. If the slow step does return, the remaining seeds

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::io::{IsTerminal, stderr};
 use std::time::{Duration, Instant};
 use whitewater_campaign::fuzz;
+use whitewater_campaign::fuzz::Work;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_check::types::Nanos;
 use whitewater_report::format::format_number;
@@ -23,6 +24,13 @@ const FAILURE_ANNOUNCEMENT_DELAY: Duration = Duration::from_millis(500);
 
 /// The progress within a run is shown if its `run_for` is at least this long.
 const MIN_LONG_RUN: Nanos = 60_000_000_000;
+
+/// The time left is estimated once one part in this many of the work is done. Before that, the cost of starting and
+/// the runs in progress outweigh the finished runs.
+const MIN_SHARE_FOR_ESTIMATE: u128 = 20;
+
+/// After this long, the speed is known however much work is left.
+const MIN_TIME_FOR_ESTIMATE: Duration = Duration::from_secs(60);
 
 /// How progress is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -218,6 +226,8 @@ pub(crate) struct CampaignProgress {
     time_limit: Option<Duration>,
     /// The progress restored from a checkpoint. These runs do not count towards the displayed speed.
     resumed_progress: fuzz::Progress,
+    /// The events of those runs.
+    resumed_work: u128,
     /// The kinds of failure found so far. Each maps to its announcement, or to `None` once that is
     /// printed.
     failure_messages: BTreeMap<String, Option<String>>,
@@ -230,6 +240,7 @@ impl CampaignProgress {
     /// checkpoint.
     pub(crate) fn new(
         resumed_progress: fuzz::Progress,
+        resumed_work: Work,
         time_limit: Option<Duration>,
         global_args: &GlobalArgs,
     ) -> Self {
@@ -239,6 +250,7 @@ impl CampaignProgress {
             start_time: Instant::now(),
             time_limit,
             resumed_progress,
+            resumed_work: resumed_work.done,
             failure_messages: BTreeMap::new(),
             names_capsules: true,
         }
@@ -251,6 +263,7 @@ impl CampaignProgress {
             start_time: Instant::now(),
             time_limit: None,
             resumed_progress: fuzz::Progress::default(),
+            resumed_work: 0,
             failure_messages: BTreeMap::new(),
             names_capsules: true,
         }
@@ -267,25 +280,40 @@ impl CampaignProgress {
     }
 
     /// Updates the display.
-    pub(crate) fn update(&mut self, progress: &fuzz::Progress, now: Instant) {
+    pub(crate) fn update(&mut self, progress: &fuzz::Progress, work: Work, now: Instant) {
         let (elapsed, time_limit, resumed_progress) =
             (now.duration_since(self.start_time), self.time_limit, &self.resumed_progress);
         if elapsed >= FAILURE_ANNOUNCEMENT_DELAY && !matches!(self.display, ProgressDisplay::Silent) {
             let lines = self.failure_messages.values_mut().filter_map(Option::take);
             lines.for_each(|line| self.display.suspend(|| eprint(line)));
         }
-        let message = || status_text(progress, resumed_progress, elapsed, time_limit);
-        self.display.update(elapsed, done_permille(progress, elapsed, time_limit), message);
+        let time_left = time_left(Work { done: work.done - self.resumed_work, ..work }, elapsed, time_limit);
+        let message = || status_text(progress, resumed_progress, elapsed, time_left, time_limit.is_some());
+        self.display.update(elapsed, done_permille(work, elapsed, time_limit), message);
     }
 }
 
-/// Returns the campaign's progress in thousandths: the share of runs finished or the share of the
+/// Returns the campaign's progress in thousandths: the share of the work done or the share of the
 /// time limit used, whichever is larger.
-fn done_permille(progress: &fuzz::Progress, elapsed: Duration, time_limit: Option<Duration>) -> u64 {
+fn done_permille(work: Work, elapsed: Duration, time_limit: Option<Duration>) -> u64 {
     let to_permille = |part: u128, whole: u128| part.min(whole) * 1_000 / whole.max(1);
     let time_permille =
         time_limit.map_or(0, |time_limit| to_permille(elapsed.as_millis(), time_limit.as_millis()));
-    to_permille(progress.done, progress.total).max(time_permille) as u64
+    let work_permille = work.remaining.map_or(0, |remaining| to_permille(work.done, work.done + remaining));
+    work_permille.max(time_permille) as u64
+}
+
+/// Estimates the time left, given the work that was done in the `elapsed` time. `None` if that is not known yet.
+fn time_left(work: Work, elapsed: Duration, time_limit: Option<Duration>) -> Option<Duration> {
+    let is_representative = |remaining: &u128| {
+        work.done * MIN_SHARE_FOR_ESTIMATE >= work.done + remaining || elapsed >= MIN_TIME_FOR_ESTIMATE
+    };
+    let millis = work
+        .remaining
+        .filter(is_representative)
+        .and_then(|remaining| remaining.saturating_mul(elapsed.as_millis()).checked_div(work.done));
+    let estimate = millis.map(|millis| Duration::from_millis(millis.try_into().unwrap_or(u64::MAX)));
+    estimate.into_iter().chain(time_limit.map(|limit| limit.saturating_sub(elapsed))).min()
 }
 
 /// Formats the progress line: runs finished, time left, failures and speed. The least important
@@ -294,20 +322,21 @@ fn status_text(
     progress: &fuzz::Progress,
     resumed_progress: &fuzz::Progress,
     elapsed: Duration,
-    time_limit: Option<Duration>,
+    time_left: Option<Duration>,
+    has_time_limit: bool,
 ) -> String {
     let elapsed_ms = elapsed.as_millis().max(1);
     let (new_runs, simulated_ns) =
         (progress.done - resumed_progress.done, u128::from(progress.time - resumed_progress.time));
-    let mut text = match time_limit {
-        None => format!("{} of {} runs", format_number(progress.done), format_number(progress.total)),
-        Some(_) => format!("{} runs", format_number(progress.done)),
+    let mut text = if has_time_limit {
+        format!("{} runs", format_number(progress.done))
+    } else {
+        format!("{} of {} runs", format_number(progress.done), format_number(progress.total))
     };
-    let remaining_ms = (progress.total - progress.done.min(progress.total)) * elapsed_ms / new_runs.max(1);
-    let remaining_ms = time_limit
-        .map_or(remaining_ms, |time_limit| remaining_ms.min(time_limit.saturating_sub(elapsed).as_millis()));
-    let remaining_time = Duration::from_secs(remaining_ms.div_ceil(1_000).try_into().unwrap_or(u64::MAX));
-    text += &format!(", eta {:#}", HumanDuration(remaining_time));
+    if let Some(time_left) = time_left {
+        let seconds = time_left.as_millis().div_ceil(1_000).try_into().unwrap_or(u64::MAX);
+        text += &format!(", eta {:#}", HumanDuration(Duration::from_secs(seconds)));
+    }
     for (property, runs) in &progress.found {
         text += &format!(", {} {}", property.name(), format_number(*runs));
     }
@@ -317,12 +346,12 @@ fn status_text(
     if progress.found.is_empty() && progress.unmet == 0 {
         text += ", 0 failed";
     }
+    let speed = match new_runs * 1_000 / elapsed_ms {
+        0 => format!("{} seeds/min", new_runs * 60_000 / elapsed_ms),
+        per_second => format!("{} seeds/s", format_number(per_second)),
+    };
     let simulation_speedup = simulated_ns / 1_000_000 / elapsed_ms;
-    text + &format!(
-        ", {} seeds/s, {}x real time",
-        format_number(new_runs * 1_000 / elapsed_ms),
-        format_number(simulation_speedup)
-    )
+    text + &format!(", {speed}, {}x real time", format_number(simulation_speedup))
 }
 
 #[cfg(test)]
@@ -366,26 +395,34 @@ mod tests {
     fn campaign_progress_line_shows_speed_and_remaining_time() {
         let mut progress =
             fuzz::Progress { done: 500, total: 2_000, time: 5_000_000_000_000, ..fuzz::Progress::default() };
-        let (one_second, no_progress) = (Duration::from_secs(1), fuzz::Progress::default());
+        let (second, no_progress) = (Duration::from_secs(1), fuzz::Progress::default());
         assert_eq!(
-            status_text(&progress, &no_progress, one_second, None),
+            status_text(&progress, &no_progress, second, Some(3 * second), false),
             "500 of 2,000 runs, eta 3s, 0 failed, 500 seeds/s, 5,000x real time"
         );
         progress.found.insert(Property::LogMatching, 7);
         assert_eq!(
-            status_text(&progress, &no_progress, one_second, Some(2 * one_second)),
+            status_text(&progress, &no_progress, second, Some(second), true),
             "500 runs, eta 1s, log_matching 7, 500 seeds/s, 5,000x real time"
-        );
-        assert!(
-            status_text(&progress, &no_progress, 240 * one_second, None)
-                .starts_with("500 of 2,000 runs, eta 12m, ")
         );
         let resumed_progress = fuzz::Progress { done: 400, ..no_progress };
         assert!(
-            status_text(&progress, &resumed_progress, one_second, None)
-                .contains("eta 15s, log_matching 7, 100 seeds/s")
+            status_text(&progress, &resumed_progress, second, None, false)
+                .starts_with("500 of 2,000 runs, log_matching 7, 100 seeds/s")
         );
-        assert_eq!(done_permille(&progress, one_second, None), 250);
-        assert_eq!(done_permille(&progress, one_second, Some(2 * one_second)), 500);
+    }
+
+    #[test]
+    fn time_left_is_estimated_from_work_once_enough_is_known() {
+        let second = Duration::from_secs(1);
+        let work = Work { done: 500, remaining: Some(1_500) };
+        assert_eq!(time_left(work, second, None), Some(3 * second));
+        assert_eq!(time_left(work, second, Some(2 * second)), Some(second));
+        assert_eq!(time_left(Work { remaining: None, ..work }, 100 * second, None), None);
+        let barely_started = Work { done: 1, remaining: Some(99) };
+        assert_eq!(time_left(barely_started, second, None), None);
+        assert_eq!(time_left(barely_started, 60 * second, None), Some(99 * 60 * second));
+        assert_eq!(done_permille(work, second, None), 250);
+        assert_eq!(done_permille(work, second, Some(2 * second)), 500);
     }
 }

@@ -6,6 +6,7 @@ use crate::input::single_run;
 use crate::output::{eprint, print_error};
 use std::path::Path;
 use whitewater_campaign::batch::{Batch, Overrides};
+use whitewater_campaign::internal::passes_with_ordered_writes;
 use whitewater_campaign::replay::replay as replay_plan;
 use whitewater_campaign::shrink::needed_faults_of_capsule;
 use whitewater_campaign::why::Explanation;
@@ -14,6 +15,7 @@ use whitewater_report::subject::{CommandOptions, Subject};
 use whitewater_scenario::ladder::{DigestCheckpoints, decode};
 use whitewater_scenario::scenario::Seeds;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
+use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::SystemEntry;
 
@@ -91,4 +93,19 @@ pub(crate) fn explain_capsule(
     let batch = capsule.prepare_run(&overrides, program, systems).map_err(print_error).ok()?;
     let replay_result = replay_plan(&batch, &capsule.failure, capsule.step_digests.as_ref()).ok()?;
     replay_result.is_identical().then_some((replay_result.verdict, replay_result.story))
+}
+
+/// Returns true if the capsule fails only on disks that reorder unsynced writes.
+pub(crate) fn capsule_passes_with_ordered_writes(
+    file: &Path,
+    program: &str,
+    systems: &[SystemEntry],
+) -> bool {
+    let Ok(capsule) = load_file(file, None).and_then(|scenario| into_capsule(scenario, true, program)) else {
+        return false;
+    };
+    capsule.prepare_run(&Overrides::default(), program, systems).is_ok_and(|batch| {
+        let plan = batch.plan(batch.seeds.first());
+        passes_with_ordered_writes(batch.new_runner().as_mut(), plan, &Settings::default())
+    })
 }

@@ -232,10 +232,16 @@ fn assuming_ordered_writes_disables_reordering_of_unsynced_writes() {
         &assert_exit(&folder, "test -k disorder --budget 1", 0),
         &["not tested: reordering of unsynced writes"],
     );
+}
+
+#[test]
+fn ordered_writes_is_suggested_only_if_the_run_passes_with_it() {
+    let folder = create_project("ordered-writes-advice", "");
     let failure_output =
-        |flags: &str| assert_exit(&folder, &format!("run suite/disorder --bug forgets-vote {flags}"), 1);
-    assert_contains_all(&failure_output("--no-project"), &["set `ordered_writes = true`"]);
-    assert!(!failure_output("").contains("ordered_writes"));
+        |bug: &str| assert_exit(&folder, &format!("fuzz suite/disorder --bug {bug} --seeds 500"), 1);
+    assert_contains_all(&failure_output("writes-entries-apart"), &["`ordered_writes = true`"]);
+    let output = assert_exit(&folder, "run suite/disorder --bug forgets-vote", 1);
+    assert!(!output.contains("ordered_writes"), "{output}");
 }
 
 /// A fake node program that writes two entries in one record, and panics if it finds only one.

@@ -3,6 +3,7 @@
 use crate::text::format::printable;
 use crate::text::styled::{Style, StyledText, Wrap};
 use whitewater_campaign::group::FailureGroup;
+use whitewater_campaign::why::Explanation;
 use whitewater_check::exemptions::{Cause, Exemptions, FailureFrequency, KnownFailure, Waiver};
 use whitewater_check::property::{Property, PropertyClass};
 
@@ -73,8 +74,11 @@ pub(crate) fn waiver_hint(
 }
 
 /// The hint for a liveness failure: a system that recovers slowly by design needs a longer deadline.
-pub(crate) const SLOW_RECOVERY_HINT: &str =
-    "If slow by design: raise settle_within in whitewater.toml, or with --set";
+/// `None` if a step broke a rule, since a longer deadline could only hide that.
+pub(crate) fn slow_recovery_hint(explanation: &Explanation) -> Option<String> {
+    let hint = "If slow by design: raise settle_within in whitewater.toml, or with --set";
+    explanation.lines.iter().all(|line| !line.broken).then(|| hint.to_owned())
+}
 
 /// Formats a hint as an indented, dimmed line. Empty if `hint` is `None`.
 pub(crate) fn hint_line(hint: Option<String>) -> StyledText {
@@ -93,7 +97,7 @@ pub(crate) fn failure_group_hint(
 ) -> Option<String> {
     let is_stall = group.property == Property::Progress && !group.is_unmet_expectation();
     if is_stall {
-        Some(SLOW_RECOVERY_HINT.to_owned())
+        slow_recovery_hint(&group.story)
     } else {
         waiver_hint(group.property, other_violated_properties)
     }

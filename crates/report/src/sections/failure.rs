@@ -1,6 +1,6 @@
 //! Formats the failures of a scenario. Each failure ends with the command that reproduces it.
 
-use crate::sections::exemptions::{SLOW_RECOVERY_HINT, hint_line, waiver_hint};
+use crate::sections::exemptions::{hint_line, slow_recovery_hint, waiver_hint};
 use crate::sections::explanation;
 use crate::sections::headline::{
     Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, join_by_severity, property_heading,
@@ -201,7 +201,7 @@ impl ScenarioFailures<'_> {
         if matches!(trace_mode, TraceMode::All(_)) {
             output.append(trace_text(self.subject, verdict, trace_mode, log_source));
         }
-        output.append(hint_line(verdict.stalled.as_ref().map(|_| SLOW_RECOVERY_HINT.to_owned())));
+        output.append(hint_line(verdict.stalled.as_ref().and_then(|_| slow_recovery_hint(explanation))));
         output.append(replay_line(&self.subject.reproduce_command(verdict.seed)));
         (severity, output)
     }

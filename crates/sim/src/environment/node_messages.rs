@@ -299,6 +299,11 @@ pub(crate) fn message_trace_detail(peer: NodeId, sent_step: u32, info: &MessageI
     // Trace readers take field `a` of a successful AppendEntries reply as the acknowledged index, so
     // `a` must not fall back to `prev_log_index`.
     let is_ack = info.kind == Kind::AppendEntriesReply && info.granted == Some(true);
+    // A system with one type for all messages may also set the fields of a reply on a request.
+    if matches!(info.kind, Kind::RequestVote | Kind::AppendEntries | Kind::InstallSnapshot) {
+        let (a, b) = (info.prev_log_index, info.entries.into());
+        return RecordDetail { cause_step: sent_step, peer, term: info.term, a, b };
+    }
     let log_index = info.acknowledged.unwrap_or(if is_ack { 0 } else { info.prev_log_index });
     let is_reply = matches!(info.kind, Kind::RequestVoteReply | Kind::AppendEntriesReply);
     let fallback_value = if is_reply { REPLY_RESULT_UNKNOWN } else { u64::from(info.entries) };

@@ -129,6 +129,16 @@ pub struct Progress {
     pub found: BTreeMap<Property, u64>,
 }
 
+/// The progress of a campaign in simulated events. The runs of two scenarios can differ a hundredfold in cost.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Work {
+    /// The events of the finished runs.
+    pub done: u128,
+    /// An estimate for the other runs. `None` until each scenario has finished one.
+    pub remaining: Option<u128>,
+}
+
 /// The results of a campaign.
 #[derive(Debug)]
 pub struct Results {
@@ -241,6 +251,13 @@ impl Fuzz {
     #[must_use]
     pub fn progress(&self) -> Progress {
         self.shared_state.progress()
+    }
+
+    /// The work so far.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn work(&self) -> Work {
+        self.shared_state.work()
     }
 
     /// Returns a handle to the counts of failure causes since the campaign was started or resumed. The

@@ -10,7 +10,7 @@ use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::fail_fast::FailFastBuffer;
 use crate::runner::fuzz::open_runs::OpenRuns;
 use crate::runner::fuzz::{
-    FuzzListener, FuzzOptions, Job, Progress, Results, ResumeState, WorkerStatus, has_failed_run,
+    FuzzListener, FuzzOptions, Job, Progress, Results, ResumeState, Work, WorkerStatus, has_failed_run,
 };
 use crate::runner::summary::Summary;
 use crate::runner::worker::lock_ignoring_poison;
@@ -191,6 +191,31 @@ impl SharedState {
             *progress.found.entry(group.property).or_default() += group.runs;
         }
         progress
+    }
+
+    /// The events of the finished runs, and an estimate of those still to come.
+    pub(super) fn work(&self) -> Work {
+        let rejected_counts = lock_ignoring_poison(&self.rejected_seed_counts).clone();
+        let mut totals = vec![(0_u128, 0_u128); self.jobs.len()];
+        for thread_state in &self.thread_states {
+            for ((runs, events), summary) in
+                totals.iter_mut().zip(lock_ignoring_poison(&thread_state.summaries).iter())
+            {
+                *runs += u128::from(summary.totals.runs);
+                *events += u128::from(summary.totals.events);
+            }
+        }
+        let remaining =
+            self.jobs.iter().zip(&totals).zip(rejected_counts).map(|((job, &(runs, events)), rejected)| {
+                let remaining_runs =
+                    self.options.shard.count(job.seeds).saturating_sub(runs + u128::from(rejected));
+                // A job whose seeds the system rejects costs nothing.
+                if remaining_runs == 0 || runs == 0 && rejected > 0 {
+                    return Some(0);
+                }
+                (remaining_runs * events).checked_div(runs)
+            });
+        Work { remaining: remaining.sum(), done: totals.iter().map(|(_, events)| events).sum() }
     }
 
     /// The current run of each worker thread.

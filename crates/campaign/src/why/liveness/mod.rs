@@ -4,7 +4,9 @@
 //! | subject | file |
 //! |---|---|
 //! | a cluster that does not recover | `stalled_cluster` |
-//! | no leader is elected | `no_leader`, `removed_node` |
+//! | who led, and who deposed each leader | `leaders` |
+//! | who is a member, and what a stuck node last did | `final_state` |
+//! | no leader is elected | `no_leader`, `vote_refusals`, `removed_node` |
 //! | a follower keeps rejecting entries | `rejections` |
 //! | a membership change, leadership transfer or read that does not complete | `stuck_requests` |
 //! | a follower that does not catch up, an election that does not end | `stuck_rpcs` |
@@ -14,6 +16,8 @@
 
 mod capacity;
 pub(super) mod expectations;
+mod final_state;
+mod leaders;
 mod lost_request;
 mod no_leader;
 mod recovery_phase;
@@ -23,3 +27,4 @@ mod slow_nodes;
 mod stalled_cluster;
 mod stuck_requests;
 mod stuck_rpcs;
+mod vote_refusals;

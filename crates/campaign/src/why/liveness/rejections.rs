@@ -3,7 +3,8 @@
 
 use crate::recording::indexed_trace::{is_receipt_of, is_send_of, sent_kind};
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::format::{format_log_end, format_ordinal};
+use crate::why::facts::Fact::{After, Nth};
+use crate::why::facts::{Act, State, say};
 use crate::why::priority::Priority;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::{Kind, Role};
@@ -45,21 +46,33 @@ impl Explainer<'_> {
             let is_snapshot = request.is_some_and(|(_, request)| is_receipt_of(request, "InstallSnapshot"));
             let request_name = if is_snapshot { "InstallSnapshot" } else { "AppendEntries" };
             let is_follower_blamed = rejected_append.is_some_and(|append| self.check_append_rules(&append));
-            let time_point = self.recording.step_end(step, node);
-            let text = (
-                LineTopic::Log,
-                format!(
-                    "{node} rejects {leader}'s {request_name} ({} time); it is in term {} and its log {}",
-                    format_ordinal(positions.len() as u32),
-                    self.recording.state(node, time_point).term,
-                    format_log_end(self.recording.last_log_id(node, time_point))
-                ),
-            );
-            self.add_line(Priority::REPEATED_REJECTION, send_pos, "§5.3", text);
+            self.add_rejection_line(positions[0], send_pos, request_name);
             if !is_follower_blamed && !self.check_multiplying_retries(node, leader, &positions) {
                 self.check_next_index_lowered(node, leader, &positions);
             }
         }
+    }
+
+    /// Adds a line for the rejection that is sent at trace position `send_pos`. It is counted from the one that arrived
+    /// at `first_arrival_pos`, including those that the network lost.
+    fn add_rejection_line(&mut self, first_arrival_pos: usize, send_pos: usize, request_name: &str) {
+        let Record { node, peer: leader, step, .. } = *self.record_at(send_pos);
+        let since = self.recording.trace().send_pos(first_arrival_pos).unwrap_or(send_pos).min(send_pos);
+        let rejections = self.records(since, send_pos + 1).map(|(_, record)| record).filter(|record| {
+            (record.node, record.peer, record.granted()) == (node, leader, Some(false))
+                && is_send_of(record, "AppendEntries reply")
+        });
+        let count = BTreeSet::from_iter(rejections.map(|record| record.step)).len();
+        let nth = Nth { nodes: node.bit(), act: Act::RejectsEntries(leader), since, count };
+        let first_step = self.record_at(since).step;
+        let mut text =
+            say!("{node} rejects {leader}'s {request_name} ({} time since step {first_step})", nth);
+        if let Some(time_point) = self.finished_step_end(step, node) {
+            let term = State::Term(self.recording.state(node, time_point).term);
+            let log_end = State::LogEnd(self.recording.last_log_id(node, time_point));
+            text = say!("{}; it is in term {} and its log {}", text, After(term), After(log_end));
+        }
+        self.add_line(Priority::REPEATED_REJECTION, send_pos, "§5.3", (LineTopic::Log, text));
     }
 
     /// Returns true if the follower has caught up since a rejection: at trace position `reply_pos`, the

@@ -2,11 +2,14 @@
 //! leader cannot commit.
 
 use crate::recording::Moment;
-use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_sent, received_kind, sent_kind};
-use crate::why::explainer::{Explainer, LineTopic};
-use crate::why::format::{
-    format_log_end, format_message, format_millis, format_nodes, format_trigger, join_list, role_name,
+use crate::recording::indexed_trace::{
+    is_positive_reply, is_receipt_of, is_reply_kind, is_sent, received_kind, sent_kind,
 };
+use crate::recording::node_history::NodeState;
+use crate::why::explainer::{Explainer, LineTopic};
+use crate::why::facts::Fact::{After, AtEnd, Meanwhile, NeverSince};
+use crate::why::facts::{Act, State, say};
+use crate::why::format::{format_message, format_millis, format_nodes, format_trigger, join_list};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use std::collections::BTreeSet;
@@ -15,6 +18,7 @@ use whitewater_check::types::{Index, Nanos, NodeId, Term};
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
+use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 const NANOS_PER_SECOND: Nanos = 1_000_000_000;
@@ -24,54 +28,77 @@ const NANOS_PER_SECOND: Nanos = 1_000_000_000;
 const STALL_ELECTION_TIMEOUTS: Nanos = 20;
 
 impl Explainer<'_> {
+    /// Shows what was observed since the faults ended, and then looks for steps that broke a rule.
     pub(in crate::why) fn explain_stall(&mut self) {
-        let recording = self.recording;
-        let last_time_point = recording.moments().len().saturating_sub(1);
+        let last_time_point = self.recording.moments().len().saturating_sub(1);
         let since_pos = self.recovery_phase_start().unwrap_or(0);
-        self.recovery_phase_start().into_iter().for_each(|start_pos| self.add_recovery_start_line(start_pos));
-        self.show_recovery_check_crashes();
-        let stall_start_pos = self.last_recovery_check_crash().unwrap_or(since_pos);
-        self.node_ids().for_each(|node| self.report_permanent_faults(node, last_time_point));
-        self.recovery_phase_start().into_iter().for_each(|start_pos| self.report_lasting_drops(start_pos));
-        self.node_ids().for_each(|node| self.report_halt(node, since_pos, last_time_point));
+        self.report_lasting_faults(since_pos, last_time_point);
         self.node_ids().for_each(|node| _ = self.check_configuration(node, last_time_point));
+        if let Some(stall) =
+            self.verdict.stalled.as_ref().filter(|stall| Stall::from_finding(stall) != Stall::Recovery)
+        {
+            self.failing_nodes |= stall.at.node.bit();
+        }
         if self.check_stuck_request(last_time_point) {
             return;
         }
-        self.explain_no_leader(
-            stall_start_pos.max(self.stable_leader_election_pos(last_time_point).unwrap_or(0)),
-        );
+        let stall_start_pos = self.last_recovery_check_crash().unwrap_or(since_pos);
+        let election_start_pos =
+            stall_start_pos.max(self.stable_leader_election_pos(last_time_point).unwrap_or(0));
+        let deposers = self.report_leaders(stall_start_pos).filter(|_| election_start_pos == stall_start_pos);
+        self.report_members(stall_start_pos, last_time_point);
+        self.explain_no_leader(election_start_pos, deposers.unwrap_or(u64::MAX));
         self.node_ids().for_each(|node| self.check_ignored_term(node, last_time_point));
         self.node_ids().for_each(|node| self.check_apply_stall(node, last_time_point));
         self.node_ids().for_each(|node| self.check_skipped_applies_at_end(node, last_time_point));
         self.node_ids().for_each(|node| self.report_inbox_backlog(node, last_time_point));
         self.check_append_rejections(stall_start_pos);
         self.check_heartbeats(since_pos);
-        for (node, term) in self.leaders_at(last_time_point) {
-            let state = recording.state(node, last_time_point);
-            let text = (
-                LineTopic::FinalState,
-                format!(
-                    "{node} is still leader of term {term}; its log {}, commitIndex is {}",
-                    format_log_end(recording.last_log_id(node, last_time_point)),
-                    state.commit_index
-                ),
-            );
-            self.add_step_line(Priority::STALLED_LEADER, node, last_time_point, "§5.3", text);
-            self.check_missed_commit(node, last_time_point);
-            self.report_unanswered_write(node, stall_start_pos);
-            self.report_follower_progress(node, last_time_point);
-            self.peers(node, last_time_point).for_each(|peer| {
-                self.report_slow_follower(
-                    node,
-                    peer,
-                    recording.moment_before(stall_start_pos),
-                    last_time_point,
-                )
-            });
-            self.check_transfer_timeout(node);
+        for (leader, term) in self.leaders_at(last_time_point) {
+            self.explain_stalled_leader(leader, term, stall_start_pos, last_time_point);
+            self.report_stuck_nodes(leader, since_pos, last_time_point);
         }
-        self.check_stuck_rpcs(since_pos, last_time_point);
+        self.check_stuck_rpcs(since_pos);
+    }
+
+    /// Shows the end of fault injection, the crashes of the recovery check, and the faults that remain.
+    fn report_lasting_faults(&mut self, since_pos: usize, last_time_point: Moment) {
+        self.recovery_phase_start().into_iter().for_each(|start_pos| self.add_recovery_start_line(start_pos));
+        self.show_recovery_check_crashes();
+        self.node_ids().for_each(|node| self.report_permanent_faults(node, last_time_point));
+        self.recovery_phase_start().into_iter().for_each(|start_pos| self.report_lasting_drops(start_pos));
+        self.node_ids().for_each(|node| self.report_halt(node, since_pos, last_time_point));
+    }
+
+    fn explain_stalled_leader(
+        &mut self,
+        leader: NodeId,
+        term: Term,
+        since_pos: usize,
+        last_time_point: Moment,
+    ) {
+        let recording = self.recording;
+        let text = say!(
+            "{leader} is still {} of term {}; its log {}, commitIndex is {}",
+            AtEnd(leader, State::Role(Role::Leader)),
+            AtEnd(leader, State::Term(term)),
+            AtEnd(leader, State::LogEnd(recording.last_log_id(leader, last_time_point))),
+            AtEnd(leader, State::CommitIndex(recording.state(leader, last_time_point).commit_index))
+        );
+        self.add_step_line(
+            Priority::STALLED_LEADER,
+            leader,
+            last_time_point,
+            "§5.3",
+            (LineTopic::FinalState, text),
+        );
+        self.check_missed_commit(leader, last_time_point);
+        self.report_unanswered_write(leader, since_pos);
+        self.report_follower_progress(leader, last_time_point);
+        for peer in self.peers(leader, last_time_point) {
+            self.report_slow_follower(leader, peer, recording.moment_before(since_pos), last_time_point);
+        }
+        self.check_transfer_timeout(leader);
     }
 
     /// Returns the trace position of the last election, if the winner is still leader and has been for
@@ -283,10 +310,10 @@ impl Explainer<'_> {
         let Some(time_point) = (0..=last_time_point).rev().find(ignores_term) else { return };
         let Some((_, event)) = recording.step_event(node, time_point) else { return };
         let state = recording.state(node, time_point);
-        let text = format!(
+        let text = say!(
             "{node} remains {} in term {}{}",
-            role_name(state.role),
-            state.term,
+            After(State::Role(state.role)),
+            After(State::Term(state.term)),
             format_trigger(event)
         );
         self.blame_step(node, time_point, "§5.1", text);
@@ -470,17 +497,14 @@ impl Explainer<'_> {
                     self.check_append_rules(&append_request);
                 });
             }
-            let last_log_id = self.recording.last_log_id(peer, last_time_point);
-            let peer_status = if is_up {
-                format!("{peer}'s log {}", format_log_end(last_log_id))
-            } else {
-                format!("{peer} is down")
-            };
             if !is_up {
                 self.report_final_crash(peer);
             }
             let Some((pos, record)) = last_request else {
-                let text = format!("{leader} has sent no AppendEntries to {peer}; {peer_status}");
+                let log_end = AtEnd(peer, State::LogEnd(self.recording.last_log_id(peer, last_time_point)));
+                let peer_status =
+                    if is_up { say!("{peer}'s log {}", log_end) } else { say!("{peer} is down") };
+                let text = say!("{leader} has sent no AppendEntries to {peer}; {}", peer_status);
                 self.add_step_line(Priority::STALLED_REPLICATION, leader, last_time_point, "§5.3", text);
                 continue;
             };
@@ -506,78 +530,74 @@ impl Explainer<'_> {
                 continue;
             }
             if acked_indexes.contains(&(peer, self.recording.state(leader, last_time_point).last_index)) {
-                self.report_stale_commit_index(leader, peer, last_time_point);
                 continue;
             }
-            let text = format!(
-                "{leader} sends its last {} to {peer}; {peer_status}{last_ack_clause}",
-                format_message(record)
+            let step_pos = self.recording.trace().step_start(record.step).map_or(pos, |(pos, _)| pos);
+            let log_end =
+                State::LogEnd(self.recording.last_log_id(peer, self.recording.moment_before(step_pos)));
+            let text = say!(
+                "{leader} sends its last {} to {peer}; {peer}'s log {}{last_ack_clause}",
+                format_message(record),
+                Meanwhile(peer, log_end)
             );
             self.add_line(Priority::STALLED_REPLICATION, pos, "§5.3", text);
         }
     }
 
-    /// Reports a follower that has the leader's whole log, but not its commitIndex.
-    fn report_stale_commit_index(&mut self, leader: NodeId, peer: NodeId, last_time_point: Moment) {
-        let [leader_state, peer_state] =
-            [leader, peer].map(|node| self.recording.state(node, last_time_point));
-        if peer_state.commit_index < leader_state.commit_index {
-            let text = format!(
-                "{peer} has all of {leader}'s log, but its commitIndex is {}",
-                peer_state.commit_index
-            );
-            self.add_step_line(
-                Priority::STALLED_REPLICATION,
-                peer,
-                last_time_point,
-                "§5.3",
-                (LineTopic::FinalState, text),
-            );
-        }
-    }
-
-    /// Checks for a leader that has sent nothing to `peer` for longer than an election timeout, and
-    /// blames the first heartbeat round that skipped the peer. A leader must retry until the follower
-    /// replies (§5.3).
+    /// Checks for a leader that has sent no request to `peer` for longer than an election timeout, and blames the
+    /// first heartbeat round that skipped the peer. A leader must retry until the follower replies (§5.3).
     fn check_leader_skips_follower(&mut self, leader: NodeId, peer: NodeId) {
-        let recording = self.recording;
-        let is_to_peer = |record: &Record| (record.node, record.peer) == (leader, peer) && is_sent(record);
-        let Some((last_send_pos, last_send)) =
-            self.records(0, usize::MAX).rfind(|(_, record)| is_to_peer(record))
+        let (recording, last_time_point) = (self.recording, self.recording.moments().len() - 1);
+        let is_to_peer =
+            |record: &Record| (record.node, record.peer) == (leader, peer) && is_request_send(record);
+        let leads_peer =
+            |state: &NodeState| state.role == Role::Leader && state.members.all_nodes() & peer.bit() != 0;
+        let Some(leads_since) = recording.history(leader).state_matches_since(last_time_point, leads_peer)
         else {
             return;
         };
-        if recording.moments().last().is_none_or(|last_time_point_info| {
-            last_time_point_info.time - last_send.time <= recording.election_timeout_min()
-        }) {
+        let last_send_pos =
+            self.records(0, usize::MAX).rfind(|(_, record)| is_to_peer(record)).map(|(pos, _)| pos);
+        let start_pos = recording.trace_len(leads_since.saturating_sub(1));
+        let silent_since = last_send_pos.map_or(start_pos, |pos| start_pos.max(pos + 1));
+        let is_heartbeat = |record: &Record| {
+            let mut step_records = recording.trace().step_records(record.step);
+            (record.node, record.what) == (leader, RecordKind::Interval)
+                && step_records.any(|(_, record)| is_sent(record))
+        };
+        let Some((pos, _)) = self.records(silent_since, usize::MAX).find(|(_, record)| is_heartbeat(record))
+        else {
+            return;
+        };
+        if self.time_between(recording.moment_before(silent_since), last_time_point)
+            <= recording.election_timeout_min()
+        {
             return;
         }
-        let is_timer = |record: &Record| record.node == leader && record.what == RecordKind::Interval;
-        let step_sends_message = |record: &Record| {
-            recording.trace().step_records(record.step).any(|(_, send_record)| is_sent(send_record))
-        };
-        let heartbeat = self
-            .records(last_send_pos + 1, usize::MAX)
-            .find(|(_, record)| is_timer(record) && step_sends_message(record));
-        if let Some((pos, _)) = heartbeat {
+        let text = if silent_since == start_pos {
+            say!(
+                "{leader} sends heartbeats to others, but no request to {peer} now or later, although {peer} is a member"
+            )
+        } else {
             let is_reply = |record: &Record| {
                 (record.node, record.peer) == (leader, peer) && received_kind(record.what).is_some()
             };
             let records_since_reply =
-                self.records(0, last_send_pos + 1).rev().take_while(|(_, record)| !is_reply(record));
+                self.records(0, silent_since).rev().take_while(|(_, record)| !is_reply(record));
             let unanswered_clause = match records_since_reply.filter(|(_, record)| is_to_peer(record)).count()
             {
                 0 | 1 => String::new(),
                 unanswered_count => format!(" after {unanswered_count} unanswered messages"),
             };
-            let text = format!(
-                "{leader} stops sending to {peer}{unanswered_clause}, but still sends heartbeats to others"
-            );
-            self.blame_record(pos, "§5.3", text);
-            self.add_message_loss_lines(
-                self.undelivered_positions(leader.bit(), peer.bit(), pos).into_iter().collect(),
-            );
-        }
+            say!(
+                "{leader} stops sending requests to {peer}{unanswered_clause}, but still sends heartbeats to others"
+            )
+        };
+        self.blame_record(pos, "§5.3", text.stating(NeverSince(Act::SendsRequestTo(peer), pos)));
+        self.add_message_loss_lines(
+            self.undelivered_positions(leader.bit(), peer.bit(), pos).into_iter().collect(),
+        );
+        self.show_config_rollback(leader, pos);
     }
 
     /// Adds an explanation line for the last crash of a node that is still down at the end of the run.
@@ -589,8 +609,16 @@ impl Explainer<'_> {
                 Priority::PERMANENT_CRASH,
                 pos,
                 "",
-                (LineTopic::Crash, format!("{node} crashes and never restarts")),
+                (
+                    LineTopic::Crash,
+                    say!("{node} crashes and never restarts")
+                        .stating(NeverSince(Act::Record(RecordKind::Started), pos)),
+                ),
             );
         }
     }
+}
+
+fn is_request_send(record: &Record) -> bool {
+    is_sent(record) && record.what.message().is_some_and(|kind| !is_reply_kind(kind))
 }

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{NodeId, Term};
 use whitewater_sim::decoded::{Payload, TraceEvent};
-use whitewater_sim::trace::{DiskState, Record, RecordKind};
+use whitewater_sim::trace::{Record, RecordKind};
 
 /// How often an RPC must fail before the explanation blames a step for it. The first and the last
 /// failure must also be more than this many election timeouts apart.
@@ -28,7 +28,7 @@ const RPC_REQUEST_NAMES: [&str; 5] =
 impl Explainer<'_> {
     /// Looks for an RPC that a healthy node keeps repeating or ignoring after trace position
     /// `since_pos`. Stops as soon as one of the checks has blamed a step.
-    pub(in crate::why) fn check_stuck_rpcs(&mut self, since_pos: usize, last_time_point: Moment) {
+    pub(in crate::why) fn check_stuck_rpcs(&mut self, since_pos: usize) {
         let stall_checks = [
             Self::check_outdated_request_term,
             Self::check_ignored_requests,
@@ -41,12 +41,7 @@ impl Explainer<'_> {
         ];
         for stall_check in stall_checks {
             for node in self.node_ids() {
-                let is_healthy = self
-                    .recording
-                    .final_faults(node)
-                    .is_some_and(|faults| !faults.paused && faults.disk == DiskState::Works)
-                    && self.backlogged_since(node, last_time_point).is_none();
-                if is_healthy && self.recording.state(node, last_time_point).up && !self.has_blamed_step() {
+                if self.is_healthy_at_end(node) && !self.has_blamed_step() {
                     stall_check(self, node, since_pos);
                 }
             }

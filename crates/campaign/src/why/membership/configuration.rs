@@ -3,7 +3,9 @@
 
 use crate::recording::Moment;
 use crate::why::explainer::{Explainer, LineTopic};
-use crate::why::format::{format_node_list, format_nodes, format_quorum_shortfall};
+use crate::why::facts::Fact::{After, Before};
+use crate::why::facts::{State, say};
+use crate::why::format::{format_node_list, format_nodes, format_quorum_shortfall, format_trigger};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use whitewater_check::membership::Membership;
@@ -11,6 +13,7 @@ use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::admin_requests::AdminEvent;
+use whitewater_sim::trace::RecordKind;
 
 impl Explainer<'_> {
     /// Describes the nodes counted towards a quorum, such as `(votes: n1, n3)`. Unless every node is a
@@ -228,6 +231,34 @@ impl Explainer<'_> {
                 format_nodes(counted_nodes)
             );
             self.stale_config_step.get_or_insert((node, time_point, text));
+        }
+    }
+
+    /// Adds a line for the last step before trace position `end_pos` in which `node` truncated a configuration entry,
+    /// unless it has restarted since.
+    pub(in crate::why) fn show_config_rollback(&mut self, node: NodeId, end_pos: usize) {
+        let start_pos = self.last_record_pos(node, RecordKind::Started, 0, end_pos).unwrap_or(0);
+        let truncations = self
+            .records(start_pos, end_pos)
+            .filter(|(_, record)| (record.node, record.what) == (node, RecordKind::Truncated));
+        let rollback = truncations.rev().find_map(|(_, truncation)| {
+            let (pos, event) = self.recording.trace().step_start(truncation.step)?;
+            let (before, after) =
+                (self.recording.moment_before(pos), self.finished_step_end(event.step, node)?);
+            let (index, members) = self.latest_config(node, Index::MAX, before)?;
+            let entry = self.recording.entry(node, index, before);
+            (self.recording.entry(node, index, after) != entry).then(|| {
+                let text = say!(
+                    "{node} deletes {}, the configuration {members},{}; it then uses {}",
+                    Before(State::Entry(index, entry)),
+                    format_trigger(event),
+                    After(State::Members(self.recording.state(node, after).members))
+                );
+                (pos, text)
+            })
+        });
+        if let Some((pos, text)) = rollback {
+            self.add_line(Priority::LAST_WRITE, pos, "§6", text);
         }
     }
 

@@ -3,7 +3,7 @@
 
 use crate::recording::Moment;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::format::{format_entry, format_entry_with_command, format_trigger};
+use crate::why::format::{format_entry, format_entry_with_command};
 use crate::why::priority::Priority;
 use crate::why::replication::append_entries::ReceivedAppend;
 use whitewater_check::observe::{Kind, Role};
@@ -168,19 +168,7 @@ impl Explainer<'_> {
         if !is_log_mismatch || index <= recording.state(node, time_point).covered.max(1) {
             return String::new();
         }
-        let step = self.record_at(crash_pos).step;
-        if let Some((pos, event)) = recording.trace().step_start(step)
-            && event.what == RecordKind::Received(Kind::AppendEntries)
-            && recording.step_event(node, recording.step_end(step, node)).is_none()
-            && self.first_record_pos(node, RecordKind::Wrote, pos, crash_pos).is_some()
-        {
-            self.add_line(
-                Priority::INTERRUPTED_WRITE,
-                pos,
-                "",
-                (LineTopic::Log, format!("{node} starts a log write{}", format_trigger(event))),
-            );
-        }
+        self.show_interrupted_step(crash_pos);
         recording.entry(node, index - 1, time_point).map_or_else(String::new, |previous_entry| {
             format!(" right after {}", format_entry(index - 1, previous_entry))
         })

@@ -1,11 +1,13 @@
 //! `check --program`: runs one short scenario for each feature that a program declares, to find bugs of its adapter.
 
+use crate::commands::check::metadata::StrayMetadata;
 use crate::commands::check::protocol::{MAX_EVENTS, ProgramCheck};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::suite::FeatureProbe;
 use crate::suite::features::{BASIC_CHECK, FEATURE_CHECKS, FeatureCheck, LOAD_CHECK, PRELOADED_DISK_CHECK};
 use std::fmt::Write;
+use whitewater_campaign::why::{Explanation, run_and_explain_plan};
 use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_report::format::{format_number, printable};
 use whitewater_report::internal::check_not_run_message;
@@ -39,9 +41,13 @@ struct FeatureRuns {
 
 impl ProgramCheck<'_> {
     /// Returns the lines that report success and warnings, or an error with each feature that fails.
-    pub(super) fn check_features(&self, has_commits: bool) -> Result<String, CliError> {
+    pub(super) fn check_features(
+        &self,
+        has_commits: bool,
+        stray_metadata: &StrayMetadata,
+    ) -> Result<String, CliError> {
         // Every other scenario would fail for the same reason. A Raft that commits nothing yet is only unfinished.
-        match self.run_feature(&BASIC_CHECK)? {
+        match self.run_feature(&BASIC_CHECK, stray_metadata)? {
             Err(failure) if has_commits => return Err(CliError::new(Exit::Violated, failure.trim_end())),
             Err(failure) => {
                 return Ok(format!("  not tested: the declared features, because of a {failure}"));
@@ -58,7 +64,7 @@ impl ProgramCheck<'_> {
                 _ = writeln!(warnings, "  not tested: {}, which the default profile skips", check.feature);
                 continue;
             }
-            match self.run_feature(check)? {
+            match self.run_feature(check, stray_metadata)? {
                 Ok(runs) if runs.verdicts.is_empty() => {
                     _ = writeln!(
                         warnings,
@@ -90,19 +96,35 @@ impl ProgramCheck<'_> {
     }
 
     /// Returns the runs, or the description of the first that fails.
-    fn run_feature(&self, check: &FeatureCheck) -> Result<Result<FeatureRuns, String>, CliError> {
+    fn run_feature(
+        &self,
+        check: &FeatureCheck,
+        stray_metadata: &StrayMetadata,
+    ) -> Result<Result<FeatureRuns, String>, CliError> {
         let name = check.scenario.qualified_name();
         let (loaded, mut runner, mut runs) =
             (self.load(&name)?, (self.system.runner)(), FeatureRuns::default());
         runner.exempt(loaded.scenario.exemptions());
         let settings = Settings { keep: TraceRetention::All, max_events: MAX_EVENTS, ..Settings::default() };
         for seed in (1..=SEED_COUNT).filter(|_| loaded.skip_reason.is_none()) {
-            let Ok(verdict) = runner.run(self.plan(&loaded.scenario, seed)?, &settings) else { continue };
+            let plan = self.plan(&loaded.scenario, seed)?;
+            let Ok(verdict) = runner.watched(plan.clone(), &settings, stray_metadata.observer()) else {
+                continue;
+            };
             if verdict.outcome() != Outcome::Held {
                 let (feature, symptom, command) = (check.feature, symptom(&verdict), self.command);
-                let likely_bug = cause_of_endless_run(&verdict, &symptom).unwrap_or(check.likely_bug);
+                let cause = cause_of_endless_run(&verdict, &symptom).map_or_else(
+                    || {
+                        let explained_run = run_and_explain_plan(runner.as_mut(), plan, &settings);
+                        describe_cause(
+                            check,
+                            &explained_run.map(|(_, explanation)| explanation).unwrap_or_default(),
+                        )
+                    },
+                    |likely_bug| format!("likely bug: {likely_bug}"),
+                );
                 return Ok(Err(format!(
-                    "failure with {feature}: {symptom}\n       likely bug: {likely_bug}\n       \
+                    "failure with {feature}: {symptom}\n       {cause}\n       \
                      {command} run {name} --seed {seed}\n"
                 )));
             }
@@ -119,6 +141,20 @@ fn symptom(verdict: &Verdict) -> String {
     let unmet_expectation = || Some(verdict.expected.iter().find(|result| !result.held)?.sentence());
     let text = violation.or_else(unmet_expectation).unwrap_or_default();
     Vec::from_iter(text.lines().map(printable)).join("\n       ")
+}
+
+/// Names the step that broke a rule, if the explanation has one. Otherwise the adapter is the suspect.
+fn describe_cause(check: &FeatureCheck, explanation: &Explanation) -> String {
+    let Some(line) = explanation.lines.iter().find(|line| line.broken) else {
+        return format!("likely bug: {}", check.likely_bug);
+    };
+    let rule = if line.section.is_empty() { String::new() } else { format!("  breaks {}", line.section) };
+    let faulty_step = format!("step {}: {}{rule}", line.at.step, printable(&line.text));
+    // The basic check's list of bugs is too broad to add anything to a step.
+    if std::ptr::eq(check, &BASIC_CHECK) {
+        return faulty_step;
+    }
+    format!("{faulty_step}\n       if the adapter caused that: {}", check.likely_bug)
 }
 
 fn count_records(verdict: &Verdict, is_counted: fn(RecordKind) -> bool) -> u64 {

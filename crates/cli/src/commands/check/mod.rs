@@ -2,6 +2,7 @@
 
 mod features;
 mod interleaving;
+mod metadata;
 mod protocol;
 
 use crate::args::choices::OutputFormat;
@@ -123,9 +124,15 @@ fn write_results(
 
 fn check_program(check: &ProgramCheck<'_>) -> Result<String, CliError> {
     let (report, runs) = check.check_protocol()?;
-    Ok(report
-        + &check.check_interleaving(&runs)?
-        + &check.check_features(runs.iter().any(|(_, verdict)| verdict.commits > 0))?)
+    let report = report + &check.check_interleaving(&runs)?;
+    let stray_metadata = metadata::StrayMetadata::default();
+    let features = check.check_features(runs.iter().any(|(_, verdict)| verdict.commits > 0), &stray_metadata);
+    let warnings = stray_metadata.warnings();
+    // An error replaces the report, but these may be its cause.
+    if features.is_err() {
+        warnings.lines().for_each(|warning| eprint(warning.trim_start()));
+    }
+    Ok(report + &features? + &warnings)
 }
 
 /// Checks that the available systems support the features that the scenario needs.

@@ -164,6 +164,8 @@ fn load_cluster_scenarios(
 ) -> Result<(Vec<LoadedScenario>, SuiteSize), CliError> {
     let mut suite_entries: Vec<&SuiteScenario> =
         SUITE_SCENARIOS.iter().filter(|suite_entry| suite_entry.missing_feature(probe).is_none()).collect();
+    // A campaign takes one seed of each scenario in turn, so a bug that a short run finds is reported first.
+    suite_entries.sort_by_key(|suite_entry| suite_entry.estimated_steps(probe.system_name));
     let total_budget_shares =
         suite_entries.iter().map(|suite_entry| suite_entry.budget_share(probe.system_name)).sum();
     let supported_scenario_count = suite_entries.len();

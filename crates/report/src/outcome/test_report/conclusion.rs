@@ -19,8 +19,6 @@ use std::collections::BTreeSet;
 use whitewater_campaign::internal::pooled_bounds;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
-use whitewater_scenario::internal::has_partial_writes;
-use whitewater_scenario::plan::CrashMode;
 use whitewater_sim::internal::DESIGN_REASONS;
 
 /// The overall conclusion of a test command, serialized as the JSON field `result`.
@@ -200,7 +198,11 @@ impl TestReport {
         let mut notes: Vec<String> =
             self.coverage_summary_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
         notes.extend(DESIGN_REASONS.iter().filter_map(|reason| self.skipped_liveness_check_note(reason)));
-        notes.extend(self.write_order_note());
+        notes.extend(self.passes_with_ordered_writes.then(|| {
+            "the failure needs a crash that keeps only some unsynced writes, and its run passes if disks keep their \
+             order; if your storage does, set `ordered_writes = true` under [assume] in whitewater.toml"
+                .to_owned()
+        }));
         notes.extend(self.components.iter().flat_map(component_notes));
         notes.extend(self.exemption_notes());
         for ((subject, summary), &skipped_runs) in self.record.results().into_iter().zip(&self.skipped_runs) {
@@ -245,23 +247,6 @@ impl TestReport {
                 "recovery partly checked in {}, such as {example}: {reason}",
                 pluralize(skip_occurrences.runs, "run")
             )
-        })
-    }
-
-    /// Returns a note that suggests `ordered_writes = true` if every violation is in a scenario whose
-    /// disks reorder unsynced writes. A correct Raft that assumes ordered writes fails only there.
-    fn write_order_note(&self) -> Option<String> {
-        let mut failed_scenarios = self.record.results();
-        failed_scenarios.retain(|(_, summary)| summary.violated > 0);
-        let reorders_writes = |(subject, _): &(&Subject, &Summary)| {
-            let plan = subject.scenario.plan(subject.seeds.first());
-            // With partial writes, those may be the cause instead.
-            plan.disk.crash_leaves == CrashMode::Any && !has_partial_writes(&plan)
-        };
-        (!failed_scenarios.is_empty() && failed_scenarios.iter().all(reorders_writes)).then(|| {
-            "every violation is in a scenario whose disks reorder unsynced writes; if your storage keeps their \
-             order, set `ordered_writes = true` under [assume] in whitewater.toml"
-                .to_owned()
         })
     }
 

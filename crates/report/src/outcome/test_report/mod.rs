@@ -64,6 +64,9 @@ pub struct TestReport {
     /// Whether the text output suggests `[[known_failure]]` entries for `whitewater.toml` that would
     /// accept the failures.
     pub suggests_known_failures: bool,
+    /// Whether the failures that are shown were replayed with `ordered_writes`, and passed.
+    #[doc(hidden)]
+    pub passes_with_ordered_writes: bool,
     /// For each scenario, the number of seeds skipped because the system does not support them.
     pub(crate) skipped_runs: Vec<u128>,
     /// The shard of the campaign that this command was asked to run, or `Shard::WHOLE`.
@@ -118,6 +121,7 @@ impl TestReport {
             causes: CauseCounts::default(),
             exemptions: Exemptions::default(),
             suggests_known_failures: false,
+            passes_with_ordered_writes: false,
             record,
             interrupted: false,
             failed_fast: false,

@@ -13,7 +13,6 @@ use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::internal::exercised::OptionalCheck;
-use whitewater_check::markers::Marker;
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::admin_requests::AdminCounts;
@@ -241,9 +240,8 @@ impl TestReport {
     fn unreached_coverage_targets(&self) -> Vec<String> {
         let coverage_marker_counts = sum_totals(&self.record.summaries).markers;
         let unreached_coverage_markers =
-            Marker::ALL.into_iter().filter(|marker| coverage_marker_counts.count(*marker) == 0);
-        let mut targets: Vec<String> =
-            unreached_coverage_markers.map(|marker| marker.name().to_owned()).collect();
+            coverage_marker_counts.named_counts().filter(|(_, count)| *count == 0);
+        let mut targets: Vec<String> = unreached_coverage_markers.map(|(name, _)| name.to_owned()).collect();
         let mut admin_request_counts = AdminCounts::default();
         self.executed_scenarios().for_each(|(_, summary)| admin_request_counts.merge(&summary.orders));
         for (label, counts) in [

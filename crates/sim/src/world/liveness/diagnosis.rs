@@ -71,7 +71,11 @@ impl<S: System> World<S> {
         let Some(leader) = self.leader() else {
             let client_load_text =
                 if stage == Some(RecoveryStage::UnderLoad) { " while clients keep writing" } else { "" };
-            return format!("there is no leader{client_load_text}");
+            let was_elected = self.recovery.is_some_and(|recovery| {
+                self.environment.counters.last_election_at > recovery.stage_start.time
+            });
+            let symptom = if was_elected { "no elected leader lasts" } else { "there is no leader" };
+            return format!("{symptom}{client_load_text}");
         };
         let lag_text = match self.lagging_nodes(leader) {
             0 => "the nodes are never all idle at the same time".to_owned(),

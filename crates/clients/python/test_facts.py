@@ -1,0 +1,247 @@
+"""Checks the reasons in explanations, and the disk writes that they show.
+
+    python3 test_facts.py PATH_OF_WHITEWATER [CLASS...]
+
+A debug build of Whitewater also verifies every fact of these explanations against its run.
+"""
+
+from __future__ import annotations
+
+import json
+import shlex
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import Any
+
+from raft import Raft
+from whitewater import Entry, Snapshot, play
+
+
+class KeepsLowTerm(Raft):
+    """Learns a term only from a leader, and so never lets a node with a higher one rejoin."""
+
+    def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        if kind == "request_vote" and 0 < self.term < term:
+            self.send(sender, "request_vote_reply", granted=False)
+        elif kind != "append_entries_reply" or term <= self.term:
+            super().message(sender, kind, term, fields)
+
+
+class DeposesLeaders(Raft):
+    """n3 ignores every leader."""
+
+    def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        if self.id != 3 or kind.startswith("request_vote"):
+            super().message(sender, kind, term, fields)
+
+
+class LeadsWithoutElection(Raft):
+    def stand_for_election(self) -> None:
+        if self.vote in (None, self.id):
+            return super().stand_for_election()
+        self.votes = {self.id, *self.peers}
+        return self.count_votes()
+
+
+class EmptiesStateFile(Raft):
+    def stand_for_election(self) -> None:
+        self.write(term=0)
+        self.sync()
+        super().stand_for_election()
+
+
+class InstallsInTwoSteps(Raft):
+    def started(self) -> None:
+        assert int(self.stored_values.get("first", "0")) <= self.last_index(), "the log has a gap"
+        super().started()
+
+    def install_snapshot(self, sender: int, term: int, prev_log_index: int, prev_log_term: int, state: str) -> None:
+        self.write(values={"first": str(prev_log_index)})
+        self.sync()
+        super().install_snapshot(sender, term, prev_log_index, prev_log_term, state)
+
+
+class InstallLeavesIndexes(Raft):
+    def install_snapshot(self, sender: int, term: int, prev_log_index: int, prev_log_term: int, state: str) -> None:
+        indexes = self.commit_index, self.last_applied
+        super().install_snapshot(sender, term, prev_log_index, prev_log_term, state)
+        self.commit_index, self.last_applied = indexes
+
+    def commit(self, index: int) -> None:
+        if self.last_applied >= self.snapshot.last_index:
+            super().commit(index)
+
+
+class StoresWrongTerm(Raft):
+    def install_snapshot(self, sender: int, term: int, prev_log_index: int, prev_log_term: int, state: str) -> None:
+        super().install_snapshot(sender, term, prev_log_index, prev_log_term + 1, state)
+
+
+class SendsWrongTerm(Raft):
+    def send(self, to: int, kind: str, **fields: Any) -> None:
+        if kind == "install_snapshot":
+            fields["prev_log_term"] += 1
+        super().send(to, kind, **fields)
+
+
+class StoresWrongIndex(Raft):
+    def install_snapshot(self, sender: int, term: int, prev_log_index: int, prev_log_term: int, state: str) -> None:
+        super().install_snapshot(sender, term, prev_log_index - 1, prev_log_term, state)
+
+
+class StoresOldSnapshot(Raft):
+    def install_snapshot(self, sender: int, term: int, prev_log_index: int, prev_log_term: int, state: str) -> None:
+        if prev_log_index < self.snapshot.last_index:
+            self.write(snapshot=Snapshot(prev_log_index, prev_log_term, state), first=prev_log_index + 1, entries=[])
+        super().install_snapshot(sender, term, prev_log_index, prev_log_term, state)
+
+
+class SetsGrantedOnRequests(Raft):
+    def send(self, to: int, kind: str, **fields: Any) -> None:
+        super().send(to, kind, **({"granted": False} if kind == "append_entries" else {}), **fields)
+
+    def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        if kind == "append_entries":
+            del fields["granted"]
+        super().message(sender, kind, term, fields)
+
+
+class TruncatesWithStrayField(SetsGrantedOnRequests):
+    def append_entries(
+        self, sender: int, term: int, prev_log_index: int, prev_log_term: int, entries: list[Entry], commit_index: int
+    ) -> None:
+        if entries and prev_log_index + len(entries) < self.last_index():
+            self.replace_from(prev_log_index + 1, entries)
+        super().append_entries(sender, term, prev_log_index, prev_log_term, entries, commit_index)
+
+
+class RepliesEarly(Raft):
+    def request(self, command: str, read_only: bool) -> None:
+        super().request(command, read_only)
+        if self.role == "leader" and self.last_applied > 0:
+            self.reply(command, self.last_index())
+
+
+def at(millis: int, action: str, lasts: int = 0, **fields: object) -> dict[str, object]:
+    return {"at": f"{millis}ms", "do": {action: fields}, **({"for": f"{lasts}ms"} if lasts else {})}
+
+
+def write(millis: int) -> dict[str, object]:
+    return at(millis, "request", node="n1")
+
+
+LAGGING = [at(1, "isolate", 100, node="n3"), write(30), write(40)]
+# For each class: a timeline, a line that its explanation must have, and text that it must not.
+CASES: dict[type[Raft], tuple[list[dict[str, object]], str, str]] = {
+    KeepsLowTerm: (
+        [at(20, "isolate", 30, node="n3"), write(30), at(45, "timeout", node="n3")],
+        "its log ends at entry 2 (term 1), n3's ends at entry 1 (term 1); it stays in term 1",
+        "no leader",
+    ),
+    DeposesLeaders: ([], "leaders in that way since the faults ended", "no leader"),
+    LeadsWithoutElection: (
+        [at(50, "timeout", node="n2")],
+        "never started an election for that term; it was a follower in it, and had voted for n1 breaks",
+        "votes: n2",
+    ),
+    EmptiesStateFile: (
+        [at(50, "crash", 5, node="n2", after_effects=3), at(50, "timeout", node="n2")],
+        "n2 persists term 0 after term 1 on an election timeout breaks",
+        "metadata",
+    ),
+    InstallsInTwoSteps: (
+        [
+            *LAGGING,
+            at(100, "drop", 100, kind="append_entries", to="n3"),
+            at(100, "crash", 80, node="n3", after_effects=5),
+        ],
+        "n3 writes term 1 and value `first` on n1's InstallSnapshot (term 1, index 3), and a crash interrupts the step; all of",
+        "breaks",
+    ),
+    InstallLeavesIndexes: (LAGGING, "but leaves commitIndex at 0 and lastApplied at 0", "has all of"),
+    StoresWrongTerm: (
+        LAGGING,
+        "n3 installs n1's snapshot at index 3 with term 2, but entry 3 is from term 1 breaks",
+        "n1 sends",
+    ),
+    SendsWrongTerm: (LAGGING, "n1 sends n3 its snapshot at index 3 with term 2, not 1 breaks", "term 1 breaks"),
+    StoresWrongIndex: (LAGGING, "n3 installs n1's snapshot at index 2, although n1 sent index 3 breaks", "labelled"),
+    StoresOldSnapshot: (
+        [
+            *LAGGING,
+            at(90, "duplicate", kind="install_snapshot", to="n3", nth=2, takes="80ms"),
+            write(160),
+            at(230, "crash", 5, node="n3"),
+        ],
+        "in place of its newer one at index 4 breaks",
+        "takes a snapshot at index 3 breaks",
+    ),
+    TruncatesWithStrayField: (
+        [
+            at(29, "duplicate", kind="append_entries", nth=1, takes="20ms"),
+            write(30),
+            write(40),
+            at(45, "crash", node="n3"),
+        ],
+        "on n1's AppendEntries (term 1, entry 2), although nothing conflicts breaks",
+        "heartbeat",
+    ),
+}
+
+
+def run(node: type[Raft], folder: str, *arguments: str) -> str:
+    program = shlex.join([sys.executable, str(Path(__file__).resolve()), "--node", node.__name__])
+    command = [str(Path(sys.argv[1]).resolve()), *arguments, "--program", program]
+    ended = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False, timeout=300)
+    return ended.stdout if "json" in arguments else ended.stdout + ended.stderr
+
+
+def is_explained(node: type[Raft], folder: str) -> bool:
+    timeline, required, forbidden = CASES[node]
+    scenario = {
+        "version": 1,
+        "name": "case",
+        "about": "Triggers one bug.",
+        "nodes": 3,
+        "seed": 1,
+        "run_for": "250ms",
+        "network": {"latency": "1ms"},
+        "disk": {"sync": "100us", "crash_leaves": "nothing"},
+        "system": {"program": {"snapshot_every": int(LAGGING[0] in timeline)}},
+        "timeline": [at(5, "timeout", node="n1"), *timeline],
+    }
+    Path(folder, "case.json").write_text(json.dumps(scenario))
+    result = json.loads(run(node, folder, "why", "case.json", "--format", "json"))
+    text = "\n".join([*result["facts"], *(line["text"] + " breaks" * line["broken"] for line in result["why"])])
+    if required in text and forbidden not in text:
+        return True
+    print(f"{node.__name__} must say `{required}` and not `{forbidden}`:\n{text}")
+    return False
+
+
+def check_advice(folder: str) -> None:
+    """Runs after the case of `KeepsLowTerm`, whose explanation blames a step."""
+    output = run(KeepsLowTerm, folder, "run", "case.json")
+    assert "breaks" in output and "settle_within" not in output, output
+    output = run(RepliesEarly, folder, "check")
+    assert "is committed" in output and "likely bug" not in output, output
+    output = run(SetsGrantedOnRequests, folder, "check")
+    assert "`granted` does not apply to `append_entries`" in output, output
+
+
+def main() -> None:
+    if sys.argv[1] == "--node":
+        play(globals()[sys.argv[2]], options=["snapshot_every"])
+        return
+    with tempfile.TemporaryDirectory() as folder:
+        nodes = [node for node in reversed(CASES) if node.__name__ in sys.argv[2:] or not sys.argv[2:]]
+        wrong = [node.__name__ for node in nodes if not is_explained(node, folder)]
+        assert not wrong, wrong
+        if KeepsLowTerm in nodes:
+            check_advice(folder)
+
+
+if __name__ == "__main__":
+    main()
