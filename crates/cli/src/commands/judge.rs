@@ -9,6 +9,7 @@ use crate::files::{is_input_file, is_stdio, read_history};
 use crate::output::{Output, eprint};
 use std::slice;
 use whitewater_report::history_import::{CheckResult, ImportedHistory, Options, ParseError, Report};
+use whitewater_report::internal::judge_history;
 
 /// Runs the `whitewater judge` subcommand.
 pub(crate) fn judge(args: &JudgeArgs, global_args: &GlobalArgs) -> Result<Exit, CliError> {
@@ -22,7 +23,7 @@ pub(crate) fn judge(args: &JudgeArgs, global_args: &GlobalArgs) -> Result<Exit, 
     options.initial.clone_from(&args.initial);
     options.deleted.clone_from(&args.deleted);
     options.independent = args.independent;
-    let history = ImportedHistory::read_with(&text, &options).map_err(to_cli_error)?;
+    let mut history = ImportedHistory::read_with(&text, &options).map_err(to_cli_error)?;
     if let Some(file) = args.results.output.as_deref()
         && !is_stdio(file)
         && is_input_file(file, slice::from_ref(&args.file))
@@ -33,12 +34,12 @@ pub(crate) fn judge(args: &JudgeArgs, global_args: &GlobalArgs) -> Result<Exit, 
         )));
     }
     let mut output = Output::open(args.results.output.as_deref(), global_args.color)?;
-    let verdict = history.check(args.budget);
+    let verdict = judge_history(&mut history, args.budget).map_err(to_cli_error)?;
     if let (CheckResult::Violated { .. }, Some(position)) = (&verdict, history.ambiguous_pairs()) {
         options.independent = Some(true);
         let multi_key_verdict = ImportedHistory::read_with(&text, &options)
-            .map(|multi_key_history| multi_key_history.check(args.budget));
-        if matches!(multi_key_verdict, Ok(CheckResult::Held | CheckResult::Undecided { .. })) {
+            .map(|mut multi_key_history| judge_history(&mut multi_key_history, args.budget));
+        if multi_key_verdict.is_ok_and(|verdict| !matches!(verdict, Ok(CheckResult::Violated { .. }))) {
             let message = "the verdict depends on whether the values are [key value] pairs".to_owned();
             let help = "pass --independent true if they are, or --independent false".to_owned();
             return Err(to_cli_error(ParseError { place: position, message, help }));

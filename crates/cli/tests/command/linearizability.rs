@@ -108,7 +108,7 @@ fn register_model_options_change_the_linearizability_result() {
     let writes = "0 :invoke :write [:x 1]\n0 :ok :write [:x 1]\n0 :invoke :write [:y 2]\n0 :ok :write [:y 2]";
     let two_key_history = format!("{writes}\n{}", read_returning("[:x 1]"));
     let cases: [(&str, &[&str], i32); 12] = [
-        (&read_returning("-1"), &[], 1),
+        (&read_returning("-1"), &[], 2),
         (&read_returning("-1"), &["--initial", "-1"], 0),
         (&read_returning("nil"), &["--initial", "0"], 1),
         (&read_returning("\"\""), &["--initial", ""], 0),
@@ -127,6 +127,70 @@ fn register_model_options_change_the_linearizability_result() {
             Some(expected_code),
             "{history} {options:?}"
         );
+    }
+}
+
+/// Each operation is `FUNCTION KEY VALUE`, and completes before the next unless it ends in `?`.
+fn sequential_history(operations: &str) -> String {
+    let events = operations.split("; ").enumerate().map(|(process, operation)| {
+        let [function, key, value] = Vec::from_iter(operation.trim_end_matches('?').splitn(3, ' '))[..]
+        else {
+            panic!("{operation}")
+        };
+        let event = |kind| {
+            format!("{{:process {process} :type :{kind} :f :{function} :key :{key} :value {value}}}\n")
+        };
+        event("invoke") + &event(if operation.ends_with('?') { "info" } else { "ok" })
+    });
+    events.collect()
+}
+
+#[test]
+fn guessed_initial_value_alone_is_no_failure() {
+    for (operations, flags) in [
+        ("read x 0; write x 1; read x 1; read y 0", "--initial 0"),
+        ("cas x [0 1]; read x 1", "--initial 0"),
+        ("cas x [7 1]?; read x 1; read y 7", "--initial 7"),
+        ("read x 0; delete x nil; read x nil", "--initial 0 --deleted nil"),
+        (r#"append x "b"; read x "ab""#, r#"--initial '"a"'"#),
+        ("append x 2; append x 3; read x [1 2 3]", "--initial '[1]'"),
+    ] {
+        let history = sequential_history(operations);
+        let output = check_history(&history, &[]);
+        assert_eq!((output.status.code(), stdout(&output)), (Some(2), String::new()), "{operations}");
+        assert!(stderr(&output).contains(&format!("pass {flags}, or --initial nil")), "{}", stderr(&output));
+        let flags = shlex::split(flags).unwrap();
+        let output = check_history(&history, &Vec::from_iter(flags.iter().map(String::as_str)));
+        assert_eq!(output.status.code(), Some(0), "{operations}");
+        assert_eq!(check_history(&history, &["--initial", "nil"]).status.code(), Some(1), "{operations}");
+    }
+    let output = check_history(&sequential_history("read x 1; read y 2"), &[]);
+    assert!(stderr(&output).contains("each key starts with a value of its own"), "{}", stderr(&output));
+}
+
+#[test]
+fn violation_with_every_initial_value_fails_at_the_faulty_operation() {
+    for (operations, line) in [
+        ("write x 1; read x 0", 3),
+        ("read x 0; write x 1; write x 2; read x 1", 7),
+        ("read x 0; read y 0; write y 1; read y 0", 7),
+        ("read x nil; read y 5", 3),
+        (r#"append x "a"; read x "aa""#, 3),
+    ] {
+        let output = check_history(&sequential_history(operations), &[]);
+        assert_eq!(output.status.code(), Some(1), "{operations}");
+        assert!(stdout(&output).contains(&format!("> line {line} ")), "{}", stdout(&output));
+    }
+}
+
+#[test]
+fn value_of_an_earlier_failed_write_is_not_taken_for_the_initial_value() {
+    for (operations, exit) in
+        [("write x 3?; read x 3", 1), ("read x 3; write x 3?", 2), ("write y 3?; read x 3", 2)]
+    {
+        let output = check_history(&sequential_history(operations).replace(":info", ":fail"), &[]);
+        assert_eq!(output.status.code(), Some(exit), "{operations}");
+        assert_eq!(stdout(&output).contains("the write on line 1 had that value"), exit == 1);
     }
 }
 
@@ -150,12 +214,12 @@ fn history_with_only_the_minimal_fields_is_checked() {
         stderr(&concurrent_output)
     );
     assert_eq!(stdout(&concurrent_output), "  PASS standard input  3 operations on 1 key\n");
-    let bad_read_output = check_history(&format!("{HISTORY_HEADER}\n{put_line}\n{}", get_line(8)), &[]);
+    let bad_read_output =
+        check_history(&format!("{HISTORY_HEADER}\n{put_line}\n{}", get_line(8)), &["--initial", "0"]);
     let expected = "  FAIL standard input  2 operations on 1 key
        client history is not linearizable (linearizability, §8)
        no valid order produces this result:
      > line 4  get x, returned 8
-       note: keys start as 0; if yours start as 8, set --initial
 ";
     assert_eq!((bad_read_output.status.code(), stdout(&bad_read_output).as_str()), (Some(1), expected));
 }
@@ -168,7 +232,7 @@ fn jepsen_histories_are_interpreted_as_in_knossos() {
         {:process 1, :type :invoke, :f :read, :value nil} {:process 1, :type :ok, :f :read, :value 3}]";
     // No operation wrote 0, so the compare-and-set cannot have succeeded.
     let exit_codes = ["ok", "fail", "info"].map(|completion_type| {
-        check_history(&cas_history.replace("TYPE", completion_type), &[]).status.code()
+        check_history(&cas_history.replace("TYPE", completion_type), &["--initial", "nil"]).status.code()
     });
     assert_eq!(exit_codes, [Some(1); 3]);
     let write_zero_history =

@@ -10,10 +10,12 @@
 //! | `jepsen/` | reads Jepsen histories and logs |
 //! | `request.rs` | an operation, independent of the format |
 //! | `options.rs`, `model.rs` | what the operations mean |
+//! | `initial.rs` | finds a verdict that depends on a guessed initial value |
 //! | `notes.rs` | what was skipped or inferred |
 //! | `result.rs` | the result as text and as JSON |
 
 mod form;
+pub(crate) mod initial;
 mod jepsen;
 mod model;
 mod native;
@@ -31,7 +33,7 @@ use form::ParsedValue;
 use model::RegisterModel;
 use notes::ImportNotes;
 use reader::{Reader, Syntax};
-use request::{Request, replace_times_with_ranks};
+use request::{FailedWrite, Request, replace_times_with_ranks};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -50,6 +52,7 @@ pub struct ImportedHistory {
     model: RegisterModel,
     notes: ImportNotes,
     ambiguous_write_position: Option<Position>,
+    failed_writes: Vec<FailedWrite>,
 }
 
 /// A position in a history file: 1-based line and column.
@@ -172,6 +175,7 @@ impl ImportedHistory {
             model,
             notes,
             ambiguous_write_position: None,
+            failed_writes: Vec::new(),
         };
         history
             .request_indexes_by_key

@@ -17,6 +17,9 @@ use whitewater_check::operation::Operation;
 pub(super) struct RegisterModel {
     pub(super) initial_value: ParsedValue,
     pub(super) deleted_value: ParsedValue,
+    /// False if the initial value is a default, or was inferred.
+    pub(super) is_initial_given: bool,
+    pub(super) is_deleted_given: bool,
     /// Whether append computes `stored * constant + value`, as in the simulator, rather than
     /// concatenating. If true, every value is a number.
     pub(super) has_arithmetic_append: bool,
@@ -57,7 +60,13 @@ impl RegisterModel {
             }
             initial_value.clone()
         });
-        Self { initial_value, deleted_value, has_arithmetic_append: false }
+        Self {
+            initial_value,
+            deleted_value,
+            is_initial_given: options.initial.is_some(),
+            is_deleted_given: options.deleted.is_some(),
+            has_arithmetic_append: false,
+        }
     }
 
     /// Checks that, if a key has appends, all values of the key have the type (string or list) that the

@@ -203,7 +203,11 @@ impl HistoryBuilder {
         );
         ImportedHistory::new(
             requests,
-            RegisterModel { has_arithmetic_append: uses_arithmetic_append, ..model },
+            RegisterModel {
+                has_arithmetic_append: uses_arithmetic_append,
+                is_initial_given: model.is_initial_given || is_from_simulator,
+                ..model
+            },
             notes,
         )
     }

@@ -32,6 +32,14 @@ pub(super) struct Request {
     pub(super) result: Option<ParsedValue>,
 }
 
+/// A write that definitely failed, so that no operation may see its value.
+#[derive(Clone, Debug)]
+pub(super) struct FailedWrite {
+    pub(super) line: usize,
+    pub(super) key: ParsedValue,
+    pub(super) value: ParsedValue,
+}
+
 impl Request {
     /// The value that the operation stores or appends.
     pub(super) fn written_value(&self) -> Option<&ParsedValue> {

@@ -4,7 +4,7 @@ use super::request::Request;
 use super::{CheckResult, ImportedHistory, Position};
 use crate::encoding::tagged::{TaggedLine, json_document, json_line};
 use crate::sections::headline::property_heading;
-use crate::text::format::{format_number, pad_to_width, pluralize, printable};
+use crate::text::format::{format_number, pad_to_width, pluralize};
 use crate::text::styled::{Style, StyledText, Wrap};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -209,29 +209,7 @@ impl Report<'_> {
         let has_no_results = self.history.requests.iter().all(|request| request.result.is_none());
         let no_results_note =
             has_no_results.then(|| "no operation returned a value, so every order is legal".to_owned());
-        self.initial_value_hint()
-            .into_iter()
-            .chain(no_results_note)
-            .chain(self.history.notes.lines())
-            .collect()
-    }
-
-    /// Suggests `--initial` if the offending operation observed a non-initial value before any write to
-    /// its key had completed. The assumed initial value may then be wrong.
-    fn initial_value_hint(&self) -> Option<String> {
-        let CheckResult::Violated { contradiction: conflicting_indexes } = self.judged else { return None };
-        let ImportedHistory { requests, model, .. } = self.history;
-        let offending_request = &requests[*conflicting_indexes.last()?];
-        let value = offending_request.result.as_ref().filter(|&value| *value != model.initial_value)?;
-        let precedes_all_writes =
-            requests.iter().filter(|other| other.key == offending_request.key).all(|other| {
-                other.written_value().is_none()
-                    || other.completed_at.is_none_or(|time| time > offending_request.invoked_at)
-            });
-        let (initial_value, value) = (model.initial_value.abbreviated(), value.abbreviated());
-        let hint = format!("keys start as {initial_value}; if yours start as {value}, set --initial");
-        (precedes_all_writes && !model.has_arithmetic_append && !offending_request.is_append())
-            .then(|| printable(&hint))
+        no_results_note.into_iter().chain(self.history.notes.lines()).collect()
     }
 
     /// Returns the operations that together have no valid linearization. Empty if there is no violation.

@@ -230,9 +230,14 @@ impl HistoryBuilder {
         let Self { mut operations, mut notes, .. } = self;
         let ambiguous_write_position = keys::assign_keys(&mut operations, options.independent, &mut notes)?;
         order::check_event_order(&operations, &mut notes)?;
+        let failed_writes = values::failed_writes(&operations);
         let requests = values::to_requests(operations, &mut notes)?;
         let model = RegisterModel::infer(&requests, ParsedValue::Nil, options, &mut notes);
-        Ok(ImportedHistory { ambiguous_write_position, ..ImportedHistory::new(requests, model, notes)? })
+        Ok(ImportedHistory {
+            ambiguous_write_position,
+            failed_writes,
+            ..ImportedHistory::new(requests, model, notes)?
+        })
     }
 }
 

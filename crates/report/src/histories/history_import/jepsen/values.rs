@@ -4,7 +4,7 @@ use super::{Event, EventType, Operation, OperationKind, mismatch_error};
 use crate::histories::history_import::ParseError;
 use crate::histories::history_import::form::ParsedValue;
 use crate::histories::history_import::notes::ImportNotes;
-use crate::histories::history_import::request::{RegisterCommand, Request};
+use crate::histories::history_import::request::{FailedWrite, RegisterCommand, Request};
 
 /// Converts Jepsen operations to the importer's format-independent `Request` type. Drops `:fail`
 /// operations, which had no effect.
@@ -49,6 +49,16 @@ pub(super) fn to_requests(
         });
     }
     Ok(requests)
+}
+
+pub(super) fn failed_writes(operations: &[Operation]) -> Vec<FailedWrite> {
+    let writes = operations.iter().filter(|operation| operation.function == OperationKind::Write);
+    let failed = writes.filter(|operation| operation.completion_of_type(EventType::Fail).is_some());
+    let to_failed_write = |Operation { invocation, .. }: &Operation| {
+        let key = invocation.key.clone().unwrap_or(ParsedValue::Nil);
+        Some(FailedWrite { line: invocation.position.line, key, value: non_nil_value(invocation)?.clone() })
+    };
+    failed.filter_map(to_failed_write).collect()
 }
 
 fn non_nil_value(event: &Event) -> Option<&ParsedValue> {
