@@ -1,7 +1,9 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
 pub use crate::comparison::{COMPARED_MEASURES, Comparison, SeedGroups, Variant};
+pub use crate::histories::history_import::initial::judge_history;
 pub use crate::html::lean_run::{LeanRun, RunOutput};
+pub use crate::outcome::supersede::supersedes;
 pub use crate::outcome::test_report::component::ComponentReportExt;
 pub use crate::outcome::test_report::conclusion::TestReportExt;
 pub use crate::outcome::test_report::suite::SuiteExt;

@@ -11,6 +11,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::batches::PreparedScenario;
 use crate::output::campaign::{CampaignOutput, NdjsonStream, report_environment};
+use crate::output::replaced::{Predecessor, warn_of_replaced};
 use crate::output::{Output, eprint, print_error};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -74,8 +75,9 @@ impl Campaign<'_> {
         (state.suite, state.untested_parts) = (self.suite, self.untested_parts);
         parts.iter().for_each(|part| part.register(&mut state));
         // If this process is killed, the previous report must not be mistaken for this campaign's.
-        files.write(|store| {
-            store.folder.write_report(&state.initial_report(), &report_environment(threads, start_time))
+        let kept_at_start = files.write(|store| {
+            let env = report_environment(threads, start_time);
+            store.folder.write_report(&state.initial_report(), &env, Predecessor::Earlier)
         });
         let mut context = PartContext { args, global_args, options, stop_flag, state, files };
         if parts.iter().any(|part| part.has_seeds()) {
@@ -98,7 +100,8 @@ impl Campaign<'_> {
         // An error here must not stop the campaign's results from being printed.
         let error = save(&report).err().map(print_error);
         let env = report_environment(threads, start_time);
-        files.write(|store| store.folder.write_report(&report, &env));
+        let kept_at_end = files.write(|store| store.folder.write_report(&report, &env, Predecessor::Own));
+        warn_of_replaced(kept_at_start.into_iter().chain(kept_at_end).flatten());
         let exit = files.error_exit_code.or(error).unwrap_or_else(|| report.status().into());
         CampaignOutput { report: &report, global_args, format, exit_code: exit, env }.print(output)?;
         Ok(exit)

@@ -9,6 +9,7 @@ use crate::files::{find_files_named, read_generated_file};
 use crate::output::campaign::{CampaignOutput, report_environment};
 use crate::output::capsule_store::{CapsuleSortKey, file_name};
 use crate::output::invalidate::invalidate_previous_results;
+use crate::output::replaced::{Predecessor, is_replaced, warn_of_replaced};
 use crate::output::report_folder::{ReportFolder, relative_schema_path};
 use crate::output::{Output, eprint, print_error, write_error};
 use std::path::{Path, PathBuf};
@@ -56,7 +57,7 @@ pub(crate) fn merge(args: &MergeArgs, global_args: &GlobalArgs, program: &str) -
             regression.file =
                 regression.file.take().and_then(|source_path| copy_regression_run(&source_path, &folder));
         }
-        folder.write_report(&report, &env)
+        folder.write_report(&report, &env, Predecessor::Earlier).map(warn_of_replaced)
     });
     let error = write_result.err().map(|error| write_error(&report_dir.display().to_string(), &error));
     let error = error.or_else(|| save_regressions(&report, global_args).err());
@@ -125,7 +126,8 @@ fn find_summaries(path: &Path) -> Vec<PathBuf> {
     if let Some(file) = candidates.into_iter().find(|file| file.exists() && !file.is_dir()) {
         return vec![file];
     }
-    let nested_summaries = find_files_named(path, SUMMARY_FILE_NAME);
+    let mut nested_summaries = find_files_named(path, SUMMARY_FILE_NAME);
+    nested_summaries.retain(|file| !is_replaced(file, path));
     if nested_summaries.is_empty() { vec![path.join(SUMMARY_FILE_NAME)] } else { nested_summaries }
 }
 

@@ -4,6 +4,7 @@ use crate::atomic_file::write;
 use crate::files::read_generated_file;
 use crate::output::campaign::report_environment;
 use crate::output::eprint;
+use crate::output::replaced::{Predecessor, warn_of_replaced};
 use crate::output::report_folder::{RESULT_FILES, ReportFolder};
 use std::fs::{self, File};
 use std::io;
@@ -28,7 +29,8 @@ pub(crate) fn invalidate_previous_results(report_dir: &Path, output: Option<&Pat
     // A write error is ignored here. The command reports it later, when it writes its own result to
     // this folder.
     let rewrite_folder = |report: &TestReport| {
-        ReportFolder::open(report_dir)?.write_report(report, &report_environment(0, Instant::now()))
+        let env = report_environment(0, Instant::now());
+        ReportFolder::open(report_dir)?.write_report(report, &env, Predecessor::Earlier).map(warn_of_replaced)
     };
     if !matches!(mark(&report_dir.join("latest/summary.json"), &rewrite_folder), Some(Ok(()))) {
         RESULT_FILES.iter().for_each(|name| remove_stale_result(&report_dir.join("latest").join(name)));

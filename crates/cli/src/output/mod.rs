@@ -9,6 +9,7 @@ pub(crate) mod destination;
 pub(crate) mod github;
 pub(crate) mod invalidate;
 pub(crate) mod progress;
+pub(crate) mod replaced;
 pub(crate) mod report_folder;
 pub(crate) mod wrap;
 

@@ -5,11 +5,13 @@
 //! | failures/ | the capsules (saved failing runs) of all campaigns, one for each group of failures |
 //! | reproduced/ | new recordings of failing regression tests, and of saved failures that now run differently |
 //! | latest/ | the report of the last campaign, with copies of its capsules; replaced as a whole |
+//! | replaced/ | reports with a failure, whose place in latest/ another campaign has taken |
 //! | crashed/ | the folders on which a log store failed, as their capsules contain them |
 //! | journal/ | the seed that each thread is running |
 //! | progress | the checkpoint of the last campaign, if it ran long enough or `--resume` was given |
 
 use crate::atomic_file::{prepare_folder, write};
+use crate::output::replaced::{Predecessor, REPLACED_DIR, name_to_keep};
 use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
@@ -77,12 +79,17 @@ impl ReportFolder {
     }
 
     /// Replaces the previous report with a new one, including copies of the failing runs that it
-    /// refers to.
+    /// refers to. Returns the folders in which it has kept the failed reports of other campaigns.
     ///
     /// # Errors
     ///
     /// Returns an error if the report cannot be written. The previous report is then left in place.
-    pub(crate) fn write_report(&self, report: &TestReport, env: &Env) -> io::Result<()> {
+    pub(crate) fn write_report(
+        &self,
+        report: &TestReport,
+        env: &Env,
+        predecessor: Predecessor,
+    ) -> io::Result<Vec<PathBuf>> {
         let file_contents: [String; RESULT_FILES.len()] = [
             report.document(report.status().exit_code(), None),
             env.to_json(),
@@ -108,7 +115,6 @@ impl ReportFolder {
         fs::create_dir_all(&self.root)?;
         let staging_dir = tempfile::TempDir::with_prefix_in(".latest.", &self.root)?;
         let (new_dir, old_dir) = (staging_dir.path().join("new"), staging_dir.path().join("old"));
-        let latest_dir = self.root.join("latest");
         fs::create_dir_all(new_dir.join("failures"))?;
         for (name, text) in RESULT_FILES.iter().zip(file_contents) {
             write(&new_dir.join(name), text)?;
@@ -117,11 +123,38 @@ impl ReportFolder {
             let name = capsule.file_name().unwrap_or_default();
             write(&new_dir.join("failures").join(name), fs::read(capsule)?)?;
         }
-        if latest_dir.exists() {
-            fs::rename(&latest_dir, &old_dir)?;
+        let (latest_dir, mut kept_reports) = (self.root.join("latest"), Vec::new());
+        loop {
+            // The old report is read only after it was moved away, where no other campaign can replace it.
+            match fs::rename(&latest_dir, &old_dir) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                result => result?,
+            }
+            if let Some(name) = name_to_keep(&old_dir, report, predecessor) {
+                let result = self.keep_report(&old_dir, &name);
+                kept_reports.push(result.inspect_err(|_| _ = fs::rename(&old_dir, &latest_dir))?);
+            }
+            match fs::rename(&new_dir, &latest_dir) {
+                // Another campaign has put its report there between the two renames.
+                Err(error) if is_occupied(&error) => _ = fs::remove_dir_all(&old_dir),
+                result => return result.map(|()| kept_reports),
+            }
         }
-        fs::rename(&new_dir, &latest_dir)
     }
+
+    fn keep_report(&self, report_dir: &Path, name: &str) -> io::Result<PathBuf> {
+        let folder = self.root.join(REPLACED_DIR).join(name);
+        fs::create_dir_all(self.root.join(REPLACED_DIR))?;
+        match fs::rename(report_dir, &folder) {
+            // The name is a checksum, so the same report is there already.
+            Err(error) if is_occupied(&error) => Ok(folder),
+            result => result.map(|()| folder),
+        }
+    }
+}
+
+fn is_occupied(rename_error: &io::Error) -> bool {
+    matches!(rename_error.kind(), io::ErrorKind::DirectoryNotEmpty | io::ErrorKind::AlreadyExists)
 }
 
 /// Returns the folder that holds a campaign's report: `folder` or its subfolder `latest`.

@@ -5,4 +5,5 @@ pub mod identity;
 pub mod merge;
 pub mod record;
 pub(crate) mod status;
+pub(crate) mod supersede;
 pub mod test_report;

@@ -14,6 +14,7 @@ pub(crate) mod regressions;
 mod result_consistency;
 pub(crate) mod saved_failures;
 pub(crate) mod seeds;
+mod shared_folder;
 mod suite;
 pub(crate) mod waivers;
 #[cfg(test)]
