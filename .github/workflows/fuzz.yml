@@ -13,8 +13,9 @@ env:
   RELEASE: "" # This workflow tests the commit, not a release.
   INSTALL: cargo install --locked --profile dist --path crates/cli
   COMMAND: whitewater
-  PUSH_OPTIONS: --profile ci --project .ci
-  NIGHTLY_OPTIONS: --profile nightly --project .ci
+  PROJECT: .ci/whitewater.toml
+  PUSH_OPTIONS: --profile ci
+  NIGHTLY_OPTIONS: --profile nightly
 
 jobs:
   # Downloads or builds the command once, for all machines.
@@ -67,12 +68,12 @@ jobs:
       - name: Test with fixed seeds
         if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: |
-          command/"$COMMAND" test $PUSH_OPTIONS \
+          command/"$COMMAND" test $PUSH_OPTIONS --project "$PROJECT" \
             --shard ${{ matrix.shard }}/${{ strategy.job-total }} --report-dir reports
       - name: Test with new seeds
         if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: |
-          command/"$COMMAND" test $NIGHTLY_OPTIONS --first-seed "${GITHUB_RUN_NUMBER}000000000" \
+          command/"$COMMAND" test $NIGHTLY_OPTIONS --project "$PROJECT" --first-seed "${GITHUB_RUN_NUMBER}000000000" \
             --shard ${{ matrix.shard }}/${{ strategy.job-total }} --report-dir reports
       - uses: actions/upload-artifact@v7
         if: always()
@@ -88,6 +89,11 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
+      # The project file says where regressions belong.
+      - uses: actions/checkout@v7
+        with:
+          sparse-checkout: ${{ env.PROJECT }}
+          sparse-checkout-cone-mode: false
       - uses: actions/download-artifact@v8
         with:
           name: command
@@ -97,7 +103,14 @@ jobs:
         with:
           pattern: shard-*
           path: shards
-      - run: command/"$COMMAND" merge shards
+      - run: command/"$COMMAND" merge shards --project "$PROJECT" --report-dir reports
+      - name: Collect the new regressions, with their paths in the repository
+        if: always()
+        run: |
+          mkdir new-regressions
+          git ls-files -z --others -- '*.json' ':!new-regressions' ':!shards' \
+            ':!reports/latest' ':!reports/failures' ':!reports/reproduced' |
+            xargs -0 -r cp --parents -t new-regressions
       - uses: actions/upload-artifact@v7
         if: always()
         with:
@@ -108,5 +121,6 @@ jobs:
         if: always()
         with:
           name: regressions
-          path: whitewater-regressions
+          path: new-regressions
+          include-hidden-files: true
           if-no-files-found: ignore

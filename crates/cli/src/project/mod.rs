@@ -86,6 +86,17 @@ impl Project {
         self.program.as_ref().map(|_| EXTERNAL_SYSTEM).or(self.system.as_deref())
     }
 
+    /// The default folder of regressions, if it has files although the project names another.
+    pub(crate) fn unused_regressions_dir(&self) -> Option<PathBuf> {
+        let folder = self.folder.join(parse::DEFAULT_REGRESSIONS_DIR);
+        let (default, used) = (folder.canonicalize().ok()?, self.regressions_dir.canonicalize().ok());
+        let is_used = |file: &Path| used.as_ref().is_some_and(|used| file.starts_with(used));
+        let mut files = discover::walk_files(&default, discover::MAX_DIR_ENTRIES_TO_SCAN);
+        files
+            .any(|file| file.path.extension() == Some("json".as_ref()) && !is_used(&file.path))
+            .then_some(folder)
+    }
+
     /// An error at the value of a dotted key, such as `options.pre_vote` or `scenarios.0`.
     pub(crate) fn error_at_key(&self, key: &str, message: &str, help: Option<String>) -> FileError {
         let (file, span) =

@@ -38,7 +38,7 @@ const SETTING_KEYS: [&str; 11] = [
 const FAILURE_FREQUENCY_KEYS: [&str; 3] = ["runs", "budget", "suite"];
 
 /// The default folder for regression tests.
-const DEFAULT_REGRESSIONS_DIR: &str = "whitewater-regressions";
+pub(super) const DEFAULT_REGRESSIONS_DIR: &str = "whitewater-regressions";
 
 /// Parses `text`, the content of `file`. It leaves out the known failures of tests other than `test_name`.
 pub(super) fn parse_project(

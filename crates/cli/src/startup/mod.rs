@@ -100,6 +100,12 @@ fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) -> Result<(
             if global_args.program.is_some() { ", with the program from --program" } else { "" };
         eprint(format_args!("Using {}{override_note}", project.file.display()));
     }
+    if matches!(command, CliCommand::Test(_))
+        && let Some(folder) = project.unused_regressions_dir()
+    {
+        let (folder, used) = (folder.display(), project.regressions_dir.display());
+        eprint(format_args!("warning: the regressions in {folder} do NOT RUN; move them to {used}"));
+    }
     // A test runner builds its own tests.
     if command.needs_system() && !global_args.project_flags.no_build && global_args.test_name.is_none() {
         run_build_command(&project, global_args.quiet, stop_flag)?;

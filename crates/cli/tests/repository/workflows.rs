@@ -89,6 +89,9 @@ impl TempRepository {
         assert!(Command::new(binary).current_dir(&folder).args(new_args).output().unwrap().status.success());
         let project_toml = "system = 'noraft'\nprofile.ci.budget = 200_000\nprofile.nightly.budget = 300_000";
         fs::write(folder.join("whitewater.toml"), project_toml).unwrap();
+        assert!(
+            Command::new("git").current_dir(&folder).args(["init", "--quiet"]).status().unwrap().success()
+        );
         Self { folder, workflow: load_workflow(WORKFLOW_TEMPLATE), trigger_event, shard_count }
     }
 
@@ -188,18 +191,21 @@ fn kubernetes_pod_fails_only_if_the_run_produces_no_test_result() {
 
 #[test]
 fn every_deployment_template_passes_the_project_file_flag() {
-    let workflow_env = load_workflow(WORKFLOW_TEMPLATE)["env"].clone();
-    let mut command_lines = Vec::from(
-        ["PUSH_OPTIONS", "NIGHTLY_OPTIONS"].map(|name| workflow_env[name].as_str().unwrap().to_owned()),
-    );
+    let workflow = load_workflow(WORKFLOW_TEMPLATE);
+    let scripts = workflow_steps(&workflow).into_iter().filter_map(|step| step["run"].as_str());
+    let mut command_lines =
+        Vec::from_iter(scripts.filter(|script| script.contains("$COMMAND")).map(str::to_owned));
     for file in ["Dockerfile", "kubernetes.yml", "slurm.sh"] {
         let text = fs::read_to_string(Path::new(REPO_ROOT).join("crates/whitewater/docs/deploy").join(file))
             .unwrap();
         let is_command = |line: &&str| {
             !line.starts_with('#')
-                && ["whitewater test", "whitewater check"].iter().any(|command| line.contains(command))
+                && ["whitewater test", "whitewater check", "whitewater merge"]
+                    .iter()
+                    .any(|command| line.contains(command))
         };
-        command_lines.push(text.lines().find(is_command).unwrap().to_owned());
+        assert!(text.lines().any(|line| is_command(&line)), "{file}");
+        command_lines.extend(text.lines().filter(is_command).map(str::to_owned));
     }
     command_lines.iter().for_each(|line| assert!(line.contains("--project "), "{line}"));
 }
@@ -209,16 +215,33 @@ fn every_deployment_template_passes_the_project_file_flag() {
 fn workflow_template_publishes_the_regressions_of_a_failed_build() {
     let repository = TempRepository::new("pull_request", 2);
     let (folder, bug) = (&repository.folder, Some("votes-twice"));
-    fs::write(folder.join("whitewater.toml"), "system = 'whitewater'\nprofile.ci.budget = 400_000").unwrap();
+    fs::write(
+        folder.join("whitewater.toml"),
+        "system = 'whitewater'\nregressions = 'tests/saved'\nprofile.ci.budget = 400_000",
+    )
+    .unwrap();
     fs::create_dir(folder.join("shards")).unwrap();
     for shard in 1..=2 {
         repository.run_job("test", shard, bug);
         fs::rename(folder.join("reports/latest"), folder.join(format!("shards/shard-{shard}"))).unwrap();
     }
-    // The merge job has no checkout.
-    fs::remove_file(folder.join("whitewater.toml")).unwrap();
+    // The merge job checks out only the project file.
+    fs::remove_dir_all(folder.join("scenarios")).unwrap();
     repository.run_job("merge", 1, bug);
     let steps = workflow_steps(&repository.workflow);
     let upload = steps.iter().find(|step| step["with"]["name"].as_str() == Some("regressions")).unwrap();
-    assert!(fs::read_dir(folder.join(upload["with"]["path"].as_str().unwrap())).unwrap().count() > 0);
+    let artifact = folder.join(upload["with"]["path"].as_str().unwrap());
+    assert_eq!(fs::read_dir(&artifact).unwrap().count(), 1);
+    assert!(fs::read_dir(artifact.join("tests/saved")).unwrap().count() > 0);
+
+    // Regressions in the default folder would never run.
+    let warns = || {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
+        let output = command.current_dir(folder).args(["test", "--regressions"]).output().unwrap();
+        String::from_utf8_lossy(&output.stderr).contains("do NOT RUN; move them to tests/saved")
+    };
+    fs::rename(folder.join("tests/saved"), folder.join("whitewater-regressions")).unwrap();
+    assert!(warns());
+    fs::remove_dir_all(folder.join("whitewater-regressions")).unwrap();
+    assert!(!warns());
 }

@@ -5,12 +5,12 @@
 # 1. Copy this file to .github/workflows/whitewater.yml in your repository.
 # 2. Set RELEASE below, or replace OWNER and COMMIT in INSTALL to build Whitewater from source.
 # 3. Commit a whitewater.toml, such as `program = "python3 raft.py"`. If it is not at the root of the
-#    repository, correct the path after --project below. A wrong path fails the build.
+#    repository, correct PROJECT below. A wrong path fails the build.
 #    If your program needs a toolchain or packages, install them in the `test` job.
 #
 # The summary of a failed build has a command that reproduces each failure. Before you run it, download the
 # `report` artefact and copy its `failures` folder to reports/failures. To keep testing the failures, unpack
-# the `regressions` artefact into whitewater-regressions and commit it.
+# the `regressions` artefact at the root of your repository, and commit its files.
 name: whitewater
 on:
   push:
@@ -30,9 +30,10 @@ env:
   # To test your own Raft with the crate from `whitewater init`, leave RELEASE empty and use these two:
   #   INSTALL: cargo install --locked --path path/to/its/crate
   #   COMMAND: its-name
-  # Keep --project: without it, a missing project file would test the built-in Raft, and pass.
-  PUSH_OPTIONS: --profile ci --project whitewater.toml
-  NIGHTLY_OPTIONS: --profile nightly --project whitewater.toml
+  # The path from the repository's root. Without --project, a missing file would test the built-in Raft, and pass.
+  PROJECT: whitewater.toml
+  PUSH_OPTIONS: --profile ci
+  NIGHTLY_OPTIONS: --profile nightly
 
 jobs:
   # Downloads or builds the command once, for all machines.
@@ -85,12 +86,12 @@ jobs:
       - name: Test with fixed seeds
         if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: |
-          command/"$COMMAND" test $PUSH_OPTIONS \
+          command/"$COMMAND" test $PUSH_OPTIONS --project "$PROJECT" \
             --shard ${{ matrix.shard }}/${{ strategy.job-total }} --report-dir reports
       - name: Test with new seeds
         if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: |
-          command/"$COMMAND" test $NIGHTLY_OPTIONS --first-seed "${GITHUB_RUN_NUMBER}000000000" \
+          command/"$COMMAND" test $NIGHTLY_OPTIONS --project "$PROJECT" --first-seed "${GITHUB_RUN_NUMBER}000000000" \
             --shard ${{ matrix.shard }}/${{ strategy.job-total }} --report-dir reports
       - uses: actions/upload-artifact@v7
         if: always()
@@ -106,6 +107,11 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
+      # The project file says where regressions belong.
+      - uses: actions/checkout@v7
+        with:
+          sparse-checkout: ${{ env.PROJECT }}
+          sparse-checkout-cone-mode: false
       - uses: actions/download-artifact@v8
         with:
           name: command
@@ -115,7 +121,14 @@ jobs:
         with:
           pattern: shard-*
           path: shards
-      - run: command/"$COMMAND" merge shards
+      - run: command/"$COMMAND" merge shards --project "$PROJECT" --report-dir reports
+      - name: Collect the new regressions, with their paths in the repository
+        if: always()
+        run: |
+          mkdir new-regressions
+          git ls-files -z --others -- '*.json' ':!new-regressions' ':!shards' \
+            ':!reports/latest' ':!reports/failures' ':!reports/reproduced' |
+            xargs -0 -r cp --parents -t new-regressions
       - uses: actions/upload-artifact@v7
         if: always()
         with:
@@ -126,5 +139,6 @@ jobs:
         if: always()
         with:
           name: regressions
-          path: whitewater-regressions
+          path: new-regressions
+          include-hidden-files: true
           if-no-files-found: ignore

@@ -83,7 +83,10 @@ spec:
         - name: whitewater
           image: REGISTRY/whitewater
           workingDir: /campaign
-          command: [whitewater, merge, shards]
+          command: [sh, -c]
+          args:
+            # With a copy of the project file, regressions get the same path on the volume as in your project.
+            - cp /project/whitewater.toml . && exec whitewater merge shards --project whitewater.toml
           volumeMounts:
             - name: campaign
               mountPath: /campaign
