@@ -216,8 +216,10 @@ fn cargo_test_fails_saves_a_regression_and_replays() {
     assert!(!has_passed);
     assert_contains(&text, &format!("  cargo test {TEST_NAME} -- replay reports/"));
     assert_contains(&run_test("omits-field", &["replay", &project.regressions()[0]]).1, "n1  starts");
-    let (has_passed, text) = run_test("", &[]);
+    let (has_passed, text) = run_test("", &["--show-output"]);
     assert!(has_passed, "{text}");
+    // A test would ignore the project key.
+    assert!(text.contains("--old-machine") && !text.contains("old_machine"), "{text}");
 }
 
 #[test]
