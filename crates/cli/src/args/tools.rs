@@ -92,6 +92,9 @@ pub(crate) struct NewArgs {
     #[arg(long, value_name = "KIT", value_parser = ["raft", "machine", "store", "6.5840", "hashicorp"])]
     #[arg(conflicts_with_all = ["from", "output"])]
     pub(crate) kit: Option<String>,
+    /// Test this type or class of your code
+    #[arg(long = "type", value_name = "TYPE", conflicts_with_all = ["from", "output"])]
+    pub(crate) type_name: Option<String>,
     #[command(flatten)]
     pub(crate) dependency: DependencyArgs,
     /// Copy this scenario, with its comments: a file or a built-in name such as campaign/small

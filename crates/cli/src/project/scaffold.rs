@@ -37,14 +37,19 @@ pub(crate) fn write_project_files(
     let mut file = File::options().read(true).append(true).create(true).open(folder.join(".gitignore"))?;
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
-    let text = String::from_utf8_lossy(&bytes);
+    file.write_all(gitignore_addition(&bytes, ignore_patterns).as_bytes())
+}
+
+/// The lines to append to a `.gitignore`, so that it has `ignore_patterns` and the reports folder.
+pub(crate) fn gitignore_addition(gitignore: &[u8], ignore_patterns: &[&str]) -> String {
+    let (text, mut addition) = (String::from_utf8_lossy(gitignore), String::new());
     let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
     let mut separator = if text.is_empty() || text.ends_with('\n') { "" } else { newline };
     for pattern in ignore_patterns.iter().chain(&["/reports"]) {
         if !text.lines().any(|line| line.trim_end().trim_matches('/') == pattern.trim_matches('/')) {
-            write!(file, "{separator}{pattern}{newline}")?;
+            addition.extend([separator, pattern, newline]);
             separator = "";
         }
     }
-    Ok(())
+    addition
 }

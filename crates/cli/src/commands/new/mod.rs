@@ -3,6 +3,7 @@
 //! A copied scenario keeps the original's comments. Only the scenario's name changes, and also its
 //! `$schema` path if the copy is in another folder.
 
+mod changes;
 mod existing;
 mod project;
 mod write;
@@ -10,7 +11,7 @@ mod write;
 use crate::args::{NewArgs, parse_scenario_name};
 use crate::commands::new::existing::{Sources, add_test};
 use crate::commands::new::project::create_project;
-use crate::commands::new::write::{create_file, print_to_stdout, relative_path};
+use crate::commands::new::write::{create_file, path_argument, print_to_stdout, relative_path};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::{find_single_scenario, is_stdio};
@@ -47,7 +48,7 @@ pub(crate) fn new_command(args: &NewArgs, program: &str, systems: &[SystemEntry]
     if is_existing && !is_own_project {
         let sources = Sources::read(args.name.as_ref(), args.language);
         // A plain name makes a scenario or a project, even if a folder has that name too.
-        let is_folder = !is_name || args.kit.is_some() && args.language.is_none();
+        let is_folder = !is_name || args.type_name.is_some() || args.kit.is_some() && args.language.is_none();
         if is_folder && (args.language.is_none() || !sources.is_empty()) {
             return add_test(args, &sources, program).map(|()| Exit::Held);
         } else if !sources.is_empty() {
@@ -56,6 +57,10 @@ pub(crate) fn new_command(args: &NewArgs, program: &str, systems: &[SystemEntry]
                 args.name
             ));
         }
+    }
+    if args.type_name.is_some() {
+        return Err(CliError::usage(format!("--type selects from your code, and {} has none", args.name))
+            .with_help("name its folder or its file"));
     }
     if let Some(language) = args.language {
         return create_project(args, language, program).map(|()| Exit::Held);
@@ -72,7 +77,8 @@ pub(crate) fn new_command(args: &NewArgs, program: &str, systems: &[SystemEntry]
             return print_to_stdout(&text);
         }
         create_file(&path, &text)?;
-        print_to_stdout(&format!("wrote {0}; to run it: {program} run {0}\n", path.display()))
+        let file = path.to_string_lossy();
+        print_to_stdout(&format!("wrote {file}; to run it: {program} run {}\n", path_argument(&file)))
     });
     result.map(|()| Exit::Held)
 }

@@ -2,16 +2,18 @@
 
 use crate::args::choices::Language;
 use crate::args::{NewArgs, parse_scenario_name};
-use crate::commands::new::write::{create_file, creation_error, print_to_stdout};
+use crate::commands::new::changes::{Change, apply};
+use crate::commands::new::write::{creation_error, path_argument, print_to_stdout};
 use crate::error::CliError;
 use crate::output::write_error;
 use crate::project::FILE_NAME;
 use crate::project::scaffold::{
-    machine_project_text, raft_project_text, store_project_text, write_project_files,
+    gitignore_addition, machine_project_text, raft_project_text, store_project_text,
 };
 use crate::source::dependency_source;
 use std::fs;
-use std::path::Path;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 use whitewater_clients::internal as clients;
 use whitewater_systems::{go_files, program};
 
@@ -201,19 +203,18 @@ pub(super) fn create_project(args: &NewArgs, language: Language, program: &str) 
     let mut top_level_names: Vec<&str> =
         files.iter().filter_map(|(file, _)| file.split('/').next()).chain([FILE_NAME]).collect();
     top_level_names.dedup();
-    if !folder.is_dir() || top_level_names.iter().any(|file| folder.join(file).symlink_metadata().is_ok()) {
-        fs::create_dir(folder).map_err(|error| creation_error(name, &error))?;
+    let exists = |path: &Path| path.symlink_metadata().is_ok();
+    if exists(folder) && !folder.is_dir() || top_level_names.iter().any(|file| exists(&folder.join(file))) {
+        return Err(creation_error(name, &ErrorKind::AlreadyExists.into()));
     }
-    for (file, text) in files {
-        let path = folder.join(file);
-        fs::create_dir_all(path.parent().unwrap_or(folder)).map_err(|error| write_error(name, &error))?;
+    let mut files = Vec::from_iter(files.iter().map(|&(file, text)| {
         let text = match file {
             "Cargo.toml" => complete_manifest(text, name, kit, &source),
             GO_LAUNCHER_FILE => complete_launcher(text, kit),
             _ => text.to_owned(),
         };
-        create_file(&path, &text)?;
-    }
+        (folder.join(file), text)
+    }));
     // On Windows, neither Python's installer nor a virtual environment provides `python3`.
     let config =
         template.project_config.replace("python3 ", if cfg!(windows) { "python " } else { "python3 " });
@@ -227,8 +228,25 @@ pub(super) fn create_project(args: &NewArgs, language: Language, program: &str) 
             ),
         ),
     };
-    write_project_files(folder, &project_text, template.gitignore_lines)
-        .map_err(|error| write_error(name, &error))?;
+    files.push((folder.join(FILE_NAME), project_text));
+    write_files(&files, &folder.join(".gitignore"), template.gitignore_lines)?;
     let (names, hint) = (top_level_names.join(", "), template.next_step_hint);
-    print_to_stdout(&format!("wrote {names} and .gitignore in {name}; {hint}:\n  cd {name}\n  {commands}\n"))
+    let folder = path_argument(name);
+    print_to_stdout(&format!(
+        "wrote {names} and .gitignore in {name}; {hint}:\n  cd {folder}\n  {commands}\n"
+    ))
+}
+
+fn write_files(files: &[(PathBuf, String)], gitignore: &Path, patterns: &[&str]) -> Result<(), CliError> {
+    let mut changes = Vec::from_iter(files.iter().map(|(path, text)| Change::Create(path, text.as_bytes())));
+    let old_text = gitignore.exists().then(|| fs::read(gitignore)).transpose();
+    let old_text = old_text.map_err(|error| write_error(&gitignore.display().to_string(), &error))?;
+    let mut text = old_text.clone().unwrap_or_default();
+    text.extend(gitignore_addition(&text, patterns).bytes());
+    match old_text {
+        None => changes.push(Change::Create(gitignore, &text)),
+        Some(old_text) if old_text != text => changes.push(Change::Edit(gitignore, &text)),
+        Some(_) => {}
+    }
+    apply(&changes)
 }

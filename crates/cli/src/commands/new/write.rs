@@ -4,10 +4,12 @@ use crate::args::choices::ColorMode;
 use crate::error::CliError;
 use crate::output::{Output, write_error};
 use std::borrow::Cow;
+use std::env;
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
+use whitewater_report::subject::shell_quote;
 
 pub(super) fn print_to_stdout(text: &str) -> Result<(), CliError> {
     let mut output = Output::open(None, ColorMode::Never)?;
@@ -30,6 +32,17 @@ pub(super) fn create_file(path: &Path, text: &str) -> Result<(), CliError> {
         let _ = fs::remove_file(path);
         write_error(&name, &error)
     })
+}
+
+/// A path as one word of a command, which no program takes for an option.
+pub(super) fn path_argument(path: &str) -> String {
+    shell_quote(&[if path.starts_with('-') { "./" } else { "" }, path].concat())
+}
+
+/// The path from the current folder.
+pub(super) fn display(path: &Path) -> String {
+    let current_dir = env::current_dir().and_then(|folder| folder.canonicalize()).unwrap_or_default();
+    relative_path(&current_dir.join(path), &current_dir)
 }
 
 /// The relative path from `folder` to `file`. Both must be absolute and without links.

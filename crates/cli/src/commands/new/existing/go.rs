@@ -1,11 +1,35 @@
 //! Adds a test to a Go package. It changes neither `go.mod` nor `vendor`.
 
-use super::subject::{Addition, Kind, SourceFile, Subject, guess_kind, identifier, path_segments};
-use std::collections::BTreeMap;
+use super::go_names::{avoid_clashes, declared_names};
+use super::names::{fill, has_word, identifier, unused_name};
+use super::subject::{Addition, Kind, SourceFile, Subject, guess_kind, path_segments};
+use crate::commands::new::write::display;
+use crate::error::CliError;
+use crate::files::read;
+use crate::project::discover::{MAX_DIR_ENTRIES_TO_SCAN, walk_folders};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use whitewater_clients::internal::GO_LAUNCHER;
+use whitewater_report::subject::shell_quote;
+
+/// The files that the launcher runs, as its source has it.
+const LAUNCHER_PATTERN: &str = "\"whitewater_*_test.go\"";
 
 const HASHICORP: &str = "hashicorp/raft";
 const DRAGONBOAT: &str = "dragonboat";
+
+/// Returns false for a file that Go ignores. It may be a program, with another name than the package.
+pub(super) fn is_built(file: &SourceFile) -> bool {
+    let is_ignore = |line: &str| ["//go:build ignore", "// +build ignore"].contains(&line.trim_end());
+    let is_hidden = file.path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(['_', '.']));
+    !is_hidden && !file.text.lines().take_while(|line| !line.starts_with("package ")).any(is_ignore)
+}
+
+fn package_name(text: &str) -> &str {
+    // A line of a block comment can start with the same word.
+    let mut clauses = text.lines().filter_map(|line| line.strip_prefix("package ")?.split(['/', ';']).next());
+    clauses.find_map(|name| Some(name.trim()).filter(|name| identifier(name) == *name)).unwrap_or("main")
+}
 
 pub(super) fn find_subjects(files: &[SourceFile]) -> Vec<Subject<'_>> {
     // The methods of a type can be in any file of its package.
@@ -40,7 +64,7 @@ pub(super) fn find_subjects(files: &[SourceFile]) -> Vec<Subject<'_>> {
     subjects.collect()
 }
 
-pub(super) fn addition(subject: &Subject<'_>) -> Addition {
+pub(super) fn addition(subject: &Subject<'_>) -> Result<Addition, CliError> {
     let template = match (subject.kind, subject.library) {
         (Kind::Machine, Some(HASHICORP)) => template!("hashicorp-machine.go.txt"),
         (Kind::Machine, Some(_)) => template!("dragonboat-machine.go.txt"),
@@ -50,7 +74,7 @@ pub(super) fn addition(subject: &Subject<'_>) -> Addition {
         (Kind::Raft, _) => template!("raft.go.txt"),
     };
     let (text, folder) = (&subject.file.text, subject.file.folder());
-    let package = text.lines().find_map(|line| line.strip_prefix("package ")).map_or("main", identifier);
+    let package = package_name(text);
     let type_name = subject.type_name.unwrap_or("YourType");
     let plain_signature = format!("() *{type_name} {{");
     let constructors =
@@ -60,14 +84,51 @@ pub(super) fn addition(subject: &Subject<'_>) -> Addition {
         || r#"panic("TODO: start an empty machine")"#.to_owned(),
         |name| format!("return {name}()"),
     );
-    let test =
-        template.replace("PACKAGE", package).replace("TYPE", type_name).replace("CONSTRUCTOR", &constructor);
+    let paths = walk_folders(folder, MAX_DIR_ENTRIES_TO_SCAN, |_| false).map(|file| file.path);
+    let paths = paths.filter(|path| path.extension().is_some_and(|extension| extension == "go"));
+    let files = Vec::from_iter(paths.filter_map(|path| Some(SourceFile { text: read(&path).ok()?, path })));
+    let built = Vec::from_iter(files.iter().filter(|file| is_built(file)));
+    let own = built.iter().filter(|file| package_name(&file.text) == package);
+    let taken = BTreeSet::from_iter(own.flat_map(|file| declared_names(&file.text)));
+    let mut support = Vec::new();
+    if !built
+        .iter()
+        .any(|file| file.text.contains(LAUNCHER_PATTERN) && file.text.contains("func TestWhitewater"))
+    {
+        let path = |name: &str| folder.join(format!("{name}_test.go"));
+        let name = unused_name("whitewater", |name| path(name).symlink_metadata().is_ok());
+        support.push((path(&name), avoid_clashes(GO_LAUNCHER, &taken).replacen("launcher", package, 1)));
+    }
+    files.iter().try_for_each(|file| check_file_name(&file.path))?;
+    let values = [("PACKAGE", package), ("TYPE", type_name), ("CONSTRUCTOR", &constructor)];
+    let test_path = |label: &str| folder.join(format!("whitewater_{label}_test.go"));
+    let is_own = |test: &str| {
+        !has_word(template, type_name)
+            || ["]", " "].iter().any(|end| test.contains(&format!("*{type_name}{end}")))
+    };
     let root = subject.file.root(&["go.mod"]).unwrap_or(folder);
-    let package_path = [&["."], &path_segments(folder, root)[..]].concat().join("/");
-    Addition {
-        test: (subject.test_path(|word| folder.join(format!("whitewater_{word}_test.go"))), test),
-        support: vec![(folder.join("whitewater_test.go"), GO_LAUNCHER.replacen("launcher", package, 1))],
+    let package_path = shell_quote(&[&["."], &path_segments(folder, root)[..]].concat().join("/"));
+    Ok(Addition {
+        test: (
+            test_path(&subject.test_label(test_path, is_own)),
+            fill(&avoid_clashes(template, &taken), &values),
+        ),
+        support,
         command: (root.to_owned(), format!("go test {package_path} -run TestWhitewater -v")),
         ..Addition::default()
+    })
+}
+
+/// The launcher would take one of the user's own tests for Whitewater's, and fail.
+fn check_file_name(path: &Path) -> Result<(), CliError> {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let label = name.strip_prefix("whitewater_").and_then(|rest| rest.strip_suffix("_test.go"));
+    match label.and_then(|label| label.split('_').next()) {
+        Some(word) if Kind::ALL.iter().all(|kind| kind.key() != word) => Err(CliError::usage(format!(
+            "{} has a name that is reserved for Whitewater's tests",
+            display(path)
+        ))
+        .with_help("rename it, and run this again; nothing was changed")),
+        Some(_) | None => Ok(()),
     }
 }

@@ -6,24 +6,33 @@ macro_rules! template {
     };
 }
 
+mod cargo_test;
 mod go;
+mod go_names;
+mod gradle;
 mod java;
 mod manifest;
+mod maven;
+mod names;
+mod openraft;
+mod pytest;
 mod python;
+mod ranking;
 mod rust;
 mod subject;
 
 use crate::args::NewArgs;
 use crate::args::choices::Language;
-use crate::atomic_file;
-use crate::commands::new::write::{create_file, print_to_stdout, relative_path};
+use crate::commands::new::changes::{Change, apply};
+use crate::commands::new::write::{display, path_argument, print_to_stdout};
 use crate::error::CliError;
 use crate::files::read;
-use crate::output::write_error;
 use crate::project::discover::walk_folders;
+use names::has_word;
+use ranking::{Medium, medium};
+use std::collections::BTreeSet;
 use std::fmt::Write;
-use std::path::Path;
-use std::{env, fs};
+use std::path::{Path, PathBuf};
 use subject::{Addition, Kind, SourceFile, Subject};
 use whitewater_report::format::printable;
 use whitewater_report::subject::shell_quote;
@@ -48,17 +57,32 @@ const MAX_DIR_ENTRIES: usize = 200_000;
 const MAX_LISTED_SUBJECTS: usize = 5;
 
 /// The user's source files in and below a folder, by language. The language with the most files comes first.
-pub(super) struct Sources(Vec<(Language, Vec<SourceFile>)>);
+pub(super) struct Sources {
+    by_language: Vec<(Language, Vec<SourceFile>)>,
+    /// The folder or the file that the user has named.
+    path: PathBuf,
+}
 
 impl Sources {
     /// `path` may also be one file.
     pub(super) fn read(path: &Path, language: Option<Language>) -> Self {
-        let Ok(path) = path.canonicalize() else { return Self(Vec::new()) };
+        let Ok(path) = path.canonicalize() else {
+            return Self { by_language: Vec::new(), path: path.to_owned() };
+        };
         let is_own = |folder: &Path| {
             let name = folder.file_name().unwrap_or_default().to_string_lossy();
             !name.starts_with('.') && !FOREIGN_DIRS.contains(&&*name) && !folder.join("pyvenv.cfg").exists()
         };
-        let paths = walk_folders(&path, MAX_DIR_ENTRIES, is_own).map(|file| file.path).chain([path.clone()]);
+        // The methods of a Go type can be in any file of its package.
+        let is_go_file = path.is_file() && path.extension().is_some_and(|extension| extension == "go");
+        let others = match is_go_file {
+            true => walk_folders(path.parent().unwrap_or(&path), MAX_DIR_ENTRIES, |_| false),
+            false => walk_folders(&path, MAX_DIR_ENTRIES, is_own),
+        };
+        let others = others.map(|file| file.path);
+        let others =
+            others.filter(|other| *other != path && (!is_go_file || other.extension() == path.extension()));
+        let paths = [path.clone()].into_iter().chain(others);
         let paths = Vec::from_iter(paths.filter(|path| {
             let stem = path.file_stem().unwrap_or_default().to_string_lossy();
             !stem.ends_with("_test")
@@ -72,20 +96,20 @@ impl Sources {
             let paths = paths.iter().filter(|path| path.extension().is_some_and(|other| other == extension));
             let files =
                 paths.filter_map(|path| Some(SourceFile { text: read(path).ok()?, path: path.clone() }));
-            (language, Vec::from_iter(files))
+            (language, Vec::from_iter(files.filter(|file| language != Language::Go || go::is_built(file))))
         }));
-        sources.retain(|(_, files)| !files.is_empty());
+        sources.retain(|(_, files)| files.first().is_some_and(|file| file.path.starts_with(&path)));
         sources.sort_by_key(|(_, files)| usize::MAX - files.len());
-        Self(sources)
+        Self { by_language: sources, path }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.by_language.is_empty()
     }
 
     /// Everything that could be tested, the likeliest first.
     fn subjects(&self) -> Vec<(Language, Subject<'_>)> {
-        let mut subjects = Vec::from_iter(self.0.iter().flat_map(|(language, files)| {
+        let mut subjects = Vec::from_iter(self.by_language.iter().flat_map(|(language, files)| {
             let found = match language {
                 Language::Go => go::find_subjects(files),
                 Language::Java => java::find_subjects(files),
@@ -94,62 +118,95 @@ impl Sources {
             };
             found.into_iter().map(|subject| (*language, subject))
         }));
+        subjects.retain(|(_, subject)| subject.file.path.starts_with(&self.path));
         subjects.sort_by_cached_key(|(_, subject)| {
             let label = describe(subject).to_lowercase();
             let is_sample =
                 ["example", "bench", "mock", "fake", "noop"].iter().any(|word| label.contains(word));
-            (is_sample, subject.library.is_none(), subject.kind, subject.file.path.components().count())
+            let (medium, depth) = (medium(subject), subject.file.path.components().count());
+            (is_sample, medium == Medium::Memory, subject.library.is_none(), subject.kind, medium, depth)
         });
+        // A Rust type can have several `impl` blocks.
+        let mut seen = BTreeSet::new();
+        subjects.retain(|(_, subject)| seen.insert((&subject.file.path, subject.kind, subject.type_name)));
         subjects
+    }
+
+    /// What the user has named, if nothing like it was recognized.
+    fn unrecognized_subject<'a>(
+        &'a self,
+        args: &'a NewArgs,
+        kind: Option<Kind>,
+        program: &str,
+    ) -> Result<(Language, Subject<'a>), CliError> {
+        let (folder, type_name) = (&args.name, args.type_name.as_deref());
+        let files =
+            self.by_language.iter().flat_map(|(language, files)| files.iter().map(|file| (*language, file)));
+        let declares = |file: &SourceFile, name: &str| {
+            let keywords = ["class", "struct", "enum", "type", "record"];
+            let words = Vec::from_iter(names::words(&file.text));
+            words.windows(2).any(|pair| keywords.contains(&pair[0]) && pair[1] == name)
+        };
+        let mut files = files.filter(|(_, file)| type_name.is_none_or(|name| declares(file, name)));
+        match (files.next(), kind, type_name) {
+            (Some((language, file)), Some(kind), _) => {
+                Ok((language, Subject { kind, library: None, file, type_name }))
+            }
+            (Some(_), None, Some(name)) => Err(CliError::usage(format!("cannot tell what `{name}` is"))
+                .with_help("add `--kit machine`, or store, or raft")),
+            (Some(_), None, None) => {
+                let help = format!(
+                    "name its file and its kind: `{program} new FILE --kit machine`, or store, or raft"
+                );
+                Err(CliError::usage(format!("recognised no state machine or log store in {folder}"))
+                    .with_help(help))
+            }
+            (None, _, Some(name)) => Err(CliError::usage(format!("{folder} declares no type `{name}`"))
+                .with_help("correct --type, or name the file that declares it")),
+            (None, _, None) => {
+                Err(CliError::usage(format!("{folder} has no source in Go, Java, Python or Rust"))
+                    .with_help("name the folder with your code, or pass --language to create a new project"))
+            }
+        }
     }
 }
 
-/// Adds one test. It replaces no file, and only appends to a manifest and to a Rust module.
+/// Adds one test. It replaces no file, and only adds to a manifest and to a Rust module.
 pub(super) fn add_test(args: &NewArgs, sources: &Sources, program: &str) -> Result<(), CliError> {
     let kind = Kind::ALL.into_iter().find(|kind| args.kit.as_deref() == Some(kind.key()));
     let mut subjects = sources.subjects();
-    let position = subjects.iter().position(|(_, subject)| kind.is_none_or(|kind| kind == subject.kind));
-    let (language, subject) = match (position, kind, sources.0.first()) {
-        (Some(position), _, _) => subjects.remove(position),
-        (None, Some(kind), Some((language, files))) => {
-            (*language, Subject { kind, library: None, file: &files[0], type_name: None })
-        }
-        (None, None, Some(_)) => {
-            return Err(CliError::usage(format!(
-                "recognised no state machine or log store in {}",
-                args.name
-            ))
-            .with_help(format!(
-                "name its file and its kind: `{program} new FILE --kit machine`, or store, or raft"
-            )));
-        }
-        (None, _, None) => {
-            return Err(CliError::usage(format!("{} has no source in Go, Java, Python or Rust", args.name))
-                .with_help("name the folder with your code, or pass --language to create a new project"));
-        }
+    let is_wanted = |subject: &Subject<'_>| {
+        // A Rust type may be wrapped, as in `Arc<Store>`.
+        let is_named =
+            |wanted| subject.type_name.is_some_and(|name| name == wanted || has_word(name, wanted));
+        kind.is_none_or(|kind| kind == subject.kind) && args.type_name.as_deref().is_none_or(is_named)
     };
-    let addition = match language {
-        Language::Go => go::addition(&subject),
+    let (language, subject) = match subjects.iter().position(|(_, subject)| is_wanted(subject)) {
+        Some(position) => subjects.remove(position),
+        None => sources.unrecognized_subject(args, kind, program)?,
+    };
+    let mut addition = match language {
+        Language::Go => go::addition(&subject)?,
         Language::Java => java::addition(&subject)?,
         Language::Python => python::addition(&subject),
         Language::Rust => rust::addition(&subject, &args.dependency)?,
     };
+    if medium(&subject) == Medium::Memory {
+        addition.notes.push("the test restarts the store, so it fails one that is only in memory".to_owned());
+    }
     let mut text = subject.type_name.map(|_| format!("found {}\n", describe(&subject))).unwrap_or_default();
     text += &write_files(&addition)?;
     // A guess is worth listing only if nothing implements a library's interface.
     let others = subjects.iter().filter(|(_, other)| other.library.is_some() || subject.library.is_none());
     for (_, other) in others.take(MAX_LISTED_SUBJECTS) {
-        let (file, key) = (display(&other.file.path), other.kind.key());
-        _ = writeln!(
-            text,
-            "also found {}; for its test: {program} new {} --kit {key}",
-            describe(other),
-            shell_quote(&file)
-        );
+        let (file, key) = (path_argument(&display(&other.file.path)), other.kind.key());
+        let name = shell_quote(other.type_name.unwrap_or_default());
+        let command = format!("{program} new {file} --kit {key} --type {name}");
+        _ = writeln!(text, "also found {}; for its test: {command}", describe(other));
     }
     addition.notes.iter().for_each(|note| _ = writeln!(text, "note: {note}"));
     let (folder, command) = (display(&addition.command.0), &addition.command.1);
-    let change_dir = if folder.is_empty() { folder } else { format!("cd {} && ", shell_quote(&folder)) };
+    let change_dir = if folder.is_empty() { folder } else { format!("cd {} && ", path_argument(&folder)) };
     print_to_stdout(&format!(
         "{text}Complete each TODO in {}, then run:\n  {change_dir}{command}\n",
         display(&addition.test.0)
@@ -158,31 +215,30 @@ pub(super) fn add_test(args: &NewArgs, sources: &Sources, program: &str) -> Resu
 
 /// Returns a line for each change.
 fn write_files(addition: &Addition) -> Result<String, CliError> {
-    if addition.test.0.symlink_metadata().is_ok() {
+    let Addition { test: (test_path, test), support, extended, .. } = addition;
+    let test_exists = test_path.symlink_metadata().is_ok();
+    // A test from an earlier command may lack what runs it.
+    let is_ours = read(test_path).is_ok_and(|text| text.contains("whitewater"));
+    if test_exists && (!is_ours || support.is_empty() && extended.is_empty()) {
         return Err(CliError::usage(format!(
             "{} already exists, so nothing was changed",
-            display(&addition.test.0)
+            display(test_path)
         ))
-        .with_help("for a further test, copy that file, or choose another --kit or folder"));
+        .with_help("for a further test, name another type with --type, or another --kit or folder"));
     }
-    let support =
-        Vec::from_iter(addition.support.iter().filter(|(path, _)| path.symlink_metadata().is_err()));
-    let mut lines = match support[..] {
+    let mut changes =
+        Vec::from_iter(support.iter().map(|(path, text)| Change::Create(path, text.as_bytes())));
+    changes.extend(extended.iter().map(|(path, text)| Change::Edit(path, text.as_bytes())));
+    // The test comes last, so that even a killed process leaves none that does not run.
+    changes.extend((!test_exists).then(|| Change::Create(test_path, test.as_bytes())));
+    apply(&changes)?;
+    let mut lines = match &support[..] {
         [] => String::new(),
         [(path, _)] => format!("wrote {}, which needs no edits\n", display(path)),
         [(path, _), ..] => format!("wrote the client in {}\n", display(&path.with_file_name(""))),
     };
-    for (path, text) in support.into_iter().chain([&addition.test]) {
-        fs::create_dir_all(path.with_file_name("")).map_err(|error| write_error(&display(path), &error))?;
-        create_file(path, text)?;
-    }
-    _ = writeln!(lines, "wrote {}", display(&addition.test.0));
-    for (path, text) in &addition.extended {
-        let write = |file| {
-            let permissions = fs::metadata(&file)?.permissions();
-            atomic_file::write(Path::new(&file), text).and_then(|()| fs::set_permissions(file, permissions))
-        };
-        path.canonicalize().and_then(write).map_err(|error| write_error(&display(path), &error))?;
+    _ = writeln!(lines, "{} {}", if test_exists { "kept" } else { "wrote" }, display(test_path));
+    for (path, _) in extended {
         let item = if path.ends_with("Cargo.toml") { "a development dependency" } else { "its `mod` line" };
         _ = writeln!(lines, "added {item} to {}", display(path));
     }
@@ -193,9 +249,4 @@ fn describe(subject: &Subject<'_>) -> String {
     let library = subject.library.map(|name| format!("{name} ")).unwrap_or_default();
     let (noun, name) = (subject.kind.noun(), subject.type_name.unwrap_or_default());
     printable(&format!("the {library}{noun} `{name}` in {}", display(&subject.file.path)))
-}
-
-/// The path from the current folder.
-fn display(path: &Path) -> String {
-    relative_path(path, &env::current_dir().and_then(|folder| folder.canonicalize()).unwrap_or_default())
 }

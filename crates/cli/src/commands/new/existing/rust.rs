@@ -1,8 +1,11 @@
 //! Adds a test, and one development dependency, to a Rust package.
 
-use super::manifest::{add_dev_dependency, documents, is_supported, openraft_dependency, openraft_version};
-use super::subject::{Addition, Kind, SourceFile, Subject, guess_kind, identifier, path_segments};
+use super::manifest::Manifest;
+use super::names::{fill, identifier, replace_words, words};
+use super::subject::{Addition, Kind, SourceFile, Subject, guess_kind};
+use super::{cargo_test, openraft};
 use crate::args::DependencyArgs;
+use crate::commands::new::write::display;
 use crate::error::CliError;
 use crate::source::dependency_source;
 use std::fs;
@@ -23,12 +26,25 @@ pub(super) fn find_subjects(files: &[SourceFile]) -> Vec<Subject<'_>> {
             }
             _ => (guess_kind(type_name, &methods)?, false),
         };
-        // A manifest may name only a Git revision, but the signatures always show the version.
-        let is_new = ["EntryResponder", "IOFlushed"].iter().any(|name| file.text.contains(name));
-        let library = is_openraft.then_some(if is_new { OPENRAFT_0_10 } else { OPENRAFT_0_9 });
-        Some(Subject { kind, library, file, type_name: Some(type_name) })
+        Some(Subject { kind, library: is_openraft.then(|| library(file)), file, type_name: Some(type_name) })
     });
     subjects.collect()
+}
+
+fn library(file: &SourceFile) -> &'static str {
+    match openraft::version(file).and_then(|version| openraft::series(&version)) {
+        Some((0, 9)) => OPENRAFT_0_9,
+        Some((0, 10)) => OPENRAFT_0_10,
+        Some(_) => "openraft",
+        // A manifest may name only a Git revision. Then the signatures are the only evidence.
+        None if ["EntryResponder", "ApplyResponder", "IOFlushed"]
+            .iter()
+            .any(|name| file.text.contains(name)) =>
+        {
+            OPENRAFT_0_10
+        }
+        None => OPENRAFT_0_9,
+    }
 }
 
 struct ImplBlock<'a> {
@@ -61,8 +77,10 @@ fn impl_blocks(text: &str) -> impl Iterator<Item = ImplBlock<'_>> {
 pub(super) fn addition(subject: &Subject<'_>, source: &DependencyArgs) -> Result<Addition, CliError> {
     let mut notes = Vec::new();
     // The adapter's requirement could make Cargo refuse to build the user's package at all.
-    let unsupported =
-        subject.library.and_then(|_| openraft_version(subject.file)).filter(|version| !is_supported(version));
+    let unsupported = subject
+        .library
+        .and_then(|_| openraft::version(subject.file))
+        .filter(|version| !openraft::is_supported(version));
     notes.extend(unsupported.iter().map(|version| {
         format!("there is no adapter for openraft {version}, so the test must make the calls itself")
     }));
@@ -81,81 +99,123 @@ pub(super) fn addition(subject: &Subject<'_>, source: &DependencyArgs) -> Result
     let (file, key) = (subject.file, subject.kind.key());
     let root = file.root(&["Cargo.toml"]).unwrap_or(file.folder());
     let (manifest_path, source) = (root.join("Cargo.toml"), dependency_source(source, key)?);
-    let features = feature.map(|name| format!(", features = [\"{name}\"]")).unwrap_or_default();
-    let manifest = add_dev_dependency(
-        &manifest_path,
-        &format!("whitewater-{key}"),
-        &format!("{{ {source}{features} }}"),
-    )
-    .map_err(|reason| {
-        CliError::usage(format!("{}: {reason}", manifest_path.display()))
+    let invalid = |reason: String| {
+        CliError::usage(format!("{}: {reason}", display(&manifest_path)))
             .with_help("correct it; nothing was changed")
-    })?;
-    if feature.is_some()
-        && openraft_dependency(file).is_some_and(|item| item.get("git").or(item.get("path")).is_some())
-    {
+    };
+    let manifest = Manifest::read(&manifest_path).map_err(invalid)?;
+    let (crate_name, manifest_text) =
+        manifest.with_dev_dependency(&format!("whitewater-{key}"), &source, feature).map_err(invalid)?;
+    let is_unpublished = |(_, item): (_, toml_edit::Item)| item.get("git").or(item.get("path")).is_some();
+    if feature.is_some() && openraft::dependency(file).is_some_and(is_unpublished) {
         notes.push(
             "repeat your source of openraft under [patch.crates-io], so that the adapter uses it too"
                 .to_owned(),
         );
     }
-    if source.starts_with("path") {
+    if manifest_text.as_ref().is_some_and(|text| text.contains(&source)) && source.starts_with("path") {
         notes.push("the dependency is a path on this machine, so Cargo fails on others; before you commit, replace it with `git = URL`, as --git does".to_owned());
     }
     // The adapter for 0.9 has the same names, at the root of its crate.
-    let template = if feature == Some("openraft") {
-        template.replace("openraft_0_10::", "")
-    } else {
-        template.to_owned()
-    };
-    let mut addition = test_module(subject, &template, root);
-    addition.extended.extend(manifest.map(|text| (manifest_path, text)));
-    addition.notes.extend(notes);
-    Ok(addition)
-}
-
-/// As a child of the type's module, the test sees its imports and its private fields, also in a binary crate.
-fn test_module(subject: &Subject<'_>, template: &str, root: &Path) -> Addition {
-    let (file, module, mut notes) =
-        (subject.file, format!("whitewater_{}_test", subject.kind.key()), Vec::new());
-    let block = impl_blocks(&file.text).find(|block| Some(block.type_name) == subject.type_name);
-    let (type_name, config) = type_and_config(subject);
-    if block.as_ref().is_some_and(|block| block.trait_name.starts_with('<')) {
-        notes.push(format!("`{type_name}` is generic; in the test, replace its parameters with types"));
+    let mut template = fill(template, &[(&format!("whitewater_{key}"), &crate_name)]);
+    if feature == Some("openraft") {
+        template = template.replace("openraft_0_10::", "");
     }
-    if documents(file, "Cargo.toml").next().is_some_and(|manifest| manifest.contains_key("features")) {
+    let mut addition = test_module(subject, &with_imports(subject, &template, root, &manifest, &crate_name))?;
+    let options = cargo_test::options(file, root, &manifest.document).map_err(|reason| {
+        CliError::usage(format!("Cargo would not run a test of {}, because {reason}", display(&file.path)))
+            .with_help("correct that, or name another file; nothing was changed")
+    })?;
+    if !options.is_empty() {
+        notes.push(format!("`cargo test` may run this test only with{options}"));
+    } else if manifest.document.contains_key("features") {
         notes.push(
             "if a feature enables this code, pass --features; otherwise Cargo runs 0 tests and says ok"
                 .to_owned(),
         );
     }
-    let inline_module =
-        block.and_then(|block| block.module).map(|name| format!("{name}::")).unwrap_or_default();
+    addition.command = (root.to_owned(), format!("cargo test{options} whitewater"));
+    // The dependency goes first, because the module does not compile without it.
+    addition.extended.splice(..0, manifest_text.map(|text| (manifest_path.clone(), text)));
+    addition.notes.extend(notes);
+    Ok(addition)
+}
+
+fn own_block<'a>(subject: &Subject<'a>) -> Option<ImplBlock<'a>> {
+    impl_blocks(&subject.file.text).find(|block| Some(block.type_name) == subject.type_name)
+}
+
+/// Completes a template. As a child of the type's module, the test sees its imports and its private fields, also in a
+/// binary crate.
+fn with_imports(
+    subject: &Subject<'_>,
+    template: &str,
+    root: &Path,
+    manifest: &Manifest,
+    crate_name: &str,
+) -> String {
+    let inline_module = own_block(subject).and_then(|block| block.module).map(|name| format!("{name}::"));
+    let parent = format!("super::{}", inline_module.unwrap_or_default());
     let is_no_std = fs::read_to_string(root.join("src/lib.rs")).is_ok_and(|text| text.contains("no_std"));
-    let prelude = if is_no_std { "extern crate std;\nuse std::{prelude::v1::*, vec};\n" } else { "" };
+    let mut prelude =
+        if is_no_std { "extern crate std;\nuse std::{prelude::v1::*, vec};\n" } else { "" }.to_owned();
+    let edition = manifest.document.get("package").and_then(|package| package.get("edition"));
+    // The template's own names hide those of the parent.
+    let own_lines = template.lines().filter(|line| line.starts_with("use ") || line.starts_with("struct "));
+    let own_names = own_lines.flat_map(words).filter(|word| word.starts_with(char::is_uppercase));
+    let own_names = Vec::from_iter(own_names);
+    let qualify = |path: &str| {
+        replace_words(path, |before, word, _| {
+            (own_names.contains(&word) && !before.ends_with(':')).then(|| format!("{parent}{word}"))
+        })
+    };
+    let (type_name, config) = type_and_config(subject);
+    let mut test = fill(template, &[("CONFIG", &qualify(config)), ("TYPE", &qualify(&type_name))]);
+    if edition.is_none_or(|edition| edition.as_str() == Some("2015")) {
+        prelude += &format!("extern crate {crate_name};\n");
+        test = test.replace(&format!("use {crate_name}::"), &format!("use self::{crate_name}::"));
+    }
     // A crate may deny warnings, and the module may have its own `Result`.
-    let header = format!("#![allow(unused)]\n\n{prelude}use super::{inline_module}*;\nuse ");
-    let test = template.replacen("\nuse ", &header, 1).replace("-> Result<", "-> std::result::Result<");
+    let header = format!("#![allow(unused)]\n\n{prelude}use {parent}*;\nuse ");
+    test.replacen("\nuse ", &header, 1).replace("-> Result<", "-> std::result::Result<")
+}
+
+fn test_module(subject: &Subject<'_>, test: &str) -> Result<Addition, CliError> {
+    let file = subject.file;
     // Whether Rust looks beside a file or in its folder depends on how that file was included. Beside a file of
     // `src/bin` or `examples`, the test would be one more program.
-    let (path, attribute) = match file.path.file_stem().unwrap_or_default().to_string_lossy() {
-        stem if ["lib", "main", "mod"].contains(&&*stem) && !file.folder().ends_with("bin") => {
-            (format!("{module}.rs"), String::new())
-        }
-        stem => (format!("{stem}/{module}.rs"), format!("#[path = \"{stem}/{module}.rs\"]\n")),
+    let stem = file.path.file_stem().unwrap_or_default().to_string_lossy();
+    let is_among_programs = ["bin", "examples", "benches"].iter().any(|name| file.folder().ends_with(name));
+    let is_beside = ["lib", "main", "mod"].contains(&&*stem) && !is_among_programs;
+    let subfolder = if is_beside { String::new() } else { format!("{stem}/") };
+    let test_path = |label: &str| file.folder().join(format!("{subfolder}whitewater_{label}_test.rs"));
+    let qualified = format!("super::{}", subject.type_name.unwrap_or_default());
+    let label = subject.test_label(test_path, |old| !test.contains(&qualified) || old.contains(&qualified));
+    let module = format!("whitewater_{label}_test");
+    let attribute = if is_beside {
+        String::new()
+    } else {
+        format!("#[path = {:?}]\n", subfolder.clone() + &module + ".rs")
     };
-    let newline = if file.text.contains("\r\n") { "\r\n" } else { "\n" };
+    let original = fs::read_to_string(&file.path).map_err(|error| {
+        CliError::usage(format!("cannot read {}: {error}", display(&file.path)))
+            .with_help("nothing was changed")
+    })?;
+    let newline = if original.contains("\r\n") { "\r\n" } else { "\n" };
     let declaration = format!("\n#[cfg(test)]\n{attribute}mod {module};\n").replace('\n', newline);
-    let original =
-        fs::read_to_string(&file.path).ok().filter(|text| !text.contains(&format!("mod {module};")));
-    let targets = if path_segments(&file.path, root).starts_with(&["examples"]) { " --examples" } else { "" };
-    Addition {
-        test: (file.folder().join(path), test.replace("CONFIG", config).replace("TYPE", &type_name)),
-        extended: Vec::from_iter(original.map(|text| (file.path.clone(), text + &declaration))),
-        notes,
-        command: (root.to_owned(), format!("cargo test{targets} whitewater")),
+    let code = original.lines().filter_map(|line| line.split("//").next());
+    let is_declared = String::from_iter(code).contains(&format!("mod {module};"));
+    let is_generic = own_block(subject).is_some_and(|block| block.trait_name.starts_with('<'));
+    let note = subject
+        .type_name
+        .filter(|_| is_generic)
+        .map(|name| format!("`{name}` is generic; in the test, replace its parameters with types"));
+    Ok(Addition {
+        test: (test_path(&label), test.to_owned()),
+        extended: Vec::from_iter((!is_declared).then(|| (file.path.clone(), original + &declaration))),
+        notes: Vec::from_iter(note),
         ..Addition::default()
-    }
+    })
 }
 
 /// The type to test and its `RaftTypeConfig`, as the subject's module names them.

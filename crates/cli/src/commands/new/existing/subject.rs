@@ -1,6 +1,9 @@
 //! What the modules for each language share. They read source as text, and so only guess: the user completes the test.
 
+use super::names::{has_word, unused_name, words};
 use std::path::{Path, PathBuf};
+
+const GO_PLATFORMS: [&str; 9] = ["android", "arm", "darwin", "ios", "js", "linux", "mips", "wasm", "windows"];
 
 /// What a test covers. Without `--kit`, the first that a repository has is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,14 +54,26 @@ pub(super) struct Subject<'a> {
 }
 
 impl Subject<'_> {
-    /// The test's file, which `path` makes from a word. The word includes the type's name if another type has a test.
-    pub(super) fn test_path(&self, path: impl Fn(&str) -> PathBuf) -> PathBuf {
-        let (plain, name) = (path(self.kind.key()), self.type_name.unwrap_or_default());
-        let tests_other_type = std::fs::read_to_string(&plain).is_ok_and(|text| {
-            let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
-            text.contains("whitewater") && !name.is_empty() && words.all(|word| word != name)
-        });
-        if tests_other_type { path(&format!("{}_{}", self.kind.key(), name.to_lowercase())) } else { plain }
+    /// What tells this subject's test from others: its kind, and also its type's name if another type has a test.
+    /// `path` gives the file of a test with that label. A test of this type has its name, and passes `is_own`, which
+    /// matters if the template or another type has that name too.
+    pub(super) fn test_label(&self, path: impl Fn(&str) -> PathBuf, is_own: impl Fn(&str) -> bool) -> String {
+        let (key, name) = (self.kind.key(), self.type_name.unwrap_or_default());
+        // The test of a Raft names no type.
+        let has_name = !name.is_empty() && self.kind != Kind::Raft;
+        let tests_other_type = |label: &str| {
+            std::fs::read_to_string(path(label)).is_ok_and(|text| {
+                let is_same = words(name).all(|word| has_word(&text, word)) && is_own(&text);
+                has_name && text.contains("whitewater") && !is_same
+            })
+        };
+        if !tests_other_type(key) {
+            return key.to_owned();
+        }
+        // Go would take a last word such as `wasm` for a platform, unless another follows.
+        let suffix = if GO_PLATFORMS.contains(&&*name.to_lowercase()) { "_type" } else { "" };
+        let ascii_name = name.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "");
+        unused_name(&format!("{key}_{ascii_name}{suffix}"), tests_other_type)
     }
 }
 
@@ -67,7 +82,7 @@ impl Subject<'_> {
 pub(super) struct Addition {
     /// The test that the user completes.
     pub(super) test: (PathBuf, String),
-    /// Files that several tests share, and that may exist already.
+    /// The files that several tests share, as far as they are missing.
     pub(super) support: Vec<(PathBuf, String)>,
     /// Existing files, each with its text after some lines were added.
     pub(super) extended: Vec<(PathBuf, String)>,
@@ -75,11 +90,6 @@ pub(super) struct Addition {
     pub(super) notes: Vec<String>,
     /// A folder, and the command that runs the test there.
     pub(super) command: (PathBuf, String),
-}
-
-/// The identifier at the start of a text.
-pub(super) fn identifier(text: &str) -> &str {
-    text.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default()
 }
 
 /// The folders and the file name that lead from `root` to `path`.

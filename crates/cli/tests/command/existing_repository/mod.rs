@@ -1,9 +1,28 @@
 //! `whitewater new FOLDER`, and the manual. `crates/clients/runners` runs the tests that it writes.
 
+mod cargo;
+#[cfg(unix)]
+mod changes;
+mod java;
+mod names;
+
 use crate::component::{ComponentProject, assert_contains};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 const FSM: &str = "package kv\n\nfunc (f *fsm) Apply(l *raft.Log) any {}\nfunc (f *fsm) Restore(r io.ReadCloser) error {}\n";
 const MANIFEST: &str = "[package]\r\nname = \"a\" # Ours.\r\n";
+const MACHINE_RS: &str = "impl Kv {\n    fn apply() {}\n    fn restore() {}\n}\n";
+
+/// Every file and folder, with its content.
+fn files_of(project: &ComponentProject) -> BTreeMap<PathBuf, Option<String>> {
+    let (mut files, mut paths) = (BTreeMap::new(), vec![project.path().to_owned()]);
+    while let Some(path) = paths.pop() {
+        paths.extend(path.read_dir().into_iter().flatten().map(|entry| entry.unwrap().path()));
+        files.insert(path.clone(), std::fs::read_to_string(path).ok());
+    }
+    files
+}
 
 fn repository(name: &str, files: &[(&str, &str)]) -> ComponentProject {
     let project = ComponentProject::new(&format!("existing-{name}"));
