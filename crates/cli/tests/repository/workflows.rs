@@ -101,10 +101,9 @@ impl TempRepository {
         let active_condition = format!("github.event_name == '{}'", self.trigger_event);
         for step in self.workflow["jobs"][job]["steps"].as_vec().unwrap() {
             let Some(script) = step["run"].as_str() else { continue };
-            if step["if"]
-                .as_str()
-                .is_some_and(|condition| !condition.split(" || ").any(|part| part == active_condition))
-            {
+            if step["if"].as_str().is_some_and(|condition| {
+                !condition.split(" || ").any(|part| part == active_condition || part == "always()")
+            }) {
                 continue;
             }
             let script = script.replace("${{ matrix.shard }}", &shard.to_string());

@@ -9,9 +9,9 @@ const PASSING: &[&str] = &["fuzz", "campaign/small", "--seeds", "1"];
 #[track_caller]
 fn assert_failure_is_kept(project: &ComponentProject, output: &str) {
     let (_, rest) = output.split_once("another campaign FAILED").expect(output);
-    let folder = rest.lines().next().unwrap().rsplit(' ').next().unwrap();
+    let folder = rest.lines().next().and_then(|line| line.rsplit(' ').next()).expect("it names a folder");
     assert_contains(&project.read(&format!("{folder}/summary.md")), "FAILED");
-    assert!(fs::read_dir(project.path().join(folder).join("failures")).unwrap().count() > 0);
+    assert!(fs::read_dir(project.path().join(folder).join("failures")).is_ok_and(|files| files.count() > 0));
 }
 
 #[test]
