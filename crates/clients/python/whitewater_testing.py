@@ -13,18 +13,21 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import itertools
 import os
-import re
 import shlex
 import shutil
 import sys
 import traceback
 from collections.abc import Callable, Sequence
+from math import inf
 from pathlib import Path
 from types import FrameType
 from typing import TYPE_CHECKING, Any, NoReturn
 
 if TYPE_CHECKING:
+    import argparse
+
     from whitewater import Node
     from whitewater_store import Store
 
@@ -36,11 +39,15 @@ __tracebackhide__ = __unittest = True
 _KINDS = ("machine", "store", "program")
 _ROOT_MARKERS = ("whitewater.toml", "pyproject.toml", "setup.py", "setup.cfg", ".git")
 _NOTHING_RAN = 4
-# These options of pytest and its usual plugins select tests or report on them, and so are not for a child process.
-_PARENT_OPTIONS = re.compile(
-    r"-[fklmnqrsvx]|--(basetemp|cache|capture|color|cov|deselect|dist|durations|exitfirst|failed-first|ff|html|ignore"
-    r"|junit|junitxml|last-failed|lf|log|maxfail|numprocesses|pdb|quiet|reruns|stepwise|sw|tb|timeout|trace|verbose)\b"
+# These options of pytest select tests or report on them, and so are not for a child process. Every other option is
+# passed on, because a user may have defined it. Short options in lower case are reserved for pytest and its plugins.
+_PARENT_OPTIONS = frozenset(
+    """-f -k -l -m -n -q -r -s -v -x --basetemp --cache-clear --capture --color --debug --deselect --durations
+    --durations-min --exitfirst --failed-first --ff --ignore --ignore-glob --junit-prefix --junit-xml --junitprefix
+    --junitxml --last-failed --lf --log-file --looponfail --maxfail --pastebin --pdb --pyargs --quiet --stepwise
+    --stepwise-reset --stepwise-skip --sw --sw-reset --sw-skip --tb --trace --verbose""".split()
 )
+_PYTEST_FILES = ("pytest.toml", ".pytest.toml", "pytest.ini", ".pytest.ini", "pyproject.toml", "tox.ini", "setup.cfg")
 
 # In a child process, the descriptors of standard input and output, which the test runner must not use.
 _protocol_streams: list[int] = []
@@ -129,8 +136,10 @@ def _run_command(kind: str, subject: str, args: Sequence[str]) -> None:
     installed = tuple(os.path.join(prefix, "lib").lower() for prefix in (sys.prefix, sys.base_prefix))
     path = [os.path.abspath(folder) for folder in sys.path if not folder.lower().startswith(installed)]
     env = {"WHITEWATER_PYTHON": sys.executable, "WHITEWATER_SUBJECT": f"{test_id} {subject}"}
-    if options := _pytest_options():
-        env.update(PYTEST_ADDOPTS=options, WHITEWATER_SETTING=f"PYTEST_ADDOPTS={shlex.quote(options)}")
+    settings = _pytest_settings(file, root)
+    env.update({"PYTEST_ADDOPTS": "", **settings})
+    if settings:
+        env["WHITEWATER_SETTING"] = " ".join(f"{name}={shlex.quote(value)}" for name, value in settings.items())
     command += shlex.split(os.environ.get("WHITEWATER_ARGS", ""))
     result = subprocess.run(
         command,
@@ -188,19 +197,53 @@ def _current_test() -> tuple[Path, str]:
     return Path(file).resolve(), name
 
 
-def _pytest_options() -> str:
-    """The options of this run of pytest that could change what a test does."""
+def _pytest_settings(file: Path, root: Path) -> dict[str, str]:
+    """The environment variables that give a child process the options of this run of pytest."""
     frames = _runner_frames("_pytest.runner", "item")
     if not frames:
-        return ""
-    config, words, is_wanted = frames[0].f_locals["item"].config, [], False
-    for word in [*shlex.split(os.environ.get("PYTEST_ADDOPTS", "")), *map(str, config.invocation_params.args)]:
-        if word.startswith("-"):
-            is_wanted = word != "--" and not _PARENT_OPTIONS.match(word)
-        if is_wanted and word not in config.args:
-            path = config.invocation_params.dir / word
-            words.append(str(path) if os.path.isfile(path) else word)
-    return shlex.join(words)
+        return {}
+    config = frames[0].f_locals["item"].config
+    folder, parser = config.invocation_params.dir, config._parser.optparser
+    words = shlex.split(os.environ.get("PYTEST_ADDOPTS", ""))
+    for word in map(str, config.invocation_params.args):
+        is_file = word.startswith("@") and parser.fromfile_prefix_chars
+        words += (folder / word[1:]).read_text().splitlines() if is_file else [word]
+    options = _own_options(words, parser._option_string_actions)
+    if config.inipath:
+        # On its own, a child would take the configuration that is nearest to the test.
+        between = [parent for parent in file.parents if config.inipath.resolve().parent in parent.parents]
+        if any((parent / name).exists() for parent in between for name in _PYTEST_FILES):
+            options += ["-c", str(config.inipath)]
+    settings = {"PYTEST_ADDOPTS": shlex.join(options)} if options else {}
+    # Any value may be a relative path.
+    if options and folder.resolve() != root:
+        settings["WHITEWATER_PYTEST_DIR"] = os.path.relpath(folder.resolve(), root)
+    return settings
+
+
+def _own_options(words: list[str], actions: dict[str, argparse.Action]) -> list[str]:
+    """Leaves out the paths of tests, and the parent's options with their values."""
+    kept: list[str] = []
+    is_wanted, missing_values = False, 0.0
+    for word in itertools.takewhile(lambda word: word != "--", words):
+        name, has_value = word.partition("=")[0], "=" in word
+        if name not in actions and word[:2] in actions and not word.startswith("--"):
+            # Short flags may be combined, and the last one may have a value: `-vxk name`, `-Werror`.
+            while len(word) > 2 and actions[word[:2]].nargs == 0 and f"-{word[2]}" in actions:
+                kept += [] if word[:2] in _PARENT_OPTIONS else [word[:2]]
+                word = f"-{word[2:]}"
+            name, has_value = word[:2], len(word) > 2
+        if name in actions:
+            count = actions[name].nargs
+            is_wanted = name not in _PARENT_OPTIONS
+            missing_values = 0 if has_value else count if isinstance(count, int) else 1 if count in (None, "?") else inf
+        elif missing_values:
+            missing_values -= 1
+        else:
+            is_wanted = False
+        if is_wanted:
+            kept.append(word)
+    return kept
 
 
 def _serve_in_runner(serve: Callable[[], None]) -> None:
@@ -222,8 +265,11 @@ class _ChildPlugin:
     """Turns off the options that would move a test to another process, stop it, or overwrite the parent's reports."""
 
     def pytest_configure(self, config: Any) -> None:
-        for name, value in {"xmlpath": None, "htmlpath": None, "usepdb": False, "reruns": 0}.items():
-            setattr(config.option, name, value)
+        config.option.xmlpath, config.option.usepdb = None, False
+        # Without the plugin, an option of that name is the user's own.
+        for plugin, (name, value) in {"html": ("htmlpath", None), "rerunfailures": ("reruns", 0)}.items():
+            if config.pluginmanager.hasplugin(plugin):
+                setattr(config.option, name, value)
 
     def pytest_load_initial_conftests(self, early_config: Any, args: list[str]) -> None:
         known = early_config.known_args_namespace
@@ -233,6 +279,15 @@ class _ChildPlugin:
         known.no_cov, known.cov_source = True, []
 
 
+def _change_folder(folder: str) -> None:
+    if calls := os.environ.get("WHITEWATER_CALLS"):
+        os.environ["WHITEWATER_CALLS"] = os.path.abspath(calls)
+    try:
+        os.chdir(folder)
+    except OSError as error:
+        sys.exit(f"WHITEWATER_PYTEST_DIR: {error}; name the folder in which pytest ran")
+
+
 def _run_child(test_id: str) -> None:
     """Runs one test up to its call of Whitewater."""
     import unittest
@@ -240,6 +295,7 @@ def _run_child(test_id: str) -> None:
     _protocol_streams.extend(os.dup(number) for number in range(3))
     os.dup2(2, 1)
     file, _, name = test_id.partition("::")
+    path = os.path.abspath(file)
     # A machine without a class is named after its script.
     sys.argv = [file, test_id]
     # A subtest would keep a failed assertion from Whitewater.
@@ -255,7 +311,10 @@ def _run_child(test_id: str) -> None:
         pytest.hookimpl(tryfirst=True)(_ChildPlugin.pytest_load_initial_conftests)
         # The parent has selected this test, whatever the project's default selection is.
         options = ["-k", "", "-m", "", "-qq", "-rs", "--capture=no", "--tb=short", "-o", "faulthandler_timeout=0"]
-        pytest.main([test_id, *options, "-o", "cache_dir=.whitewater/pytest"], plugins=[_ChildPlugin()])
+        if folder := os.environ.get("WHITEWATER_PYTEST_DIR"):
+            _change_folder(folder)
+        # The test comes last, or an option of PYTEST_ADDOPTS with any number of values would take it for one.
+        pytest.main([*options, "-o", "cache_dir=.whitewater/pytest", f"{path}::{name}"], plugins=[_ChildPlugin()])
     sys.exit(f"{test_id} was skipped or has failed in a child process, before its call of Whitewater")
 
 

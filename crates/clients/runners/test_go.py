@@ -140,3 +140,20 @@ def test_build_tags_and_soft_errors_are_not_lost(counter):
     assert "SKIP" in counter.run("go test -v ./...", 0, "lib", WHITEWATER_ARGS="--regressions")
     report = counter.run("go test -tags fast ./...", 1, "lib")
     assert "too fast" in counter.run(f"env {counter.replay_command(report)}", 1, "lib")
+
+
+@pytest.mark.parametrize(
+    "flags",
+    [
+        "-args -mode -test.x -mode \"it's fast\" -test.v",
+        "-count=1 -test-mode=fast",
+        "-ldflags '-X \"example.test/lib/store.linked=so fast\"'",
+    ],
+)
+def test_own_flags_reach_the_children_and_the_replay(counter, flags):
+    variables = 'var mode, testMode, linked = flag.String("mode", "", ""), flag.String("test-mode", "", ""), ""'
+    counter.write("lib/store/flags_test.go", f'package store\n\nimport "flag"\n\n{variables}\n')
+    is_set = '*mode == "it\'s fast" || *testMode == "fast" || linked == "so fast"'
+    counter.edit(TEST, "m.Apply();", f'm.Apply(); if {is_set} {{ panic("too fast") }};')
+    report = counter.run(f"go test ./store {flags}", 1, "lib")
+    assert "too fast" in counter.run(f"env {counter.replay_command(report)}", 1, "lib")

@@ -1,6 +1,8 @@
 package launcher
 
 import (
+	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +14,25 @@ import (
 
 // whitewaterTests selects the files to run. A word in the name says what each tests: machine, store or raft.
 const whitewaterTests = "whitewater_*_test.go"
+
+// whitewaterArguments is the variable that takes your own arguments of go test to the processes that Whitewater starts.
+// Each is a quoted string.
+const whitewaterArguments = "WHITEWATER_GO_ARGS"
+
+// whitewaterCommandLine is set before any init function or TestMain can parse the flags.
+var whitewaterCommandLine = whitewaterAddArguments()
+
+func whitewaterAddArguments() []string {
+	for list := strings.NewReader(os.Getenv(whitewaterArguments)); list.Len() > 0; {
+		var argument string
+		if _, err := fmt.Fscanf(list, "%q", &argument); err != nil {
+			fmt.Fprintf(os.Stderr, "%s: %v; put each argument in double quotes\n", whitewaterArguments, err)
+			os.Exit(2)
+		}
+		os.Args = append(os.Args, argument)
+	}
+	return os.Args[1:]
+}
 
 // TestWhitewater has the whitewater command compile and run each file. WHITEWATER_ARGS adds arguments, such as
 // "--profile ci".
@@ -43,7 +64,8 @@ func TestWhitewater(t *testing.T) {
 			}
 			run := exec.Command(command, "test", "--progress=none", option, path)
 			run.Args, run.Dir = append(run.Args, strings.Fields(os.Getenv("WHITEWATER_ARGS"))...), root
-			run.Env = append(os.Environ(), whitewaterBuildTags()...)
+			build := whitewaterBuildSettings()
+			run.Env = whitewaterEnvironment(build)
 			report, err := run.CombinedOutput()
 			if run.ProcessState.ExitCode() == 4 && strings.Contains(run.String(), " --regressions") {
 				defer t.Skip("it has no regressions")
@@ -54,24 +76,77 @@ func TestWhitewater(t *testing.T) {
 			if kind == "raft" {
 				t.Log("not tested: errors that a Raft reports with t.Error; panic instead")
 			}
-			if build, ok := debug.ReadBuildInfo(); !ok || len(build.Settings) == 0 {
-				t.Log("not tested: code that needs the flag -tags, which this Go hides; put it in GOFLAGS")
+			if len(build) == 0 {
+				t.Log("not tested: code that needs the flag -tags or -ldflags, which this Go hides; put it in GOFLAGS")
+			} else if build["-trimpath"] == "true" {
+				t.Log("not tested: code that needs the flag -ldflags, which -trimpath hides; put it in GOFLAGS")
+			}
+			if build["-race"] == "true" {
+				t.Log("not tested: data races; the flag -race does not reach this file")
 			}
 			whitewaterDisableCache(t, filepath.Join(root, ".whitewater", "uncached"))
 		})
 	}
 }
 
-// whitewaterBuildTags passes the tags of this test on to the build, and to the suggested commands.
-func whitewaterBuildTags() []string {
-	if build, ok := debug.ReadBuildInfo(); ok {
-		for _, setting := range build.Settings {
-			if flag := "-tags=" + setting.Value; setting.Key == "-tags" {
-				return []string{"GOFLAGS=" + flag + " " + os.Getenv("GOFLAGS"), "WHITEWATER_SETTING=GOFLAGS=" + flag}
+// whitewaterEnvironment passes the flags of this test on to the build, to its processes and to the suggested commands.
+func whitewaterEnvironment(build map[string]string) []string {
+	var buildFlags, settings []string
+	env := os.Environ()
+	if tags := build["-tags"]; tags != "" {
+		buildFlags = append(buildFlags, "-tags="+tags)
+	}
+	if link := build["-ldflags"]; strings.Contains(link, "-X") {
+		// GOFLAGS has quotes, but no escapes.
+		quote := `"`
+		if strings.Contains(link, quote) {
+			quote = "'"
+		}
+		buildFlags = append(buildFlags, quote+"-ldflags="+link+quote)
+	}
+	if flags := strings.Join(buildFlags, " "); flags != "" {
+		env = append(env, "GOFLAGS="+os.Getenv("GOFLAGS")+" "+flags)
+		settings = append(settings, "GOFLAGS="+whitewaterQuote(flags))
+	}
+	if own := whitewaterOwnArguments(); len(own) > 0 {
+		list := fmt.Sprintf("%q", own)
+		list = list[1 : len(list)-1]
+		env = append(env, whitewaterArguments+"="+list)
+		settings = append(settings, whitewaterArguments+"="+whitewaterQuote(list))
+	}
+	if len(settings) > 0 {
+		env = append(env, "WHITEWATER_SETTING="+strings.Join(settings, " "))
+	}
+	return env
+}
+
+func whitewaterQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+
+// whitewaterOwnArguments returns the arguments of this process, without the flags of package testing.
+func whitewaterOwnArguments() (own []string) {
+	for rest := whitewaterCommandLine; len(rest) > 0; {
+		name, count := strings.SplitN(strings.TrimLeft(rest[0], "-"), "=", 2), 1
+		if known := flag.Lookup(name[0]); known != nil && rest[0][0] == '-' && len(name) == 1 && len(rest) > 1 {
+			if value, ok := known.Value.(interface{ IsBoolFlag() bool }); !ok || !value.IsBoolFlag() {
+				count = 2
 			}
 		}
+		if !strings.HasPrefix(rest[0], "-") || !strings.HasPrefix(name[0], "test.") {
+			own = append(own, rest[:count]...)
+		}
+		rest = rest[count:]
 	}
-	return nil
+	return own
+}
+
+func whitewaterBuildSettings() map[string]string {
+	settings := map[string]string{}
+	if build, ok := debug.ReadBuildInfo(); ok {
+		for _, setting := range build.Settings {
+			settings[setting.Key] = setting.Value
+		}
+	}
+	return settings
 }
 
 // whitewaterModuleRoot returns the module's folder, and the path from there to this package.

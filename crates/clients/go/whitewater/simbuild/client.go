@@ -127,8 +127,9 @@ var tagsFlag = regexp.MustCompile(`(?:^|\s)--?tags=(\S*)`)
 // buildTags includes those of GOFLAGS, which the flag -tags would otherwise replace.
 func buildTags(tools toolchain, isDeterministic bool) string {
 	list := *tags
-	if match := tagsFlag.FindStringSubmatch(tools.GOFLAGS); match != nil {
-		list += "," + match[1]
+	// As in the go command, the last one counts.
+	if matches := tagsFlag.FindAllStringSubmatch(tools.GOFLAGS, -1); matches != nil {
+		list += "," + matches[len(matches)-1][1]
 	}
 	if isDeterministic {
 		list += ",whitewater"

@@ -1,14 +1,20 @@
 package whitewater;
 
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
 import java.lang.reflect.Constructor;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Properties;
 import java.util.stream.Stream;
 
 /** The test method that defines a machine. Each replica's JVM runs it again, without the test framework. */
@@ -16,7 +22,9 @@ record CallingMethod(Class<?> type, String method) {
     /** The entry point of a replica's JVM. The arguments are the class and the method. */
     public static void main(String[] args) {
         try {
-            Class<?> type = Class.forName(args[0]);
+            // The class is not initialized yet, because it may read the properties when it is.
+            Class<?> type = Class.forName(args[0], false, CallingMethod.class.getClassLoader());
+            new CallingMethod(type, args[1]).loadProperties();
             Method test = annotated(type, "Test").stream().filter(method -> method.getName().equals(args[1]))
                     .findFirst().orElseThrow(() -> new NoSuchMethodException(args[1]));
             Reflection.invoke(test, setUp(type));
@@ -55,6 +63,32 @@ record CallingMethod(Class<?> type, String method) {
         String name = type.getName().replace('$', '.') + "." + method;
         String safe = name.replaceAll("[^\\w.]", "_");
         return safe.equals(name) ? name : safe + "-" + Integer.toHexString(name.hashCode());
+    }
+
+    /** Saves the system properties for the replicas. A build tool sets some of them only after its JVM has started. */
+    void saveProperties() throws IOException {
+        Properties saved = new Properties();
+        System.getProperties().stringPropertyNames().forEach(key -> saved.put(key, System.getProperty(key, "")));
+        // Some replicas get another zone.
+        saved.remove("user.timezone");
+        try (OutputStream file = Files.newOutputStream(propertiesFile())) {
+            saved.store(file, null);
+        }
+    }
+
+    /** Keeps the properties that describe this JVM, and those of {@link Machine#jvmOptions}. */
+    private void loadProperties() throws IOException {
+        Properties saved = new Properties();
+        if (Files.exists(propertiesFile())) {
+            try (InputStream file = Files.newInputStream(propertiesFile())) {
+                saved.load(file);
+            }
+        }
+        saved.forEach(System.getProperties()::putIfAbsent);
+    }
+
+    private Path propertiesFile() {
+        return Path.of(".whitewater", name() + ".properties");
     }
 
     private static boolean isTest(StackWalker.StackFrame frame) {

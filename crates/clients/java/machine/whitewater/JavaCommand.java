@@ -33,6 +33,7 @@ final class JavaCommand {
                 test.method()));
         String file = ".whitewater/" + test.name() + ".args";
         Files.createDirectories(Path.of(".whitewater"));
+        test.saveProperties();
         Files.write(Path.of(file), arguments.stream().map(JavaCommand::quote).toList(),
                 Charset.forName(System.getProperty("native.encoding")));
         return launcher() + " @" + file;

@@ -34,7 +34,7 @@ final class MachineCheck {
         } catch (IOException error) {
             throw new AssertionError("cannot write to .whitewater: " + error + "; run in a writable folder", error);
         }
-        System.out.println("not tested: the effects of rules, extensions, system properties and subclasses; "
+        System.out.println("not tested: the effects of rules, extensions, JVM options and subclasses; "
                 + "replicas ran only " + test.name() + " and its @Before methods");
         PASSED.add(test);
     }

@@ -6,7 +6,7 @@ import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.Test;
 import whitewater.Machine;
 
-/** JUnit 5: a nested, inherited test that passes only with its subclass, its setup and its JVM option. */
+/** JUnit 5: a nested, inherited test that passes only with its subclass, its setup, its JVM option and a property. */
 class FiveTest {
     private String property;
 
@@ -30,7 +30,7 @@ class FiveTest {
     class Inner extends Contract {
         @Override
         long first() {
-            return Long.getLong(property);
+            return Long.getLong(property) + Long.getLong("user.second");
         }
     }
 }
