@@ -191,6 +191,7 @@ pub const GO_MACHINE_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/machine/decode.go",
     "whitewater/machine/dragonboat/api.go",
     "whitewater/machine/dragonboat/dragonboat.go",
+    "whitewater/machine/dragonboat/errors.go",
     "whitewater/machine/dragonboat/files.go",
     "whitewater/machine/dragonboat/node.go",
     "whitewater/machine/dragonboat/snapshot.go",

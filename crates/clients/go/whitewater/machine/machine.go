@@ -97,11 +97,13 @@ type Calls[M any] struct {
 	// SurvivesFailedRestore is true if the library may continue with entries after Restore has returned an error.
 	SurvivesFailedRestore bool
 	// SnapshotHeader, unless it is nil, returns the library's own part of the snapshot that was just persisted.
-	// Restore reads it before the machine's data.
+	// Restore reads it before the machine's data. Unlike Persist, it never overlaps another call.
 	SnapshotHeader func() []byte
 	// RequiresSnapshotIndex is true if the library refuses to start when Spec.Applied is below the index of a snapshot
 	// that the replica has taken or restored.
 	RequiresSnapshotIndex bool
+	// Omitted names data on which the library relies, and which this test cannot compare. A pass lists it.
+	Omitted []string
 }
 
 // Entry is a committed log entry.

@@ -48,7 +48,7 @@ func (p *replica[M]) start(r *request, out *response) error {
 	if err != nil {
 		return err
 	}
-	out.messages("omitted", p.dumper.Omitted())
+	out.messages("omitted", append(p.dumper.Omitted(), p.calls.Omitted...))
 	if p.spec.Applied == nil {
 		return nil
 	}
@@ -143,7 +143,13 @@ func (p *replica[M]) persist(r *request, out *response) error {
 	if snapshot == nil {
 		return errors.New(`received "persist" without a pending snapshot`)
 	}
-	err := p.withFaults(r, func() error { return p.persistSnapshot(r.StreamErrorAt) })
+	var header []byte
+	err := p.withFaults(r, func() error {
+		if err := p.persistSnapshot(r.StreamErrorAt); err != nil || snapshot.err != nil || p.calls.SnapshotHeader == nil {
+			return err
+		}
+		return p.run("Persist", func() { header = p.calls.SnapshotHeader() })
+	})
 	p.faults.streamFailed = snapshot.sink.failed
 	switch {
 	case err != nil:
@@ -152,8 +158,8 @@ func (p *replica[M]) persist(r *request, out *response) error {
 		out.message("declined", snapshot.err.Error())
 	case snapshot.err != nil:
 		return fmt.Errorf("Persist failed: %w", snapshot.err)
-	case p.calls.SnapshotHeader != nil:
-		out.bytes("data", append(p.calls.SnapshotHeader(), snapshot.sink.data.Bytes()...))
+	case header != nil:
+		out.bytes("data", append(header, snapshot.sink.data.Bytes()...))
 	default:
 		out.bytes("data", snapshot.sink.data.Bytes())
 	}

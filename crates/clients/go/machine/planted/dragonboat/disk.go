@@ -53,6 +53,11 @@ func fsync(path string) error {
 }
 
 func (m *onDisk) SaveSnapshot(prepared any, w io.Writer, stop <-chan struct{}) error {
+	if bug == "streams-file" {
+		if data, err := os.ReadFile(filepath.Join(m.dir, "tally")); err == nil {
+			prepared = json.RawMessage(data)
+		}
+	}
 	return save(prepared, w, stop)
 }
 

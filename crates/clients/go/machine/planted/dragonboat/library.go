@@ -18,4 +18,7 @@ type (
 	ISnapshotFileCollection interface{ AddFile(uint64, string, []byte) }
 )
 
-var ErrSnapshotStopped = errors.New("snapshot stopped")
+var (
+	ErrSnapshotStopped = errors.New("snapshot stopped")
+	ErrSnapshotAborted = errors.New("snapshot aborted")
+)

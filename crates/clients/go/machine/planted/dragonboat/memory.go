@@ -92,6 +92,9 @@ func (m *concurrent) Update(entries []Entry) (_ []Entry, err error) {
 }
 
 func (m *concurrent) PrepareSnapshot() (any, error) {
+	if bug == "aborts-prepare" && len(m.Counts) == 1 {
+		return nil, ErrSnapshotAborted
+	}
 	if bug == "shallow-copy" {
 		return m.tally, nil
 	}

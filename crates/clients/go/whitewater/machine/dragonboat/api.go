@@ -1,7 +1,6 @@
 package dragonboat
 
 import (
-	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -114,20 +113,4 @@ func typeName(t reflect.Type) string {
 		return "[]" + typeName(t.Elem())
 	}
 	return t.String()
-}
-
-// These are the texts of the library's ErrSnapshotStopped, ErrSnapshotAborted and ErrSnapshotStreaming.
-const (
-	stoppedText   = "snapshot stopped"
-	abortedText   = "snapshot aborted"
-	streamingText = "failed to stream the snapshot"
-)
-
-// recognizes is true if the library would take err for its own error with that text.
-func (a api) recognizes(err error, text string) bool {
-	// v3 compares errors with ==, and v4 with errors.Is.
-	for !a.isV3 && errors.Unwrap(err) != nil {
-		err = errors.Unwrap(err)
-	}
-	return err != nil && errors.Unwrap(err) == nil && err.Error() == text
 }

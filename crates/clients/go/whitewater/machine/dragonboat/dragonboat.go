@@ -6,11 +6,15 @@
 //	}
 //
 // It finds the methods by reflection, so it depends on neither version of the library.
+//
+// The calls and the forgiven errors were compared with a running NodeHost of v4, at commit 076c7f6. Those of v3 were
+// only read, in the source of v3.3.8.
 package dragonboat
 
 import (
 	"errors"
 	"io"
+	"os"
 	"reflect"
 	"sync/atomic"
 
@@ -52,25 +56,31 @@ func adapt[M any](user machine.Spec[M]) (spec machine.Spec[M], calls machine.Cal
 	spec = user
 	spec.Excludes = append(api.kind.exclusions(), user.Excludes...)
 	spec.New = func(env *machine.Env) M {
+		files, err := os.ReadDir(env.Dir)
+		isNew := err == nil && len(files) == 0
 		m := user.New(env)
 		// A replica that has panicked was not closed.
-		if previous := current.Swap(startNode(api, m, env)); previous != nil {
+		if previous := current.Swap(startNode(api, m, env, isNew)); previous != nil {
 			previous.files.release()
 		}
 		return m
 	}
 	spec.Interrupt = followedBy(func() { current.Load().signalStop() }, user.Interrupt)
 	spec.Close = followedBy(func() { current.Load().close() }, user.Close)
+	var omitted []string
 	if api.kind == onDisk {
 		spec.Durable, spec.Applied = true, func(M) uint64 { return current.Load().openIndex }
+		// The library's local snapshots call only Sync, but every snapshot here needs data.
+		omitted = []string{"what Sync stores without the help of PrepareSnapshot and SaveSnapshot"}
 	}
 	return spec, machine.Calls[M]{
 		Apply:          func(_ M, entries []machine.Entry, respond func(any)) { current.Load().apply(entries, respond) },
 		Snapshot:       func(M) (machine.Snapshot, error) { return current.Load().snapshot() },
-		SnapshotHeader: func() []byte { return current.Load().files.header() },
+		SnapshotHeader: func() []byte { return current.Load().recordSnapshot() },
 		Restore:        func(_ M, _, _ uint64, data io.Reader) error { return current.Load().restore(data) },
 		// The local snapshots of an on-disk machine have no data.
 		RequiresSnapshotIndex: api.kind == onDisk,
+		Omitted:               omitted,
 	}, nil
 }
 

@@ -84,10 +84,11 @@ func TestOnDiskMachineGetsTheLibrarysCalls(t *testing.T) {
 	expectText(t, saved.Persist(io.Discard), "<nil>")
 	saved.Release()
 	expectText(t, calls.Restore(s, 9, 1, bytes.NewReader(calls.SnapshotHeader())), "<nil>")
+	calls.Apply(s, []machine.Entry{{Index: 10}}, func(any) {})
 	unsaved, _ := calls.Snapshot(s)
 	unsaved.Release()
 	spec.Close(s)
-	expectText(t, s.calls, "[Open Sync Update5+2 Update8+1 Prepare Sync Save Recover Sync Prepare Sync Save Close(stopping)]")
+	expectText(t, s.calls, "[Open Sync Update5+2 Update8+1 Prepare Sync Save Sync Recover Sync Update10+1 Prepare Save Close(stopping)]")
 	expectText(t, fmt.Sprint(spec.Durable, spec.Applied(s)), "true 4")
 }
 
@@ -128,15 +129,58 @@ func TestWrongSpecIsExplained(t *testing.T) {
 	expectText(t, errorOf(withApplied), "Spec.Applied is set")
 }
 
+// joined is like the result of errors.Join, which Go 1.19 lacks.
+type joined []error
+
+func (j *joined) Error() string   { return (*j)[0].Error() }
+func (j *joined) Unwrap() []error { return *j }
+
+type caused struct{ cause error }
+
+func (c caused) Error() string { return "save" }
+func (c caused) Cause() error  { return c.cause }
+
 func TestOnlyV4RecognizesAWrappedError(t *testing.T) {
-	stopped := errors.New(stoppedText)
+	stopped, other := errors.New(stoppedText), errors.New("busy")
 	for err, want := range map[error]string{
+		nil:                             "false false",
 		stopped:                         "true true",
 		fmt.Errorf("save: %w", stopped): "false true",
 		fmt.Errorf("save: %v", stopped): "false false",
+		caused{stopped}:                 "false true",
+		&joined{stopped}:                "false true",
+		&joined{other, caused{stopped}}: "false true",
+		caused{&joined{other, stopped}}: "false true",
+		&joined{other, other}:           "false false",
 	} {
 		expectText(t, fmt.Sprint(api{isV3: true}.recognizes(err, stoppedText), api{}.recognizes(err, stoppedText)), want)
 	}
+	expectText(t, explainJoined(&joined{other, stopped}), "on its own")
+}
+
+func TestJoinedErrorNeedsARecentErrorsModule(t *testing.T) {
+	for file, want := range map[string]bool{
+		"mod/github.com/cockroachdb/errors@v1.9.0/errutil/utilities.go":  false,
+		"mod/github.com/cockroachdb/errors@v1.11.1/errutil/utilities.go": true,
+		"vendor/github.com/cockroachdb/errors/errutil/utilities.go":      false,
+		"go/src/errors/errors.go":                                        true,
+	} {
+		expectText(t, followsJoins(file), fmt.Sprint(want))
+	}
+	expectText(t, sourceFile(errors.New("")), "errors/errors.go")
+}
+
+func TestNewNodeMustOpenAtIndexZero(t *testing.T) {
+	spec, _ := start(t, &spy{})
+	expectText(t, panicOf(func() { spec.New(&machine.Env{Dir: t.TempDir()}) }), "index 4 for an empty Env.Dir")
+}
+
+func TestLastBytesComeWithEOF(t *testing.T) {
+	data := storedData{strings.NewReader("state")}
+	expectText(t, fmt.Sprint(data.Read(make([]byte, 2))), "2 <nil>")
+	expectText(t, fmt.Sprint(data.Read(make([]byte, 4))), "3 EOF")
+	// A read that ends exactly at the end, as that of a fixed size does, has no error.
+	expectText(t, fmt.Sprint(storedData{strings.NewReader("state")}.Read(make([]byte, 5))), "5 <nil>")
 }
 
 func TestFilesThatTheLibraryRefuses(t *testing.T) {

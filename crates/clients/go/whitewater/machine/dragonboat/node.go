@@ -24,7 +24,7 @@ type node struct {
 	updates   int
 }
 
-func startNode(api api, m any, env *machine.Env) *node {
+func startNode(api api, m any, env *machine.Env, isNew bool) *node {
 	if m == nil {
 		panic("Spec.New returned nil; return a state machine")
 	}
@@ -35,6 +35,9 @@ func startNode(api api, m any, env *machine.Env) *node {
 	}
 	if n.kind == onDisk {
 		n.openIndex = n.mustCall("Open", n.stop).Uint()
+	}
+	if isNew && n.openIndex > 0 {
+		n.haltOn(fmt.Errorf("it returned index %d for an empty Env.Dir; a new node must return 0", n.openIndex), "Open")
 	}
 	// The library syncs at startup if it has a snapshot, because a kill may have come before the Sync of its recovery.
 	if n.openIndex > 0 {

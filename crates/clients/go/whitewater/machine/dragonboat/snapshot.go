@@ -9,18 +9,21 @@ import (
 	"whitewater/machine"
 )
 
-// snapshot follows the library's exported snapshot. For an on-disk machine, that has both the Sync of a local
-// snapshot and the data of a streamed one.
+// snapshot, for an on-disk machine, is a stream to a follower or an export. recordSnapshot then adds a local snapshot.
 func (n *node) snapshot() (machine.Snapshot, error) {
 	if n.kind == regular {
 		return machine.Snapshot{Persist: func(data io.Writer) error { return n.save(reflect.Value{}, data) }}, nil
 	}
 	prepared, err := n.call("PrepareSnapshot")
-	if n.declines(err) {
+	// Only a stream can be declined here. Otherwise the library panics, as it removes a folder that it has not yet named.
+	if n.kind == onDisk && n.declines(err) {
 		return machine.Snapshot{}, err
 	}
 	n.haltOn(err, "PrepareSnapshot")
-	n.sync()
+	// An export syncs at this point, and a stream does not.
+	if isExport := n.updates%3 == 2; isExport {
+		n.sync()
+	}
 	isSaved := false
 	return machine.Snapshot{
 		Persist: func(data io.Writer) error {
@@ -34,6 +37,13 @@ func (n *node) snapshot() (machine.Snapshot, error) {
 			}
 		},
 	}, nil
+}
+
+// recordSnapshot returns the header of the snapshot that was just saved. The log is compacted up to it, which for an
+// on-disk machine takes the Sync of a local snapshot.
+func (n *node) recordSnapshot() []byte {
+	n.sync()
+	return n.files.header()
 }
 
 func (n *node) declines(err error) bool {
@@ -60,7 +70,7 @@ func (n *node) save(prepared reflect.Value, data io.Writer) error {
 	if n.declines(err) {
 		return fmt.Errorf("%w: %v", machine.ErrDeclined, err)
 	}
-	n.haltOn(err, "SaveSnapshot")
+	n.haltOn(explainJoined(err), "SaveSnapshot")
 	n.haltOn(n.files.link(added), "AddFile")
 	return nil
 }
@@ -76,9 +86,22 @@ func (c connection) Write(p []byte) (int, error) {
 	return count, err
 }
 
-func (n *node) restore(data io.Reader) (err error) {
+// storedData ends like the library's reader of an uncompressed snapshot: a read that reaches past the end returns
+// the last bytes together with io.EOF.
+type storedData struct{ data io.Reader }
+
+func (s storedData) Read(p []byte) (int, error) {
+	count, err := s.data.Read(p)
+	if err == nil && count < len(p) {
+		_, err = s.data.Read(nil)
+	}
+	return count, err
+}
+
+func (n *node) restore(source io.Reader) (err error) {
 	const method = "RecoverFromSnapshot"
-	n.haltOn(n.files.receive(data), "receiving the snapshot")
+	n.haltOn(n.files.receive(source), "receiving the snapshot")
+	data := storedData{source}
 	if n.kind == onDisk {
 		_, err = n.call(method, data, n.stop)
 	} else {
@@ -87,7 +110,7 @@ func (n *node) restore(data io.Reader) (err error) {
 	if n.recognizes(err, stoppedText) {
 		return err
 	}
-	n.haltOn(err, method)
+	n.haltOn(explainJoined(err), method)
 	n.files.checkStillReceived()
 	n.files.checkUnchanged(method)
 	n.sync()
