@@ -3,12 +3,15 @@
 //	func TestMachine(t *testing.T) {
 //		hashicorp.Serve(t, machine.Spec[*fsm]{New: ..., Command: ...})
 //	}
+//
+// A test compares the calls with those of the installed library. They were also read in the source of commit 1837036.
 package hashicorp
 
 import (
 	"fmt"
 	"io"
 	"reflect"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -26,7 +29,25 @@ func Serve[M raft.FSM](t machine.T, spec machine.Spec[M], adjust ...func(*raft.L
 	if t != nil {
 		t.Helper()
 	}
-	machine.Serve(t, spec, machine.Calls[M]{
+	spec, calls := adapt(spec, adjust)
+	machine.Serve(t, spec, calls)
+}
+
+func adapt[M raft.FSM](user machine.Spec[M], adjust []func(*raft.Log)) (machine.Spec[M], machine.Calls[M]) {
+	// A process hosts one replica at a time.
+	var isStopping atomic.Bool
+	spec := user
+	if user.New != nil && user.Interrupt != nil {
+		spec.New = func(env *machine.Env) M {
+			isStopping.Store(false)
+			return user.New(env)
+		}
+		spec.Interrupt = func(fsm M) {
+			isStopping.Store(true)
+			user.Interrupt(fsm)
+		}
+	}
+	return spec, machine.Calls[M]{
 		Apply: func(fsm M, entries []machine.Entry, respond func(any)) {
 			logs := make([]*raft.Log, len(entries))
 			for i, entry := range entries {
@@ -34,13 +55,13 @@ func Serve[M raft.FSM](t machine.T, spec machine.Spec[M], adjust ...func(*raft.L
 			}
 			apply(fsm, logs, respond)
 		},
-		Snapshot:       func(fsm M) (machine.Snapshot, error) { return snapshot(fsm) },
+		Snapshot:       func(fsm M) (machine.Snapshot, error) { return snapshot(fsm, &isStopping) },
 		Restore:        func(fsm M, _, _ uint64, data io.Reader) error { return restore(fsm, data) },
 		Configurations: mayReceiveConfigurations[M](),
 		Replays:        true,
 		// The library only logs the error.
 		SurvivesFailedRestore: true,
-	})
+	}
 }
 
 func mayReceiveConfigurations[M raft.FSM]() bool {

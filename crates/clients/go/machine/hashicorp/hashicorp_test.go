@@ -1,10 +1,13 @@
 package hashicorp
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"reflect"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -15,9 +18,8 @@ import (
 
 type plain struct {
 	raft.FSM
-	calls    []string
-	persist  func(raft.SnapshotSink) error
-	released bool
+	calls   []string
+	persist func(raft.SnapshotSink) error
 }
 
 func (p *plain) record(call ...any) { p.calls = append(p.calls, fmt.Sprint(call...)) }
@@ -29,7 +31,7 @@ func (p *plain) Apply(log *raft.Log) any {
 
 func (p *plain) Snapshot() (raft.FSMSnapshot, error)  { return p, nil }
 func (p *plain) Persist(sink raft.SnapshotSink) error { return p.persist(sink) }
-func (p *plain) Release()                             { p.released = true }
+func (p *plain) Release()                             { p.record("release") }
 
 type storing struct{ *plain }
 
@@ -80,50 +82,49 @@ func TestAppendedAtIsTheLeadersTime(t *testing.T) {
 
 type restoring struct {
 	raft.FSM
-	source io.ReadCloser
+	restore func(io.ReadCloser)
 }
 
-func (r *restoring) Restore(source io.ReadCloser) error {
-	r.source = source
-	_, err := io.CopyN(io.Discard, source, 2)
-	return err
+func (r restoring) Restore(source io.ReadCloser) error {
+	r.restore(source)
+	return nil
 }
 
 func TestSourceIsWrappedOnceAndCounted(t *testing.T) {
 	type unwrapper interface{ WrappedReadCloser() io.ReadCloser }
-	fsm := &restoring{}
-	if err := restore(fsm, strings.NewReader("state")); err != nil {
+	err := restore(restoring{restore: func(source io.ReadCloser) {
+		_, _ = io.CopyN(io.Discard, source, 2)
+		inner := source.(unwrapper).WrappedReadCloser()
+		_, isWrappedTwice := inner.(unwrapper)
+		rest, _ := io.ReadAll(inner)
+		if count := source.(interface{ Count() int64 }).Count(); count != 2 || string(rest) != "ate" || isWrappedTwice {
+			t.Errorf("counted %d, then read %q; wrapped twice: %v", count, rest, isWrappedTwice)
+		}
+	}}, strings.NewReader("state"))
+	if err != nil {
 		t.Fatal(err)
-	}
-	inner := fsm.source.(unwrapper).WrappedReadCloser()
-	_, isWrappedTwice := inner.(unwrapper)
-	rest, _ := io.ReadAll(inner)
-	if count := fsm.source.(interface{ Count() int64 }).Count(); count != 2 || string(rest) != "ate" || isWrappedTwice {
-		t.Errorf("counted %d, then read %q; wrapped twice: %v", count, rest, isWrappedTwice)
 	}
 }
 
-func TestSink(t *testing.T) {
-	write := func(s raft.SnapshotSink) error {
-		_, err := s.Write([]byte("x"))
-		return err
-	}
-	for want, persist := range map[string]func(raft.SnapshotSink) error{
-		"x <nil>":                    func(s raft.SnapshotSink) error { defer s.Cancel(); write(s); return s.Close() },
-		" the snapshot was canceled": func(s raft.SnapshotSink) error { return s.Cancel() },
-		" full":                      func(s raft.SnapshotSink) error { s.Cancel(); return fmt.Errorf("full") },
-		" write to the snapshot sink: file already closed": func(s raft.SnapshotSink) error {
-			s.Close()
-			return write(s)
-		},
+func TestClosedSinkSurvivesAnErrorThatAFaultExcuses(t *testing.T) {
+	for _, test := range []struct {
+		err                error
+		isStopping, isKept bool
+	}{
+		{context.Canceled, true, true},
+		{syscall.ENOSPC, false, true},
+		{errors.New("cannot encode"), false, false},
 	} {
-		var data strings.Builder
-		fsm := &plain{persist: persist}
-		captured, _ := snapshot(fsm)
-		err := captured.Persist(&data)
-		captured.Release()
-		if got := fmt.Sprint(data.String(), " ", err); got != want || !fsm.released {
-			t.Errorf("got %q, want %q; released: %v", got, want, fsm.released)
+		fsm := &plain{persist: func(s raft.SnapshotSink) error { s.Close(); return test.err }}
+		spec, calls := adapt(machine.Spec[*plain]{New: func(*machine.Env) *plain { return fsm }, Interrupt: func(*plain) {}}, nil)
+		// The previous replica's shutdown must not count.
+		spec.Interrupt(fsm)
+		if spec.New(nil); test.isStopping {
+			spec.Interrupt(fsm)
+		}
+		captured, _ := calls.Snapshot(fsm)
+		if err := captured.Persist(io.Discard); (err == nil) != test.isKept || errors.Is(err, machine.ErrDeclined) {
+			t.Errorf("%v: got %v", test.err, err)
 		}
 	}
 }

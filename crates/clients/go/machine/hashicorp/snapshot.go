@@ -1,10 +1,12 @@
 package hashicorp
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"math/rand"
+	"strings"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -12,21 +14,18 @@ import (
 	"whitewater/machine"
 )
 
-func snapshot(fsm raft.FSM) (machine.Snapshot, error) {
+var errCanceledWithNil = errors.New("the sink was canceled, but Persist returned nil\n" +
+	"  hashicorp/raft takes nil for success, and compacts the log without a snapshot; return an error after Cancel")
+
+func snapshot(fsm raft.FSM, isStopping *atomic.Bool) (machine.Snapshot, error) {
 	captured, err := fsm.Snapshot()
 	if err != nil || captured == nil {
 		return machine.Snapshot{}, err
 	}
 	persist := func(data io.Writer) error {
 		s := &sink{id: fmt.Sprintf("%016x", rand.Uint64()), data: data, buffers: rand.Intn(2) == 0}
-		if err := captured.Persist(s); err != nil {
-			return err
-		}
-		// After a failed write, Cancel alone is not enough: the library sees only what Persist and Close return.
-		if s.canceled && s.err == nil {
-			return machine.ErrDeclined
-		}
-		return s.Close()
+		err := captured.Persist(s)
+		return s.outcome(err, isStopping.Load())
 	}
 	return machine.Snapshot{Persist: persist, Release: captured.Release}, nil
 }
@@ -41,9 +40,37 @@ type sink struct {
 	buffers bool
 }
 
+// outcome says what has become of the snapshot. err is the result of Persist.
+func (s *sink) outcome(err error, isStopping bool) error {
+	// After a failed write, Whitewater itself reports a Persist that succeeds.
+	hasFailed := s.err != nil
+	switch {
+	// The library sees only what Persist and Close return.
+	case err == nil && s.canceled && !hasFailed:
+		// A shutdown would excuse an error.
+		if isStopping {
+			panic(errCanceledWithNil)
+		}
+		return errCanceledWithNil
+	case err == nil:
+		return s.Close()
+	case hasFailed:
+		return err
+	case s.canceled:
+		return fmt.Errorf("%w: %v", machine.ErrDeclined, err)
+	// A shutdown or a full disk excuses the error, but the library's Cancel comes too late: the snapshot stays.
+	case s.closed && (isStopping || strings.Contains(err.Error(), "no space left")):
+		return nil
+	}
+	return fmt.Errorf("%w\n  to put a snapshot off, call the sink's Cancel, before any Close, and return an error", err)
+}
+
 func (s *sink) ID() string { return s.id }
 
 func (s *sink) Write(p []byte) (int, error) {
+	if s.closed && s.buffers {
+		return len(p), nil
+	}
 	if s.closed {
 		return 0, fmt.Errorf("write to the snapshot sink: %w", fs.ErrClosed)
 	}
@@ -71,7 +98,9 @@ func (s *sink) Cancel() error {
 }
 
 func restore(fsm raft.FSM, data io.Reader) error {
-	return fsm.Restore(&wrapper{ReadCloser: &source{data: data}})
+	opened := &source{data: data}
+	defer opened.Close()
+	return fsm.Restore(&wrapper{ReadCloser: opened})
 }
 
 // wrapper is the raft.ReadCloserWrapper and raft.CountingReader in which the library, since 1.3.10, passes a snapshot.
@@ -93,17 +122,17 @@ func (w *wrapper) WrappedReadCloser() io.ReadCloser { return w.ReadCloser }
 // source is a snapshot that is being restored.
 type source struct {
 	data   io.Reader
-	closed bool
+	closed atomic.Bool
 }
 
 func (s *source) Read(p []byte) (int, error) {
-	if s.closed {
+	if s.closed.Load() {
 		return 0, fmt.Errorf("read from the snapshot: %w", fs.ErrClosed)
 	}
 	return s.data.Read(p)
 }
 
 func (s *source) Close() error {
-	s.closed = true
+	s.closed.Store(true)
 	return nil
 }

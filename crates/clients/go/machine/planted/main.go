@@ -22,6 +22,7 @@ var variants = map[string]string{
 	"members-ok":   "correct: stores the configuration",
 	"lock-ok":      "correct: holds its lock from Snapshot until Release",
 	"ahead-ok":     "correct: persists the live state, and skips the entries that it then contains",
+	"cancel-ok":    "correct: Persist puts a snapshot off, and returns an error",
 	"worker-ok":    "correct: executes commands on a goroutine that sleeps",
 
 	"map-order":         "takes the first free job in map order",
@@ -39,6 +40,7 @@ var variants = map[string]string{
 	"disk-no-fsync":     "renames a file that it has not synced",
 	"disk-cancels":      "skips a command during a shutdown, but stores its index",
 	"drops-close-error": "Persist ignores the error of the sink's Close",
+	"cancels":           "Persist puts a snapshot off, and returns the nil of Cancel",
 	"drops-read-error":  "Restore takes a failed read for an empty snapshot",
 	"leader-resets":     "a new leader resets the next ID",
 	"clears-first":      "Restore empties the state before it has read the snapshot",

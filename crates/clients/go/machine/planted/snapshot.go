@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"io"
 
 	"github.com/hashicorp/raft"
@@ -24,6 +25,12 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 		defer sink.Close()
 	}
 	content := s.content()
+	if isBusy := len(content.State.Jobs) == 1; isBusy && variant == "cancels" {
+		return sink.Cancel()
+	} else if isBusy && variant == "cancel-ok" {
+		_ = sink.Cancel()
+		return errors.New("busy")
+	}
 	if variant == "new-format" {
 		jobs := content.State.Jobs
 		content.State.Jobs = nil

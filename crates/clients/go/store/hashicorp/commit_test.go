@@ -38,8 +38,8 @@ func (s *tracker) restart(t *testing.T, spec Spec[raft.LogStore]) (n *node, last
 
 func TestEveryAttemptStagesTheCommitIndex(t *testing.T) {
 	for disabled, want := range map[bool][]string{
-		false: {"Stage 0", "StoreLogs 1", "Stage 1", "StoreLogs 2", "Stage 1", "StoreLogs 2"},
-		true:  {"StoreLogs 1", "StoreLogs 2", "StoreLogs 2"},
+		false: {"StoreLog 1", "Stage 1", "StoreLogs 2", "Stage 1", "StoreLogs 2"},
+		true:  {"StoreLog 1", "StoreLogs 2", "StoreLogs 2"},
 	} {
 		s := &tracker{spy: newSpy(t)}
 		s.failures = map[string]int{"StoreLogs 2": 1}

@@ -6,6 +6,8 @@
 //			Open: func(dir string) (*BoltStore, error) { return NewBoltStore(dir + "/raft.db") },
 //		})
 //	}
+//
+// A test compares the writes with those of the installed library. They were also read in the source of commit 1837036.
 package hashicorp
 
 import (

@@ -54,6 +54,10 @@ func (s *spy) SetUint64(key []byte, value uint64) error {
 	return s.record(func() error { return s.InmemStore.SetUint64(key, value) }, string(key), value)
 }
 
+func (s *spy) StoreLog(log *raft.Log) error {
+	return s.record(func() error { return s.InmemStore.StoreLog(log) }, "StoreLog", log.Index)
+}
+
 func (s *spy) StoreLogs(logs []*raft.Log) error {
 	return s.record(func() error { return s.InmemStore.StoreLogs(logs) }, "StoreLogs", logs[0].Index)
 }
@@ -179,12 +183,12 @@ func TestOnlyTheExactNotFoundTextIsAMissingKey(t *testing.T) {
 
 func TestAppendIsRetriedOnceAndAFailureIsNeverAcknowledged(t *testing.T) {
 	n, s := start(t, 0)
-	s.failures = map[string]int{"StoreLogs 1": 1, "StoreLogs 2": 2}
+	s.failures = map[string]int{"StoreLog 1": 1, "StoreLogs 2": 2}
 	check(t, n.Append(entry(1)), n.Sync())
 	for _, err := range []error{n.Append(entry(2)), n.Append(entry(3)), n.Sync()} {
 		expectText(t, err, "StoreLogs: no space")
 	}
-	expect(t, s.calls, []string{"StoreLogs 1", "StoreLogs 1", "StoreLogs 2", "StoreLogs 2"})
+	expect(t, s.calls, []string{"StoreLog 1", "StoreLog 1", "StoreLogs 2", "StoreLogs 2"})
 }
 
 func TestRangesOfALogWithFiveEntries(t *testing.T) {
@@ -345,4 +349,19 @@ func TestTruncatedEntryMustNotBeReadable(t *testing.T) {
 	n, _ := start(t, 5)
 	n.logs = neverDeletes{n.logs}
 	expectWrongRead(t, n, n.Truncate(3), "GetLog still returns entry 5")
+}
+
+// encodesInPlace stores and returns the right data, but leaves its encoding in the caller's value.
+type encodesInPlace struct{ raft.LogStore }
+
+func (e encodesInPlace) StoreLogs(logs []*raft.Log) error {
+	stored := *logs[0]
+	logs[0].Data = []byte("encoded")
+	return e.LogStore.StoreLog(&stored)
+}
+
+func TestStoreMustNotChangeItsArgument(t *testing.T) {
+	n, _ := start(t, 1)
+	n.logs = encodesInPlace{n.logs}
+	expectWrongRead(t, n, n.Append(entry(2)), "changed the raft.Log of entry 2")
 }

@@ -155,16 +155,38 @@ func (n *node) storeLogs(entries []store.Entry) error {
 	return nil
 }
 
-// storeBatch calls StoreLogs. lastIndex is the end of the log before it.
+// storeBatch calls StoreLogs, or StoreLog for a first entry on its own. lastIndex is the end of the log before it.
 func (n *node) storeBatch(entries []store.Entry, lastIndex uint64) error {
 	logs := make([]*raft.Log, len(entries))
 	for i, entry := range entries {
 		logs[i] = n.newLog(entry)
 	}
+	// raft.BootstrapCluster is the library's only caller of StoreLog.
+	if lastIndex == 0 && len(logs) == 1 && logs[0].Index == 1 {
+		return callError("StoreLog", n.logs.StoreLog(logs[0]))
+	}
 	if err := n.commits.stage(logs, lastIndex); err != nil {
 		return err
 	}
-	return callError("StoreLogs", n.logs.StoreLogs(logs))
+	given := make([]raft.Log, len(logs))
+	for i, log := range logs {
+		given[i] = raft.Log{Index: log.Index, Term: log.Term, Type: log.Type, Data: append([]byte(nil), log.Data...)}
+	}
+	err := n.logs.StoreLogs(logs)
+	n.verify(checkUnchanged(given, logs))
+	return callError("StoreLogs", err)
+}
+
+// checkUnchanged ignores Extensions, to which a store may add its own data.
+func checkUnchanged(given []raft.Log, logs []*raft.Log) error {
+	for i, log := range logs {
+		if want := given[i]; log == nil || log.Index != want.Index || log.Term != want.Term || log.Type != want.Type ||
+			!bytes.Equal(log.Data, want.Data) {
+			return program.WrongRead{Err: fmt.Errorf("the store has changed the raft.Log of entry %d that it was given\n"+
+				"a leader passes that same value to its FSM; change a copy instead", want.Index)}
+		}
+	}
+	return nil
 }
 
 // retry continues after a failed batch, as a follower does. It returns nil if the entries are then acknowledged.
