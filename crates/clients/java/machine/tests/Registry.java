@@ -1,6 +1,7 @@
 package planted;
 
 import io.microraft.statemachine.StateMachine;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -14,7 +15,7 @@ final class Registry implements StateMachine {
     private Map<String, Long> owners = new HashMap<>();
     private int terms;
 
-    private record Claim(String name) { }
+    private record Claim(String name, List<String> notes) { }
 
     private Registry(String bug) {
         this.bug = bug;
@@ -25,8 +26,8 @@ final class Registry implements StateMachine {
     }
 
     static Machine<Registry, Object> machine(String bug) {
-        return MicroRaft.machine(env -> new Registry(bug), (random, registry) -> new Claim(random.text()))
-                .simulatedClock();
+        return MicroRaft.machine(env -> new Registry(bug),
+                (random, registry) -> new Claim(random.text(), new ArrayList<>())).simulatedClock();
     }
 
     @Override
@@ -35,12 +36,17 @@ final class Registry implements StateMachine {
             return ++terms;
         } else if (owners.putIfAbsent(claim.name(), index) != null) {
             throw new IllegalStateException("already claimed in " + this);
+        } else if (bug.equals("edits-operation")) {
+            claim.notes().add("granted");
         }
         return index;
     }
 
     @Override
     public void takeSnapshot(long index, Consumer<Object> chunks) {
+        if (bug.equals("no-chunk") && owners.size() == 1) {
+            return;
+        }
         chunks.accept(bug.equals("live-chunk") ? owners : new HashMap<>(owners));
         chunks.accept(bug.equals("omits-terms") ? 0 : terms);
     }
