@@ -48,6 +48,7 @@ def serve_consumer(
         declarations={
             "deduplicates": deduplicates,
             "isolated": isolated,
+            "leadership": True,
             "rolling_upgrades": rolling_upgrades,
             "rollbacks": rollbacks,
             "excludes": sorted(names(excludes)),
@@ -59,6 +60,7 @@ def serve_consumer(
         apply=syncobj.Replica.apply,
         snapshot=syncobj.Replica.snapshot,
         restore=syncobj.Replica.restore,
+        lead=syncobj.Replica.lead,
         state=lambda replica: state(replica.machine) if state else replica.state(),
         result=result,
         invariant=(lambda replica: invariant(replica.machine)) if invariant else None,

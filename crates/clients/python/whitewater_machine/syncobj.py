@@ -2,6 +2,8 @@
 
 The log holds `(method, arguments, keywords)`, where the library's holds a method's number. Saved commands then
 outlive new methods. The numbers are checked when a new version restores the snapshot of an old one.
+
+A test compares the calls with those of a running node of PySyncObj 0.3.17.
 """
 
 from __future__ import annotations
@@ -18,6 +20,7 @@ from typing import Any
 from pysyncobj import SyncObj, SyncObjConf, SyncObjConsumer
 from pysyncobj.batteries import ReplLockManager
 from pysyncobj.config import SERIALIZER_STATE
+from pysyncobj.syncobj import _RAFT_STATE
 from pysyncobj.transport import Transport
 
 from .commands import encode
@@ -138,8 +141,15 @@ class Replica:
         self._node._SyncObj__raftLastApplied = entry["index"]
         return result
 
-    def snapshot(self) -> tuple[list[str], bytes]:
+    def lead(self, is_leader: bool) -> None:
+        self._node._SyncObj__raftLeader = self._node.selfNode if is_leader else None
+        self._node._SyncObj__setState(_RAFT_STATE.LEADER if is_leader else _RAFT_STATE.FOLLOWER)
+
+    def snapshot(self) -> tuple[list[str], bytes] | Exception:
         """Follows `SyncObj.__tryLogCompaction`, which needs a journal."""
+        checker = self._node.conf.serializeChecker
+        if checker and checker() != SERIALIZER_STATE.NOT_SERIALIZING:
+            return RuntimeError("serializeChecker did not return NOT_SERIALIZING")
         if self._node.conf.serializer:
             return self._methods, self._custom_snapshot()
         excluded = self._node._SyncObj__properies
@@ -152,7 +162,7 @@ class Replica:
         methods, data = snapshot
         self._check_numbers(methods)
         if self._node.conf.deserializer:
-            self._custom_restore(data)
+            self._custom_restore(data, request["index"])
         else:
             own, *parts = pickle.loads(data)
             vars(self._node).update(own)
@@ -173,15 +183,38 @@ class Replica:
         conf, index = self._node.conf, self._node.raftLastApplied
         with tempfile.TemporaryDirectory() as folder:
             path = os.path.join(folder, "dump")
-            conf.serializer(path, ((_NO_OP, index, 1), (_NO_OP, index - 1, 1), set()))
+            conf.serializer(f"{path}.tmp", (*_last_entries(index), set()))
+            # The library does not wait for an asynchronous serializer here.
+            if not os.path.exists(f"{path}.tmp"):
+                raise UsageError("serializer: PySyncObj renames the file as soon as this returns; create it before")
+            os.replace(f"{path}.tmp", path)
             while conf.serializeChecker and conf.serializeChecker() == SERIALIZER_STATE.SERIALIZING:
                 time.sleep(0.001)
             with open(path, "rb") as file:
                 return file.read()
 
-    def _custom_restore(self, data: bytes) -> None:
+    def _custom_restore(self, data: bytes, index: int) -> None:
         with tempfile.TemporaryDirectory() as folder:
             path = os.path.join(folder, "dump")
             with open(path, "wb") as file:
                 file.write(data)
-            self._node.conf.deserializer(path)
+            returned = self._node.conf.deserializer(path)
+        # The library starts its journal with these entries. If that fails, it only logs the error.
+        size = 3 if self._node.conf.dynamicMembershipChange else 2
+        is_tuple = isinstance(returned, tuple) and len(returned) >= size
+        if not is_tuple or [_as_entry(entry) for entry in returned[:2]] != _last_entries(index):
+            raise UsageError(
+                f"deserializer: got {returned!r}; return the tuple that the serializer was given, "
+                "from which PySyncObj learns the snapshot's index"
+            )
+
+
+def _last_entries(index: int) -> list[tuple[bytes, int, int]]:
+    return [(_NO_OP, index, 1), (_NO_OP, index - 1, 1)]
+
+
+def _as_entry(value: object) -> object:
+    """A serializer may turn a tuple into a list, and the journal turns text into bytes."""
+    if not isinstance(value, (tuple, list)):
+        return value
+    return tuple(part.encode() if isinstance(part, str) else part for part in value)

@@ -102,6 +102,17 @@ class CustomSerializer(SyncObj):
         return metadata
 
 
+class DropsMetadata(CustomSerializer):
+    def load(self, path: str) -> None:
+        super().load(path)
+
+
+class LeaderRounds(Total):
+    @replicated
+    def plus(self, amount: int) -> None:
+        self.total += amount + self._syncObj._isLeader()
+
+
 SPECIAL: dict[str, Callable[[], None]] = {
     "Batteries": lambda: serve_consumer(Batteries, any_battery),
     "Locks": lambda: serve_consumer(lambda: batteries.ReplLockManager(5), lock),

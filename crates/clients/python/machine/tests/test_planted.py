@@ -117,6 +117,12 @@ class ConsumerTest(CommandCase):
     def test_attribute_outside_the_snapshot_is_found(self) -> None:
         self.check("EarlyAttribute", NOT_PRESERVED)
 
+    def test_deserializer_must_return_the_metadata(self) -> None:
+        self.check("DropsMetadata", "restore fails")
+
+    def test_dependence_on_the_leader_is_found(self) -> None:
+        self.check("LeaderRounds", "which node leads")
+
     def test_new_method_needs_a_new_version(self) -> None:
         self.check("Versioned", old="Total")
         self.check("Renumbered", "the old build's snapshot", old="Total")
