@@ -129,11 +129,18 @@ func TestWrongSpecIsExplained(t *testing.T) {
 	expectText(t, errorOf(withApplied), "Spec.Applied is set")
 }
 
-// joined is like the result of errors.Join, which Go 1.19 lacks.
-type joined []error
+// causes is no error itself, because the vet of Go 1.19 would reject its method.
+type causes []error
 
-func (j *joined) Error() string   { return (*j)[0].Error() }
-func (j *joined) Unwrap() []error { return *j }
+func (c causes) Unwrap() []error { return c }
+
+// join is like errors.Join, which Go 1.19 lacks.
+func join(parts ...error) error {
+	return &struct {
+		error
+		causes
+	}{parts[0], parts}
+}
 
 type caused struct{ cause error }
 
@@ -148,14 +155,14 @@ func TestOnlyV4RecognizesAWrappedError(t *testing.T) {
 		fmt.Errorf("save: %w", stopped): "false true",
 		fmt.Errorf("save: %v", stopped): "false false",
 		caused{stopped}:                 "false true",
-		&joined{stopped}:                "false true",
-		&joined{other, caused{stopped}}: "false true",
-		caused{&joined{other, stopped}}: "false true",
-		&joined{other, other}:           "false false",
+		join(stopped):                   "false true",
+		join(other, caused{stopped}):    "false true",
+		caused{join(other, stopped)}:    "false true",
+		join(other, other):              "false false",
 	} {
 		expectText(t, fmt.Sprint(api{isV3: true}.recognizes(err, stoppedText), api{}.recognizes(err, stoppedText)), want)
 	}
-	expectText(t, explainJoined(&joined{other, stopped}), "on its own")
+	expectText(t, explainJoined(join(other, stopped)), "on its own")
 }
 
 func TestJoinedErrorNeedsARecentErrorsModule(t *testing.T) {
