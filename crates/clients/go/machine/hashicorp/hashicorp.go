@@ -47,6 +47,11 @@ func adapt[M raft.FSM](user machine.Spec[M], adjust []func(*raft.Log)) (machine.
 			user.Interrupt(fsm)
 		}
 	}
+	var omitted []string
+	if user.Durable {
+		// A full disk excuses every error of the call, including the adapter's complaint about this.
+		omitted = []string{"a snapshot that Persist cancels on a full disk without returning an error"}
+	}
 	return spec, machine.Calls[M]{
 		Apply: func(fsm M, entries []machine.Entry, respond func(any)) {
 			logs := make([]*raft.Log, len(entries))
@@ -61,6 +66,7 @@ func adapt[M raft.FSM](user machine.Spec[M], adjust []func(*raft.Log)) (machine.
 		Replays:        true,
 		// The library only logs the error.
 		SurvivesFailedRestore: true,
+		Omitted:               omitted,
 	}
 }
 

@@ -71,7 +71,10 @@ func adapt[M any](user machine.Spec[M]) (spec machine.Spec[M], calls machine.Cal
 	if api.kind == onDisk {
 		spec.Durable, spec.Applied = true, func(M) uint64 { return current.Load().openIndex }
 		// The library's local snapshots call only Sync, but every snapshot here needs data.
-		omitted = []string{"what Sync stores without the help of PrepareSnapshot and SaveSnapshot"}
+		omitted = []string{
+			"what Sync stores without the help of PrepareSnapshot and SaveSnapshot",
+			"which error SaveSnapshot returns after a failed stream",
+		}
 	}
 	return spec, machine.Calls[M]{
 		Apply:          func(_ M, entries []machine.Entry, respond func(any)) { current.Load().apply(entries, respond) },
