@@ -98,6 +98,20 @@ class StoresOldSnapshot(Raft):
         super().install_snapshot(sender, term, prev_log_index, prev_log_term, state)
 
 
+class SendsSnapshotOnce(Raft):
+    has_sent_snapshot = False
+
+    def send(self, to: int, kind: str, **fields: Any) -> None:
+        if kind == "install_snapshot" and self.has_sent_snapshot:
+            kind, fields = "append_entries", {"prev_log_index": 0, "prev_log_term": 0, "entries": [], "commit_index": 0}
+        self.has_sent_snapshot |= kind == "install_snapshot"
+        super().send(to, kind, **fields)
+
+    def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        if (kind, sender) != ("append_entries_reply", 3):
+            super().message(sender, kind, term, fields)
+
+
 class SetsGrantedOnRequests(Raft):
     def send(self, to: int, kind: str, **fields: Any) -> None:
         super().send(to, kind, **({"granted": False} if kind == "append_entries" else {}), **fields)
@@ -177,6 +191,11 @@ CASES: dict[type[Raft], tuple[list[dict[str, object]], str, str]] = {
         ],
         "in place of its newer one at index 4 breaks",
         "takes a snapshot at index 3 breaks",
+    ),
+    SendsSnapshotOnce: (
+        LAGGING,
+        "to n3, which never receives it\nn1 sends n3 heartbeats from here on, but no entries or snapshot",
+        "which receives it",
     ),
     TruncatesWithStrayField: (
         [

@@ -73,8 +73,7 @@ impl Details for MachineDetails {
             self.evidence.omitted_fields.iter().take(MAX_LISTED_FIELDS).map(|field| printable(field)),
         );
         if !omitted_fields.is_empty() {
-            lines
-                .push(("not tested", format!("fields that are not compared: {}", omitted_fields.join(", "))));
+            lines.push(("not tested", format!("left out of the comparisons: {}", omitted_fields.join(", "))));
         }
         let has_disk_runs = results.runs_of(MACHINE.scenario(ScriptKind::Disk as usize)).is_some();
         let gaps = coverage_gaps(&self.declared, &self.evidence, self.has_old_build, has_disk_runs);

@@ -21,6 +21,8 @@ pub(super) enum Act {
     SendsTo(NodeId),
     /// Sends anything but a reply.
     SendsRequestTo(NodeId),
+    /// Sends entries or a snapshot.
+    SendsDataTo(NodeId),
     /// Sends a message with this standard name.
     Sends(&'static str),
     /// Sends a RequestVote for the term.

@@ -146,6 +146,10 @@ fn shows(record: &Record, act: Act) -> bool {
         Act::Record(kind) => record.what == kind,
         Act::SendsTo(peer) => sent.is_some() && record.peer == peer,
         Act::SendsRequestTo(peer) => sent.is_some_and(|kind| !is_reply_kind(kind)) && record.peer == peer,
+        Act::SendsDataTo(peer) => {
+            let has_entries = sent == Some(Kind::AppendEntries) && record.b > 0;
+            (has_entries || sent == Some(Kind::InstallSnapshot)) && record.peer == peer
+        }
         Act::Sends(name) => sent.is_some_and(|kind| kind.standard_name() == name),
         Act::RequestsVotes(term) => sent == Some(Kind::RequestVote) && Term::from(record.term) == term,
         Act::DeniesVote(candidate) => refuses(Kind::RequestVoteReply, candidate),

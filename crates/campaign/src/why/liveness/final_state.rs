@@ -125,7 +125,9 @@ impl Explainer<'_> {
             .find(|(_, record)| (record.node, record.peer) == (node, leader) && is_sent(record));
         let text = say!("{node} receives {leader}'s {}, the last message from it", format_message(message));
         let text = match reply {
-            Some((_, reply)) => say!("{}, and next sends it {}", text, format_message(reply)),
+            Some((_, reply)) => {
+                say!("{}, and its next message to {leader} is {}", text, format_message(reply))
+            }
             None => {
                 say!("{}, and sends it nothing more", text).stating(NeverSince(Act::SendsTo(leader), pos))
             }

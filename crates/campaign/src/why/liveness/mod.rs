@@ -28,3 +28,4 @@ mod stalled_cluster;
 mod stuck_requests;
 mod stuck_rpcs;
 mod vote_refusals;
+mod withheld_entries;

@@ -7,6 +7,7 @@ use crate::why::facts::Fact::{After, Does, Meanwhile, NeverSince, NoLeader, Nth}
 use crate::why::facts::{Act, Sentence, State, say};
 use crate::why::format::{format_nodes, format_trigger, is_voter_in};
 use crate::why::priority::Priority;
+use crate::why::quorums::QuorumKind;
 use std::collections::BTreeSet;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, Role};
@@ -162,7 +163,16 @@ impl Explainer<'_> {
             self.describe_period_start(since_pos)
         );
         let text = text.stating(NeverSince(Act::Record(RecordKind::Became(Role::Candidate)), since_pos));
-        self.add_line(Priority::FAILED_ELECTION, pos, "thesis §9.6", text);
+        let time_point = self.recording.moment_before(pos);
+        let members = self.recording.state(node, time_point).members;
+        if self.is_quorum(QuorumKind::Election, members, node.bit()) {
+            let text =
+                say!("{}, although its own vote is a quorum of {}", text, After(State::Members(members)));
+            self.blame_record(pos, "thesis §9.6", text);
+        } else {
+            let text = say!("{}{}", text, self.config_clause(node, time_point));
+            self.add_line(Priority::FAILED_ELECTION, pos, "thesis §9.6", text);
+        }
         true
     }
 

@@ -25,7 +25,7 @@ const NANOS_PER_SECOND: Nanos = 1_000_000_000;
 
 /// A duration, in multiples of the minimum election timeout. A leadership transfer that takes
 /// longer counts as stuck, and a leader that lasts longer counts as stable.
-const STALL_ELECTION_TIMEOUTS: Nanos = 20;
+pub(super) const STALL_ELECTION_TIMEOUTS: Nanos = 20;
 
 impl Explainer<'_> {
     /// Shows what was observed since the faults ended, and then looks for steps that broke a rule.
@@ -530,6 +530,11 @@ impl Explainer<'_> {
                 continue;
             }
             if acked_indexes.contains(&(peer, self.recording.state(leader, last_time_point).last_index)) {
+                continue;
+            }
+            if reply.is_some_and(|(_, reply)| reply.granted() == Some(true))
+                && self.check_only_heartbeats(leader, peer)
+            {
                 continue;
             }
             let step_pos = self.recording.trace().step_start(record.step).map_or(pos, |(pos, _)| pos);
