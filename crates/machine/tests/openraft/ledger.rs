@@ -45,6 +45,8 @@ impl Data {
 pub(super) struct Ledger {
     data: Arc<RwLock<Data>>,
     snapshot: SnapshotSlot,
+    /// The slot on the disk, if `snapshot` is only a copy.
+    backing: Option<SnapshotSlot>,
 }
 
 impl Ledger {
@@ -94,7 +96,9 @@ impl Ledger {
         let is_newer =
             self.stored_snapshot().is_none_or(|(stored, _)| stored.last_log_id <= meta.last_log_id);
         if is_newer || is(Variant::ReplacesNewerSnapshot) {
-            *self.snapshot.lock().expect("no holder panics") = Some((meta.clone(), bytes.to_vec()));
+            for slot in self.backing.iter().chain([&self.snapshot]) {
+                *slot.lock().expect("no holder panics") = Some((meta.clone(), bytes.to_vec()));
+            }
         }
     }
 }
@@ -121,7 +125,7 @@ impl Builder {
     }
 }
 
-struct Spec<const DURABLE: bool>;
+pub(super) struct Spec<const DURABLE: bool>;
 
 impl<const DURABLE: bool> OpenraftSpec for Spec<DURABLE> {
     type Config = Config;
@@ -138,6 +142,10 @@ impl<const DURABLE: bool> OpenraftSpec for Spec<DURABLE> {
         let ledger = Ledger { snapshot, ..Ledger::default() };
         if let Some((meta, bytes)) = ledger.stored_snapshot().filter(|_| !is(Variant::DoesNotLoadSnapshot)) {
             ledger.data.write().await.load(&meta, &bytes);
+            if is(Variant::ReloadsEmptySnapshot) {
+                let slot = Arc::new(Mutex::new(Some((meta, b"[0,0]".to_vec()))));
+                return (Self, Ledger { snapshot: slot, backing: Some(ledger.snapshot), ..ledger });
+            }
         }
         (Self, ledger)
     }
@@ -217,6 +225,11 @@ fn machines_that_store_only_their_snapshot_pass() {
     for variant in [Variant::BuilderCopiesState, Variant::BuilderSharesState, Variant::BuilderLocksState] {
         assert_eq!(first_failure::<true>(variant), None, "{variant:?}");
     }
+}
+
+#[test]
+fn snapshot_that_is_loaded_after_a_restart_is_sent_to_followers() {
+    assert_fails::<true>(Variant::ReloadsEmptySnapshot, "symptom: State");
 }
 
 #[test]

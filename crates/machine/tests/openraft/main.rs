@@ -29,6 +29,8 @@ enum Variant {
     NeverBuildsSnapshots,
     LosesSnapshot,
     ReadsOneEntry,
+    ReloadsEmptySnapshot,
+    KeepsAbandonedTransfer,
     ExecutesOnlyForClients,
     IgnoresMembershipResponder,
 }

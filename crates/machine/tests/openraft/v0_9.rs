@@ -3,15 +3,18 @@
 #[path = "ledger.rs"]
 mod ledger;
 
-use self::ledger::{Builder, Ledger, assert_fails};
-use crate::{Variant, is};
+use self::ledger::{Builder, Ledger, Spec, assert_fails};
+use crate::{VARIANT, Variant, is};
 use ::openraft;
 use openraft::storage::RaftStateMachine;
 use openraft::{
     BasicNode, EntryPayload, OptionalSend, RaftSnapshotBuilder, Snapshot, SnapshotMeta, StorageError,
     StoredMembership, TokioRuntime,
 };
+use serde_json::{Value, json};
+use std::cell::Cell;
 use std::io::Cursor;
+use whitewater_machine::internal::{Host, LocalHost};
 use whitewater_machine::{Openraft, OpenraftSpec};
 
 openraft::declare_raft_types!(Config: D = u64, R = u64, NodeId = u32, AsyncRuntime = TokioRuntime);
@@ -23,6 +26,10 @@ type Entry = openraft::Entry<Config>;
 type LogId = openraft::LogId<u32>;
 
 const SEEDS: u64 = 300;
+
+thread_local! {
+    static IS_RECEIVING: Cell<bool> = const { Cell::new(false) };
+}
 
 fn meta(last_log_id: Option<LogId>, last_membership: Membership) -> Meta {
     Meta { last_log_id, last_membership, snapshot_id: format!("{last_log_id:?}") }
@@ -64,10 +71,13 @@ impl RaftStateMachine<Config> for Ledger {
     }
 
     async fn begin_receiving_snapshot(&mut self) -> StorageResult<Box<Cursor<Vec<u8>>>> {
+        let is_receiving = IS_RECEIVING.replace(true);
+        assert!(!(is_receiving && is(Variant::KeepsAbandonedTransfer)), "a transfer is in progress");
         Ok(Box::default())
     }
 
     async fn install_snapshot(&mut self, meta: &Meta, snapshot: Box<Cursor<Vec<u8>>>) -> StorageResult<()> {
+        IS_RECEIVING.set(false);
         self.install(meta, snapshot.get_ref()).await;
         Ok(())
     }
@@ -80,6 +90,38 @@ impl RaftStateMachine<Config> for Ledger {
 #[test]
 fn every_entry_needs_a_result() {
     assert_fails::<false>(Variant::OmitsBlankResults, "returned 1 results for 2 entries");
+}
+
+#[test]
+fn a_transfer_may_be_abandoned() {
+    assert_fails::<false>(Variant::KeepsAbandonedTransfer, "a transfer is in progress");
+}
+
+#[test]
+fn a_snapshot_that_was_stored_without_its_state_is_not_installed_again() {
+    assert_eq!(interrupted_install(Variant::BuilderCopiesState), Value::Null);
+    let error = interrupted_install(Variant::DoesNotLoadSnapshot).to_string();
+    assert!(error.contains("which openraft does not install again"), "{error}");
+}
+
+/// Restarts a replica that has stored a leader's snapshot, sends that again, and returns the error.
+fn interrupted_install(variant: Variant) -> Value {
+    VARIANT.set(variant);
+    let mut host = LocalHost::<Openraft<Spec<true>>>::default();
+    let mut call = |mut request: Value| {
+        (request["now_ms"], request["seed"]) = (0.into(), 0.into());
+        json!(
+            host.call(&serde_json::from_value(request).expect("a valid request"))
+                .expect("a local host answers")
+        )
+    };
+    call(json!({"call": "start", "node": 2}));
+    call(json!({"call": "apply", "entries": [{"index": 1, "term": 1, "time_ms": 0, "command": "NQ=="}]}));
+    call(json!({"call": "snapshot"}));
+    let data = call(json!({"call": "persist"}))["data"].take();
+    // Both replicas share the thread's disk, so this one finds the snapshot there.
+    call(json!({"call": "start", "node": 3}));
+    call(json!({"call": "restore", "index": 1, "term": 1, "data": data}))["error"].take()
 }
 
 #[test]

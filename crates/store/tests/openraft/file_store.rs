@@ -3,7 +3,7 @@
 use super::openraft::{BasicNode, EntryPayload, LogState};
 use super::{Config, FIRST_ID, LogEntry, LogId, Openraft, OpenraftSpec, Vote, decode_id};
 use crate::variant::*;
-use crate::{Contents, Id, Payload};
+use crate::{Calls, Contents, Id, Payload};
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::RangeBounds;
@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::Notify;
 use whitewater_store::{BoxError, Entry, Loaded, Store};
+
+pub(super) static LOG_CALLS: Calls = Calls::new();
 
 fn encode_id(id: LogId) -> Id {
     (id.leader_id.term, id.leader_id.node_id, id.index)
@@ -32,7 +34,29 @@ impl<const BUG: u8> FileStore<BUG> {
         tokio::task::block_in_place(|| self.contents().write(&self.dir)).expect("the folder is writable");
     }
 
+    pub(super) fn record(call: &'static str) {
+        if BUG == RECORDS_CALLS {
+            LOG_CALLS.record(call);
+        }
+    }
+
+    pub(super) fn committed(&self) -> Option<LogId> {
+        Self::record("read_committed");
+        self.contents().committed.map(decode_id)
+    }
+
+    pub(super) fn set_committed(&self, id: Option<LogId>) {
+        Self::record("save_committed");
+        self.contents().committed = id.map(encode_id);
+    }
+
+    pub(super) fn limited_entries(&self, start: u64, end: u64) -> Vec<LogEntry> {
+        Self::record("limited_get_log_entries");
+        self.entries(start..end.min(start + if BUG == LIMITED_READ_IS_EMPTY { 0 } else { 2 }))
+    }
+
     pub(super) fn reader(&self) -> Self {
+        Self::record("get_log_reader");
         let mut reader = self.clone();
         if BUG == READER_IS_A_COPY {
             reader.contents = Arc::new(self.contents().clone().into());
@@ -58,6 +82,7 @@ impl<const BUG: u8> FileStore<BUG> {
     }
 
     pub(super) fn state(&self) -> LogState<Config> {
+        Self::record("get_log_state");
         let Contents { purged, log, .. } = &*self.contents();
         let last =
             log.values().last().map(|(id, _)| *id).or(purged.filter(|_| BUG != EMPTY_LOG_HAS_NO_LAST_ID));
@@ -69,6 +94,7 @@ impl<const BUG: u8> FileStore<BUG> {
     }
 
     pub(super) fn set_vote(&self, vote: &Vote) {
+        Self::record("save_vote");
         assert!(self.vote() < Some(*vote), "{vote} is not greater than the saved vote");
         self.contents().vote = Some((vote.leader_id.term, vote.leader_id.node_id, vote.committed));
         self.save();
@@ -80,6 +106,7 @@ impl<const BUG: u8> FileStore<BUG> {
         entries: impl IntoIterator<Item = LogEntry>,
         callback: impl FnOnce(io::Result<()>) + Send + 'static,
     ) {
+        Self::record("append");
         let mut records = BTreeMap::new();
         for entry in entries {
             let payload = match entry.payload {
@@ -112,11 +139,13 @@ impl<const BUG: u8> FileStore<BUG> {
     }
 
     pub(super) fn delete_from(&self, index: u64) {
+        Self::record("truncate");
         self.contents().log.split_off(&(index + u64::from(BUG == TRUNCATES_TOO_LITTLE)));
         self.save();
     }
 
     pub(super) fn delete_up_to(&self, upto: LogId) {
+        Self::record("purge");
         self.contents().purge_count += 1;
         self.contents().log.retain(|index, _| *index > upto.index);
         self.contents().purged = (BUG != FORGETS_PURGE).then(|| encode_id(upto));
@@ -247,7 +276,9 @@ fn conflicting_snapshot_deletes_the_log_before_its_purge() -> Result<(), BoxErro
 #[test]
 fn broken_contract_fails_the_request() {
     type Workload = fn(&Path) -> Result<(), BoxError>;
-    let cases: [(Workload, &str); 5] = [
+    let cases: [(Workload, &str); 7] = [
+        (workload::<READER_IS_A_COPY>, "`try_get_log_entries(0..5)` returns no entries"),
+        (workload::<LIMITED_READ_IS_EMPTY>, "`limited_get_log_entries(0..5)` returns no entries"),
         (workload::<FAILS_FLUSH>, "no space"),
         (workload::<DROPS_CALLBACK>, "`append` failed"),
         (workload::<TRUNCATES_TOO_LITTLE>, "last T2-N1-4) instead of (purged None, last T2-N1-3)"),
@@ -263,7 +294,15 @@ fn broken_contract_fails_the_request() {
 #[test]
 fn inconsistent_store_does_not_open() {
     type Damage = fn(&mut Contents);
-    let cases: [(Damage, &str); 5] = [
+    let cases: [(Damage, &str); 7] = [
+        (
+            |contents| contents.committed = Some((2, 1, 5)),
+            "`read_committed` returns T2-N1-5, which is not in",
+        ),
+        (
+            |contents| contents.committed = Some((1, 1, 3)),
+            "`read_committed` returns T1-N1-3, which is not in",
+        ),
         (|contents| drop(contents.log.remove(&0)), "`try_get_log_entries(0..5)` returns 1:1 2:1 3:2 4:2"),
         (|contents| drop(contents.log.remove(&2)), "`try_get_log_entries(0..5)` returns 0:0 1:1 3:2 4:2"),
         (|contents| contents.purged = Some((1, 0, 2)), "purged log ID T1-N0-2, which no entry had"),

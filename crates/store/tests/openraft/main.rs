@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
+use std::sync::Mutex;
 
 /// Variants of the store.
 mod variant {
@@ -24,6 +25,25 @@ mod variant {
     pub(crate) const STREAM_IS_SHORT: u8 = 9;
     pub(crate) const READABLE_ONLY_AFTER_FLUSH: u8 = 10;
     pub(crate) const FLUSHES_WITH_NEXT_VOTE: u8 = 11;
+    pub(crate) const OMITS_KEY_IDS: u8 = 12;
+    pub(crate) const RECORDS_CALLS: u8 = 13;
+}
+
+/// The names of the methods that were called, in order.
+struct Calls(Mutex<Vec<&'static str>>);
+
+impl Calls {
+    const fn new() -> Self {
+        Self(Mutex::new(Vec::new()))
+    }
+
+    fn record(&self, call: &'static str) {
+        self.0.lock().expect("no holder panics").push(call);
+    }
+
+    fn take(&self) -> Vec<&'static str> {
+        std::mem::take(&mut self.0.lock().expect("no holder panics"))
+    }
 }
 
 /// A log ID as its term, leader and index. Openraft's own types implement serde only with a feature.
@@ -40,6 +60,7 @@ enum Payload {
 struct Contents {
     vote: Option<(u64, u64, bool)>,
     purged: Option<Id>,
+    committed: Option<Id>,
     purge_count: u32,
     log: BTreeMap<u64, (Id, Payload)>,
 }

@@ -2,6 +2,10 @@
 
 #[path = "file_store.rs"]
 mod file_store;
+#[path = "node_0_10.rs"]
+mod node;
+#[path = "real_library.rs"]
+mod real_library;
 
 use self::file_store::{Correct, FileStore, entries, open_damaged, workload};
 use crate::Id;
@@ -13,7 +17,7 @@ use openraft::type_config::alias;
 use openraft::{LogIdOptionExt, LogState, RaftLogReader};
 use openraft_0_10 as openraft;
 use std::io;
-use std::ops::RangeBounds;
+use std::ops::{RangeBounds, RangeInclusive};
 use std::path::Path;
 use whitewater_store::openraft_0_10::{Openraft, OpenraftSpec};
 use whitewater_store::{BoxError, Entry, Store};
@@ -32,22 +36,34 @@ fn decode_id((term, leader, index): Id) -> LogId {
 
 impl<const BUG: u8> RaftLogReader<Config> for FileStore<BUG> {
     async fn try_get_log_entries<R: RangeBounds<u64>>(&mut self, range: R) -> io::Result<Vec<LogEntry>> {
+        Self::record("try_get_log_entries");
         Ok(self.entries(range))
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        Self::record("read_vote");
         Ok(self.vote())
     }
 
+    async fn get_key_log_ids(&mut self, range: RangeInclusive<LogId>) -> io::Result<Vec<LogId>> {
+        Self::record("get_key_log_ids");
+        let entries = self.entries(range.start().index..=range.end().index);
+        let leaders = entries.chunk_by(|a, b| a.log_id.leader_id == b.log_id.leader_id);
+        Ok(leaders
+            .map(|entries| entries[entries.len() - 1].log_id)
+            .skip((BUG == OMITS_KEY_IDS).into())
+            .collect())
+    }
+
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<LogEntry>> {
-        let limit = if BUG == LIMITED_READ_IS_EMPTY { 0 } else { 2 };
-        Ok(self.entries(start..end.min(start + limit)))
+        Ok(self.limited_entries(start, end))
     }
 
     async fn entries_stream<R: RangeBounds<u64>>(
         &mut self,
         range: R,
     ) -> impl Stream<Item = io::Result<LogEntry>> {
+        Self::record("entries_stream");
         let limit = if BUG == STREAM_IS_SHORT { 2 } else { usize::MAX };
         stream::iter(self.entries(range).into_iter().take(limit).map(Ok))
     }
@@ -67,6 +83,15 @@ impl<const BUG: u8> RaftLogStorage<Config> for FileStore<BUG> {
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         self.set_vote(vote);
         Ok(())
+    }
+
+    async fn save_committed(&mut self, id: Option<LogId>) -> io::Result<()> {
+        self.set_committed(id);
+        Ok(())
+    }
+
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
+        Ok(self.committed())
     }
 
     async fn append<I: IntoIterator<Item = LogEntry>>(
@@ -93,16 +118,25 @@ impl<const BUG: u8> RaftLogStorage<Config> for FileStore<BUG> {
 #[test]
 fn every_way_of_reading_must_be_current() {
     type Workload = fn(&Path) -> Result<(), BoxError>;
-    let cases: [(Workload, &str); 4] = [
-        (workload::<READER_IS_A_COPY>, "`try_get_log_entries(0..5)` returns no entries"),
+    let cases: [(Workload, &str); 2] = [
         (workload::<READABLE_ONLY_AFTER_FLUSH>, "`try_get_log_entries(0..5)` returns no entries"),
-        (workload::<LIMITED_READ_IS_EMPTY>, "`limited_get_log_entries(0..5)` returns no entries"),
         (workload::<STREAM_IS_SHORT>, "`entries_stream(0..5)` returns 0:0 1:1 instead"),
     ];
     for (workload, expected) in cases {
         let error = workload(tempfile::tempdir().unwrap().path()).unwrap_err().to_string();
         assert!(error.contains(expected), "{error:?} lacks {expected:?}");
     }
+}
+
+#[test]
+fn key_ids_must_include_every_leader() -> Result<(), BoxError> {
+    let dir = tempfile::tempdir()?;
+    let (mut store, _) = Correct::open(dir.path())?;
+    store.append(&entries())?;
+    store.close()?;
+    let error = Openraft::<FileStore<OMITS_KEY_IDS>>::open(dir.path()).unwrap_err().to_string();
+    assert!(error.starts_with("`get_key_log_ids` returns ["), "{error}");
+    Ok(())
 }
 
 #[test]

@@ -2,6 +2,10 @@
 
 #[path = "file_store.rs"]
 mod file_store;
+#[path = "node_0_9.rs"]
+mod node;
+#[path = "real_library.rs"]
+mod real_library;
 
 use self::file_store::FileStore;
 use crate::variant::*;
@@ -28,7 +32,12 @@ fn decode_id((term, leader, index): Id) -> LogId {
 
 impl<const BUG: u8> RaftLogReader<Config> for FileStore<BUG> {
     async fn try_get_log_entries<R: RangeBounds<u64>>(&mut self, range: R) -> Outcome<Vec<LogEntry>> {
+        Self::record("try_get_log_entries");
         Ok(self.entries(range))
+    }
+
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Outcome<Vec<LogEntry>> {
+        Ok(self.limited_entries(start, end))
     }
 }
 
@@ -49,7 +58,17 @@ impl<const BUG: u8> RaftLogStorage<Config> for FileStore<BUG> {
     }
 
     async fn read_vote(&mut self) -> Outcome<Option<Vote>> {
+        Self::record("read_vote");
         Ok(self.vote())
+    }
+
+    async fn save_committed(&mut self, id: Option<LogId>) -> Outcome<()> {
+        self.set_committed(id);
+        Ok(())
+    }
+
+    async fn read_committed(&mut self) -> Outcome<Option<LogId>> {
+        Ok(self.committed())
     }
 
     async fn append<I: IntoIterator<Item = LogEntry>>(

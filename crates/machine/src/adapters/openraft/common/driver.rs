@@ -1,4 +1,7 @@
 //! Calls a state machine as openraft does, and checks what openraft relies on.
+//!
+//! The calls follow `storage/helper.rs` and `core/sm/worker.rs` of openraft 0.9.25 and 0.10.2. Only the checks make
+//! further ones, to `applied_state` and `get_current_snapshot`.
 
 use super::builder::Build;
 use super::calls::RECOVERY_ADVICE;
@@ -27,6 +30,8 @@ pub(super) struct Driver<S: OpenraftSpec> {
     pub(super) membership: MembershipOf<S>,
     /// The last entry when the latest snapshot was begun or installed. The next may not be older.
     snapshot_floor: Option<LogIdOf<S>>,
+    /// What `get_current_snapshot` returned at the start, until a snapshot is begun.
+    pub(super) loaded_snapshot: Option<MetaOf<S>>,
 }
 
 impl<S: OpenraftSpec> Driver<S> {
@@ -41,6 +46,7 @@ impl<S: OpenraftSpec> Driver<S> {
             applied,
             membership,
             snapshot_floor: None,
+            loaded_snapshot: None,
         };
         driver.recover().await?;
         Ok(driver)
@@ -91,7 +97,11 @@ impl<S: OpenraftSpec> Driver<S> {
         // Whitewater may abandon a snapshot, but openraft finishes each before it begins the next.
         self.build.finish().await?;
         self.snapshot_floor.clone_from(&self.applied);
-        self.build = Build::Pending(self.snapshot_builder().await?);
+        // A node that has applied nothing since its stored snapshot sends that one, which must have survived the restart.
+        self.build = match self.loaded_snapshot.take().filter(|loaded| loaded.last_log_id == self.applied) {
+            Some(loaded) => Build::Finished(Ok(loaded)),
+            None => Build::Pending(self.snapshot_builder().await?),
+        };
         Ok(())
     }
 
@@ -115,6 +125,17 @@ impl<S: OpenraftSpec> Driver<S> {
                  store the state in `apply`, or {RECOVERY_ADVICE}",
                 id_text(self.applied.as_ref()),
                 id_text(meta.last_log_id.as_ref())
+            )
+            .into());
+        }
+        // A crash in `install_snapshot` can leave the snapshot without its state. `update_snapshot` then ignores it.
+        if let Some(loaded) =
+            self.loaded_snapshot.as_ref().filter(|loaded| loaded.last_log_id >= meta.last_log_id)
+        {
+            return Err(format!(
+                "restarts at {}, behind its snapshot at {}, which openraft does not install again; {RECOVERY_ADVICE}",
+                id_text(self.applied.as_ref()),
+                id_text(loaded.last_log_id.as_ref())
             )
             .into());
         }

@@ -23,6 +23,7 @@ impl<S: OpenraftSpec> Driver<S> {
     /// Like `Raft::new`, this installs the machine's own snapshot if its state is older.
     pub(super) async fn recover(&mut self) -> Result<(), BoxError> {
         let current = self.machine.get_current_snapshot().await.map_err(failed("get_current_snapshot"))?;
+        self.loaded_snapshot = current.as_ref().map(|current| current.meta.clone());
         let Some(newer) = current.filter(|current| current.meta.last_log_id > self.applied) else {
             return Ok(());
         };

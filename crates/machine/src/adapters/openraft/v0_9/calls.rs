@@ -15,7 +15,9 @@ pub(super) const RECOVERY_ADVICE: &str = "load the snapshot at start";
 
 impl<S: OpenraftSpec> Driver<S> {
     pub(super) async fn recover(&mut self) -> Result<(), BoxError> {
-        self.machine.get_current_snapshot().await.map(drop).map_err(failed("get_current_snapshot"))
+        let current = self.machine.get_current_snapshot().await.map_err(failed("get_current_snapshot"))?;
+        self.loaded_snapshot = current.map(|current| current.meta);
+        Ok(())
     }
 
     pub(super) async fn call_apply(
@@ -54,6 +56,14 @@ impl<S: OpenraftSpec> Driver<S> {
     pub(super) async fn receive(&mut self, meta: &MetaOf<S>, data: &[u8]) -> Result<(), BoxError> {
         let machine = &mut self.machine;
         let calls = async {
+            // A new leader's transfer replaces an unfinished one, whose data is dropped without a shutdown.
+            if meta.last_log_id.as_ref().is_some_and(|id| id.index.is_multiple_of(2)) {
+                let mut abandoned =
+                    machine.begin_receiving_snapshot().await.map_err(failed("begin_receiving_snapshot"))?;
+                // It stands for a longer snapshot, which a stream that parses its data may reject.
+                _ = abandoned.write_all(&data.repeat(2)).await;
+                _ = abandoned.flush().await;
+            }
             let mut snapshot =
                 machine.begin_receiving_snapshot().await.map_err(failed("begin_receiving_snapshot"))?;
             snapshot.write_all(data).await.map_err(failed("SnapshotData::write"))?;

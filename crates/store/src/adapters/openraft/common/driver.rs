@@ -1,4 +1,6 @@
 //! Calls a log store as openraft does, and checks what openraft relies on.
+//!
+//! The calls follow `storage/helper.rs`, `core/raft_core.rs` and `replication` of openraft 0.9.25 and 0.10.2.
 
 use super::calls::{Log, REPAIRS_LAST_ID, TRUNCATE_CALL};
 use super::convert;
@@ -19,6 +21,8 @@ pub(super) struct Driver<S: OpenraftSpec> {
     purged: Option<LogIdOf<S>>,
     /// The IDs of the entries after it.
     log_ids: Vec<LogIdOf<S>>,
+    /// The log ID that was loaded or saved as committed.
+    committed: Option<LogIdOf<S>>,
     /// True if the store has loaded a last log ID before its purged one. Openraft then repeats the purge.
     must_repeat_purge: bool,
 }
@@ -26,7 +30,8 @@ pub(super) struct Driver<S: OpenraftSpec> {
 impl<S: OpenraftSpec> Driver<S> {
     pub(super) async fn open(dir: &Path) -> Result<(Self, Loaded), BoxError> {
         let log = Log::new(S::open(dir).await?).await;
-        let mut driver = Self { log, purged: None, log_ids: Vec::new(), must_repeat_purge: false };
+        let mut driver =
+            Self { log, purged: None, log_ids: Vec::new(), committed: None, must_repeat_purge: false };
         match driver.load().await {
             Ok(loaded) => Ok((driver, loaded)),
             Err(error) => {
@@ -41,7 +46,7 @@ impl<S: OpenraftSpec> Driver<S> {
     async fn load(&mut self) -> Result<Loaded, BoxError> {
         let vote = self.log.read_vote().await?;
         let (term, vote) = convert::term_and_vote::<S>(vote)?;
-        self.log.storage.read_committed().await.map_err(failed("read_committed"))?;
+        self.committed = self.log.storage.read_committed().await.map_err(failed("read_committed"))?;
         let state = self.log.storage.get_log_state().await.map_err(failed("get_log_state"))?;
         let (purged, last) = (state.last_purged_log_id, state.last_log_id);
         if last < purged && !REPAIRS_LAST_ID {
@@ -74,6 +79,11 @@ impl<S: OpenraftSpec> Driver<S> {
             .into());
         }
         self.check_loaded_purge()?;
+        // Whitewater reports a damaged ID as a corrupt entry, which says more.
+        if self.log_ids.iter().all(convert::is_possible::<S>) && self.log_ids.is_sorted() {
+            self.check_loaded_commit()?;
+            self.log.check_key_ids(&self.log_ids).await?;
+        }
         // Whitewater's log begins at index 1. If entry 0 is damaged, it stays, and is reported as corrupt.
         log.retain(|entry| *entry != initial_entry());
         Ok(Loaded { term, vote, snapshot: None, log })
@@ -90,6 +100,20 @@ impl<S: OpenraftSpec> Driver<S> {
             );
         }
         Ok(())
+    }
+
+    /// At startup, openraft applies the log up to the committed ID, and fails if an entry is missing.
+    fn check_loaded_commit(&self) -> Result<(), BoxError> {
+        let is_purged =
+            |id: &LogIdOf<S>| id.index < self.purged.next_index() && Some(id) <= self.purged.as_ref();
+        match &self.committed {
+            Some(id) if !is_purged(id) && !self.log_ids.contains(id) => Err(format!(
+                "`read_committed` returns {id}, which is not in the log {}",
+                Self::state_text(&self.purged, &self.last())
+            )
+            .into()),
+            Some(_) | None => Ok(()),
+        }
     }
 
     pub(super) async fn vote(&mut self, term: u64, vote: u64) -> Result<(), BoxError> {
@@ -150,10 +174,11 @@ impl<S: OpenraftSpec> Driver<S> {
         // Like `install_full_snapshot`, this first deletes a log that conflicts with the snapshot.
         if self.log_ids.iter().any(|local| local.index == index && *local != id) {
             // The initial membership is committed.
-            self.truncate(self.purged.next_index().max(1)).await?;
+            self.truncate(self.purged.next_index().max(self.committed.next_index()).max(1)).await?;
         }
         // A node commits entries before it takes a snapshot of them, but not before it installs one.
-        if self.log_ids.contains(&id) {
+        if self.log_ids.contains(&id) && self.committed.as_ref() < Some(&id) {
+            self.committed = Some(id.clone());
             self.log.storage.save_committed(Some(id.clone())).await.map_err(failed("save_committed"))?;
         }
         self.log.storage.purge(id.clone()).await.map_err(failed("purge"))?;

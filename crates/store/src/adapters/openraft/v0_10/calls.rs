@@ -5,12 +5,13 @@ use super::types::{EntryOf, LogIdOf, VoteOf};
 use crate::adapters::openraft::failed;
 use crate::client::store::BoxError;
 use futures_util::{FutureExt, TryStreamExt};
-use openraft_0_10::RaftLogReader;
+use openraft_0_10::entry::RaftEntry;
 use openraft_0_10::storage::{IOFlushed, RaftLogStorage};
 use openraft_0_10::type_config::TypeConfigExt;
-use openraft_0_10::type_config::alias::OneshotReceiverOf;
+use openraft_0_10::type_config::alias::{self, OneshotReceiverOf};
+use openraft_0_10::{RaftLogReader, RaftTypeConfig};
 use std::io;
-use std::ops::Range;
+use std::ops::{Range, RangeBounds};
 use tokio::task::unconstrained;
 
 /// Whether openraft starts on a log whose last ID is before its purged ID.
@@ -46,6 +47,25 @@ impl<S: OpenraftSpec> Log<S> {
 
     pub(super) async fn read_vote(&mut self) -> Result<Option<VoteOf<S>>, BoxError> {
         self.reader.read_vote().await.map_err(failed("read_vote"))
+    }
+
+    /// Openraft builds its index of the log from `get_key_log_ids`, which a store may override.
+    pub(super) async fn check_key_ids(&mut self, ids: &[LogIdOf<S>]) -> Result<(), BoxError> {
+        let Some(range) = ids.first().cloned().zip(ids.last().cloned()).map(|(first, last)| first..=last)
+        else {
+            return Ok(());
+        };
+        let found = self.reader.get_key_log_ids(range.clone()).await.map_err(failed("get_key_log_ids"))?;
+        let needed = BlankLog::<S::Config>(ids.to_vec()).get_key_log_ids(range).await?;
+        if found.is_sorted()
+            && needed.iter().all(|id| found.contains(id))
+            && found.iter().all(|id| ids.binary_search(id).is_ok())
+        {
+            return Ok(());
+        }
+        let [found, needed] =
+            [found, needed].map(|ids| Vec::from_iter(ids.iter().map(ToString::to_string)).join(", "));
+        Err(format!("`get_key_log_ids` returns [{found}] instead of [{needed}]").into())
     }
 
     /// Like openraft, this does not wait for the flush callback.
@@ -114,5 +134,18 @@ impl<S: OpenraftSpec> Log<S> {
             entries.extend(part);
         }
         Ok(entries)
+    }
+}
+
+/// A log with these IDs, on which openraft's own `get_key_log_ids` gives the expected answer.
+struct BlankLog<C: RaftTypeConfig>(Vec<alias::LogIdOf<C>>);
+
+impl<C: RaftTypeConfig> RaftLogReader<C> for BlankLog<C> {
+    async fn try_get_log_entries<R: RangeBounds<u64>>(&mut self, range: R) -> io::Result<Vec<C::Entry>> {
+        Ok(self.0.iter().filter(|id| range.contains(&id.index)).cloned().map(C::Entry::new_blank).collect())
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<C::Vote>> {
+        Ok(None)
     }
 }

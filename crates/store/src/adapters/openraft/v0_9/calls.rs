@@ -4,24 +4,30 @@ use super::spec::OpenraftSpec;
 use super::types::{EntryOf, LogIdOf, VoteOf};
 use crate::adapters::openraft::failed;
 use crate::client::store::BoxError;
-use openraft::RaftLogReader;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
+use openraft::{RaftLogReader, RaftTypeConfig, StorageError};
 use std::ops::Range;
 
 /// Whether openraft starts on a log whose last ID is before its purged ID.
 pub(super) const REPAIRS_LAST_ID: bool = true;
 pub(super) const TRUNCATE_CALL: &str = "truncate";
 
+type ReaderOf<S> = <<S as OpenraftSpec>::Storage as RaftLogStorage<<S as OpenraftSpec>::Config>>::LogReader;
+
 pub(super) struct Log<S: OpenraftSpec> {
+    /// A leader keeps one reader for each follower, and expects to see every later entry through it.
+    reader: Option<ReaderOf<S>>,
     pub(super) storage: S::Storage,
 }
 
 impl<S: OpenraftSpec> Log<S> {
     pub(super) async fn new(storage: S::Storage) -> Self {
-        Self { storage }
+        Self { reader: None, storage }
     }
 
     pub(super) async fn close(self) -> Result<(), BoxError> {
+        // The reader may keep the store's files open.
+        drop(self.reader);
         S::close(self.storage).await
     }
 
@@ -34,8 +40,14 @@ impl<S: OpenraftSpec> Log<S> {
         self.storage.read_vote().await.map_err(failed("read_vote"))
     }
 
+    /// This version finds the first entry of each leader by itself.
+    pub(super) async fn check_key_ids(&mut self, _: &[LogIdOf<S>]) -> Result<(), BoxError> {
+        Ok(())
+    }
+
     /// Like openraft, this waits for the flush callback before it makes any other call.
     pub(super) async fn append(&mut self, entries: Vec<EntryOf<S>>) -> Result<(), BoxError> {
+        self.replication_reader().await;
         self.storage.blocking_append(entries).await.map_err(failed("append"))
     }
 
@@ -49,6 +61,8 @@ impl<S: OpenraftSpec> Log<S> {
         _last_kept: Option<LogIdOf<S>>,
         first_deleted: LogIdOf<S>,
     ) -> Result<(), BoxError> {
+        // Only a follower truncates, and it has no readers.
+        self.reader = None;
         self.storage.truncate(first_deleted).await.map_err(failed(TRUNCATE_CALL))
     }
 
@@ -56,13 +70,58 @@ impl<S: OpenraftSpec> Log<S> {
     pub(super) async fn reads(
         &mut self,
         range: Range<u64>,
-    ) -> Result<[(&str, Vec<EntryOf<S>>); 1], BoxError> {
-        Ok([("try_get_log_entries", self.replicate(range).await?)])
+    ) -> Result<[(&str, Vec<EntryOf<S>>); 3], BoxError> {
+        let applied = self.storage.try_get_log_entries(range.clone()).await;
+        let listed = self.replication_reader().await.try_get_log_entries(range.clone()).await;
+        Ok([
+            ("try_get_log_entries", applied.map_err(failed("try_get_log_entries"))?),
+            ("try_get_log_entries", listed.map_err(failed("try_get_log_entries"))?),
+            ("limited_get_log_entries", self.replicate(range).await?),
+        ])
     }
 
     /// Reads entries as a leader does to send them.
-    pub(super) async fn replicate(&mut self, range: Range<u64>) -> Result<Vec<EntryOf<S>>, BoxError> {
-        let mut reader = self.storage.get_log_reader().await;
-        reader.try_get_log_entries(range).await.map_err(failed("try_get_log_entries"))
+    pub(super) async fn replicate(&mut self, mut range: Range<u64>) -> Result<Vec<EntryOf<S>>, BoxError> {
+        let mut entries = Vec::new();
+        while !range.is_empty() {
+            let part = self.replication_reader().await.limited_get_log_entries(range.start, range.end).await;
+            let part = part.map_err(failed("limited_get_log_entries"))?;
+            // Replication would be stuck here. The caller reports the entries that are missing.
+            if part.is_empty() {
+                break;
+            }
+            range.start += part.len() as u64;
+            entries.extend(part);
+        }
+        Ok(entries)
+    }
+
+    async fn replication_reader(&mut self) -> &mut ReaderOf<S> {
+        let reader = match self.reader.take() {
+            Some(reader) => reader,
+            None => self.storage.get_log_reader().await,
+        };
+        self.reader.insert(reader)
+    }
+}
+
+/// Early releases of 0.9 lack `limited_get_log_entries`. Where it exists, a method call prefers it to this one, which
+/// needs one more reference.
+#[allow(dead_code, reason = "only those releases use it")]
+trait UnlimitedReader<C: RaftTypeConfig> {
+    async fn limited_get_log_entries(
+        &mut self,
+        start: u64,
+        end: u64,
+    ) -> Result<Vec<C::Entry>, StorageError<C::NodeId>>;
+}
+
+impl<C: RaftTypeConfig, R: RaftLogReader<C>> UnlimitedReader<C> for &mut R {
+    async fn limited_get_log_entries(
+        &mut self,
+        start: u64,
+        end: u64,
+    ) -> Result<Vec<C::Entry>, StorageError<C::NodeId>> {
+        self.try_get_log_entries(start..end).await
     }
 }

@@ -63,6 +63,9 @@ struct Metadata {
     last_index: u64,
     /// The number and the length of the file with the snapshot's data.
     snapshot_file: Option<(u64, usize)>,
+    /// The last index after the next update, if that has no metadata.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    next_last_index: Option<u64>,
 }
 
 impl Metadata {
@@ -70,15 +73,16 @@ impl Metadata {
         let snapshot_index = saved.snapshot.as_ref().map_or(0, |snapshot| snapshot.last_index);
         let last_index = saved.entries.last().map_or(0, |(index, _)| *index).max(snapshot_index);
         let actual =
-            Self { term: saved.hard_state.current_term, snapshot_index, last_index, snapshot_file: None };
+            Self { term: saved.hard_state.current_term, snapshot_index, last_index, ..Self::default() };
         // A storage for `Builder::new` need not keep metadata.
         if saved.metadata.is_empty() {
             return Ok(actual);
         }
         let stored: Self = serde_json::from_slice(&saved.metadata)
             .map_err(|error| format!("the metadata differs from what was written: {error}"))?;
-        if (Self { snapshot_file: None, ..stored }) == actual {
-            return Ok(stored);
+        let has_last_index = stored.last_index == last_index || stored.next_last_index == Some(last_index);
+        if has_last_index && (stored.term, stored.snapshot_index) == (actual.term, snapshot_index) {
+            return Ok(Self { snapshot_file: stored.snapshot_file, ..actual });
         }
         Err(format!(
             "the metadata is from another update than the rest: it was written with term {}, a snapshot up to {} and a \
@@ -118,6 +122,20 @@ impl<S: ServiceSpec> Service<S> {
         }
         metadata.last_index = metadata.last_index.max(metadata.snapshot_index);
         self.storage.write(update.with_metadata(&serde_json::to_vec(metadata)?))
+    }
+
+    /// Writes as a member does in a batch: an update with only metadata, and entries without any. The metadata comes
+    /// first here, so that the entries show whether it was stored.
+    fn append_without_metadata(
+        &mut self,
+        from: u64,
+        entries: &[LogEntry<S::Command>],
+    ) -> Result<(), BoxError> {
+        let last_index = from + entries.len() as u64 - 1;
+        let metadata = Metadata { next_last_index: Some(last_index), ..self.metadata };
+        self.storage.write(Update::new().with_metadata(&serde_json::to_vec(&metadata)?))?;
+        self.metadata.last_index = last_index;
+        self.storage.write(Update::new().with_entries(from, entries))
     }
 
     fn payload(index: u64, text: &str) -> Option<Payload<S::Command>> {
@@ -172,7 +190,11 @@ impl<S: ServiceSpec> Store for Service<S> {
             snapshot.data = vec![0; length];
             let mut files =
                 store.storage.snapshot_files().ok_or("the storage no longer has snapshot files")?;
-            files.read(number, 0, &mut snapshot.data)?;
+            // A node reads a large file in chunks.
+            let (first_part, second_part) = snapshot.data.split_at_mut(length / 2);
+            for (offset, part) in [(0, first_part), (length / 2, second_part)] {
+                files.read(number, offset as u64, part)?;
+            }
         }
         let loaded = Loaded {
             term: saved.hard_state.current_term,
@@ -197,7 +219,11 @@ impl<S: ServiceSpec> Store for Service<S> {
         let to_log_entry =
             |entry: &Entry| LogEntry { term: entry.term, command: Self::payload(entry.index, &entry.data) };
         let entries = Vec::from_iter(entries.iter().map(to_log_entry));
-        self.write(None, first_index.map(|index| (index, &entries[..])))
+        let is_plain = |from: &u64| self.hard_state.is_none() && *from == self.metadata.last_index + 1;
+        match first_index.filter(|from| is_plain(from) && from.is_multiple_of(2)) {
+            Some(from) => self.append_without_metadata(from, &entries),
+            None => self.write(None, first_index.map(|index| (index, &entries[..]))),
+        }
     }
 
     fn truncate(&mut self, _: u64) -> Result<(), BoxError> {
@@ -231,7 +257,10 @@ impl<S: ServiceSpec> Store for Service<S> {
         {
             let is_unused =
                 |number: &u64| self.metadata.snapshot_file.is_none_or(|(used, _)| used != *number);
-            files.list()?.into_iter().filter(is_unused).try_for_each(|number| files.delete(number))?;
+            for number in files.list()?.into_iter().filter(is_unused) {
+                // A task and the node may both delete a file.
+                files.delete(number).and_then(|()| files.delete(number))?;
+            }
         }
         Ok(())
     }
@@ -240,3 +269,6 @@ impl<S: ServiceSpec> Store for Service<S> {
         self.write(None, None)
     }
 }
+
+#[cfg(test)]
+mod tests;
