@@ -6,6 +6,7 @@ pub use crate::disk::image::{
 };
 pub use crate::disk::timeline::Flush;
 pub use crate::engine::capsule::{CrashedFolder, Origin, StoreCapsule};
+pub use crate::engine::diagnose::diagnose;
 pub use crate::engine::evidence::{Evidence, Warning};
 pub use crate::engine::explain::{Explanation, explain};
 pub use crate::engine::failure::Failure;

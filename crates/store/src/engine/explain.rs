@@ -4,7 +4,7 @@ use crate::disk::Model;
 use crate::disk::crash_point::WHOLE;
 use crate::disk::image::Change;
 use crate::engine::abridge::{Role, Row, abridge};
-use crate::engine::diagnose::{diagnose, waiver};
+use crate::engine::diagnose::{Diagnosis, waiver};
 use crate::engine::failure::{Failure, Flip};
 use crate::engine::history::request_text;
 use crate::engine::host::{Event, Operation, WRITEBACK_CALL};
@@ -12,7 +12,6 @@ use crate::engine::session::{Crash, Session};
 use crate::engine::violation::{Symptom, Violation};
 use crate::protocol::{EntryId, Request, log_text};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 
 /// The rows that a small terminal has for the requests and the facts together.
 const MAX_ROWS: usize = 14;
@@ -48,9 +47,9 @@ pub struct Explanation {
     pub model: Option<String>,
 }
 
-/// Explains a failure. Unless it is shrunk or simple, it gets no likely cause.
+/// Explains a failure, with what [`diagnose`](crate::engine::diagnose::diagnose) has found.
 #[must_use]
-pub fn explain(failure: &Failure, is_shrunk: bool) -> Explanation {
+pub fn explain(failure: &Failure, is_shrunk: bool, diagnosis: Option<Diagnosis>) -> Explanation {
     let Failure { session, crash, violation, .. } = failure;
     let needs_crash = !violation.symptom.needs_no_folder() && failure.flip.is_none();
     let mut blocks = Vec::new();
@@ -69,11 +68,6 @@ pub fn explain(failure: &Failure, is_shrunk: bool) -> Explanation {
     blocks.extend(failure.flip.iter().map(|Flip { path, offset, bit }| {
         Block::marker(&format!("bit {bit} of byte {offset} of {path} is flipped"))
     }));
-    // Without shrinking, any of several lost operations may be the one that matters.
-    let lost_events =
-        BTreeSet::from_iter(crash.loss.keys().map(|position| session.timeline.changes[*position].event));
-    let diagnosis =
-        diagnose(failure).filter(|_| is_shrunk || (lost_events.len() <= 1 && session.restart.is_none()));
     let mut facts = fact_lines(violation);
     facts.extend(waiver(failure).filter(|_| is_shrunk).map(str::to_owned));
     let fact_rows: usize = facts.iter().map(|fact| fact.chars().count().div_ceil(MAX_COLUMNS)).sum();

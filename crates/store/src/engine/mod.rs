@@ -13,17 +13,19 @@
 //! | `explore`, `faults`, `restarts`, `large_runs`, `mapped` | choosing the crash states, failed calls and flipped bits of a run |
 //! | `cleanup` | checking that old files are deleted |
 //! | `violation`, `failure`, `evidence` | the failures of a run, and what it exercised |
-//! | `shrink`, `simplify`, `diagnose`, `explain`, `abridge` | making a failure small and readable |
+//! | `shrink`, `simplify`, `explain`, `abridge` | making a failure small and readable |
+//! | `diagnose`, `experiments` | its likely cause, and the runs with one change that are evidence for it |
 //! | `capsule`, `saved_folder` | the file of a failure |
 
 mod abridge;
 pub(crate) mod capsule;
 mod cleanup;
 mod content;
-mod diagnose;
+pub(crate) mod diagnose;
 mod effort;
 pub(crate) mod evidence;
 mod expectation;
+mod experiments;
 pub(crate) mod explain;
 mod explore;
 pub(crate) mod failure;

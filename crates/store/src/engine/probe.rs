@@ -133,5 +133,13 @@ pub fn untested_lines(declared: &Declarations) -> Vec<String> {
     } else if has_log && !declared.reads {
         lines.push("reads from the running store; if your node makes any, implement `read_back`".to_owned());
     }
+    // Such a compaction would repair a store whose log ends before its snapshot.
+    if has_log && declared.revision >= REVISION && declared.compacts_after_open.is_none() {
+        lines.push(
+            "a start that does not repeat an interrupted compaction, so that the log can end before the snapshot; \
+             if your node repeats none, declare `compacts_after_open` as false"
+                .to_owned(),
+        );
+    }
     lines
 }

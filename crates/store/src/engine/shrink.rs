@@ -24,7 +24,7 @@ const MAX_RESTORED_CHANGES: usize = 64;
 /// The number of new processes in which a failure must pass to count as not reproducible.
 const CONFIRMATION_ATTEMPTS: usize = 3;
 
-const SEARCH: Effort = Effort {
+pub(super) const SEARCH: Effort = Effort {
     losses: 6,
     restarts: 16,
     faults: 10,

@@ -4,7 +4,7 @@ use super::Project;
 use super::stores::bugs::BUGS;
 use crate::component::assert_contains;
 
-/// For each bug: a scenario and one of its default seeds, then the heading, the model and the likely cause.
+/// For each bug: a scenario and one of its default seeds, then the heading, the model and the likely cause, if any.
 #[rustfmt::skip]
 const DETECTIONS: [(&str, &str, u64, &str, &str, &str); 19] = [
     ("no-fsync", "crash", 1, "FAIL entries are lost after a power failure", "order", "a write is not fsynced"),
@@ -14,7 +14,7 @@ const DETECTIONS: [(&str, &str, u64, &str, &str, &str); 19] = [
     ("refuses-torn-tail", "crash", 2, "FAIL store does not open after a power failure", "order", "recovery rejects a write"),
     ("keeps-torn-tail", "crash", 4, "FAIL next restart loads wrong data after a power failure", "pages", "recovery leaves the remains"),
     ("truncation-not-synced", "crash", 6, "FAIL store does not open after a power failure", "pages", "a truncation is not durable"),
-    ("truncation-in-memory", "crash", 6, "without any fault", "", "the store does not read back"),
+    ("truncation-in-memory", "crash", 6, "without any fault", "", ""),
     ("vote-in-place", "crash", 1, "FAIL store does not open after a kill", "kill", "recovery does not handle an update"),
     ("compacts-in-place", "crash", 6, "FAIL entries are lost after a kill", "kill", "recovery does not handle an update"),
     ("rename-without-fsync", "crash", 1, "after a power failure", "order", "a file is renamed before"),
@@ -40,7 +40,8 @@ fn every_planted_bug_is_found_and_explained_on_one_screen() {
         let model =
             if model.is_empty() { String::new() } else { format!("Weakest model that fails: {model}") };
         let is_expected = exit == i32::from(!heading.starts_with("WARN"))
-            && [heading, &model, &format!("Likely cause: {cause}")].iter().all(|text| output.contains(text))
+            && [heading, &model].iter().all(|text| output.contains(text))
+            && output.contains(&format!("Likely cause: {cause}")) != cause.is_empty()
             && !output.contains("not shrunk")
             && output.lines().count() <= 22
             && output.lines().all(|line| line.chars().count() <= 80 || line.contains("Crashed folder"));

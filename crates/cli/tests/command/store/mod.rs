@@ -2,6 +2,7 @@
 
 mod appending;
 mod detection;
+mod evidence;
 mod kv;
 mod large;
 mod recorder;

@@ -42,6 +42,8 @@ struct Segmented<const STRICT: bool> {
     head: Head,
     segments: BTreeMap<u64, Vec<Entry>>,
     cache: BTreeMap<u64, Entry>,
+    /// The segments that a truncation has emptied, and whose files are not yet removed.
+    obsolete: Vec<u64>,
     is_reopened: bool,
     has_failed: bool,
 }
@@ -133,6 +135,7 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
             head,
             segments,
             cache,
+            obsolete: Vec::new(),
             has_failed: false,
             is_reopened: dir.join("head").exists(),
         };
@@ -152,6 +155,9 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
         File::open(dir)?.sync_all()?;
         if is("forgets-compaction") {
             store.head.compacted = 0;
+        }
+        if is("refuses-snapshot") && store.head.snapshot.is_some() {
+            return Err("the snapshot is out of date".into());
         }
         let mut loaded = Loaded::default();
         (loaded.term, loaded.vote, loaded.snapshot) =
@@ -192,6 +198,7 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
             let number = batch[0].index / SEGMENT_LEN;
             self.segments.entry(number).or_default().extend(batch.iter().map(stored_form));
             self.save(&number.to_string(), &self.segments[&number])?;
+            std::mem::take(&mut self.obsolete).into_iter().try_for_each(|number| self.remove(number))?;
         }
         Ok(())
     }
@@ -205,8 +212,13 @@ impl<const STRICT: bool> Store for Segmented<STRICT> {
         if !is("removes-forwards") {
             later.reverse();
         }
-        later.into_iter().try_for_each(|number| self.remove(number))?;
         self.segments.entry(number).or_default().retain(|entry| entry.index < index);
+        if is("removes-late") {
+            self.segments.split_off(&(number + 1));
+            self.obsolete = later;
+            return Ok(());
+        }
+        later.into_iter().try_for_each(|number| self.remove(number))?;
         self.save(&number.to_string(), &self.segments[&number])
     }
 

@@ -3,7 +3,7 @@
 use crate::kind::component::{Component, ComponentError};
 use crate::store::target::StoreTarget;
 use whitewater_campaign::internal::printable;
-use whitewater_store::internal::{Declarations, explain, run_without_faults};
+use whitewater_store::internal::{Declarations, diagnose, explain, run_without_faults};
 
 /// Enough seeds to make every kind of request.
 const SEED_COUNT: u64 = 5;
@@ -17,7 +17,7 @@ pub(super) fn check_store(target: &StoreTarget<'_>) -> Result<String, ComponentE
             return Err(ComponentError::usage(format!("log store: {reason}")));
         }
         if let Some(failure) = outcome.failures.first() {
-            let explanation = explain(failure, false);
+            let explanation = explain(failure, false, diagnose(&mut host, failure, false));
             let cause = explanation.cause.map(|cause| format!("Likely cause: {cause}."));
             let lines =
                 cause.iter().chain(&explanation.remedy).chain(&explanation.why).chain(&explanation.facts);

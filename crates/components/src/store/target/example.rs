@@ -9,12 +9,17 @@ use std::{fs, io};
 use whitewater_check::exemptions::Cause;
 use whitewater_check::property::Property;
 use whitewater_store::internal::{
-    CrashedFolder, DATA_FOLDER, Explanation, Failure, Origin, Scenario, StoreCapsule, explain,
+    CrashedFolder, DATA_FOLDER, Explanation, Failure, Origin, Scenario, StoreCapsule, diagnose, explain,
     is_reproducible, shrink,
 };
 
 /// The subfolder of a report folder that has the crashed folders.
 const CRASHED_FOLDERS: &str = "crashed";
+
+const UNREPRODUCIBLE: (&str, &str) = (
+    "recovery depends on timing, or on an earlier folder",
+    "It passed in a new process. Release everything in `close`.",
+);
 
 pub(super) fn cause_of(failure: &Failure) -> Cause {
     Cause::new(failure.property().parse().unwrap_or(Property::Panicked), &failure.cause())
@@ -45,18 +50,6 @@ impl Example {
         }
     }
 
-    fn explanation(&self) -> Explanation {
-        let explanation = explain(&self.failure, self.shrunk_from.is_some());
-        match self.reproduces {
-            true => explanation,
-            false => Explanation {
-                cause: Some("recovery depends on timing, or on an earlier folder".to_owned()),
-                remedy: Some("It passed in a new process. Release everything in `close`.".to_owned()),
-                ..explanation
-            },
-        }
-    }
-
     pub(super) fn capsule(&self, store_name: &str) -> StoreCapsule {
         let found = Origin {
             store: store_name.to_owned(),
@@ -66,12 +59,17 @@ impl Example {
             symptom: self.failure.heading(),
             shrunk_from: self.shrunk_from,
         };
-        let crashed = CrashedFolder::new(&self.failure, self.explanation());
+        // A cause is about the code that failed, so each replay finds it again.
+        let crashed =
+            CrashedFolder::new(&self.failure, explain(&self.failure, self.shrunk_from.is_some(), None));
         StoreCapsule { found, script: self.failure.script.clone(), crashed }
     }
 
-    pub(super) fn explain(&self, store_name: &str) -> ComponentFailure {
-        let failure = describe(&self.capsule(store_name), self.explanation());
+    pub(super) fn explain(&self, host: &mut StoreHost<'_>, store_name: &str) -> ComponentFailure {
+        let is_shrunk = self.shrunk_from.is_some();
+        let diagnosis =
+            if self.reproduces { diagnose(host, &self.failure, is_shrunk) } else { Some(UNREPRODUCIBLE) };
+        let failure = describe(&self.capsule(store_name), explain(&self.failure, is_shrunk, diagnosis));
         ComponentFailure { reproduces: self.reproduces, ..failure }
     }
 }

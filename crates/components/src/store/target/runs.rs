@@ -119,8 +119,8 @@ impl Component for StoreTarget<'_> {
         to_capsule(&example.capsule(&self.declarations().name))
     }
 
-    fn explain(&self, _: &mut StoreHost<'_>, example: &Example) -> ComponentFailure {
-        example.explain(&self.declarations().name)
+    fn explain(&self, host: &mut StoreHost<'_>, example: &Example) -> ComponentFailure {
+        example.explain(host, &self.declarations().name)
     }
 
     fn unpack(&self, capsule: &ComponentCapsule, report_dir: &Path) -> Result<Option<String>, String> {
