@@ -142,7 +142,7 @@ class Host:
         return self._finish(select(self._machine)) if select else self._machine
 
     def _applied(self) -> Message:
-        if self._definition.applied is None:
+        if self._definition.applied is None or self._interrupted:
             return {}
         index = self._finish(self._definition.applied(self._machine))
         if index is not None and (type(index) is not int or index < 0):
@@ -191,7 +191,7 @@ class Host:
             self._persist_later = snapshot
             return {}
         # A service that serialises at once may return its live data, so this must not wait for `persist`.
-        return _snapshot_response(snapshot)
+        return {**_snapshot_response(snapshot), **self._applied()}
 
     def _persist(self, request: Message) -> Message:
         persist, self._persist_later = self._persist_later, None
@@ -199,7 +199,7 @@ class Host:
             raise UsageError("persist: no snapshot is pending; send `snapshot` first")
         with self._crashing(request):
             snapshot = self._finish(persist())
-        return _snapshot_response(snapshot)
+        return {**_snapshot_response(snapshot), **self._applied()}
 
     def _restore(self, request: Message) -> Message:
         data = snapshots.decode(b64decode(request["data"]))
@@ -208,7 +208,7 @@ class Host:
         # A class method such as `from_snapshot` returns a new machine.
         if type(restored) is type(self._machine):
             self._machine = restored
-        return self._observe()
+        return {**self._observe(), **self._applied()}
 
     def _stop(self, request: Message) -> Message:
         machine, self._machine, self._persist_later = self._machine, None, None

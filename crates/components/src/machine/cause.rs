@@ -22,6 +22,7 @@ pub(super) fn property_of(failure: &Failure) -> Property {
         | Symptom::Result { .. }
         | Symptom::Invariant(_)
         | Symptom::IgnoredStreamError
+        | Symptom::StaleIndex { .. }
         | Symptom::AppliedIndex { .. } => Property::StateMachineSafety,
 
         Symptom::Retry { .. } => Property::ExactlyOnce,
@@ -42,6 +43,7 @@ pub(super) fn symptom_name(failure: &Failure) -> String {
         Symptom::Retry { .. } => "retry changes the state".to_owned(),
         Symptom::Invariant(_) => "invariant is violated".to_owned(),
         Symptom::AppliedIndex { .. } => "applied index is too high".to_owned(),
+        Symptom::StaleIndex { .. } => "applied index is stale".to_owned(),
         Symptom::IgnoredStreamError => "persist ignores a failed write".to_owned(),
         Symptom::Declines(_) => "snapshots fail for good".to_owned(),
         Symptom::Error(_) => format!("{call} fails"),
@@ -89,6 +91,7 @@ pub(super) fn causes_of(failure: &Failure) -> Vec<Cause> {
         }
         Symptom::Result { .. }
         | Symptom::AppliedIndex { .. }
+        | Symptom::StaleIndex { .. }
         | Symptom::Hang(_)
         | Symptom::Exit(_)
         | Symptom::IgnoredStreamError
@@ -123,6 +126,7 @@ pub(super) fn differences_of(failure: &Failure) -> Vec<Difference> {
         }
         Symptom::Invariant(_)
         | Symptom::AppliedIndex { .. }
+        | Symptom::StaleIndex { .. }
         | Symptom::Error(_)
         | Symptom::Hang(_)
         | Symptom::Exit(_)

@@ -40,6 +40,7 @@ fn heading(failure: &Failure) -> String {
         Symptom::Retry { .. } => "retried command changes the state".to_owned(),
         Symptom::Invariant(_)
         | Symptom::AppliedIndex { .. }
+        | Symptom::StaleIndex { .. }
         | Symptom::Error(_)
         | Symptom::Hang(_)
         | Symptom::Exit(_)
@@ -68,10 +69,13 @@ fn fact_lines(failure: &Failure) -> Vec<String> {
                 "n{node} reports index {reported} as applied, but was given entries only up to {last_given}."
             )];
         }
-        Symptom::IgnoredStreamError => {
+        Symptom::StaleIndex { reported, stored } => {
             return vec![format!(
-                "n{node} reports success, so Raft discards the log without a whole snapshot."
+                "After the restore, n{node} reported index {reported} as applied, but had stored {stored}."
             )];
+        }
+        Symptom::IgnoredStreamError => {
+            return vec![format!("n{node} reports success, although a write of its snapshot has failed.")];
         }
         Symptom::Invariant(message)
         | Symptom::Declines(message)

@@ -8,7 +8,10 @@ const LARGE_COMMAND_BYTES: u64 = 64 << 10;
 /// A state whose collections stay below this size has a fixed set of keys.
 const LARGE_COLLECTION_ITEMS: u64 = 100;
 
-const PERMANENT_GAPS: &str = "caches and side effects outside the compared state, and dependence on the host's name or speed; see \"Limits\" in state-machines.md";
+const PERMANENT_GAPS: [&str; 2] = [
+    "what apply does only on the node that proposed a command, because no replica proposes",
+    "caches and side effects outside the compared state, and dependence on the host's name or speed; see \"Limits\" in state-machines.md",
+];
 
 pub(super) fn coverage_gaps(
     declared: &Declarations,
@@ -20,6 +23,10 @@ pub(super) fn coverage_gaps(
         (
             declared.durable && evidence.restarts_with_state == 0,
             "durable state; the compared state was empty after every restart, so add what is in the files",
+        ),
+        (
+            evidence.restarts_with_index > 0 && evidence.restores > 0 && evidence.live_indexes == 0,
+            "a stale applied index after a restore; the reported index changed only at restarts",
         ),
         (declared.no_snapshots, "snapshots; the state machine declares that it has none"),
         (
@@ -73,7 +80,7 @@ pub(super) fn coverage_gaps(
     gaps.extend(evidence.largest_upgraded_collection.filter(|items| *items >= LARGE_COLLECTION_ITEMS).map(|items| {
         format!("upgrades of a collection with over {items} items; if a migration works in batches, make them smaller")
     }));
-    gaps.push(PERMANENT_GAPS.to_owned());
+    gaps.extend(PERMANENT_GAPS.map(str::to_owned));
     if !declared.excludes.is_empty() {
         let names = declared.excludes.iter().map(|name| serde_json::json!(name).to_string().replace('"', ""));
         gaps.push(format!("what the machine or its adapter excludes: {}", Vec::from_iter(names).join(", ")));

@@ -6,13 +6,15 @@
 //! | `details`, `gaps` | what its runs have shown, and what they have not |
 //! | `cause` | the signature of a failure, for grouping and for known failures |
 //! | `shrink`, `simplify` | reproducing a failure, and shrinking its script |
-//! | `diagnose`, `steps`, `explain` | the likely cause, and the text of the steps and of the difference |
+//! | `diagnose`, `experiments` | the likely cause, and the runs with one change that are evidence for it |
+//! | `steps`, `explain` | the text of the steps and of the difference |
 //! | `capsule` | the file of a failing script |
 
 mod capsule;
 mod cause;
 mod details;
 mod diagnose;
+mod experiments;
 mod explain;
 mod gaps;
 mod shrink;

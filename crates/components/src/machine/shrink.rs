@@ -1,7 +1,7 @@
 //! Reproduces a state machine's failure, and shrinks its script.
 //!
-//! The result is minimal in its kinds of step too: a crash, a restore or a batch remains only if the
-//! failure needs it. The diagnosis relies on that.
+//! As far as the budget allows, the result is minimal in its kinds of step too: a crash, a restore or a batch
+//! remains only if the failure needs it.
 
 use crate::machine::cause::{causes_of, differences_of, property_of};
 use crate::machine::simplify::{kills_instead_of_disk_faults, renumbered, simplifications};
@@ -87,7 +87,7 @@ fn is_recorded(script: &Script) -> bool {
     script.steps.iter().any(|step| step.action.needs_recorder())
 }
 
-fn has_sleep(script: &Script) -> bool {
+pub(super) fn has_sleep(script: &Script) -> bool {
     script.steps.iter().any(|step| step.action == Action::Sleep)
 }
 

@@ -93,7 +93,7 @@ fn simpler_actions(action: &Action, last_index: u64) -> Vec<Vec<Action>> {
     }
 }
 
-fn without_upgrade(script: &Script) -> Script {
+pub(super) fn without_upgrade(script: &Script) -> Script {
     let mut script = script.clone();
     script.steps.retain(|step| step.action != Action::RunOldBuild);
     for step in &mut script.steps {

@@ -125,8 +125,8 @@ pub(super) fn describe_event(outcome: &Outcome, event: &Event) -> String {
         EventKind::Crashed { call, point, .. } => {
             format!("crashes inside that {}, at crash point {point}", call.name())
         }
-        EventKind::Restarted { is_clean, changes_build, applied } => {
-            let shutdown = if is_clean { "shuts down and " } else { "" };
+        EventKind::Restarted { is_clean, is_killed, changes_build, applied } => {
+            let shutdown = describe_shutdown(is_clean, is_killed);
             let build = if event.is_old { " with the old build" } else { " with the new build" };
             let build = if changes_build { build } else { "" };
             let report = applied.map(|index| format!(", and reports index {index} as applied"));
@@ -171,6 +171,14 @@ pub(super) fn describe_event(outcome: &Outcome, event: &Event) -> String {
         EventKind::Moved { has_other_zone: false } => "runs in another process".to_owned(),
         EventKind::Waited { ms } => format!("waits for {} of simulated time", describe_wait(ms)),
         EventKind::Slept => "waits for one real second".to_owned(),
+    }
+}
+
+fn describe_shutdown(is_clean: bool, is_killed: bool) -> &'static str {
+    match (is_clean, is_killed) {
+        (true, _) => "shuts down and ",
+        (false, true) => "is killed and ",
+        (false, false) => "",
     }
 }
 

@@ -98,6 +98,10 @@ impl<M: Machine> LocalHost<M> {
         let replica = self.replica.as_mut().ok_or("no replica is running")?;
         replica.perform(request, response)?;
         response.crashed = replica.env.end_call();
+        let has_snapshot = response.data.is_some() || matches!(request.call, Call::Restore { .. });
+        if M::DURABLE && has_snapshot && !replica.env.is_stopping() {
+            response.applied = replica.machine.applied();
+        }
         let has_state = matches!(
             request.call,
             Call::Start { .. } | Call::Apply { .. } | Call::Restore { .. } | Call::Lead { .. }

@@ -96,6 +96,7 @@ pub trait Machine: Sized {
 
     /// The index of the last applied entry, if your service stores it and continues from there after
     /// a restart. With `None`, a restart restores the latest snapshot and applies the entries after it.
+    /// It is also asked after a snapshot and after a restore, which must not leave it stale.
     fn applied(&self) -> Option<u64> {
         None
     }

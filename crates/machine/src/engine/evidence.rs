@@ -33,6 +33,10 @@ pub struct Evidence {
     pub restarts_with_files: u64,
     /// The restarts after which the replica had a state, before any restore.
     pub restarts_with_state: u64,
+    /// The restarts after which the replica continued from an applied index that it had stored.
+    pub restarts_with_index: u64,
+    /// The snapshots after which a replica reported a higher applied index than at its start.
+    pub live_indexes: u64,
     /// The runs in which a replica's state was ahead of its index until it applied the entries again.
     pub runs_ahead: u64,
     /// The replicas that returned to the old build.
@@ -97,6 +101,8 @@ impl Evidence {
             (&mut self.declined_snapshots, other.declined_snapshots),
             (&mut self.restarts, other.restarts),
             (&mut self.restarts_with_state, other.restarts_with_state),
+            (&mut self.restarts_with_index, other.restarts_with_index),
+            (&mut self.live_indexes, other.live_indexes),
             (&mut self.crashes, other.crashes),
             (&mut self.upgrades, other.upgrades),
             (&mut self.restarts_with_files, other.restarts_with_files),

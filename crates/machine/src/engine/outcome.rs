@@ -77,6 +77,8 @@ pub enum Symptom {
     Invariant(String),
     /// After a restart, the machine reports an applied index above the last that it was given.
     AppliedIndex { reported: u64, last_given: u64 },
+    /// After restoring a snapshot, the machine reported a lower applied index than it had stored.
+    StaleIndex { reported: u64, stored: u64 },
     /// The machine reports a snapshot as persisted, although a write to its stream has failed.
     IgnoredStreamError,
     /// The machine has taken a snapshot, but now declines every one, with this reason.
@@ -130,8 +132,9 @@ pub enum EventKind {
     Restored { index: u64, source: u8, is_from_old_build: bool, is_over_state: bool },
     /// The previous call, which would have reached `index`, was cut short at this crash point.
     Crashed { call: CallKind, index: u64, point: u32 },
-    /// Starts again, and perhaps reports the index from which it continues.
-    Restarted { is_clean: bool, changes_build: bool, applied: Option<u64> },
+    /// Starts again, and perhaps reports the index from which it continues. It `is_killed` if it has files, and no
+    /// earlier event has ended its process.
+    Restarted { is_clean: bool, is_killed: bool, changes_build: bool, applied: Option<u64> },
     /// The library discards the snapshot that has begun.
     AbandonedSnapshot,
     /// The restore has returned an error, and the library continues with entries.

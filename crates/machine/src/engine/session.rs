@@ -34,6 +34,8 @@ pub struct Conditions {
     pub same_seed: bool,
     /// Experiment: every replica has the reference's time zone.
     pub same_zone: bool,
+    /// Experiment: every replica applies an entry at the reference's time.
+    pub same_clock: bool,
     /// Experiment: every start gets a new process.
     pub is_isolated: bool,
     /// Experiment: the old build runs every replica.
@@ -132,6 +134,7 @@ impl<'s, 'h> Session<'s, 'h> {
 
     pub(super) fn allows(&self, exclusion: Exclusion) -> bool {
         self.hosts.new.declarations().allows(exclusion)
+            && !(self.conditions.same_clock && exclusion == Exclusion::ClockSkew)
     }
 
     pub(super) fn last_call(&self) -> CallKind {

@@ -66,6 +66,41 @@ fn durability_bugs_are_found() {
 
 #[test]
 #[ignore = "slow"]
+fn index_that_a_restore_leaves_stale_is_found() {
+    let run = |variants: &str, exit| {
+        Project::new(variants, &format!("disk+notes-index+{variants}")).run(&["test"], exit)
+    };
+    let text = run("stale", 1);
+    assert_contains(&text, "FAIL applied index is stale");
+    assert_contains(&text, "reported index 0 as applied, but had stored 1");
+    for variants in ["updates-index", "restores-in-memory"] {
+        assert!(!run(variants, 0).contains("a stale applied index"));
+    }
+    assert_contains(&run("index-of-start", 0), "not tested: a stale applied index after a restore");
+}
+
+#[test]
+#[ignore = "slow"]
+fn kill_is_named_and_said_to_be_needed_only_if_it_is() {
+    for (variants, needs_kill) in [("saves-at-close", true), ("forgets-jobs", false)] {
+        let text = Project::new(&format!("kill-{variants}"), &format!("disk+reports-index+{variants}"))
+            .run(&["test", "--fail-fast"], 1);
+        assert_contains(&text, "n2  is killed and restarts");
+        assert_eq!(text.contains("it passes with a clean shutdown"), needs_kill, "{text}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn step_that_only_sets_the_scene_is_not_the_cause() {
+    // The wait changes a time in the log, and no replica reads its own clock.
+    let text = Project::new("late-jobs", "omits-late-jobs").run(&["test", "--fail-fast"], 1);
+    assert_contains(&text, "waits for");
+    assert_contains(&text, "Likely cause: a snapshot and a restore do not preserve the state");
+}
+
+#[test]
+#[ignore = "slow"]
 fn bugs_of_a_single_replica_are_found() {
     assert_all_found(&[
         ("no-sessions", "retry takes effect again"),
@@ -140,6 +175,7 @@ fn correct_machines_pass() {
         assert_contains(&text, "PASSED state machine queue: 150 runs passed, 0 failed\n");
         assert_contains(&text, "not tested: upgrades");
         assert_contains(&text, "locks");
+        assert_contains(&text, "not tested: what apply does only on the node that proposed");
     }
 }
 

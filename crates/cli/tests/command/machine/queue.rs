@@ -23,6 +23,9 @@ static VARIANTS: LazyLock<Vec<String>> = LazyLock::new(|| {
         .collect()
 });
 
+/// The time at which every clock starts.
+const FIRST_SECOND: u64 = 1_735_689_600;
+
 static GLOBAL_NEXT_ID: AtomicU64 = AtomicU64::new(0);
 
 pub(super) fn is(variant: &str) -> bool {
@@ -96,6 +99,8 @@ struct State {
 pub(super) struct Queue<const DURABLE: bool, const SNAPSHOTS: bool = true> {
     state: Arc<Mutex<State>>,
     env: Env,
+    /// The applied index as of the start or the last snapshot.
+    noted_index: u64,
 }
 
 impl<const DURABLE: bool, const SNAPSHOTS: bool> Queue<DURABLE, SNAPSHOTS> {
@@ -103,11 +108,17 @@ impl<const DURABLE: bool, const SNAPSHOTS: bool> Queue<DURABLE, SNAPSHOTS> {
         self.state.lock().unwrap().clone()
     }
 
-    fn execute(&self, state: &mut State, command: &Command) -> Result<Option<String>, &'static str> {
+    fn execute(
+        &self,
+        state: &mut State,
+        entry: &Entry,
+        command: &Command,
+    ) -> Result<Option<String>, &'static str> {
         let seconds = |time: SystemTime| time.duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs();
         let now = match () {
             () if is("clock") => seconds(self.env.now()),
             () if is("real-clock") => seconds(SystemTime::now()),
+            () if is("omits-late-jobs") => entry.time_ms() / 1_000,
             () => command.at,
         };
         match command.op.as_str() {
@@ -170,7 +181,19 @@ impl<const DURABLE: bool, const SNAPSHOTS: bool> Queue<DURABLE, SNAPSHOTS> {
             } else if is("index-last") {
                 write(&State { applied: previous.applied, ..state.clone() });
             }
-            write(&state);
+            if is("saves-at-close") {
+                write(&State { applied: state.applied, ..State::default() });
+            } else {
+                write(&state);
+            }
+        }
+    }
+}
+
+impl<const DURABLE: bool, const SNAPSHOTS: bool> Drop for Queue<DURABLE, SNAPSHOTS> {
+    fn drop(&mut self) {
+        if is("saves-at-close") {
+            fs::write(self.env.dir().join("db"), encode(&self.get(), "new-files")).unwrap();
         }
     }
 }
@@ -190,7 +213,7 @@ impl<const DURABLE: bool, const SNAPSHOTS: bool> Machine for Queue<DURABLE, SNAP
         if is("forgets-jobs") {
             state.jobs.clear();
         }
-        Self { state: Arc::new(Mutex::new(state)), env: env.clone() }
+        Self { noted_index: state.applied, state: Arc::new(Mutex::new(state)), env: env.clone() }
     }
 
     fn command(&self, random: &mut Random) -> Vec<u8> {
@@ -217,7 +240,7 @@ impl<const DURABLE: bool, const SNAPSHOTS: bool> Machine for Queue<DURABLE, SNAP
         let is_new = state.sessions.get(&command.client).is_none_or(|serial| *serial < command.serial);
         if (is_new || DURABLE || is("no-sessions")) && !is("idle") {
             state.sessions.extend((!DURABLE).then_some((command.client, command.serial)));
-            result = self.execute(&mut state, &command);
+            result = self.execute(&mut state, entry, &command);
         }
         *self.state.lock().unwrap() = State { applied: entry.index(), ..state };
         self.save(&previous);
@@ -237,6 +260,9 @@ impl<const DURABLE: bool, const SNAPSHOTS: bool> Machine for Queue<DURABLE, SNAP
         if is("declines") || (is("declines-often") && self.get().next_id > 1) {
             return Snapshot::declined("not implemented");
         }
+        if !is("index-of-start") {
+            self.noted_index = self.get().applied;
+        }
         let (live_state, mut state) = (Arc::clone(&self.state), self.get());
         Snapshot::later(move || {
             if is("shallow-copy") {
@@ -246,6 +272,7 @@ impl<const DURABLE: bool, const SNAPSHOTS: bool> Machine for Queue<DURABLE, SNAP
             }
             state.next_id = if is("omits-field") { 0 } else { state.next_id };
             state.sessions.retain(|_, _| !is("omits-sessions"));
+            state.jobs.retain(|_, job| !is("omits-late-jobs") || job.until < FIRST_SECOND + 60);
             encode(&state, "new-format")
         })
     }
@@ -255,8 +282,13 @@ impl<const DURABLE: bool, const SNAPSHOTS: bool> Machine for Queue<DURABLE, SNAP
         if is("merges") {
             state.jobs = previous.jobs.clone().into_iter().chain(state.jobs).collect();
         }
+        if is("updates-index") {
+            self.noted_index = state.applied;
+        }
         *self.state.lock().unwrap() = state;
-        self.save(&previous);
+        if !is("restores-in-memory") {
+            self.save(&previous);
+        }
         Ok(())
     }
 
@@ -276,6 +308,9 @@ impl<const DURABLE: bool, const SNAPSHOTS: bool> Machine for Queue<DURABLE, SNAP
     }
 
     fn applied(&self) -> Option<u64> {
+        if is("notes-index") {
+            return Some(self.noted_index);
+        }
         is("reports-index")
             .then(|| self.get().applied + u64::from(is("off-by-one") && self.get().applied > 0))
     }

@@ -39,7 +39,8 @@ type Spec[M any] struct {
 	// Close shuts a replica down cleanly.
 	Close func(M)
 	// Applied returns the index that a Durable machine has stored. After a restart it receives only later entries,
-	// unless its library never asks for that index, as hashicorp/raft does not.
+	// unless its library never asks for that index, as hashicorp/raft does not. It is also called after Persist and
+	// Restore, which must not leave it stale.
 	Applied func(M) uint64
 	// Interrupt begins a clean shutdown while a call is running, for example by canceling a context. It runs on its own
 	// goroutine, just before the call or at one of its crash points. The call may then return an error, and Close follows.

@@ -49,7 +49,11 @@ func (p *replica[M]) start(r *request, out *response) error {
 		return err
 	}
 	out.messages("omitted", append(p.dumper.Omitted(), p.calls.Omitted...))
-	if p.spec.Applied == nil {
+	return p.reportApplied(out)
+}
+
+func (p *replica[M]) reportApplied(out *response) error {
+	if p.spec.Applied == nil || p.faults.interrupted {
 		return nil
 	}
 	var applied uint64
@@ -156,6 +160,7 @@ func (p *replica[M]) persist(r *request, out *response) error {
 		return err
 	case errors.Is(snapshot.err, ErrDeclined), snapshot.err != nil && snapshot.sink.failed:
 		out.message("declined", snapshot.err.Error())
+		return nil
 	case snapshot.err != nil:
 		return fmt.Errorf("Persist failed: %w", snapshot.err)
 	case header != nil:
@@ -163,7 +168,7 @@ func (p *replica[M]) persist(r *request, out *response) error {
 	default:
 		out.bytes("data", snapshot.sink.data.Bytes())
 	}
-	return nil
+	return p.reportApplied(out)
 }
 
 func (p *replica[M]) restore(r *request, out *response) error {
@@ -191,7 +196,10 @@ func (p *replica[M]) restore(r *request, out *response) error {
 		return fmt.Errorf("%w\n  the reads were short, as a file's or a connection's may be; "+
 			"if Restore calls Read, use io.ReadFull or io.ReadAll", err)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return p.reportApplied(out)
 }
 
 func (p *replica[M]) lead(r *request, out *response) error {

@@ -56,6 +56,9 @@ final class Replica<M, C> {
         if (List.of("start", "apply", "restore", "lead").contains(call) && !isCutShort && !request.flag("skip_state")) {
             observe();
         }
+        if (List.of("persist", "restore").contains(call) && !isCutShort && definition.applied != null) {
+            response.put("applied", definition.applied.call(machine));
+        }
     }
 
     void close() throws Exception {

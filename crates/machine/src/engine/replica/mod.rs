@@ -13,6 +13,7 @@ use crate::engine::script::{Action, MAX_BATCH, Step};
 use crate::engine::session::{CallOptions, RunResult, START_TIME_MS, Session};
 use crate::protocol::{Bytes, Call, Response};
 use std::borrow::Cow;
+use std::ops::Range;
 use std::rc::Rc;
 
 /// A persisted snapshot.
@@ -52,6 +53,10 @@ pub(super) struct Replica<'r, 's, 'h> {
     previous_snapshot: Option<Rc<StoredSnapshot>>,
     /// Whether a restore of the latest snapshot has begun and not succeeded.
     is_restoring: bool,
+    /// The applied index that the process reported when it started.
+    index_at_start: Option<u64>,
+    /// From the applied index that the last restore reported to its snapshot's, if the first was lower.
+    index_lag: Option<Range<u64>>,
     is_leader: bool,
     /// The fault that the previous step has set for this one.
     next_fault: CallOptions,
@@ -89,6 +94,8 @@ impl<'r, 's, 'h> Replica<'r, 's, 'h> {
             latest_snapshot: None,
             previous_snapshot: None,
             is_restoring: false,
+            index_at_start: None,
+            index_lag: None,
             is_leader: false,
             next_fault: CallOptions::default(),
         };
@@ -110,6 +117,7 @@ impl<'r, 's, 'h> Replica<'r, 's, 'h> {
             self.perform(&step.action)?;
         }
         let response = self.session.start(EventKind::Started, fault)?;
+        self.index_at_start = response.applied;
         if self.restart_if_down(&response, fault)? { Ok(()) } else { self.compare_state(response) }
     }
 

@@ -86,6 +86,14 @@ impl Replica<'_, '_, '_> {
     /// `is_old` selects the build that starts.
     fn restart(&mut self, shutdown: Shutdown, is_old: bool, crash_at: u32) -> RunResult {
         let last_given = self.horizon.max(self.applied);
+        let is_killed = shutdown == Shutdown::KilledBetweenCalls && self.session.declarations().durable;
+        // An index may lag because the restore is not stored yet. Only a kill right after it shows that it was.
+        let index_lag = self.index_lag.take().filter(|_| {
+            is_killed
+                && self.session.last_call() == CallKind::Restore
+                && self.session.evidence.live_indexes > 0
+                && !self.session.replica.is_old
+        });
         let keeps_files = self.shut_down(shutdown)?;
         let changes_build = std::mem::replace(&mut self.session.replica.is_old, is_old) != is_old;
         // Only files can carry the other build's state across the restart. A restore sets this again.
@@ -97,13 +105,14 @@ impl Replica<'_, '_, '_> {
         self.horizon = if keeps_files { last_given } else { 0 };
         (self.pending_snapshot, self.is_leader) = (None, false);
         self.set_applied(0);
-        let event =
-            |applied| EventKind::Restarted { is_clean: shutdown == Shutdown::Clean, changes_build, applied };
+        let is_clean = shutdown == Shutdown::Clean;
+        let event = |applied| EventKind::Restarted { is_clean, is_killed, changes_build, applied };
         let fault = CallOptions { crash_at, ..CallOptions::default() };
         let response = self.session.start(event(None), fault)?;
         // Some libraries never ask for the stored index, so the machine must skip entries by itself.
         let resume_index = response.applied.filter(|_| !self.session.declarations().replays);
         self.session.amend_event(event(resume_index));
+        self.index_at_start = resume_index;
         if self.restart_if_down(&response, fault)? {
             return Ok(());
         }
@@ -114,6 +123,10 @@ impl Replica<'_, '_, '_> {
         if let Some(reported) = response.applied.filter(|reported| *reported > last_given) {
             return Err(self.session.fail(Symptom::AppliedIndex { reported, last_given }));
         }
+        if let Some((lag, stored)) = index_lag.zip(resume_index).filter(|(lag, stored)| *stored >= lag.end) {
+            return Err(self.session.fail(Symptom::StaleIndex { reported: lag.start, stored }));
+        }
+        self.session.evidence.restarts_with_index += u64::from(resume_index > Some(0));
         self.set_applied(self.log.entries.partition_point(|entry| Some(entry.index) <= resume_index));
         match self.latest_snapshot.clone().filter(|snapshot| snapshot.position > self.applied) {
             Some(snapshot) if !keeps_files || self.is_restoring || self.allows(Exclusion::RestoreAtStart) => {

@@ -73,6 +73,9 @@ impl Replica<'_, '_, '_> {
         } else if has_succeeded && is_persist {
             self.session.required(content.as_ref(), "`data` or `declined`")?;
         }
+        // Some machines answer with the index that they read at their start, which no restore has to change.
+        let has_advanced = self.index_at_start.zip(response.applied).is_some_and(|(start, now)| now > start);
+        self.session.evidence.live_indexes += u64::from(has_advanced && !self.session.replica.is_old);
         self.pending_snapshot = has_succeeded.then_some(PendingSnapshot { position, content });
         // A library keeps a snapshot that succeeds during a shutdown, so that must be complete too.
         if response.interrupted {
@@ -175,6 +178,7 @@ impl Replica<'_, '_, '_> {
         let call =
             Call::Restore { index, term, data: Cow::Borrowed(&snapshot.data), again: !self.is_restoring };
         let response = self.session.call(call, fault)?;
+        self.index_lag = response.applied.map(|reported| reported..index).filter(|lag| !lag.is_empty());
         let has_reported_error = response.stream_failed && response.declined.is_some();
         self.is_restoring = response.crashed || response.error.is_some() || has_reported_error;
         if self.restart_if_down(&response, fault)? {
