@@ -490,5 +490,17 @@ impl Explainer<'_> {
         {
             self.check_recovered_state(node, pos);
         }
+        // A node that cannot start may reject the configuration that it recovers.
+        if let Some((pos, _)) = self
+            .recording
+            .trace()
+            .step_start(violation.at.step)
+            .filter(|(_, event)| event.what == RecordKind::Started)
+            && let Some(crash_pos) = self.last_record_pos(node, RecordKind::Crashed, 0, pos)
+            && let before_crash = self.recording.moment_before(crash_pos)
+            && let Some((index, _)) = self.latest_config(node, Index::MAX, before_crash)
+        {
+            self.queue_explanation(ExplainTask::EntryOrigin(node, index, before_crash));
+        }
     }
 }

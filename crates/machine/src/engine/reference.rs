@@ -159,7 +159,9 @@ impl Log {
         is_old: bool,
     ) -> RunResult<Reference> {
         if is_old && !session.has_old_build() {
-            return Err(Box::new(Verdict::Aborted("it needs an old build; set `old_machine`".to_owned())));
+            return Err(Box::new(Verdict::Aborted(
+                "it needs an old build; pass `--old-machine`, or set `old_machine`".to_owned(),
+            )));
         }
         session.current_step = 0;
         session.create_replica(REFERENCE_NODE, is_old)?;

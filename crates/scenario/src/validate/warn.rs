@@ -136,7 +136,9 @@ impl Validator<'_> {
             .collect();
         let Some(run_end) = file.run_for.possible_range().map(|(_, high)| high) else { return };
         let election_timeout = min_value(&file.election_timeout.0);
+        // If the run itself is shorter than that, the timeline is not the reason.
         if !outages.is_empty()
+            && run_end >= election_timeout
             && !majority_stays_up_long_enough(&outages, max_value(&file.nodes), run_end, election_timeout)
         {
             let message = "nothing can be committed: this timeline never keeps a majority up for the min \

@@ -45,7 +45,11 @@ impl Explainer<'_> {
                 "is a learner"
             };
             let config = self.describe_config(node, state.members, last_time_point);
-            let text = say!("{node} {status} as of committed entry {index}, but uses {config}")
+            let contrast = match self.recording.last_log_id(node, last_time_point).0 < index {
+                true => "which it does not have; it",
+                false => "but",
+            };
+            let text = say!("{node} {status} as of committed entry {index}, {contrast} uses {config}")
                 .stating(AtEnd(node, State::Members(state.members)));
             self.add_step_line(Priority::STALLED_MEMBERSHIP, node, last_time_point, "§6", text);
         }

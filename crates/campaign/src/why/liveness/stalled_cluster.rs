@@ -514,7 +514,11 @@ impl Explainer<'_> {
                 self.check_leader_skips_follower(leader, peer);
             }
             self.check_last_snapshot_send(leader, peer);
-            let last_ack_clause = reply.map_or(String::new(), |(_, reply)| match reply.granted() {
+            // The row describes the step that sends the request, so a later reply does not belong in it.
+            let earlier_reply = self
+                .records(0, pos)
+                .rfind(|(_, record)| is_message(record, peer, leader, Kind::AppendEntriesReply));
+            let last_ack_clause = earlier_reply.map_or(String::new(), |(_, reply)| match reply.granted() {
                 // A reply to a heartbeat may carry index 0, which acknowledges no entry.
                 Some(true) if self.are_acks_observable() && reply.event().log_index() > 0 => {
                     format!(" and it last acked index {}", reply.event().log_index())

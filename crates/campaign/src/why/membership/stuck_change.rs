@@ -27,7 +27,7 @@ impl Explainer<'_> {
         });
         if let Some(time_point) = joint_commit_time_point {
             let text = format!(
-                "{leader} has committed entry {index} ({joint_config}) as leader of term {term}, but never appends \
+                "{leader} leads term {term} and knows that entry {index} ({joint_config}) is committed, but never appends \
                  the final configuration"
             );
             self.blame_step(leader, time_point, "§6", text);

@@ -18,7 +18,9 @@ pub(super) fn retest(
     exemptions: &Exemptions,
 ) -> Retest<Example> {
     if capsule.script.needs_old_build() && worker.old.is_none() {
-        let verdict = RetestVerdict::Skipped("it tests an upgrade, and no `old_machine` is set".to_owned());
+        let verdict = RetestVerdict::Skipped(
+            "it tests an upgrade, and neither `--old-machine` nor `old_machine` is set".to_owned(),
+        );
         return Retest { verdict, runs: 0, causes: Vec::new() };
     }
     let (outcome, runs) = reproduce(&mut worker.hosts(), &capsule.script, Conditions::default());
