@@ -176,3 +176,10 @@ fn plausible_settings_produce_no_warning() {
         assert_eq!(warnings_for_fields(json_fields), [], "{json_fields}");
     }
 }
+
+#[test]
+fn timeline_of_a_run_shorter_than_an_election_timeout_is_not_blamed() {
+    let text = r#"{"version": 1, "name": "a", "about": "b", "nodes": 3, "run_for": "24ms",
+        "timeline": [{"at": "0s", "do": {"crash": {"node": "n1"}}}]}"#;
+    assert_eq!(Scenario::parse("a.json", text).expect("it is a scenario").warnings(), []);
+}
