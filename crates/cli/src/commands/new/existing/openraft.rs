@@ -17,7 +17,15 @@ fn workspace(folder: &Path) -> Option<(PathBuf, DocumentMut)> {
     let (root, manifest) = documents(folder, "Cargo.toml").next()?;
     let named = manifest.get("package").and_then(|package| package.get("workspace")?.as_str());
     let start = root.join(named.unwrap_or_default());
-    documents(&start, "Cargo.toml").find(|(_, manifest)| manifest.contains_key("workspace"))
+    documents(&start, "Cargo.toml").find(|(workspace_root, manifest)| {
+        let Some(workspace) = manifest.get("workspace") else { return false };
+        let lists_package = |key| {
+            let paths = workspace.get(key).and_then(Item::as_array).into_iter().flatten();
+            paths.filter_map(|path| path.as_str()).any(|path| root.starts_with(workspace_root.join(path)))
+        };
+        // An excluded package has its own dependencies and lock file.
+        !lists_package("exclude") || lists_package("members")
+    })
 }
 
 /// The declaration that says where openraft comes from, and the folder of its manifest.
@@ -52,12 +60,12 @@ fn required_version(root: &Path, dependency: &Item) -> Option<String> {
 }
 
 fn locked_versions(file: &SourceFile) -> Option<Vec<String>> {
-    let folder = workspace(file.folder()).map_or_else(|| file.folder().to_owned(), |(root, _)| root);
-    let (_, lock) = documents(&folder, "Cargo.lock").next()?;
+    let (root, manifest) = documents(file.folder(), "Cargo.toml").next()?;
+    let root = workspace(file.folder()).map_or(root, |(root, _)| root);
+    let lock = read_document(&root.join("Cargo.lock"))?;
     let packages = lock.get("package")?.as_array_of_tables()?;
     let named =
         |name| packages.iter().filter(move |package| package.get("name").and_then(Item::as_str) == name);
-    let (_, manifest) = documents(file.folder(), "Cargo.toml").next()?;
     // If there are several, the package's own entry names one, as in "openraft 0.9.25".
     let own = named(manifest.get("package").and_then(|package| package.get("name")?.as_str()));
     let mut used = own.filter_map(|package| package.get("dependencies")?.as_array()).flatten();
