@@ -143,7 +143,7 @@ pub(super) const ROLLBACK_FORGETS_REMOVED_PEER: FeatureInteractionBug = FeatureI
         about: "When a node's removal is truncated from the log, it is not put back on the list of peers.",
         section: "§6",
         properties: &[Property::Progress],
-        seen: &[],
+        seen: &["camunda/camunda#57393"],
         hunted_in: BugCampaign::Membership,
         plant: NO_CORE_RULE_CHANGE,
     },
