@@ -5,10 +5,10 @@ pub use crate::runner::fuzz::resume::Resumption;
 pub use crate::runner::worker::RunOutline;
 pub use crate::shrink::ddmin::ddmin;
 pub use crate::text::{format_number, pluralize, printable};
+pub use crate::why::advice::{Advice, advise};
 pub use crate::why::single_run::{
     apply_expectations_to_run, explain_single_run, explain_unless_contents_are_missing,
 };
-pub use crate::why::write_order::passes_with_ordered_writes;
 
 use crate::jobs::batch::Batch;
 use crate::recording::Recording;

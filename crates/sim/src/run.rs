@@ -10,7 +10,7 @@ use crate::net::payloads::Payloads;
 use crate::record::admin_requests::AdminCounts;
 use crate::record::periods::Periods;
 use crate::record::trace::{Record, TraceRetention};
-use crate::replica::{Message, System, Unsupported};
+use crate::replica::{Limitation, Message, Replica, System, Unsupported};
 use crate::verdict::kind::SIMULATOR_LIMIT;
 use crate::verdict::{RecoveryOutcome, Verdict};
 use crate::world::World;
@@ -204,6 +204,11 @@ pub trait Runner {
         &[]
     }
 
+    /// See [`System::limitations`].
+    fn limitations(&self) -> &'static [Limitation] {
+        &[]
+    }
+
     /// Why the system waives `property`. See [`System::waiver_reason`].
     fn waiver_reason(&self, property: Property) -> Option<&'static str> {
         let _ = property;
@@ -357,6 +362,10 @@ impl<S: System> Runner for Simulation<S> {
         S::waives()
     }
 
+    fn limitations(&self) -> &'static [Limitation] {
+        S::limitations()
+    }
+
     fn waiver_reason(&self, property: Property) -> Option<&'static str> {
         S::waiver_reason(property)
     }
@@ -482,6 +491,13 @@ impl<S: System> Simulation<S> {
         (self.failure_causes, self.exercised_checks) = (causes, world.environment.checks.exercised_checks());
         if verdict.settling == RecoveryOutcome::Settled {
             self.exercised_checks.insert(OptionalCheck::Recovery);
+        }
+        if verdict.stalled.is_some()
+            && let Some(observer) = &mut world.observer
+        {
+            let stacks =
+                world.replicas.iter().map(|replica| replica.as_ref().map_or_else(Vec::new, Replica::stacks));
+            observer.stalls(stacks.collect());
         }
         world.notify_observer_of_end();
         let verdict = Verdict { trace: world.environment.trace.finish(), ..verdict };

@@ -1,10 +1,11 @@
 //! A batch: a scenario, its seeds, the system that runs it, and the user's overrides.
 
 use crate::jobs::seeds::SeedRange;
+use std::ops::RangeInclusive;
 use whitewater_scenario::internal::timeline_actions;
 use whitewater_scenario::plan::{Action, AdminRequest, Plan};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::replica::Unsupported;
+use whitewater_sim::replica::{Limitation, Unsupported};
 use whitewater_sim::run::Runner;
 
 #[doc(hidden)]
@@ -75,14 +76,15 @@ impl Batch<'_> {
     /// scenario's seeds can select.
     #[must_use]
     pub fn unsupported_reason(&self) -> Option<Unsupported> {
-        let base_plan = self.scenario.plan(self.seeds.first());
+        let mut runner = (self.runner)();
+        let base_plan =
+            plan_with_enough_nodes(self.scenario, self.seeds.first()..=self.seeds.last(), runner.as_ref());
         if let Some(system_name) =
             self.overrides.system.as_ref().filter(|system_name| **system_name != base_plan.system.name)
             && let Some(reason) = why_plan_not_portable(&base_plan, system_name)
         {
             return Some(Unsupported(reason));
         }
-        let mut runner = (self.runner)();
         let mut system_configs = self.scenario.system_configs();
         if self.overrides.system.as_ref().is_some_and(|system_name| *system_name != base_plan.system.name) {
             system_configs.truncate(1);
@@ -98,6 +100,19 @@ impl Batch<'_> {
         let mut other_seeds = (0..RESTART_OPTION_SAMPLES).filter(|_| has_random_restart_options);
         config_refusal.or_else(|| other_seeds.find_map(|seed| runner.refusal(&self.plan(seed))))
     }
+}
+
+/// The plan of the first of `seeds` whose cluster is large enough for the system, or else that of the first seed. If the size is
+/// random, one small cluster must not rule out the other seeds.
+pub(super) fn plan_with_enough_nodes(
+    scenario: &Scenario,
+    seeds: RangeInclusive<u64>,
+    runner: &dyn Runner,
+) -> Plan {
+    const MAX_TRIED_SEEDS: usize = 64;
+    let min_nodes = Limitation::min_nodes(runner.limitations());
+    let mut plans = seeds.clone().take(MAX_TRIED_SEEDS).map(|seed| scenario.plan(seed));
+    plans.find(|plan| plan.nodes >= min_nodes).unwrap_or_else(|| scenario.plan(*seeds.start()))
 }
 
 /// Returns why the plan cannot run on `other_system`, if the plan depends on its original system's

@@ -3,7 +3,7 @@
 //! A system accepts or rejects a configuration as a whole. To name the unsupported parts, this module
 //! finds the smallest set of options whose removal makes the system accept the configuration.
 
-use crate::jobs::batch::RunnerFactory;
+use crate::jobs::batch::{RunnerFactory, plan_with_enough_nodes};
 use whitewater_scenario::plan::{Plan, SystemConfig};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::system_config::ConfigPart;
@@ -21,7 +21,9 @@ const MAX_CONFIG_PARTS: usize = 10;
 /// one seed, with the reason.
 #[must_use]
 pub fn unsupported_parts(scenario: &Scenario, make_runner: RunnerFactory) -> Vec<(ConfigPart, String)> {
-    let mut support_checker = SupportChecker { runner: make_runner(), plan: scenario.plan(0) };
+    let runner = make_runner();
+    let plan = plan_with_enough_nodes(scenario, 0..=u64::MAX, runner.as_ref());
+    let mut support_checker = SupportChecker { runner, plan };
     let mut rejected_parts: Vec<(ConfigPart, String)> = Vec::new();
     let configs = scenario.system_configs();
     for config in &configs {

@@ -103,6 +103,8 @@ pub struct Recording {
     lease_status: LeaseStatus,
     record_contents: Vec<RecordContent>,
     log_positions: Vec<(u32, Index, Term)>,
+    /// For each node of a stalled run, where its goroutines or tasks are blocked.
+    pub(crate) stacks: Vec<Vec<String>>,
     pub(crate) capacity_samples: Vec<CapacitySample>,
     pub(crate) periods: Periods,
     node_log_output: NodeLog,

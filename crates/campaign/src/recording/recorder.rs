@@ -69,6 +69,10 @@ impl RunObserver for RecordingObserver {
         self.detail_level.include_node_log
     }
 
+    fn stalls(&mut self, stacks: Vec<Vec<String>>) {
+        self.recorder.borrow_mut().stacks = stacks;
+    }
+
     fn ends(&mut self, cluster: &dyn ClusterState) {
         let mut recorder = self.recorder.borrow_mut();
         recorder.checker_violations = cluster.findings().cloned().unwrap_or_default();
@@ -110,6 +114,7 @@ pub(super) struct Recorder {
     quorum_sizes: QuorumSizes,
     record_contents: Vec<RecordContent>,
     log_positions: Vec<(u32, Index, Term)>,
+    stacks: Vec<Vec<String>>,
     capacity_samples: Vec<CapacitySample>,
     periods: Periods,
     node_log_output: NodeLog,
@@ -210,6 +215,7 @@ impl Recorder {
             quorum_sizes: self.quorum_sizes,
             record_contents: self.record_contents,
             log_positions: self.log_positions,
+            stacks: self.stacks,
             capacity_samples: self.capacity_samples,
             periods: self.periods,
             node_log_output: self.node_log_output,

@@ -34,6 +34,7 @@
 //! `format` turns values into text. `priority` ranks the kinds of lines. `facts` has the reasons and counts that
 //! lines state, and verifies them.
 
+pub(crate) mod advice;
 mod applied_entries;
 mod clients;
 mod committed_entries;
@@ -66,7 +67,6 @@ mod snapshot_writes;
 mod snapshots;
 mod terms;
 mod transfer;
-pub(crate) mod write_order;
 
 pub(crate) use crate::why::liveness::expectations::apply_expectations_to_run;
 

@@ -73,6 +73,8 @@ impl Priority {
     pub(super) const POSSIBLY_ERASED_VOTE: Self = Self(200);
     /// The simulator stops injecting faults, so the cluster must make progress from here on.
     pub(super) const FAULT_INJECTION_END: Self = Self(200);
+    /// Where the goroutines or tasks of a stalled node are blocked.
+    pub(super) const STACKS: Self = Self(200);
     /// Who is a member of a cluster that has stopped making progress, and which nodes disagree.
     pub(super) const STALLED_MEMBERSHIP: Self = Self(196);
     /// The last election in such a cluster, and what ended its leaders' terms.

@@ -71,6 +71,7 @@ impl Explainer<'_> {
                 self.recording.trace().records().partition_point(|record| record.time <= end_time),
             );
         }
+        self.show_stacks();
         if let Some(first_violation) =
             first_violation.filter(|_| self.lines.len() < 2 || lacks_lines && !self.has_blamed_step())
         {

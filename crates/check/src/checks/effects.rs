@@ -76,6 +76,11 @@ impl Checks {
         self.commit_actions.skips_reply_check = true;
     }
 
+    /// Disables the checks of this module until the next reset. Commits are still checked at the end of each step.
+    pub fn check_commits_only_after_steps(&mut self) {
+        self.commit_actions.durable_index = Index::MAX;
+    }
+
     /// Checks durability when a node is the first in the cluster to apply the entry at `index`.
     #[inline]
     pub fn on_first_apply(&mut self, at: At, index: Index) {

@@ -12,7 +12,7 @@ use crate::output::campaign::NdjsonStream;
 use crate::output::eprint;
 use crate::output::progress::CampaignProgress;
 use crate::output::report_folder::relative_schema_path;
-use crate::replay::capsule::{capsule_passes_with_ordered_writes, explain_capsule};
+use crate::replay::capsule::{advise_on_capsules, explain_capsule};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Receiver;
@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use whitewater_campaign::capsule::violation_messages;
 use whitewater_campaign::fuzz::{Fuzz as Fuzzer, Job, Results, WorkerStatus};
 use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::internal::Resumption;
+use whitewater_campaign::internal::{Advice, Resumption};
 use whitewater_campaign::shard::Shard;
 use whitewater_report::test_report::Suite;
 use whitewater_scenario::scenario::Scenario;
@@ -70,7 +70,7 @@ impl Part for ClusterPart<'_> {
         self.shrink_and_explain(&mut results, files, options.threads, !args.no_shrink);
         let has_failed = results.has_failed_run();
         state.cluster_end = Some(ClusterEnd {
-            passes_with_ordered_writes: self.all_pass_with_ordered_writes(&results.groups),
+            advice: self.advice(&results.groups),
             capsule_seeds: results.groups.iter().filter_map(capsule_path_and_seed).collect(),
             hung: hung_workers
                 .iter()
@@ -120,14 +120,11 @@ impl ClusterPart<'_> {
         groups_to_explain.into_iter().for_each(|index| self.explain_failure_group(&mut groups[index]));
     }
 
-    /// Returns true if some failures were explained, and all of them are due to reordered writes.
-    fn all_pass_with_ordered_writes(&self, groups: &[FailureGroup]) -> bool {
+    /// Examines the failures that were explained.
+    fn advice(&self, groups: &[FailureGroup]) -> Advice {
         let explained_groups = groups.iter().filter(|group| !group.story.lines.is_empty());
-        let mut capsules = explained_groups.filter_map(|group| group.capsule.as_ref()).peekable();
-        capsules.peek().is_some()
-            && capsules.all(|capsule| {
-                capsule_passes_with_ordered_writes(capsule.as_ref(), self.program, self.systems)
-            })
+        let capsules = explained_groups.filter_map(|group| group.capsule.as_ref().map(Path::new));
+        advise_on_capsules(capsules, self.program, self.systems).unwrap_or_default()
     }
 
     fn explain_failure_group(&self, group: &mut FailureGroup) {

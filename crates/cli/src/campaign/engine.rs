@@ -10,6 +10,7 @@ use crate::campaign::state::CampaignState;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::batches::PreparedScenario;
+use crate::input::limitations::declared_gaps;
 use crate::output::campaign::{CampaignOutput, NdjsonStream, report_environment};
 use crate::output::replaced::{Predecessor, warn_of_replaced};
 use crate::output::{Output, eprint, print_error};
@@ -73,6 +74,7 @@ impl Campaign<'_> {
         let mut state =
             CampaignState::new(scenario_rows, &jobs, options, args, global_args, program, stop_flag);
         (state.suite, state.untested_parts) = (self.suite, self.untested_parts);
+        state.untested_parts.extend(declared_gaps(scenario_rows));
         parts.iter().for_each(|part| part.register(&mut state));
         // If this process is killed, the previous report must not be mistaken for this campaign's.
         let kept_at_start = files.write(|store| {

@@ -17,6 +17,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::fuzz::{CauseCounts, FuzzOptions, Job, ResumeState};
 use whitewater_campaign::group::FailureGroup;
+use whitewater_campaign::internal::Advice;
 use whitewater_campaign::internal::Resumption;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
@@ -41,7 +42,7 @@ pub(super) struct ClusterEnd {
     pub(super) causes: CauseCounts,
     pub(super) hung: Vec<HungRun>,
     pub(super) capsule_seeds: BTreeMap<String, u64>,
-    pub(super) passes_with_ordered_writes: bool,
+    pub(super) advice: Advice,
 }
 
 /// The state of a campaign.
@@ -286,7 +287,7 @@ impl<'a> CampaignState<'a> {
         );
         let mut report = self.build_report(&results.summaries, &results.groups);
         (report.record.hung, report.capsule_seeds) = (results.hung, results.capsule_seeds);
-        report.passes_with_ordered_writes = results.passes_with_ordered_writes;
+        report.advice = results.advice;
         self.regressions.take().into_iter().for_each(|regressions| regressions.add_to_report(&mut report));
         self.finalize_report(report, &results.started_seeds, self.stop_flag.load(Ordering::Relaxed))
     }

@@ -1,6 +1,7 @@
 //! Loads scenarios, applies the options, and pairs each scenario with its seeds and its system.
 
 pub(crate) mod batches;
+pub(crate) mod limitations;
 pub(crate) mod load;
 pub(crate) mod overrides;
 mod project;

@@ -6,7 +6,7 @@ use crate::input::single_run;
 use crate::output::{eprint, print_error};
 use std::path::Path;
 use whitewater_campaign::batch::{Batch, Overrides};
-use whitewater_campaign::internal::passes_with_ordered_writes;
+use whitewater_campaign::internal::{Advice, advise};
 use whitewater_campaign::replay::replay as replay_plan;
 use whitewater_campaign::shrink::needed_faults_of_capsule;
 use whitewater_campaign::why::Explanation;
@@ -95,17 +95,19 @@ pub(crate) fn explain_capsule(
     replay_result.is_identical().then_some((replay_result.verdict, replay_result.story))
 }
 
-/// Returns true if the capsule fails only on disks that reorder unsynced writes.
-pub(crate) fn capsule_passes_with_ordered_writes(
-    file: &Path,
+/// Finds the assumptions and declarations that these saved failures suggest.
+pub(crate) fn advise_on_capsules<'a>(
+    files: impl Iterator<Item = &'a Path>,
     program: &str,
     systems: &[SystemEntry],
-) -> bool {
-    let Ok(capsule) = load_file(file, None).and_then(|scenario| into_capsule(scenario, true, program)) else {
-        return false;
-    };
-    capsule.prepare_run(&Overrides::default(), program, systems).is_ok_and(|batch| {
-        let plan = batch.plan(batch.seeds.first());
-        passes_with_ordered_writes(batch.new_runner().as_mut(), plan, &Settings::default())
-    })
+) -> Result<Advice, CliError> {
+    let capsules: Vec<FailureCapsule> =
+        files.map(|file| into_capsule(load_file(file, None)?, true, program)).collect::<Result<_, _>>()?;
+    let overrides = Overrides::default();
+    let batches: Vec<Batch<'_>> = capsules
+        .iter()
+        .map(|capsule| capsule.prepare_run(&overrides, program, systems))
+        .collect::<Result<_, _>>()?;
+    let failures = Vec::from_iter(batches.iter().map(|batch| (batch, batch.seeds.first())));
+    Ok(advise(&failures, &Settings::default()))
 }

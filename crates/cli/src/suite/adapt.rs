@@ -4,6 +4,7 @@ use crate::suite::catalog::SuiteScenario;
 use crate::suite::probe::{FeatureProbe, OptionValues};
 use serde_json::{Map, Value, json};
 use whitewater_scenario::plan::MEMBERS_OPTION;
+use whitewater_sim::replica::Limitation;
 use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::SYSTEM;
 
@@ -57,6 +58,10 @@ pub(super) fn adapt_scenario(
         scenario_json["system"] = json!({ probe.system_name: options });
         remove_actions(&mut scenario_json, &unsupported_actions);
         adapt_operator_actions(&mut scenario_json, probe);
+        raise_to(&mut scenario_json["nodes"], probe.min_nodes());
+        if probe.limitations().contains(&Limitation::NoPersistence) {
+            isolate_instead_of_crashing(&mut scenario_json);
+        }
         if suite_entry.outlasts_timeouts() {
             let longest_timeout = probe.longest_timeout(MAX_STRETCH_FACTOR * OUTLASTED_TIMEOUT);
             stretch_durations(&mut scenario_json, longest_timeout.div_ceil(OUTLASTED_TIMEOUT).max(1));
@@ -87,6 +92,28 @@ fn wait_for_one_leader(scenario_json: &mut Value) {
     for action in scenario_json.get_mut("timeline").and_then(Value::as_array_mut).into_iter().flatten() {
         if action["when"] == "count(leaders) > 1" {
             action["when"] = "leader elected".into();
+        }
+    }
+}
+
+/// Raises a number, or each choice of a random one, to at least `min`.
+fn raise_to(json: &mut Value, min: u8) {
+    match json {
+        Value::Number(number) if number.as_u64() < Some(min.into()) => *number = min.into(),
+        Value::Array(items) => items.iter_mut().for_each(|item| raise_to(item, min)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| raise_to(field, min)),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+/// The simulator leaves out the random crashes of a system without persistence, and most elections would go with them.
+fn isolate_instead_of_crashing(scenario_json: &mut Value) {
+    let fault_streams = scenario_json.get_mut("chaos").and_then(Value::as_array_mut).into_iter().flatten();
+    for choice in fault_streams.filter_map(|stream| stream.get_mut("pick")?.as_array_mut()).flatten() {
+        let target =
+            choice.pointer("/do/crash/node").filter(|node| *node != "all" && choice.get("for").is_some());
+        if let Some(node) = target.cloned() {
+            choice["do"] = json!({ "isolate": { "node": node } });
         }
     }
 }

@@ -7,6 +7,8 @@
 
 use crate::suite::probe::FeatureProbe;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
+use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::replica::Limitation;
 use whitewater_systems::bugs::SYSTEM;
 
 /// A scenario of the suite.
@@ -254,10 +256,29 @@ impl SuiteScenario {
             .text
     }
 
+    /// Describes what the scenario cannot do without, if a system with this limitation lacks it.
+    fn conflict_with(&self, limitation: Limitation) -> Option<&'static str> {
+        let plan = Scenario::parse(self.source_name, self.text()).expect("it is built in").plan(1);
+        limitation.refusal(&plan)?;
+        match limitation {
+            // A script depends on the size of its cluster. Other scenarios are enlarged, unless they are about one node.
+            Limitation::MinNodes(_) => (plan.nodes == 1
+                || plan.chaos.is_empty() && !plan.timeline.is_empty())
+            .then_some("a smaller cluster"),
+            Limitation::NoPreloading => Some("prepared disks"),
+            Limitation::NoPersistence | _ => Some("persistence"),
+        }
+    }
+
     /// Describes a feature that the scenario needs and the system lacks, if there is one.
     pub(crate) fn missing_feature(&self, probe: &mut FeatureProbe) -> Option<String> {
         if self.forces_timeout && probe.rejects_forced_timeouts() {
             return Some("the action `timeout`".to_owned());
+        }
+        if let Some(feature) =
+            probe.limitations().iter().find_map(|limitation| self.conflict_with(*limitation))
+        {
+            return Some(feature.to_owned());
         }
         match self.requirement {
             FeatureRequirement::Nothing => None,

@@ -9,6 +9,7 @@ use std::rc::Rc;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{MEMBERS_OPTION, Plan};
 use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::replica::Limitation;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::ClusterState;
 use whitewater_systems::SystemEntry;
@@ -34,6 +35,14 @@ impl FeatureProbe {
         probe
     }
 
+    pub(super) fn limitations(&self) -> &'static [Limitation] {
+        self.runner.limitations()
+    }
+
+    pub(super) fn min_nodes(&self) -> u8 {
+        Limitation::min_nodes(self.limitations())
+    }
+
     /// Returns true if the system accepts these options together.
     pub(super) fn accepts_options(&mut self, options: OptionValues) -> bool {
         self.plan.system.options = options;
@@ -43,9 +52,11 @@ impl FeatureProbe {
     /// Returns true if the system accepts a nonzero value for the option, either alone or together
     /// with a common prerequisite (`check_quorum` or `members`).
     pub(crate) fn supports_option(&mut self, name: &str) -> bool {
-        let prerequisite_sets: [&[(&str, u64)]; 3] = [&[], &[("check_quorum", 1)], &[(MEMBERS_OPTION, 3)]];
+        let voters = self.min_nodes().max(3).into();
+        let prerequisite_sets: [&[(&str, u64)]; 3] =
+            [&[], &[("check_quorum", 1)], &[(MEMBERS_OPTION, voters)]];
         prerequisite_sets.into_iter().any(|prerequisites| {
-            [1, 3, 10].into_iter().any(|value| {
+            [1, voters, 10].into_iter().any(|value| {
                 let options = prerequisites.iter().copied().chain([(name, value)]);
                 self.accepts_options(options.map(|(name, value)| (name.to_owned(), value)).collect())
             })
@@ -55,7 +66,7 @@ impl FeatureProbe {
     /// Starts a cluster, and returns the longer of a node's CheckQuorum limit and its first timer, up to `max`.
     pub(super) fn longest_timeout(&mut self, max: Nanos) -> Nanos {
         let mut plan = minimal_plan(self.system_name, &[]);
-        plan.nodes = 3;
+        plan.nodes = self.min_nodes().max(3);
         plan.system
             .options
             .extend(self.supports_option("check_quorum").then(|| ("check_quorum".to_owned(), 1)));
@@ -90,7 +101,7 @@ impl FeatureProbe {
         let action = json!({ "at": "1ms", "do": { name: { "node": "n1" } } });
         let mut plan = minimal_plan(self.system_name, &[action]);
         if self.supports_option(MEMBERS_OPTION) {
-            plan.system.options.insert(MEMBERS_OPTION.to_owned(), 3);
+            plan.system.options.insert(MEMBERS_OPTION.to_owned(), self.min_nodes().max(3).into());
         }
         self.runner.refusal(&plan).is_none()
     }

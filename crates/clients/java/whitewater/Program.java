@@ -54,6 +54,21 @@ public final class Program {
         return declare("snapshots", true);
     }
 
+    /** Nodes keep their state only in memory, so they are never restarted. */
+    public Program noPersistence() {
+        return declare("no_persistence", true);
+    }
+
+    /** Nodes cannot start from a disk that a scenario has prepared. */
+    public Program noPreloading() {
+        return declare("no_preloading", true);
+    }
+
+    /** A cluster needs at least this many voters. */
+    public Program minNodes(int count) {
+        return declare("min_nodes", count);
+    }
+
     /** An idle leader may stop sending while a follower is behind. */
     public Program hibernates() {
         return declare("hibernates", true);

@@ -14,6 +14,7 @@ pub(crate) mod node_messages;
 pub(crate) mod slowdowns;
 pub(crate) mod step;
 pub(crate) mod storage;
+mod volatile;
 
 use crate::capacity::Capacity;
 use crate::clients::{Clients, Request, Response};
@@ -46,7 +47,7 @@ use whitewater_check::checks::Checks;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation};
-use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
+use whitewater_check::types::{At, Command, Entry, Index, Nanos, NodeId};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{KeyGenerator, KeyPurpose};
 use whitewater_scenario::family::Family;
@@ -124,6 +125,10 @@ pub(crate) struct Environment {
     /// takes 1,024 samples.
     mean_latency_cache: OnceLock<(Nanos, Nanos)>,
     pub crash_mode: CrashMode,
+    /// Whether the system has no persistence; see `volatile`.
+    is_memory_the_disk: bool,
+    /// Kept between steps for its allocation.
+    copied_entries: Vec<Entry>,
     /// Whether a crash may leave part of a disk record.
     pub has_partial_writes: bool,
     pub checks: Checks,
@@ -182,6 +187,8 @@ impl Environment {
             sync_latency: Distribution::constant(0),
             mean_latency_cache: OnceLock::new(),
             crash_mode: CrashMode::Some,
+            is_memory_the_disk: false,
+            copied_entries: Vec::new(),
             has_partial_writes: false,
             checks: Checks::new(),
             checks_enabled: true,
@@ -247,6 +254,7 @@ impl Environment {
         self.sync_latency = plan.disk.sync.clone();
         self.mean_latency_cache.take();
         self.crash_mode = plan.disk.crash_leaves;
+        self.is_memory_the_disk = false;
         self.has_partial_writes = has_partial_writes(plan);
         self.checks.reset(u32::from(plan.nodes));
         self.configure_read_checks(plan);

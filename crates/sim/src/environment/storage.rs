@@ -191,6 +191,13 @@ impl Environment {
         if self.processes[node.slot()].disk_failed_in_step {
             return;
         }
+        if self.is_memory_the_disk {
+            self.make_all_durable(node);
+            // A step that blocked would execute its later writes after its memory was copied.
+            if sync_token.is_none() {
+                return;
+            }
+        }
         let process = &mut self.processes[node.slot()];
         if process.disk.condition == DiskCondition::Failing {
             return self.fail_disk_operation(node);

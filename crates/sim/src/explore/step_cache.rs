@@ -4,7 +4,7 @@ use crate::explore::cluster::{ReplayCluster, StepResult};
 use crate::explore::model;
 use crate::explore::state::{ExplorerState, InFlightMessage};
 use crate::explore::{AFTER_LAST_EFFECT, Bounds, Choice, ExploreEvent, FingerprintMap, Granularity};
-use crate::replica::{System, Unsupported};
+use crate::replica::{System, Unsupported, lacks_persistence};
 use crate::world::systems::{NodeSystems, cannot_force_timeout_error};
 use std::rc::Rc;
 use whitewater_check::finding::Finding;
@@ -44,6 +44,9 @@ impl<S: System> StepCache<S> {
         (0..plan.nodes).try_for_each(|node| systems.for_node(NodeId(node)).explorable())?;
         if !systems.can_force_timeouts() {
             return Err(cannot_force_timeout_error(&plan, "`explore`"));
+        }
+        if bounds.crashes > 0 && lacks_persistence::<S>() {
+            return Err(Unsupported("the system declares no persistence; pass --crashes 0".to_owned()));
         }
         let member_count = plan.system.options.get(MEMBERS_OPTION);
         let has_non_members = member_count.is_some_and(|count| (1..u64::from(plan.nodes)).contains(count));

@@ -31,6 +31,9 @@
 //! `tests/contract` tests each guarantee. The `whitewater-systems` crate has complete adapters.
 
 pub mod effects;
+pub(crate) mod limitations;
+
+pub use limitations::Limitation;
 
 pub use crate::contract_types::TornRecord;
 
@@ -89,6 +92,11 @@ pub trait System: Sized {
     fn waiver_reason(property: Property) -> Option<&'static str> {
         let _ = property;
         None
+    }
+
+    /// The parts of basic Raft that the system lacks so far. No scenario uses them, and reports list them as not tested.
+    fn limitations() -> &'static [Limitation] {
+        &[]
     }
 
     /// Returns true if node IDs affect nothing but the order of sends. This enables symmetry reduction in
@@ -198,6 +206,12 @@ pub enum Ability {
     FlowControl,
 }
 
+/// Unless `S` is an external program, this is a constant, and costs nothing per step.
+#[inline(always)]
+pub(crate) fn lacks_persistence<S: System>() -> bool {
+    S::limitations().contains(&Limitation::NoPersistence)
+}
+
 /// The messages that the replicas of a system send to each other.
 pub(crate) type Message<S> = <<S as System>::Replica as Replica>::Message;
 
@@ -256,6 +270,12 @@ pub trait Replica: Observe + Sized {
     fn fingerprint_of(message: &Self::Message) -> Option<u64> {
         let _ = message;
         None
+    }
+
+    /// Where the node's goroutines or tasks are blocked, the most suspicious place first. Called after a run has stalled.
+    #[doc(hidden)]
+    fn stacks(&self) -> Vec<String> {
+        Vec::new()
     }
 
     /// Called when a timer started with [`Effects::set_timer`] fires.

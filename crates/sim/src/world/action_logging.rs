@@ -1,6 +1,6 @@
 //! Records simulator events in the run's [`ActionLog`](crate::record::actions::ActionLog), if enabled.
 
-use crate::replica::System;
+use crate::replica::{System, lacks_persistence};
 use crate::world::World;
 use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::plan::{Action, Target};
@@ -9,10 +9,11 @@ impl<S: System> World<S> {
     /// Appends a scenario action to the action log, at the current virtual time.
     pub(crate) fn log_action(&mut self, action: Action, duration: Option<Nanos>) {
         let now = self.environment.now;
-        // Skip actions that had no effect: those without target nodes, and timeouts that cannot be forced.
+        // Skip actions that had no effect: those without target nodes, and timeouts and restarts that are impossible.
         if let Some(action_log) = &mut self.environment.action_log
             && action.target() != Some(Target::Nodes(0))
             && (!matches!(action, Action::Timeout(_)) || self.systems.can_force_timeouts())
+            && !(matches!(action, Action::Restart(_)) && lacks_persistence::<S>())
         {
             action_log.record_action(now, action, duration);
         }

@@ -1,6 +1,6 @@
 //! Keeps membership requests within what the system under test declares that it can do.
 
-use crate::replica::{System, UnsupportedChange};
+use crate::replica::{Limitation, System, UnsupportedChange};
 use crate::world::World;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::NodeId;
@@ -14,6 +14,9 @@ impl<S: System> World<S> {
         current: Membership,
         target: Membership,
     ) -> Option<Membership> {
+        if (1..Limitation::min_nodes(S::limitations()).into()).contains(&target.voters.count_ones()) {
+            return None;
+        }
         let newcomers = target.all_nodes() & !current.all_nodes();
         let mut request = target;
         for change in self.systems.for_node(node).unsupported_changes() {

@@ -33,7 +33,7 @@ use crate::queue::EventQueue;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::effects::Effects;
-use crate::replica::{Event, Message, Replica, System};
+use crate::replica::{Event, Message, Replica, System, lacks_persistence};
 use crate::verdict::StepDigest;
 use crate::world::capacity::CapacityMonitor;
 use crate::world::faults::nemesis::Nemesis;
@@ -120,6 +120,9 @@ impl<S: System> World<S> {
         environment.checks.use_quorum_sizes(&quorum_sizes);
         environment.metrics.use_quorum_sizes(quorum_sizes);
         environment.lost_state.detecting_nodes = systems.detecting_nodes();
+        if lacks_persistence::<S>() {
+            environment.count_memory_as_disk();
+        }
         let mut replicas = Vec::new();
         replicas.resize_with(usize::from(plan.nodes), || None);
         Self {
@@ -501,6 +504,11 @@ impl<S: System> World<S> {
     /// end in a crash.
     #[inline(always)]
     fn finish_step(&mut self, node: NodeId) {
+        if lacks_persistence::<S>()
+            && let Some(replica) = &self.replicas[node.slot()]
+        {
+            self.environment.copy_memory_to_disk(node, replica);
+        }
         if self.environment.processes[node.slot()].runs_effects_immediately() {
             self.observe_replica(node);
         } else {

@@ -55,6 +55,10 @@ pub trait RunObserver {
         None
     }
 
+    /// Called before [`RunObserver::ends`] if the run has stalled, with the [`Replica::stacks`] of each node.
+    #[doc(hidden)]
+    fn stalls(&mut self, _stacks: Vec<Vec<String>>) {}
+
     /// Called once more with the final cluster state, after the verdict has been computed.
     fn ends(&mut self, cluster: &dyn ClusterState) {
         let _ = cluster;

@@ -1,5 +1,5 @@
 //! Validates what an external program declares in its `hello` (handshake) response: the invariant
-//! checks that it opts out of, its quorum sizes, its membership changes and its time scale.
+//! checks that it opts out of, its quorum sizes, its limitations, its membership changes and its time scale.
 
 use crate::program::errors::sanitize_line;
 use crate::program::protocol::{ChangeKind, Hello};
@@ -8,7 +8,10 @@ use std::fmt::Display;
 use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::predicate::closest_match;
-use whitewater_sim::replica::UnsupportedChange;
+use whitewater_sim::replica::{Limitation, UnsupportedChange};
+
+/// The size of the cluster with which `test` asks for a system's features.
+const LARGEST_MIN_NODES: u64 = 7;
 
 /// The invariants whose checks the program opts out of, or an error if it may not opt out of one.
 pub(super) fn waived_properties(hello: &Hello) -> Result<Vec<Property>, String> {
@@ -52,6 +55,21 @@ pub(super) fn unsupported_changes(hello: &Hello) -> Result<Vec<UnsupportedChange
         ChangeKind::ReuseId => UnsupportedChange::ReuseId,
     };
     Ok(kinds.iter().map(convert).collect())
+}
+
+pub(super) fn limitations(hello: &Hello) -> Result<Vec<Limitation>, String> {
+    let mut limitations = match hello.min_nodes {
+        None | Some(1) => Vec::new(),
+        Some(min @ 2..=LARGEST_MIN_NODES) => vec![Limitation::MinNodes(min as u8)],
+        Some(min) => {
+            return Err(format!(
+                "invalid `min_nodes` in the response to `hello`: {min}; use 1 to {LARGEST_MIN_NODES}"
+            ));
+        }
+    };
+    limitations.extend(hello.no_persistence.then_some(Limitation::NoPersistence));
+    limitations.extend(hello.no_preloading.then_some(Limitation::NoPreloading));
+    Ok(limitations)
 }
 
 pub(super) fn validate_time_scale(hello: &Hello) -> Result<(), String> {

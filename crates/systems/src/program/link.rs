@@ -5,14 +5,14 @@
 
 use crate::program::errors::{MAX_QUOTE_CHARS, fail_step, parse_response, sanitize_line};
 use crate::program::fast::write_event;
-use crate::program::protocol::{Hello, Line};
+use crate::program::protocol::{Hello, Line, Stacks};
 use crate::program::stored::RunStore;
 use std::cell::{Cell, RefCell};
 use std::sync::OnceLock;
 use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::Property;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::replica::{Replica, UnsupportedChange};
+use whitewater_sim::replica::{Limitation, Replica, UnsupportedChange};
 
 /// The version of the JSON line protocol, sent in the `hello` event.
 const PROTOCOL_VERSION: u32 = 1;
@@ -70,6 +70,7 @@ pub(super) struct RegisteredProgram {
     pub(super) waived_properties: Vec<Property>,
     pub(super) quorum_sizes: QuorumSizes,
     pub(super) unsupported_changes: Vec<UnsupportedChange>,
+    pub(super) limitations: Vec<Limitation>,
 }
 
 pub(super) static REGISTERED_PROGRAM: OnceLock<RegisteredProgram> = OnceLock::new();
@@ -182,6 +183,15 @@ pub(super) fn send_event<R: Replica, T>(
     let result = on_response(response, store, effects);
     THREAD_CONNECTION.set(Some(link));
     result
+}
+
+/// Asks where a node of the current run is blocked. After an error, the next run starts a new process.
+pub(super) fn request_stacks(node: u8) -> Result<Vec<String>, String> {
+    let mut link = THREAD_CONNECTION.take().ok_or("the program has ended")?;
+    link.round_trip(&Line::Stacks { node })?;
+    let Stacks { stacks } = parse_response(&link.response)?;
+    THREAD_CONNECTION.set(Some(link));
+    Ok(stacks)
 }
 
 /// Takes this thread's connection to the program, or starts a new process if there is none.

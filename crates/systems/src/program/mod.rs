@@ -39,7 +39,9 @@ use whitewater_scenario::plan::{EXTERNAL_SYSTEM, MEMBERS_OPTION, SystemConfig};
 use whitewater_sim::contract_types::Snapshot;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::interleave::Interleaver;
-use whitewater_sim::replica::{Ability, ElectionTimer, StartState, System, Unsupported, UnsupportedChange};
+use whitewater_sim::replica::{
+    Ability, ElectionTimer, Limitation, StartState, System, Unsupported, UnsupportedChange,
+};
 use whitewater_sim::run::Simulation;
 
 pub use crate::program::link::{
@@ -72,6 +74,7 @@ pub fn register(command_line: &str, start_process: Starter) -> Result<SystemEntr
     let (waived_properties, quorum_sizes) =
         (declarations::waived_properties(&hello)?, declarations::declared_quorum_sizes(&hello)?);
     let unsupported_changes = declarations::unsupported_changes(&hello)?;
+    let limitations = declarations::limitations(&hello)?;
     declarations::validate_time_scale(&hello)?;
     let version: &str = format!("{} {}", hello.name, hello.version).trim_end().to_owned().leak();
     let program = REGISTERED_PROGRAM.get_or_init(|| RegisteredProgram {
@@ -81,6 +84,7 @@ pub fn register(command_line: &str, start_process: Starter) -> Result<SystemEntr
         waived_properties,
         quorum_sizes,
         unsupported_changes,
+        limitations,
     });
     if program.command_line != command_line {
         return Err(format!(
@@ -203,6 +207,10 @@ impl System for ExternalProgram {
 
     fn waives() -> &'static [Property] {
         REGISTERED_PROGRAM.get().map_or(&[], |program| &program.waived_properties)
+    }
+
+    fn limitations() -> &'static [Limitation] {
+        REGISTERED_PROGRAM.get().map_or(&[], |program| &program.limitations)
     }
 
     fn waiver_reason(property: Property) -> Option<&'static str> {

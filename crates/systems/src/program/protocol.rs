@@ -20,6 +20,10 @@ pub(super) enum Line<'a> {
     Run {},
     /// Stop in the program's own debugger at the next event. Sent only if `hello` declares `debugger`.
     Pause {},
+    /// The run has stalled: say where the node's goroutines or tasks are blocked. Sent only if `hello` declares `stacks`.
+    Stacks {
+        node: u8,
+    },
     Start(Start<'a>),
     Timer {
         node: u8,
@@ -283,6 +287,25 @@ pub(super) struct Hello {
     /// Whether the program is compiled. `test` then gives it a larger budget.
     #[serde(default)]
     pub(super) compiled: bool,
+    /// Whether nodes keep their state only in memory. They are then never restarted.
+    #[serde(default)]
+    pub(super) no_persistence: bool,
+    /// Whether nodes cannot start from a disk that a scenario has prepared.
+    #[serde(default)]
+    pub(super) no_preloading: bool,
+    /// The fewest voters that a cluster may have.
+    #[schemars(range(min = 1, max = 7))]
+    pub(super) min_nodes: Option<u64>,
+    /// Whether the program handles the `stacks` event.
+    #[serde(default)]
+    pub(super) stacks: bool,
+}
+
+/// The response to `stacks`: a line for each place, the most suspicious first.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Stacks {
+    pub(super) stacks: Vec<String>,
 }
 
 /// A kind of membership change that a program may lack.
@@ -490,6 +513,7 @@ enum AnyLine<'a> {
     Event(Line<'a>),
     AnswerToHello(Hello),
     Answer(Answer<'a>),
+    Stacks(Stacks),
 }
 
 /// Returns the JSON Schema for one line of the protocol, which is an event or a response.

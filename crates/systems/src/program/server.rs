@@ -6,9 +6,9 @@ use crate::program::convert::{
     decode_command, decode_entry, decode_members, decode_node, decode_snapshot, encode_members, encode_node,
     message_info,
 };
-use crate::program::errors::{MAX_QUOTE_CHARS, fail_step, hung_step_message, parse_response};
+use crate::program::errors::{MAX_QUOTE_CHARS, fail_step, hung_step_message, parse_response, sanitize_line};
 use crate::program::fast::parse_answer;
-use crate::program::link::send_event;
+use crate::program::link::{request_stacks, send_event};
 use crate::program::no_ops::{LogView, NoOpTracker};
 use crate::program::offset::IndexOffset;
 use crate::program::protocol::{
@@ -100,6 +100,16 @@ impl Replica for ProgramNode {
 
     fn fingerprint_of(message: &ProgramMessage) -> Option<u64> {
         (!message.may_contain_reference).then(|| fingerprint(&Some(message.payload.as_str())))
+    }
+
+    fn stacks(&self) -> Vec<String> {
+        if !self.hello.stacks {
+            return Vec::new();
+        }
+        // The verdict is final, and observing must not change it.
+        let lines =
+            request_stacks(encode_node(self.node)).unwrap_or_else(|error| vec![format!("unknown ({error})")]);
+        lines.iter().map(|line| sanitize_line(line)).collect()
     }
 
     fn timer(&mut self, id: u8, effects: &mut Effects<'_, Self>) {

@@ -2,17 +2,21 @@
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::{is_sent, received_kind};
+use crate::text::pluralize;
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::Fact::{AtEnd, Does, NeverSince};
 use crate::why::facts::{Act, State, say};
 use crate::why::format::{format_message, is_voter_in};
 use crate::why::priority::Priority;
 use whitewater_check::membership::Membership;
+use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::trace::{DiskState, RecordKind};
 
 /// Further nodes that are behind are usually stuck in the same way.
 const MAX_SHOWN_STUCK_NODES: usize = 2;
+
+const MAX_SHOWN_STACKS: usize = 4;
 
 impl Explainer<'_> {
     /// Returns true if `node` is running at the end of the run, with a working disk and no backlog.
@@ -109,6 +113,31 @@ impl Explainer<'_> {
                 "",
                 (LineTopic::FinalState, text),
             );
+        }
+    }
+
+    /// Shows where the leader, a node that is behind, and the node that has been silent for longest are blocked.
+    pub(in crate::why) fn show_stacks(&mut self) {
+        let recording = self.recording;
+        let end = recording.moments().len() - 1;
+        let has_stacks =
+            |node: &NodeId| recording.stacks.get(node.slot()).is_some_and(|stacks| !stacks.is_empty());
+        let mut nodes = Vec::from_iter(self.node_ids().filter(has_stacks));
+        nodes.sort_by_cached_key(|node| {
+            self.records(0, usize::MAX)
+                .rfind(|(_, record)| record.node == *node && is_sent(record))
+                .map(|(pos, _)| pos)
+        });
+        let leader = nodes.iter().find(|node| recording.state(**node, end).role == Role::Leader);
+        let behind = nodes.iter().find(|node| self.failing_nodes & node.bit() != 0);
+        for &node in [leader, behind, nodes.first()].into_iter().flatten() {
+            let stacks = &recording.stacks[node.slot()];
+            let (shown, omitted) = stacks.split_at(stacks.len().min(MAX_SHOWN_STACKS));
+            let mut text = format!("{node} waits here at the end: {}", shown.join("; "));
+            if !omitted.is_empty() {
+                text += &format!("; and in {}", pluralize(omitted.len() as u64, "other place"));
+            }
+            self.add_step_line(Priority::STACKS, node, end, "", text);
         }
     }
 

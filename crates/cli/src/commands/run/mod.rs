@@ -15,6 +15,7 @@ use crate::exit::Exit;
 use crate::input::batches::{
     DEFAULT_SEED_COUNT, PreparedScenario, load_scenarios, prepare_scenarios, requested_seeds,
 };
+use crate::input::limitations::declared_gaps;
 use crate::input::load::LoadedScenario;
 use crate::output::campaign::report_environment;
 use crate::output::progress::RunProgress;
@@ -26,11 +27,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use whitewater_campaign::batch::Batch;
 use whitewater_campaign::fuzz::CauseCounts;
-use whitewater_campaign::internal::passes_with_ordered_writes;
 use whitewater_campaign::internal::run_with_outline;
+use whitewater_campaign::internal::{Advice, advise};
 use whitewater_campaign::run::{RunEvent, RunOptions};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
+use whitewater_report::internal::TestReportExt;
 use whitewater_report::run_json::CommandSummary;
 use whitewater_report::subject::{CommandOptions, start_message};
 use whitewater_report::test_report::TestReport;
@@ -92,11 +94,14 @@ pub(crate) fn run_scenarios(
         node_logs::print_hidden_stderr_note();
     }
     let export_result = export_files.write(&rows, &summaries, &options.settings);
-    let needs_reordering = all_pass_with_ordered_writes(&rows, &summaries, &options.settings);
+    let advice = advise_on_runs(&rows, &summaries, &options.settings);
     let mut report =
         TestReport::of_scenarios(rows.iter().map(|row| row.scenario_info.clone()).collect(), summaries);
     report.causes = causes;
-    report.passes_with_ordered_writes = needs_reordering;
+    report.advice = advice;
+    for (what, remedy) in declared_gaps(&rows) {
+        report.add_untested_part(&what, &remedy);
+    }
     report.suggests_known_failures = global_args.project.is_some() || global_args.verbose;
     report.interrupted = stop_flag.load(Ordering::Relaxed);
     let exit = export_result.map_or_else(print_error, |()| report.status().into());
@@ -109,23 +114,15 @@ pub(crate) fn run_scenarios(
     printer.finish(&report, command_summary).map(|()| exit)
 }
 
-/// Returns true if some violations were explained, and all of them are due to reordered writes.
-fn all_pass_with_ordered_writes(
-    rows: &[PreparedScenario<'_>],
-    summaries: &[Summary],
-    settings: &Settings,
-) -> bool {
-    let mut runs = rows
+/// Examines the violations that were explained.
+fn advise_on_runs(rows: &[PreparedScenario<'_>], summaries: &[Summary], settings: &Settings) -> Advice {
+    let runs = rows
         .iter()
         .zip(summaries)
         .filter(|(_, summary)| summary.violated > 0)
         .filter_map(|(row, summary)| Some((row.batch.as_ref().ok()?, summary)))
-        .flat_map(|(batch, summary)| summary.stories.keys().map(move |seed| (batch, *seed)))
-        .peekable();
-    runs.peek().is_some()
-        && runs.all(|(batch, seed)| {
-            passes_with_ordered_writes(batch.new_runner().as_mut(), batch.plan(seed), settings)
-        })
+        .flat_map(|(batch, summary)| summary.stories.keys().map(move |seed| (batch, *seed)));
+    advise(&Vec::from_iter(runs), settings)
 }
 
 /// The scenario whose variants are to be compared, if the command is a comparison.

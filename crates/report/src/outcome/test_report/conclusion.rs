@@ -2,6 +2,7 @@
 //! counts, and notes on what was not checked.
 
 use crate::encoding::exemptions::WaiverJson;
+use crate::outcome::test_report::advice::advice_notes;
 use crate::outcome::test_report::component::component_notes;
 use crate::outcome::test_report::exemptions::KnownFailureResult;
 use crate::outcome::test_report::parts::{PartRuns, saturating_sum};
@@ -198,11 +199,7 @@ impl TestReport {
         let mut notes: Vec<String> =
             self.coverage_summary_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
         notes.extend(DESIGN_REASONS.iter().filter_map(|reason| self.skipped_liveness_check_note(reason)));
-        notes.extend(self.passes_with_ordered_writes.then(|| {
-            "the failure needs a crash that keeps only some unsynced writes, and its run passes if disks keep their \
-             order; if your storage does, set `ordered_writes = true` under [assume] in whitewater.toml"
-                .to_owned()
-        }));
+        notes.extend(advice_notes(self.advice));
         notes.extend(self.components.iter().flat_map(component_notes));
         notes.extend(self.exemption_notes());
         for ((subject, summary), &skipped_runs) in self.record.results().into_iter().zip(&self.skipped_runs) {

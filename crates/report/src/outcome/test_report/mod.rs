@@ -2,6 +2,7 @@
 //!
 //! The exit code and every output format take the result from [`TestReport`], so they cannot disagree.
 
+mod advice;
 pub(crate) mod component;
 pub(crate) mod conclusion;
 mod exemptions;
@@ -23,6 +24,7 @@ use crate::outcome::record::{Record, Shards};
 use crate::subject::Subject;
 use std::collections::BTreeMap;
 use whitewater_campaign::fuzz::CauseCounts;
+use whitewater_campaign::internal::Advice;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
@@ -64,9 +66,9 @@ pub struct TestReport {
     /// Whether the text output suggests `[[known_failure]]` entries for `whitewater.toml` that would
     /// accept the failures.
     pub suggests_known_failures: bool,
-    /// Whether the failures that are shown were replayed with `ordered_writes`, and passed.
+    /// What further runs have shown about the failures.
     #[doc(hidden)]
-    pub passes_with_ordered_writes: bool,
+    pub advice: Advice,
     /// For each scenario, the number of seeds skipped because the system does not support them.
     pub(crate) skipped_runs: Vec<u128>,
     /// The shard of the campaign that this command was asked to run, or `Shard::WHOLE`.
@@ -121,7 +123,7 @@ impl TestReport {
             causes: CauseCounts::default(),
             exemptions: Exemptions::default(),
             suggests_known_failures: false,
-            passes_with_ordered_writes: false,
+            advice: Advice::default(),
             record,
             interrupted: false,
             failed_fast: false,

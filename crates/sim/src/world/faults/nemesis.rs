@@ -5,7 +5,8 @@
 //! and duration of each fault come from independent random numbers.
 
 use crate::queue::event::ScheduledEvent;
-use crate::replica::System;
+use crate::replica::limitations::{needs_disk, stops_node};
+use crate::replica::{System, lacks_persistence};
 use crate::world::World;
 use crate::world::faults::FollowUp;
 use whitewater_check::types::Nanos;
@@ -179,7 +180,13 @@ impl<S: System> World<S> {
             // A scenario's `quiet` period suspends only faults. Other random actions still run.
             let is_suspended =
                 self.environment.now < self.nemesis.faults_suspended_until && choice.act.is_fault();
-            if !is_suspended && self.leaves_majority_of_disks_intact(&choice.act, target_key) {
+            // Without restarts, random crashes would soon leave no quorum.
+            let is_unsupported =
+                lacks_persistence::<S>() && (stops_node(&choice.act) || needs_disk(&choice.act));
+            if !is_suspended
+                && !is_unsupported
+                && self.leaves_majority_of_disks_intact(&choice.act, target_key)
+            {
                 self.perform_action(&choice.act, duration, target_key);
             }
         }

@@ -9,8 +9,9 @@ use crate::node::process::{DeferredEffect, InboxEvent, Shutdown, TimerState};
 use crate::queue::event::ScheduledEvent;
 use crate::record::periods::{FaultEffect, FaultKey};
 use crate::record::trace::{DiskState, RecordDetail, RecordKind};
-use crate::replica::{Ability, ElectionTimer, System};
+use crate::replica::{Ability, ElectionTimer, System, lacks_persistence};
 use crate::world::World;
+use crate::world::faults::FollowUp;
 use crate::world::faults::nemesis::DiskWipe;
 use whitewater_check::markers::{Marker, RareEvent};
 use whitewater_check::observe::{Observation, Role};
@@ -36,6 +37,9 @@ impl<S: System> World<S> {
         let process = &mut environment.processes[node.slot()];
         if !process.is_up {
             return;
+        }
+        if lacks_persistence::<S>() && !process.is_halting {
+            self.timeline.permanent_faults.push(FollowUp::Restart(node.bit()));
         }
         let unsynced_count = process.disk.unsynced_record_count();
         let is_inside_step = process.is_blocked_on_sync || process.effects_until_crash == Some(0);
@@ -123,7 +127,7 @@ impl<S: System> World<S> {
             if world.environment.processes[node.slot()].shutdown == Shutdown::Stopping {
                 world.exit(node);
             }
-            if !world.environment.processes[node.slot()].is_up {
+            if !world.environment.processes[node.slot()].is_up && !lacks_persistence::<S>() {
                 // Some implementations remain leader across a restart. Such a leader could not hear from its
                 // peers while it was down, so restart its CheckQuorum timeout.
                 world.step_down_monitor.on_resume(world.environment.current_step_of(node));

@@ -3,14 +3,14 @@
 //!
 //! The election is arranged with ordinary actions, which the action log records and the shrinker can remove.
 
-use crate::replica::{Ability, System};
+use crate::replica::{Ability, System, lacks_persistence};
 use crate::world::World;
 use crate::world::faults::FollowUp;
 use crate::world::faults::targets::pick_random_nodes;
 use whitewater_check::observe::{Kind, MessageName};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::Key;
-use whitewater_scenario::plan::{Action, AdminRequest, Interference, MessageFilter, Target};
+use whitewater_scenario::plan::{Action, AdminRequest, Direction, Interference, MessageFilter, Target};
 
 const METHOD_RNG_STREAM: u64 = 0;
 
@@ -47,7 +47,13 @@ pub(super) fn elect_after_rare_event<S: System>(world: &mut World<S>, key: Key) 
         let requests = MessageFilter { kind, from: rivals, to: u64::MAX, term: None, nth: None };
         world.perform_action(&Action::Intercept(requests, Interference::Drop), duration, key);
     }
-    world.perform_action(&Action::Crash(Target::node(leader)), duration, key);
+    let leader = Target::node(leader);
+    let fault = if lacks_persistence::<S>() {
+        Action::Isolate(leader, Direction::Both)
+    } else {
+        Action::Crash(leader)
+    };
+    world.perform_action(&fault, duration, key);
     world.perform_action(&Action::Timeout(Target::node(node)), None, key);
     Some(FollowUp::Nothing)
 }

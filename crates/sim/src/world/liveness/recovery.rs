@@ -32,7 +32,7 @@
 use crate::node::disk::DiskCondition;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::RecordKind;
-use crate::replica::System;
+use crate::replica::{System, lacks_persistence};
 use crate::verdict::RecoveryOutcome;
 use crate::world::World;
 use crate::world::faults::PermanentFaults;
@@ -247,10 +247,11 @@ impl<S: System> World<S> {
             (self.recoverable_nodes(), self.environment.keys.key(KeyPurpose::Settle, 0));
         // With membership changes, keep all nodes, because a later configuration may need a different
         // quorum. Nodes that have lost their state already count as down. The capacity check is about
-        // the nodes beyond the quorum.
+        // the nodes beyond the quorum. A node without persistence could not return to show that it catches up.
         let has_lost_nodes = self.environment.lost_state.lost_nodes() != 0;
         if self.membership.initial_members.is_some()
             || has_lost_nodes
+            || lacks_persistence::<S>()
             || self.environment.capacity.is_limited
             || key.draw(0) & 1 == 0
         {
@@ -476,7 +477,7 @@ impl<S: System> World<S> {
     /// if there is no such node.
     fn restart_recoverable_nodes(&mut self) -> bool {
         let down_nodes = self.recoverable_nodes() & !self.live_nodes();
-        if down_nodes == 0 {
+        if down_nodes == 0 || lacks_persistence::<S>() {
             return false;
         }
         self.log_action(Action::Restart(Target::Nodes(down_nodes)), None);

@@ -40,6 +40,7 @@ pub(in crate::program) fn write_event(out: &mut Vec<u8>, event: &Line<'_>) -> se
         Line::Hello { .. }
         | Line::Run {}
         | Line::Pause {}
+        | Line::Stacks { .. }
         | Line::Start(_)
         | Line::DiskFailed { .. }
         | Line::Reconnected { .. }

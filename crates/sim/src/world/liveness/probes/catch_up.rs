@@ -6,7 +6,7 @@
 
 use super::attempt::{ProbeRetryState, ProbeStatus};
 use crate::queue::event::ScheduledEvent;
-use crate::replica::System;
+use crate::replica::{System, lacks_persistence};
 use crate::world::World;
 use crate::world::liveness::stall::Stall;
 use whitewater_check::observe::Observe;
@@ -140,8 +140,9 @@ impl<S: System> World<S> {
         let (node, lag_entries) = self.probes.lag_monitor.stuck_follower.take()?;
         let is_required_follower =
             self.required_followers(self.leader()?) & self.available_nodes() & node.bit() != 0;
-        // The probe crashes the node, so the others must be able to commit without it.
+        // The probe crashes and restarts the node, so the others must be able to commit without it.
         if !is_required_follower
+            || lacks_persistence::<S>()
             || !self.has_quorum_despite_interceptions(self.available_nodes() & !node.bit())
         {
             // Report the starvation test as skipped only for a member. A removed node need not catch up.

@@ -1,0 +1,40 @@
+//! The notes that suggest an assumption or a declaration.
+
+use crate::format::pluralize;
+use whitewater_campaign::internal::Advice;
+
+pub(super) fn advice_notes(advice: Advice) -> Vec<String> {
+    let mut notes = Vec::new();
+    if advice.ordered_writes {
+        notes.push(
+            "the failure needs a crash that keeps only some unsynced writes, and its run passes if disks keep their \
+             order; if your storage does, set `ordered_writes = true` under [assume] in whitewater.toml"
+                .to_owned(),
+        );
+    }
+    if advice.no_persistence {
+        let declaration = if advice.is_for_program {
+            "`no_persistence` (in Go, `NoPersistence`)"
+        } else {
+            "`Limitation::NoPersistence`"
+        };
+        notes.push(format!(
+            "in a further run, a node forgot its term and its whole log at a restart; if this Raft has no persistence \
+             yet, declare {declaration}"
+        ));
+    }
+    if let Some(nodes) = advice.too_few_nodes {
+        let min = nodes + 1;
+        let declaration = if advice.is_for_program {
+            format!("a `min_nodes` of {min} (in Go, `MinNodes`)")
+        } else {
+            format!("`Limitation::MinNodes({min})`")
+        };
+        notes.push(format!(
+            "a failing run has a cluster of {}, and this Raft fails at that size even without faults; if it need not \
+             support that size, declare {declaration}",
+            pluralize(u64::from(nodes), "voter")
+        ));
+    }
+    notes
+}
