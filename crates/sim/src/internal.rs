@@ -2,10 +2,10 @@
 
 pub use crate::capacity::series::CapacitySample;
 pub use crate::measures::bounds::{bound_key, check_measure_bound};
+pub use crate::monitors::message_storm::MESSAGE_STORM;
 pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages, Periods};
+pub use crate::recovery::allowances::DESIGN_REASONS;
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind, SIMULATOR_LIMIT};
-pub use crate::world::liveness::allowances::DESIGN_REASONS;
-pub use crate::world::liveness::message_storm::MESSAGE_STORM;
 
 /// Functions that report whether a run ran out of memory, and whether there is enough memory to
 /// render a trace as text.

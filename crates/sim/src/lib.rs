@@ -5,7 +5,7 @@
 //!
 //! | Phase of a step | Module |
 //! |---|---|
-//! | 1. Pop the next event | `queue` |
+//! | 1. Pop the next event | [`run`], `queue` |
 //! | 2. Deliver it to a node, or queue it in the node's inbox | `world`, `node::process` |
 //! | 3. Collect the node's effects | [`replica`], [`effects`] |
 //! | 4. Update its disk, state machine and timers; reply to clients | `environment`, `node`, `clients` |
@@ -17,7 +17,9 @@
 //! | Scripted and random fault injection | `world::faults` |
 //! | Sizes, rates and processing times | `capacity` |
 //! | Administrative requests | `world::admin_requests`, [`admin_requests`] |
-//! | Recovery and the liveness check | `world::liveness` |
+//! | Health, quorums and configurations | `view` |
+//! | Step-down, livelock, storms and lags | `monitors` |
+//! | The recovery check | `recovery` |
 //! | Scenario conditions and expectations | `world::watch`, [`expectations`] |
 //! | Outages, latencies and changes of leader | `measures` |
 //! | Exhaustive schedule exploration | [`explore`] |
@@ -39,14 +41,17 @@ pub mod interleave;
 pub mod internal;
 mod measures;
 mod memory;
+mod monitors;
 mod net;
 mod node;
 mod queue;
 mod ratio;
 mod record;
+mod recovery;
 pub mod replica;
 pub mod run;
 pub mod verdict;
+mod view;
 mod world;
 
 pub use crate::record::actions;
@@ -55,12 +60,12 @@ pub use crate::record::contents;
 pub use crate::record::decoded;
 pub use crate::record::trace;
 
+pub use recovery::stall;
 pub use replica::effects;
 #[doc(no_inline)]
 pub use whitewater_scenario::{
     distribution, draws, family, ladder, measure, per_node, plan, predicate, scenario, text,
 };
-pub use world::liveness::stall;
 pub use world::panic;
 pub use world::{expectations, scene};
 

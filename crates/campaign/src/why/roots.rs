@@ -4,8 +4,9 @@
 use crate::recording::Moment;
 use crate::recording::indexed_trace::is_sent;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::format::nodes_in_mask;
-use crate::why::format::{format_admin_request, format_entry_with_command, format_message, format_trigger};
+use crate::why::format::{
+    format_admin_request, format_entry_with_command, format_message, format_trigger, nodes_in_mask,
+};
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;

@@ -2,10 +2,9 @@
 //! of the system under test, the retried saved failures and the checkpoint.
 
 use crate::args::{FuzzArgs, GlobalArgs};
-use crate::campaign::checkpoint;
-use crate::campaign::identity;
 use crate::campaign::retry::regressions::RegressionResults;
 use crate::campaign::retry::saved_failures::{RetriedCapsule, retry_saved_failures};
+use crate::campaign::{checkpoint, identity};
 use crate::error::CliError;
 use crate::input::batches::PreparedScenario;
 use crate::output::capsule_store::{CapsuleStore, ProtectedCapsule, file_name};
@@ -17,8 +16,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::fuzz::{CauseCounts, FuzzOptions, Job, ResumeState};
 use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::internal::Advice;
-use whitewater_campaign::internal::Resumption;
+use whitewater_campaign::internal::{Advice, Resumption};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;

@@ -142,6 +142,20 @@ fn sibling_modules_have_no_import_cycles() {
     assert!(module_count > 300, "only {module_count} modules were read");
 }
 
+#[test]
+fn view_monitors_and_recovery_know_neither_the_world_nor_the_system() {
+    for folder in ["view", "monitors", "recovery"] {
+        let mut modules = BTreeMap::new();
+        collect_sources(&Path::new(REPO_ROOT).join("crates/sim/src").join(folder), &[], &mut modules);
+        assert!(modules.len() > 5, "only {} modules of {folder} were read", modules.len());
+        for (module, text) in modules {
+            let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
+            let name = words.find(|word| ["World", "world", "System", "Replica"].contains(word));
+            assert_eq!(name, None, "in {folder}::{}", module.join("::"));
+        }
+    }
+}
+
 /// Maps each subcommand module in `cli/src/commands` to the other subcommand modules that it
 /// imports from. Modules without such imports are omitted.
 fn imports_between_commands(sources: &BTreeMap<ModulePath, String>) -> ImportGraph {

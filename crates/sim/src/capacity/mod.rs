@@ -1,7 +1,7 @@
 //! The state of a scenario's `capacity`: the sizes of messages, and the queues of links, disks and state machines.
 //!
 //! Sizes are only numbers. `environment::capacity` passes messages, fsyncs and work through the queues,
-//! `world::capacity` measures the result, and `world::liveness::capacity` judges it.
+//! `monitors::capacity` measures the result, and `recovery::capacity` judges it.
 
 pub(crate) mod pipe;
 pub(crate) mod series;

@@ -4,6 +4,7 @@
 //! environment works with any system under test, because it reads only a message's Raft-level
 //! summary (`MessageInfo`).
 
+mod backlog;
 mod capacity;
 pub(crate) mod client_messages;
 mod client_routes;

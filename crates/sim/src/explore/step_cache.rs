@@ -1,9 +1,8 @@
 //! A cache of step results, keyed by the node's state and the event that it handles.
 
 use crate::explore::cluster::{ReplayCluster, StepResult};
-use crate::explore::model;
 use crate::explore::state::{ExplorerState, InFlightMessage};
-use crate::explore::{AFTER_LAST_EFFECT, Bounds, Choice, ExploreEvent, FingerprintMap, Granularity};
+use crate::explore::{AFTER_LAST_EFFECT, Bounds, Choice, ExploreEvent, FingerprintMap, Granularity, model};
 use crate::replica::{System, Unsupported, lacks_persistence};
 use crate::world::systems::{NodeSystems, cannot_force_timeout_error};
 use std::rc::Rc;

@@ -3,5 +3,6 @@
 pub(crate) mod clock;
 pub(crate) mod disk;
 pub(crate) mod process;
+pub(crate) mod selection;
 pub(crate) mod state_machine;
 pub(crate) mod state_machines;

@@ -9,5 +9,6 @@ pub(crate) mod digest;
 pub(crate) mod node_log;
 pub(crate) mod outline;
 pub(crate) mod periods;
+pub(crate) mod request_outcomes;
 pub mod trace;
 pub(crate) mod trace_buffer;

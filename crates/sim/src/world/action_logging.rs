@@ -38,7 +38,7 @@ impl<S: System> World<S> {
             action_log.end_active_faults(now);
         }
         // Log only real changes: crashes of running nodes and restarts of stopped ones.
-        let stopped_nodes = self.nodes_where(|node| !self.environment.processes[node.slot()].is_up);
+        let stopped_nodes = self.view().nodes_where(|node| !self.environment.processes[node.slot()].is_up);
         self.log_action(Action::Crash(Target::Nodes(nodes_to_crash & !stopped_nodes)), None);
         self.log_action(Action::Restart(Target::Nodes(nodes_to_restart & stopped_nodes)), None);
     }

@@ -6,12 +6,14 @@
 
 use crate::node::disk::DiskCondition;
 use crate::node::process::InboxEvent;
+use crate::node::selection::pick_random_nodes;
+use crate::record::request_outcomes::{
+    DiskReplacement, DiskReplacementWait, MembershipChangeRequest, PendingMembershipChange,
+};
 use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::FollowUp;
 use crate::world::faults::operator::is_operator_action;
-use crate::world::faults::targets::pick_random_nodes;
-use crate::world::request_outcomes::{DiskReplacement, DiskReplacementWait, MembershipChangeRequest};
 use crate::world::scene::ClusterState;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
@@ -20,24 +22,6 @@ use whitewater_scenario::draws::Key;
 use whitewater_scenario::family::Family;
 use whitewater_scenario::plan::{Action, AdminRequest, MembershipChange, Target};
 use whitewater_scenario::text::nodes_in_mask;
-
-/// A membership change that the simulator, acting as administrator, retries until it commits.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct PendingMembershipChange {
-    change: MembershipChange,
-    /// The position of the change in `AdminRequestLog::membership_changes`.
-    change_id: u32,
-    /// If the change removes a node for a disk replacement, the position of that replacement in
-    /// `AdminRequestLog::disk_replacements`.
-    replacement_index: Option<usize>,
-}
-
-impl PendingMembershipChange {
-    /// Returns true if the committed membership `members` already reflects the change.
-    fn is_reflected_in(&self, members: Option<Membership>) -> bool {
-        members.is_some_and(|members| self.change.apply_to(members) == members)
-    }
-}
 
 impl<S: System> World<S> {
     /// Sends an admin request to the nodes in the bitmask `nodes`. `recipient` is the unresolved target
@@ -108,7 +92,9 @@ impl<S: System> World<S> {
                 // Only a transfer from a leader to a live voter can succeed. Remember such a transfer, so
                 // that the liveness check can retry it if it does not complete.
                 if let Some(term) = world.term_if_leader(node)
-                    && target_mask & world.live_nodes() & world.membership.committed_configs.members().voters
+                    && target_mask
+                        & world.view().live_nodes()
+                        & world.membership.committed_configs.members().voters
                         != 0
                 {
                     world.admin_requests.unfinished_transfer = Some((target, term));
@@ -207,14 +193,14 @@ impl<S: System> World<S> {
         replacement_index: Option<usize>,
     ) -> Option<()> {
         let change_id = self.add_retried_change(change, replacement_index)?;
-        self.leader().into_iter().for_each(|leader| self.send_membership_change(leader, change_id));
+        self.view().leader().into_iter().for_each(|leader| self.send_membership_change(leader, change_id));
         Some(())
     }
 
     /// Starts to replace the disks of `nodes`: each node is removed, wiped, restarted and added again
     /// in its former role. Returns `None` if no voter would remain, or a wiped node could elect itself.
     fn replace_disks(&mut self, nodes: u64) -> Option<()> {
-        let members = self.current_members();
+        let members = self.view().current_members();
         if members.voters & !nodes == 0 || self.includes_former_sole_voter(nodes) {
             return None;
         }
@@ -243,7 +229,7 @@ impl<S: System> World<S> {
         let includes_node = |members: Membership| members.all_nodes() & node.bit() != 0;
         let has_not_applied_removal = |member: &NodeId| {
             self.environment.observations[member.slot()].last_applied < committed_configs.config_entry_index()
-                || includes_node(self.membership_of_node(*member))
+                || includes_node(self.view().membership_of_node(*member))
         };
         // A member that has lost its state will never apply the removal, and cannot be elected.
         let working_members =
@@ -253,7 +239,7 @@ impl<S: System> World<S> {
             Some(DiskReplacementWait::Removal)
         } else if let Some(member) = nodes_in_mask(working_members).find(has_not_applied_removal) {
             Some(DiskReplacementWait::LaggingMember(member))
-        } else if self.wipe_enables_stale_quorum(node) {
+        } else if self.view().wipe_enables_stale_quorum(node) {
             Some(DiskReplacementWait::StaleQuorumCatchUp)
         } else {
             // Wait for the node's in-flight messages. A leader would take a delayed acknowledgement as
@@ -313,17 +299,17 @@ impl<S: System> World<S> {
         change: MembershipChange,
         replacement_index: Option<usize>,
     ) -> Option<u32> {
-        if change.apply_to(self.current_members()).voters == 0 {
+        if change.apply_to(self.view().current_members()).voters == 0 {
             return None;
         }
         // Consume the last configuration that a node reported as committed. That report may complete
         // earlier changes, but must not complete the new one.
         let reported_members = self.environment.committed_membership.take();
-        self.membership
+        self.admin_requests
             .pending_changes
             .retain(|change| change.replacement_index.is_some() || !change.is_reflected_in(reported_members));
         let change_id = self.record_membership_change(change, true);
-        self.membership.pending_changes.push(PendingMembershipChange {
+        self.admin_requests.pending_changes.push(PendingMembershipChange {
             change,
             change_id,
             replacement_index,
@@ -334,8 +320,8 @@ impl<S: System> World<S> {
 
     /// The next configuration for `change` at `node`. `None` if its system does not support the change.
     fn configuration_to_request(&self, node: NodeId, change: MembershipChange) -> Option<Membership> {
-        let current_members = self.membership_of_node(node);
-        self.supported_request(node, current_members, change.apply_to(current_members))
+        let current_members = self.view().membership_of_node(node);
+        self.view().supported_request(node, current_members, change.apply_to(current_members))
     }
 
     /// Asks `node` to switch to the configuration that results from applying `change` to the node's
@@ -364,18 +350,18 @@ impl<S: System> World<S> {
     /// committed.
     pub(crate) fn retry_membership_change(&mut self, change_id: u32) {
         let Some(pending_index) =
-            self.membership.pending_changes.iter().position(|change| change.change_id == change_id)
+            self.admin_requests.pending_changes.iter().position(|change| change.change_id == change_id)
         else {
             return;
         };
-        let pending_change = self.membership.pending_changes[pending_index];
+        let pending_change = self.admin_requests.pending_changes[pending_index];
         let is_complete = match pending_change.replacement_index {
             Some(replacement_index) => self.recovery.is_none() && self.prepare_disk_swap(replacement_index),
             None => pending_change.is_reflected_in(self.environment.committed_membership),
         };
         // Retries stop when the recovery phase begins. The liveness check retries unfinished changes later.
         if is_complete || self.recovery.is_some() {
-            self.membership.pending_changes.remove(pending_index);
+            self.admin_requests.pending_changes.remove(pending_index);
             if let Some(replacement_index) =
                 pending_change.replacement_index.filter(|_| self.recovery.is_none())
             {
@@ -386,7 +372,7 @@ impl<S: System> World<S> {
         // Once the node's removal is committed, a disk replacement only waits until the wipe is safe.
         let is_removal_committed = pending_change.replacement_index.is_some()
             && pending_change.is_reflected_in(Some(self.membership.committed_configs.members()));
-        if let Some(leader) = self.leader().filter(|_| !is_removal_committed) {
+        if let Some(leader) = self.view().leader().filter(|_| !is_removal_committed) {
             self.send_membership_change(leader, change_id);
         }
         self.schedule_change_retry(change_id);

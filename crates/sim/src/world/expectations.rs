@@ -4,6 +4,7 @@ pub use crate::verdict::{RECOVERY_EXPECTATION_KEY, RECOVERY_SKIPPED_KEY, SEARCH_
 pub use whitewater_scenario::text::format_duration;
 
 use crate::measures::bounds::check_measure_bound;
+use crate::recovery::diagnosis::RecoveryReport;
 use crate::replica::System;
 use crate::verdict::ExpectationResult;
 use crate::verdict::kind::ExpectationKind;
@@ -27,9 +28,10 @@ impl<S: System> World<S> {
         &self,
         ended_normally: bool,
         measurements: &Measurements<'_>,
+        recovery: &RecoveryReport,
     ) -> Vec<ExpectationResult> {
         let violated_property = self.violated_safety_property();
-        let stall = self.liveness_violation();
+        let stall = recovery.stall.as_ref().map(|stall| stall.finding.clone());
         let is_applicable = |expectation: &&WatchedExpectation| match expectation.quantifier {
             _ if expectation.depends_on_final_state() => stall.is_none() && ended_normally,
             Quantifier::BeforeRecovery => expectation.result_before_recovery.is_some(),
@@ -46,7 +48,7 @@ impl<S: System> World<S> {
             .collect();
         let plan_expectations = self.plan.expect.iter().enumerate();
         indexed_results.extend(plan_expectations.filter_map(|(index, expectation)| {
-            Some((index, self.evaluate_run_expectation(expectation, measurements)?))
+            Some((index, self.evaluate_run_expectation(expectation, measurements, recovery)?))
         }));
         // Conditions and other expectations were evaluated separately, so restore the scenario's order.
         indexed_results.sort_by_key(|(index, _)| *index);
@@ -54,12 +56,12 @@ impl<S: System> World<S> {
             indexed_results.into_iter().map(|(_, result)| result).collect();
         let per_run_bounds = self.environment.metrics.settings.bounds.iter();
         results.extend(per_run_bounds.map(|bound| check_measure_bound(*bound, measurements, self.plan.free)));
-        results.extend_from_slice(&self.capacity_monitor.results);
-        results.extend(self.liveness_skip_reason().map(|reason| ExpectationResult {
+        results.extend_from_slice(&self.monitors.capacity.results);
+        results.extend(recovery.skip_reason.clone().map(|reason| ExpectationResult {
             held: true,
             ..unmet_expectation(ExpectationKind::RecoverySkipped, reason)
         }));
-        let skipped_check_text = self.probes.first_skipped_check.map(str::to_owned);
+        let skipped_check_text = recovery.skipped_check.map(str::to_owned);
         results.extend(skipped_check_text.map(|reason| ExpectationResult {
             held: true,
             ..unmet_expectation(ExpectationKind::ProbeOmitted, reason)
@@ -90,7 +92,7 @@ impl<S: System> World<S> {
     }
 
     /// Every violated property, most severe first: safety, then liveness, then protocol invariants.
-    fn violated_properties(&self) -> Vec<Property> {
+    fn violated_properties(&self, recovery: &RecoveryReport) -> Vec<Property> {
         let violated_invariants = self
             .environment
             .checks
@@ -98,7 +100,7 @@ impl<S: System> World<S> {
             .invariant_violations()
             .iter()
             .map(|violation| violation.finding.property);
-        let liveness_property = self.liveness_violation().map(|stall| stall.property);
+        let liveness_property = recovery.stall.as_ref().map(|stall| stall.finding.property);
         self.violated_safety_property()
             .into_iter()
             .chain(liveness_property)
@@ -112,6 +114,7 @@ impl<S: System> World<S> {
         &self,
         expectation: &Expect,
         measurements: &Measurements<'_>,
+        recovery: &RecoveryReport,
     ) -> Option<ExpectationResult> {
         let counters = &self.environment.counters;
         let make_result = |passed: bool, kind: ExpectationKind<'_>, measured: String| ExpectationResult {
@@ -122,7 +125,7 @@ impl<S: System> World<S> {
         };
         Some(match expectation {
             Expect::Violates(property) => {
-                let violated_properties = self.violated_properties();
+                let violated_properties = self.violated_properties(recovery);
                 let passed = violated_properties.contains(property);
                 let reported_property = if passed { Some(property) } else { violated_properties.first() };
                 let measured = match S::waives().contains(property) {
@@ -139,7 +142,10 @@ impl<S: System> World<S> {
             Expect::CommittedAtLeast(min_commits) => {
                 // The expected minimum excludes commands issued during the recovery phase, such as the
                 // liveness check's own writes.
-                let commits = counters.commits.saturating_sub(self.commits_during_recovery());
+                let later_commits = recovery
+                    .started_at
+                    .map_or(0, |time| self.environment.checks.count_commands_not_invoked_before(time));
+                let commits = counters.commits.saturating_sub(later_commits);
                 make_result(
                     commits >= *min_commits,
                     ExpectationKind::CommittedAtLeast(&min_commits.to_string()),
@@ -166,13 +172,21 @@ impl<S: System> World<S> {
         }
     }
 
-    pub(crate) fn condition_result(&self, expectation: &WatchedExpectation) -> ExpectationResult {
+    /// Saves the results that depend on the final state, before the last probes change the cluster.
+    pub(super) fn save_final_results(&mut self) {
+        for position in 0..self.expectation_watcher.expectations.len() {
+            let expectation = &self.expectation_watcher.expectations[position];
+            self.expectation_watcher.expectations[position].result_before_probes =
+                expectation.depends_on_final_state().then(|| self.condition_result(expectation));
+        }
+    }
+
+    fn condition_result(&self, expectation: &WatchedExpectation) -> ExpectationResult {
         let before_recovery = expectation.result_before_recovery.as_ref();
         let saved_result = before_recovery.filter(|_| !expectation.depends_on_final_state());
         // Prefer a saved result, because the recovery phase and its liveness checks have changed the
         // cluster.
-        if let Some(result) = saved_result.or(self.probes.result_before_probes(expectation.expectation_index))
-        {
+        if let Some(result) = saved_result.or(expectation.result_before_probes.as_ref()) {
             return result.clone();
         }
         let mut result = self.evaluate_condition(expectation);

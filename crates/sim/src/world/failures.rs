@@ -3,6 +3,7 @@
 //! The checkers filter protocol invariant violations themselves. This module filters safety
 //! violations, panics, liveness stalls and unmet expectations.
 
+use crate::recovery::diagnosis::{RecoveryReport, StallReport};
 use crate::replica::System;
 use crate::verdict::ExpectationResult;
 use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
@@ -36,6 +37,7 @@ impl<S: System> World<S> {
         panic_finding: Option<Finding>,
         ended_normally: bool,
         measurements: &Measurements<'_>,
+        recovery: &RecoveryReport,
         exemptions: &Exemptions,
     ) -> ReportableFailures {
         let findings = self.environment.checks.findings();
@@ -55,16 +57,16 @@ impl<S: System> World<S> {
         let violation = panic_finding
             .filter(|finding| record_cause(panic_cause(finding)))
             .or_else(|| safety_violation.cloned());
-        let stall = self.liveness_violation().filter(|_| !exemptions.waives(Property::Progress));
+        let stall = recovery.stall.as_ref().filter(|_| !exemptions.waives(Property::Progress));
         let stopped_by_failure = findings.safety_violation().is_some() || stall.is_some();
-        let reported_stall = stall.filter(|_| {
+        let reported_stall = stall.filter(|stall| {
             // Use `fold` rather than `any`, which would short-circuit before every cause is recorded.
-            self.reportable_stall_causes(exemptions)
+            self.reportable_stall_causes(stall, exemptions)
                 .into_iter()
                 .map(&mut record_cause)
                 .fold(false, BitOr::bitor)
         });
-        let mut expectations = self.evaluate_expectations(ended_normally, measurements);
+        let mut expectations = self.evaluate_expectations(ended_normally, measurements, recovery);
         expectations.retain(|result| result.kind() != ExpectationKind::Recovery || reported_stall.is_some());
         for result in expectations.iter_mut().filter(|result| !result.over_seeds) {
             if let ExpectationKind::Violation(property) = result.kind() {
@@ -95,14 +97,14 @@ impl<S: System> World<S> {
         }
         causes.sort();
         causes.dedup();
-        ReportableFailures { violation, liveness_violation: reported_stall, expectations, causes }
+        let liveness_violation = reported_stall.map(|stall| stall.finding.clone());
+        ReportableFailures { violation, liveness_violation, expectations, causes }
     }
 
-    fn reportable_stall_causes(&self, exemptions: &Exemptions) -> Vec<Cause> {
-        let mut causes =
-            Vec::from_iter(self.stall_causes().iter().map(|text| Cause::new(Property::Progress, text)));
+    fn reportable_stall_causes(&self, stall: &StallReport, exemptions: &Exemptions) -> Vec<Cause> {
+        let mut causes = Vec::from_iter(stall.causes.iter().map(|text| Cause::new(Property::Progress, text)));
         let old_format_causes =
-            self.legacy_stall_symptoms().into_iter().map(|symptom| self.scenario_specific_cause(symptom));
+            stall.legacy_symptoms.iter().map(|symptom| self.scenario_specific_cause(symptom));
         let listed_old_format_cause = old_format_causes.into_iter().find(|cause| exemptions.is_listed(cause));
         // Earlier releases identified a known liveness failure by symptom and scenario name. An entry in that
         // old format covers every cause that has no entry of its own. While the known-failure list is being

@@ -1,22 +1,39 @@
-//! The simulator's main loop: pops the next event, passes it to a replica, and checks the result.
+//! The cluster: handles one event by passing it to a replica, and checks the result. `run` has the loop.
 //!
 //! Every step takes the same path: the replica handles an event, its effects run, and its new state
 //! is observed, checked and hashed into the run's digest. This file contains only that path.
 //! Faults, the scenario's timeline and the end of a run have their own modules.
 
+/// Like [`World::view`], but leaves the monitors free to be changed.
+macro_rules! view {
+    ($world:ident) => {
+        crate::view::ClusterView {
+            plan: &$world.plan,
+            environment: &$world.environment,
+            replicas: &$world.replicas,
+            declarations: &$world.systems,
+            membership: &$world.membership,
+            admin_requests: &$world.admin_requests,
+            permanent_faults: &$world.timeline.permanent_faults,
+            disk_wipes: &$world.nemesis.disk_wipes,
+            delivery_times: &$world.delivery_times,
+            observed_design: &$world.observed_design,
+            recovery: &$world.recovery,
+            current_node: $world.current_node,
+        }
+    };
+}
+
 pub(crate) mod action_logging;
 pub(crate) mod admin_requests;
-pub(crate) mod capacity;
-mod change_limits;
+mod controls;
 pub mod expectations;
 pub(crate) mod failures;
 pub(crate) mod faults;
 pub(crate) mod linearizability;
-pub(crate) mod liveness;
-pub(crate) mod members;
+mod monitoring;
 pub mod panic;
 pub(crate) mod replica_calls;
-pub(crate) mod request_outcomes;
 pub mod scene;
 pub(crate) mod start;
 pub(crate) mod systems;
@@ -26,29 +43,23 @@ use crate::clients::{Request, Response};
 use crate::contract_types::{Timer, TimerId};
 use crate::environment::Environment;
 use crate::environment::node_messages::Envelope;
+use crate::monitors::Monitors;
 use crate::net::payloads::Payloads;
 use crate::node::disk::DiskCondition;
 use crate::node::process::{InboxEvent, Shutdown, TimerStatus};
 use crate::queue::EventQueue;
 use crate::queue::event::ScheduledEvent;
+use crate::record::request_outcomes::AdminRequestLog;
 use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::effects::Effects;
 use crate::replica::{Event, Message, Replica, System, lacks_persistence};
 use crate::verdict::StepDigest;
-use crate::world::capacity::CapacityMonitor;
+use crate::view::delivery_times::DeliveryTimes;
+use crate::view::design::ObservedDesign;
+use crate::view::members::MembershipTracker;
+use crate::view::{ClusterView, RecoveryPhase};
 use crate::world::faults::nemesis::Nemesis;
 use crate::world::faults::timeline::Timeline;
-use crate::world::liveness::allowances::ObservedDesign;
-use crate::world::liveness::capacity::CapacityCheck;
-use crate::world::liveness::delivery_times::DeliveryTimes;
-use crate::world::liveness::livelock::LivelockDetector;
-use crate::world::liveness::message_storm::StormDetector;
-use crate::world::liveness::passive_stages::PassiveStageState;
-use crate::world::liveness::probes::LivenessProbeState;
-use crate::world::liveness::recovery::RecoveryState;
-use crate::world::liveness::step_down::StepDownMonitor;
-use crate::world::members::MembershipTracker;
-use crate::world::request_outcomes::AdminRequestLog;
 use crate::world::scene::RunObserver;
 use crate::world::systems::NodeSystems;
 use crate::world::watch::ExpectationWatcher;
@@ -71,23 +82,13 @@ pub(crate) struct World<S: System> {
     /// The state of the random fault injector.
     pub nemesis: Nemesis,
     pub expectation_watcher: ExpectationWatcher,
-    pub step_down_monitor: StepDownMonitor,
-    pub recovery: Option<RecoveryState>,
-    /// The state of the first two recovery stages, in which the simulator only watches the cluster recover.
-    pub passive_stages: PassiveStageState,
-    pub capacity_monitor: CapacityMonitor,
-    pub capacity_check: CapacityCheck,
+    pub monitors: Monitors,
+    /// `None` until the faults have ended.
+    pub recovery: Option<RecoveryPhase>,
     pub delivery_times: DeliveryTimes,
     pub observed_design: ObservedDesign,
-    /// The state of the liveness probes, which retry unfinished requests on the recovered cluster.
-    pub probes: LivenessProbeState,
     pub admin_requests: AdminRequestLog,
     pub membership: MembershipTracker,
-    pub livelock_detector: LivelockDetector,
-    pub storm_detector: StormDetector,
-    /// Whether the fault phase is over. Set only in a run without a recovery phase, where that ends the
-    /// run.
-    pub has_fault_phase_ended: bool,
     /// Whether code of the system under test is executing, so that a panic is attributed to the node.
     pub is_in_system_code: bool,
     /// The node that handles the current step.
@@ -98,6 +99,15 @@ pub(crate) struct World<S: System> {
     pub observer: Option<Box<dyn RunObserver>>,
     /// Whether the observer has stopped the run.
     pub stop_requested: bool,
+}
+
+/// An event that concerns the recovery check, and that the cluster therefore leaves to its caller.
+pub(crate) enum DriverEvent {
+    /// The fault phase is over, or a timer of the recovery check has fired.
+    Timer,
+    /// A request has reached a live node, and the recovery check may drop it.
+    Request(Request),
+    CapacitySample,
 }
 
 impl<S: System> World<S> {
@@ -131,19 +141,12 @@ impl<S: System> World<S> {
             timeline: Timeline::new(&plan, &environment.keys),
             nemesis: Nemesis::new(&plan, &environment.keys),
             expectation_watcher: ExpectationWatcher::new(&plan),
-            step_down_monitor: StepDownMonitor::default(),
+            monitors: Monitors::new(&plan),
             recovery: None,
-            passive_stages: PassiveStageState::default(),
-            capacity_monitor: CapacityMonitor::default(),
-            capacity_check: CapacityCheck::default(),
             delivery_times: DeliveryTimes::default(),
             observed_design: ObservedDesign::default(),
-            probes: LivenessProbeState::default(),
             admin_requests: AdminRequestLog::default(),
             membership: MembershipTracker::new(&plan, quorum_sizes),
-            livelock_detector: LivelockDetector::default(),
-            storm_detector: StormDetector::new(&plan),
-            has_fault_phase_ended: false,
             is_in_system_code: false,
             current_node: NodeId(0),
             step_digests: None,
@@ -162,29 +165,34 @@ impl<S: System> World<S> {
         (0..self.plan.nodes).map(NodeId)
     }
 
-    /// Takes the next event from the queue and handles it. Returns false if the queue is empty.
     #[inline(always)]
-    pub(crate) fn handle_next_event(&mut self) -> bool {
-        let Some((time, packed_event)) = self.environment.queue.pop() else { return false };
+    pub(crate) fn view(&self) -> ClusterView<'_> {
+        view!(self)
+    }
+
+    /// Takes the next event from the queue, and advances the time to it.
+    #[inline(always)]
+    pub(crate) fn next_event(&mut self) -> Option<ScheduledEvent> {
+        let (time, packed_event) = self.environment.queue.pop()?;
+        debug_assert!(time >= self.environment.now, "time goes back from {} to {time}", self.environment.now);
         self.environment.now = time;
         self.environment.counters.event_count += 1;
-        self.dispatch(ScheduledEvent::unpack(packed_event));
-        true
+        Some(ScheduledEvent::unpack(packed_event))
     }
 
     /// Handles an event that is due.
     #[inline(always)]
-    pub(crate) fn dispatch(&mut self, event: ScheduledEvent) {
+    pub(crate) fn dispatch(&mut self, event: ScheduledEvent) -> Option<DriverEvent> {
         match event {
             ScheduledEvent::DeliverMessage(message_slot) => self.deliver_unless_clogged(message_slot),
             ScheduledEvent::Timer(node, timer) => self.on_timer(node, timer),
             ScheduledEvent::SyncCompleted(node, incarnation) => self.on_sync_done(node, incarnation),
             ScheduledEvent::NextClientRequest(client) => self.on_client_tick(client),
-            ScheduledEvent::DeliverRequest(request_slot) => self.on_request(request_slot),
+            ScheduledEvent::DeliverRequest(request_slot) => return self.on_request(request_slot),
             ScheduledEvent::TimelineAction(action_index) => self.run_timeline_action(action_index),
             ScheduledEvent::ActionFollowUp(follow_up_index) => self.run_follow_up(follow_up_index),
             ScheduledEvent::InjectRandomFault(rule_index) => self.inject_random_fault(rule_index),
-            ScheduledEvent::PhaseEnd => self.on_phase_timer(),
+            ScheduledEvent::PhaseEnd => return Some(DriverEvent::Timer),
             ScheduledEvent::DeliverResponse(response_slot) => self.on_response(response_slot),
             ScheduledEvent::ClientTimeout(session) => self.environment.handle_client_timeout(session),
             ScheduledEvent::Reconnect(a, b) => self.reconnect(a, b),
@@ -193,8 +201,9 @@ impl<S: System> World<S> {
                     self.resume_after_sync(node);
                 }
             }
-            ScheduledEvent::SampleCapacity => self.sample_capacity(),
+            ScheduledEvent::SampleCapacity => return Some(DriverEvent::CapacitySample),
         }
+        None
     }
 
     fn deliver_unless_clogged(&mut self, message_slot: u32) {
@@ -291,7 +300,9 @@ impl<S: System> World<S> {
             if let Some(delay) = operation.next_request_delay {
                 environment.schedule(delay, ScheduledEvent::NextClientRequest(client));
             }
-            self.sample_follower_lag_if_due();
+            if self.monitors.lag.is_due(self.environment.now) {
+                self.sample_follower_lag();
+            }
         }
     }
 
@@ -304,21 +315,25 @@ impl<S: System> World<S> {
         }
     }
 
-    fn on_request(&mut self, request_slot: u32) {
-        let request = self.environment.requests[request_slot].take();
+    fn on_request(&mut self, request_slot: u32) -> Option<DriverEvent> {
+        let request = self.environment.requests[request_slot].take().expect("a request is delivered once");
         self.environment.requests.release(request_slot);
-        if let Some(Request { to, command, .. }) = request
-            && self.environment.processes[to.slot()].shutdown != Shutdown::None
-        {
-            return self.environment.send_response(to, command, Response::Redirect(None));
+        let process = &self.environment.processes[request.to.slot()];
+        if process.shutdown != Shutdown::None {
+            self.environment.send_response(request.to, request.command, Response::Redirect(None));
+        } else if !process.is_up {
+            // A request to a crashed node is silently lost. The client retries after its timeout.
+        } else if self.recovery.is_some() {
+            return Some(DriverEvent::Request(request));
+        } else {
+            self.deliver_request(request);
         }
-        // A request to a crashed node is silently lost. The client retries after its timeout.
-        if let Some(request) = request.filter(|request| self.environment.processes[request.to.slot()].is_up)
-            && (self.recovery.is_none() || self.admit_recovery_request(request))
-        {
-            self.log_client_request(request.to, request.command);
-            self.receive(request.to, InboxEvent::Request(request));
-        }
+        None
+    }
+
+    pub(crate) fn deliver_request(&mut self, request: Request) {
+        self.log_client_request(request.to, request.command);
+        self.receive(request.to, InboxEvent::Request(request));
     }
 
     /// Passes an event to a node, or queues the event in the node's inbox if the node is paused or
@@ -415,11 +430,11 @@ impl<S: System> World<S> {
         let event = match input {
             InboxEvent::Message(message_slot) => {
                 let from = environment.record_message_received(at, message_slot);
-                self.storm_detector.message_step_count += 1;
+                self.monitors.storm.message_step_count += 1;
                 let info = &environment.messages[message_slot].info;
                 self.delivery_times.record_if_enabled(from, at.node, info, at.time);
-                if self.step_down_monitor.is_tracking(at.node) {
-                    self.step_down_monitor.on_message(at, from, info.term);
+                if self.monitors.step_down.is_tracking(at.node) {
+                    self.monitors.step_down.on_message(at, from, info.term);
                 }
                 // Take the message out of the pool, because the replica may send others while reading it.
                 borrowed_message = payloads.take(message_slot).map(|message| (message_slot, message));
@@ -436,8 +451,8 @@ impl<S: System> World<S> {
             }
             InboxEvent::Timer(timer, _) => {
                 environment.record_timer_fired(at, timer);
-                if self.step_down_monitor.is_tracking(at.node) {
-                    self.step_down_monitor.on_timer(at);
+                if self.monitors.step_down.is_tracking(at.node) {
+                    self.monitors.step_down.on_timer(at);
                 }
                 match timer.custom_id() {
                     None if timer == TimerId::ELECTION => {
@@ -543,9 +558,9 @@ impl<S: System> World<S> {
         } else if !process.is_blocked_on_sync {
             // The process is not waiting for a sync, so the step ends normally.
             self.observe_replica(node);
-        } else if self.step_down_monitor.is_tracking(node) {
+        } else if self.monitors.step_down.is_tracking(node) {
             // Time blocked on the disk does not count toward the leader's step-down timeout.
-            self.step_down_monitor.on_disk_wait_start(node, self.environment.now);
+            self.monitors.step_down.on_disk_wait_start(node, self.environment.now);
         }
     }
 
@@ -585,13 +600,13 @@ impl<S: System> World<S> {
                 environment.metrics.on_config_committed(self.membership.committed_configs.members());
                 environment.lost_state.on_config_committed(self.membership.committed_configs.members());
             }
-            if has_new_config {
-                self.on_config_adopted(node, &observation);
+            if has_new_config && self.view().uses_uncommitted_config(node) {
+                self.observed_design.on_uncommitted_config(node, observation.role);
             }
         }
         let role_or_term_changed = self.environment.record_node_state(node, &observation);
         // Most steps skip this block. The non-short-circuiting `|` makes that a single branch.
-        if role_or_term_changed | self.step_down_monitor.is_tracking(node) {
+        if role_or_term_changed | self.monitors.step_down.is_tracking(node) {
             if role_or_term_changed && observation.role == Role::Leader {
                 self.admin_requests.on_leader_elected(node);
                 if let Some(replica) = &self.replicas[node.slot()] {
@@ -607,5 +622,18 @@ impl<S: System> World<S> {
             step_digests.push(StepDigest { step: at.step, digest: self.environment.digest.value() as u32 });
         }
         self.after_event();
+    }
+
+    /// Runs the slow, exhaustive checks over the full state of all running nodes.
+    pub(crate) fn run_full_state_checks(&mut self) {
+        if !self.environment.checks_enabled {
+            return;
+        }
+        let live_replicas: Vec<_> = self
+            .nodes()
+            .filter_map(|node| self.replicas[node.slot()].as_ref().map(|replica| (node, replica)))
+            .collect();
+        let at = self.environment.current_step_of(self.current_node);
+        self.environment.checks.audit(at, &live_replicas);
     }
 }

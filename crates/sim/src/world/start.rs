@@ -26,7 +26,7 @@ impl<S: System> World<S> {
             self.environment.schedule(time, ScheduledEvent::TimelineAction(action_index));
         }
         self.schedule_random_faults();
-        self.schedule_capacity_sample();
+        self.monitors.capacity.schedule_sample(&mut self.environment);
         for client in 0..self.environment.clients.count() {
             let first_request_delay = self.environment.clients.first_request_delay(client);
             self.environment.schedule(first_request_delay, ScheduledEvent::NextClientRequest(client));

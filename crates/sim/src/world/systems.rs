@@ -1,7 +1,10 @@
 //! Holds one configured instance of the system under test for each distinct set of node options.
 //! Usually all nodes share one instance.
 
-use crate::replica::{Ability, ElectionTimer, System, Unsupported};
+use crate::replica::{
+    Ability, ElectionTimer, Limitation, System, Unsupported, UnsupportedChange, lacks_persistence,
+};
+use crate::view::Declarations;
 use crate::world::panic::{catch_configuration_panic, configure_system};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -176,6 +179,24 @@ impl<S: System> NodeSystems<S> {
     /// Returns the configured system that `node` runs.
     pub(crate) fn for_node(&self, node: NodeId) -> &S {
         &self.distinct_systems[self.system_index_by_node[node.slot()]]
+    }
+}
+
+impl<S: System> Declarations for NodeSystems<S> {
+    fn has_ability(&self, node: NodeId, ability: Ability) -> bool {
+        self.for_node(node).abilities().contains(&ability)
+    }
+
+    fn unsupported_changes(&self, node: NodeId) -> &[UnsupportedChange] {
+        self.for_node(node).unsupported_changes()
+    }
+
+    fn min_nodes(&self) -> u8 {
+        Limitation::min_nodes(S::limitations())
+    }
+
+    fn lacks_persistence(&self) -> bool {
+        lacks_persistence::<S>()
     }
 }
 

@@ -88,7 +88,9 @@ impl<S: System> World<S> {
 
     fn cut_chosen_links(&mut self, links: Links, duration: Option<Nanos>) -> Option<FollowUp> {
         // A region that is cut off is a partition, which traces and explanations can show as one.
-        if links.direction == Direction::Both && links.peers == self.nodes_where(|_| true) & !links.nodes {
+        if links.direction == Direction::Both
+            && links.peers == self.view().nodes_where(|_| true) & !links.nodes
+        {
             return self.partition_from_rest(&[links.nodes], duration);
         }
         self.log_action(links.action(LinkEffect::Cut), duration);

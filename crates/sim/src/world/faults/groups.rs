@@ -1,6 +1,6 @@
 //! Assigns nodes to the groups of a partition that lists roles.
 
-use crate::world::faults::targets::pick_random_nodes;
+use crate::node::selection::pick_random_nodes;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::Key;
 use whitewater_scenario::plan::Target;

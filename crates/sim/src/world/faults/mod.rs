@@ -25,6 +25,7 @@ use crate::record::decoded::Partition;
 use crate::record::periods::{FaultEffect, FaultKey};
 use crate::record::trace::{PartitionShape, RecordDetail, RecordKind};
 use crate::replica::System;
+use crate::view::faults::PermanentFaults;
 use crate::world::World;
 use crate::world::faults::degradation::Links;
 use crate::world::faults::operator::is_operator_action;
@@ -99,49 +100,28 @@ impl FollowUp {
             Self::PollTransfer(node, ..) => (0, u64::from(node.0)),
         }
     }
-}
 
-/// The faults that stay active during the recovery phase. Nodes are given as bitmasks, and
-/// partitions and message faults by ID.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct PermanentFaults {
-    pub crashed_nodes: u64,
-    pub paused_nodes: u64,
-    pub stalled_disks: u64,
-    pub broken_disks: u64,
-    pub drifting_clocks: u64,
-    pub partition_ids: Vec<u32>,
-    pub interception_ids: Vec<u32>,
-}
-
-impl PermanentFaults {
-    /// Builds the set of permanent faults from the undo operations that would otherwise have ended them.
-    pub(crate) fn from_follow_ups(follow_ups: &[FollowUp]) -> Self {
-        let mut faults = Self::default();
-        for follow_up in follow_ups {
-            match *follow_up {
-                FollowUp::Restart(nodes) => faults.crashed_nodes |= nodes,
-                FollowUp::Resume(nodes) => faults.paused_nodes |= nodes,
-                FollowUp::UnstallDisks(nodes) => faults.stalled_disks |= nodes,
-                FollowUp::RepairDisks(nodes) => faults.broken_disks |= nodes,
-                FollowUp::ResetClockRate(nodes) => faults.drifting_clocks |= nodes,
-                FollowUp::HealPartition(id) => faults.partition_ids.push(id),
-                FollowUp::EndInterception(id) | FollowUp::EndLinkStall(_, id) => {
-                    faults.interception_ids.push(id)
-                }
-                FollowUp::StallLinks(..)
-                | FollowUp::ContinueFlapping(..)
-                | FollowUp::RetryMembershipChange(_)
-                | FollowUp::DeliverMessage(_)
-                | FollowUp::StopOutdatedNodes
-                | FollowUp::EndThrottle(_)
-                | FollowUp::EndSlowdown(_)
-                | FollowUp::FlapLinks(..)
-                | FollowUp::PollTransfer(..)
-                | FollowUp::Nothing => {}
-            }
+    /// Records that the fault which this would end is permanent.
+    pub(crate) fn make_permanent(self, faults: &mut PermanentFaults) {
+        match self {
+            FollowUp::Restart(nodes) => faults.crashed_nodes |= nodes,
+            FollowUp::Resume(nodes) => faults.paused_nodes |= nodes,
+            FollowUp::UnstallDisks(nodes) => faults.stalled_disks |= nodes,
+            FollowUp::RepairDisks(nodes) => faults.broken_disks |= nodes,
+            FollowUp::ResetClockRate(nodes) => faults.drifting_clocks |= nodes,
+            FollowUp::HealPartition(id) => faults.partition_ids.push(id),
+            FollowUp::EndInterception(id) | FollowUp::EndLinkStall(_, id) => faults.interception_ids.push(id),
+            FollowUp::StallLinks(..)
+            | FollowUp::ContinueFlapping(..)
+            | FollowUp::RetryMembershipChange(_)
+            | FollowUp::DeliverMessage(_)
+            | FollowUp::StopOutdatedNodes
+            | FollowUp::EndThrottle(_)
+            | FollowUp::EndSlowdown(_)
+            | FollowUp::FlapLinks(..)
+            | FollowUp::PollTransfer(..)
+            | FollowUp::Nothing => {}
         }
-        faults
     }
 }
 
@@ -164,7 +144,8 @@ impl<S: System> World<S> {
             self.environment.counters.faults_by_kind[fault_kind as usize] += 1;
             // Whether a slowdown blocks the first election shows only in how late that comes.
             let is_slowdown = matches!(follow_up, FollowUp::EndSlowdown(_));
-            if self.environment.metrics.is_starting_up() && (is_slowdown || !self.has_quorum_despite_faults())
+            if self.environment.metrics.is_starting_up()
+                && (is_slowdown || !self.view().has_quorum_despite_faults())
             {
                 self.environment.metrics.on_start_up_blocked(self.environment.now);
             }
@@ -193,7 +174,7 @@ impl<S: System> World<S> {
             FollowUp::Restart(nodes) => {
                 let is_due =
                     |node: NodeId| self.environment.processes[node.slot()].down_until <= self.environment.now;
-                self.restart(nodes & self.nodes_where(is_due))
+                self.restart(nodes & self.view().nodes_where(is_due))
             }
             FollowUp::Resume(nodes) => self.resume(nodes),
             FollowUp::HealPartition(id) => self.heal_partition(id),

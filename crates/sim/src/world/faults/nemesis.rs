@@ -7,10 +7,10 @@
 use crate::queue::event::ScheduledEvent;
 use crate::replica::limitations::{needs_disk, stops_node};
 use crate::replica::{System, lacks_persistence};
+use crate::view::faults::DiskWipe;
 use crate::world::World;
 use crate::world::faults::FollowUp;
 use whitewater_check::types::Nanos;
-use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose, uniform_between};
 use whitewater_scenario::plan::{Action, AdminRequest, Chaos, ChaosTrigger, Plan, TrafficAction};
 use whitewater_scenario::predicate::{Condition, StateDependencies};
@@ -213,10 +213,10 @@ impl<S: System> World<S> {
             return self.keeps_quorums_without(nodes);
         }
         let nodes_with_data_loss =
-            self.nodes_where(|node| self.environment.processes[node.slot()].disk.ever_lost_data);
+            self.view().nodes_where(|node| self.environment.processes[node.slot()].disk.ever_lost_data);
         let affected_nodes = nodes_with_data_loss | self.select_nodes(*target, key).unwrap_or(0);
         // Raft cannot recover once a majority has lost its data, so such a run would test nothing.
-        affected_nodes.count_ones() <= self.current_members().voters.count_ones().saturating_sub(1) / 2
+        affected_nodes.count_ones() <= self.view().current_members().voters.count_ones().saturating_sub(1) / 2
     }
 }
 
@@ -229,14 +229,6 @@ fn weighted_index(weights: &[u32], random_value: u64) -> Option<usize> {
         remaining_weight = remaining_weight.saturating_sub(u64::from(weight));
         is_selected
     })
-}
-
-/// A disk wipe: the node, and the term and last log index that its disk held before the wipe.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct DiskWipe {
-    pub node: NodeId,
-    pub term: Term,
-    pub last_index: Index,
 }
 
 #[cfg(test)]

@@ -10,9 +10,8 @@ use crate::queue::event::ScheduledEvent;
 use crate::record::periods::{FaultEffect, FaultKey};
 use crate::record::trace::{DiskState, RecordDetail, RecordKind};
 use crate::replica::{Ability, ElectionTimer, System, lacks_persistence};
+use crate::view::faults::DiskWipe;
 use crate::world::World;
-use crate::world::faults::FollowUp;
-use crate::world::faults::nemesis::DiskWipe;
 use whitewater_check::markers::{Marker, RareEvent};
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{Nanos, NodeId};
@@ -39,7 +38,7 @@ impl<S: System> World<S> {
             return;
         }
         if lacks_persistence::<S>() && !process.is_halting {
-            self.timeline.permanent_faults.push(FollowUp::Restart(node.bit()));
+            self.timeline.permanent_faults.crashed_nodes |= node.bit();
         }
         let unsynced_count = process.disk.unsynced_record_count();
         let is_inside_step = process.is_blocked_on_sync || process.effects_until_crash == Some(0);
@@ -130,7 +129,7 @@ impl<S: System> World<S> {
             if !world.environment.processes[node.slot()].is_up && !lacks_persistence::<S>() {
                 // Some implementations remain leader across a restart. Such a leader could not hear from its
                 // peers while it was down, so restart its CheckQuorum timeout.
-                world.step_down_monitor.on_resume(world.environment.current_step_of(node));
+                world.monitors.step_down.on_resume(world.environment.current_step_of(node));
                 world.environment.discard_queues_of(node);
                 world.environment.note_fault_end(FaultKey::Crash(node));
                 world.start_node(node);
@@ -162,7 +161,7 @@ impl<S: System> World<S> {
             world.environment.metrics.on_resume(node);
             world.environment.trace_node_event(node, RecordKind::Resumed, RecordDetail::default());
             // A paused leader could not hear from its peers, so its step-down timeout starts again.
-            world.step_down_monitor.on_resume(world.environment.current_step_of(node));
+            world.monitors.step_down.on_resume(world.environment.current_step_of(node));
             if sync_completed {
                 // Finish the interrupted step before handling any queued event.
                 world.resume_after_sync(node);
@@ -327,8 +326,8 @@ impl<S: System> World<S> {
 
     /// Crashes a node and erases its disk. A node that has left the cluster restarts as a new node.
     pub(crate) fn wipe_disk(&mut self, node: NodeId) {
-        let member_nodes =
-            self.membership.committed_configs.members().all_nodes() | self.current_members().all_nodes();
+        let member_nodes = self.membership.committed_configs.members().all_nodes()
+            | self.view().current_members().all_nodes();
         let is_member = member_nodes & node.bit() != 0;
         self.crash(node);
         let is_detected = self.systems.nodes_with(Ability::DetectsEmptyDisk) & node.bit() != 0;
@@ -371,7 +370,7 @@ impl<S: System> World<S> {
         environment.checks.set_min_election_timeout(node, min_timeout);
         // Running timers keep the old clock rate, so a leader's CheckQuorum deadline can no longer be
         // computed. Stop checking that deadline.
-        self.step_down_monitor.stop_tracking(node);
+        self.monitors.step_down.stop_tracking(node);
         environment.trace_node_event(
             node,
             RecordKind::ClockRate,
@@ -389,7 +388,7 @@ impl<S: System> World<S> {
         let clock_rate = clock.rate_ppm();
         environment.note_instant_fault(node.bit(), FaultEffect::Jump(jump_duration));
         environment.checks.set_min_election_timeout(node, 0);
-        self.step_down_monitor.stop_tracking(node);
+        self.monitors.step_down.stop_tracking(node);
         let detail = RecordDetail {
             a: u64::from(clock_rate),
             b: jump_duration / 1_000_000,

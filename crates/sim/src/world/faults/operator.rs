@@ -1,15 +1,15 @@
 //! What operators do to nodes: backups, restores, wipes, and restarts with other options.
 //!
 //! `environment::lost_state` states what a system that detects lost state must do afterwards, and
-//! `liveness::lost_nodes` how the recovery phase treats such nodes.
+//! `monitors::lost_nodes` how the recovery phase treats such nodes.
 
+use crate::node::selection::pick_random_nodes;
 use crate::record::decoded::restored_disk_detail;
 use crate::record::periods::FaultEffect;
 use crate::record::trace::{DiskState, RecordKind};
 use crate::replica::{Ability, System};
+use crate::view::faults::DiskWipe;
 use crate::world::World;
-use crate::world::faults::nemesis::DiskWipe;
-use crate::world::faults::targets::pick_random_nodes;
 use crate::world::systems::detection_for;
 use std::collections::BTreeMap;
 use whitewater_check::membership::Membership;
@@ -35,7 +35,7 @@ impl<S: System> World<S> {
     ) -> Result<u64, &'static str> {
         let (matching_nodes, count) = self.matching_nodes_and_count(target);
         let possible_nodes =
-            matching_nodes & self.nodes_where(|node| self.obstacle_to(action, node).is_none());
+            matching_nodes & self.view().nodes_where(|node| self.obstacle_to(action, node).is_none());
         match pick_random_nodes(possible_nodes, count, key) {
             0 => Err(nodes_in_mask(matching_nodes)
                 .find_map(|node| self.obstacle_to(action, node))
@@ -95,22 +95,17 @@ impl<S: System> World<S> {
             || configs.any(|members| self.membership.quorum_sizes.is_election_quorum(members, node.bit()))
     }
 
-    /// The committed configuration, and every configuration in which a node may need a quorum.
-    pub(crate) fn configs_in_use(&self) -> impl Iterator<Item = Membership> {
-        let node_configs = self.nodes().filter_map(|node| self.quorum_configs_for(node)).flatten();
-        node_configs.chain([self.membership.committed_configs.members()])
-    }
-
     /// Returns true if every configuration in use would still have a quorum with intact state after
     /// `nodes` lost theirs.
     pub(crate) fn keeps_quorums_without(&self, nodes: u64) -> bool {
         let damaged_nodes =
-            self.nodes_where(|node| self.environment.processes[node.slot()].disk.is_corrupted);
+            self.view().nodes_where(|node| self.environment.processes[node.slot()].disk.is_corrupted);
         let lost_nodes = nodes
             | damaged_nodes
             | self.environment.lost_state.lost_nodes()
             | self.environment.empty_replacements();
-        self.configs_in_use()
+        self.view()
+            .configs_in_use()
             .all(|members| self.membership.quorum_sizes.can_elect_and_commit(members, !lost_nodes))
     }
 
@@ -122,7 +117,7 @@ impl<S: System> World<S> {
             return;
         }
         let committed_config = self.membership.committed_configs.members();
-        let is_member = self.configs_in_use().any(|members| members.all_nodes() & node.bit() != 0);
+        let is_member = self.view().configs_in_use().any(|members| members.all_nodes() & node.bit() != 0);
         let environment = &mut self.environment;
         let at = environment.current_step_of(node);
         let record = environment.lost_state_record(node);

@@ -3,10 +3,10 @@
 //!
 //! The election is arranged with ordinary actions, which the action log records and the shrinker can remove.
 
+use crate::node::selection::pick_random_nodes;
 use crate::replica::{Ability, System, lacks_persistence};
 use crate::world::World;
 use crate::world::faults::FollowUp;
-use crate::world::faults::targets::pick_random_nodes;
 use whitewater_check::observe::{Kind, MessageName};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::Key;
@@ -16,20 +16,21 @@ const METHOD_RNG_STREAM: u64 = 0;
 
 /// A bitmask of the voters that have had a rare event, can reach the leader, and have all that it has committed.
 pub(super) fn electable_nodes<S: System>(world: &World<S>) -> u64 {
-    let Some(leader) = world.leader() else { return 0 };
+    let Some(leader) = world.view().leader() else { return 0 };
     let observations = &world.environment.observations;
     let commit_index = observations[leader.slot()].commit_index;
-    let followers = world.live_nodes() & world.current_members().voters & !leader.bit();
+    let followers = world.view().live_nodes() & world.view().current_members().voters & !leader.bit();
     world.environment.checks.rare_event_nodes()
         & followers
-        & world.nodes_where(|node| {
-            observations[node.slot()].last_index >= commit_index && world.can_exchange_messages(leader, node)
+        & world.view().nodes_where(|node| {
+            observations[node.slot()].last_index >= commit_index
+                && world.view().can_exchange_messages(leader, node)
         })
 }
 
 /// Returns `None` if there is no node to elect.
 pub(super) fn elect_after_rare_event<S: System>(world: &mut World<S>, key: Key) -> Option<FollowUp> {
-    let (leader, chosen) = (world.leader()?, pick_random_nodes(electable_nodes(world), 1, key));
+    let (leader, chosen) = (world.view().leader()?, pick_random_nodes(electable_nodes(world), 1, key));
     let node = NodeId((chosen != 0).then(|| chosen.trailing_zeros() as u8)?);
     world.environment.checks.forget_rare_events(node);
 
@@ -42,7 +43,7 @@ pub(super) fn elect_after_rare_event<S: System>(world: &mut World<S>, key: Key) 
     }
     // Voters that have just heard from the leader may deny the first attempt (thesis §4.2.3), so wait for a second.
     let duration = Some(world.plan.timing.election_timeout_max.saturating_mul(2));
-    let rivals = world.nodes_where(|other| other != node);
+    let rivals = world.view().nodes_where(|other| other != node);
     for kind in [Some(Kind::RequestVote), MessageName::new("PreVote").map(Kind::Named)] {
         let requests = MessageFilter { kind, from: rivals, to: u64::MAX, term: None, nth: None };
         world.perform_action(&Action::Intercept(requests, Interference::Drop), duration, key);

@@ -2,11 +2,11 @@
 
 use crate::clients::Response;
 use crate::node::process::{InboxEvent, Shutdown};
+use crate::node::selection::pick_random_nodes;
 use crate::record::periods::{FaultEffect, FaultKey};
 use crate::replica::{Ability, System};
 use crate::world::World;
 use crate::world::faults::FollowUp;
-use crate::world::faults::targets::pick_random_nodes;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::draws::Key;
@@ -21,7 +21,7 @@ impl<S: System> World<S> {
             let process = &mut self.environment.processes[node.slot()];
             process.down_until = process.down_until.max(end);
         }
-        nodes & self.live_nodes()
+        nodes & self.view().live_nodes()
     }
 
     pub(super) fn kill(&mut self, nodes: u64, duration: Option<Nanos>) -> FollowUp {
@@ -46,8 +46,10 @@ impl<S: System> World<S> {
                 self.environment.network.are_connected(node, peer)
                     && !self.environment.interceptor.blocks_all_messages(node, peer)
             };
-            let candidates =
-                self.current_members().voters & self.live_nodes() & !nodes & self.nodes_where(is_connected);
+            let candidates = self.view().current_members().voters
+                & self.view().live_nodes()
+                & !nodes
+                & self.view().nodes_where(is_connected);
             match nodes_in_mask(pick_random_nodes(candidates, 1, key)).next().filter(|_| transfers) {
                 None => self.exit(node),
                 Some(target) => {
@@ -70,7 +72,7 @@ impl<S: System> World<S> {
         if process.shutdown != Shutdown::Stopping || process.incarnation != incarnation {
             return;
         }
-        if self.leader().is_some_and(|leader| leader != node) || self.environment.now >= deadline {
+        if self.view().leader().is_some_and(|leader| leader != node) || self.environment.now >= deadline {
             self.exit(node);
         } else {
             self.schedule_follow_up(

@@ -7,9 +7,9 @@
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::RecordKind;
 use crate::replica::System;
+use crate::view::faults::PermanentFaults;
 use crate::world::World;
 use crate::world::expectations::format_duration;
-use crate::world::faults::FollowUp;
 use crate::world::faults::operator::is_operator_action;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose};
@@ -42,9 +42,7 @@ pub(crate) struct Timeline {
     blocked_reasons: Vec<Option<&'static str>>,
     /// The number of actions that wait for a condition or a target, and so are polled after each step.
     waiting_action_count: usize,
-    /// The faults that stay active during the recovery phase, each represented by the operation that
-    /// would undo it.
-    pub permanent_faults: Vec<FollowUp>,
+    pub permanent_faults: PermanentFaults,
 }
 
 impl Timeline {
@@ -59,7 +57,7 @@ impl Timeline {
             trigger_conditions,
             blocked_reasons,
             waiting_action_count: 0,
-            permanent_faults: Vec::new(),
+            permanent_faults: PermanentFaults::default(),
         };
         for (action_index, timeline_entry) in plan.actions().enumerate() {
             // Watch the condition from the start if the action is the first, or has a `Whenever` trigger,
@@ -201,7 +199,7 @@ impl<S: System> World<S> {
         self.track_completion(action_index, request_counts_before);
         // Remember a permanent fault's undo operation, so that the recovery phase leaves the fault active.
         if timeline_entry.standing {
-            self.timeline.permanent_faults.push(follow_up);
+            follow_up.make_permanent(&mut self.timeline.permanent_faults);
         }
         self.environment.trace_cluster_event(RecordKind::Act, action_index as u64 + 1, 0);
         self.timeline.mark_done(&self.plan, action_index);

@@ -6,6 +6,7 @@ use crate::environment::node_messages::Envelope;
 use crate::net::late_messages::LateMessageFault;
 use crate::net::network::partition_reachability;
 use crate::net::payloads::SentSlots;
+use crate::node::selection::pick_random_nodes;
 use crate::record::periods::{FaultEffect, FaultKey, FaultedMessages};
 use crate::record::trace::{PartitionShape, RecordKind};
 use crate::replica::System;
@@ -13,7 +14,6 @@ use crate::world::World;
 use crate::world::faults::FollowUp;
 use crate::world::faults::groups::assign_nodes;
 use crate::world::faults::rare_events::{elect_after_rare_event, electable_nodes};
-use crate::world::faults::targets::pick_random_nodes;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::draws::{Key, uniform_between};
@@ -91,7 +91,7 @@ impl<S: System> World<S> {
                 self.start_late_message_fault(*late_message_fault, duration, key)
             }
             TrafficAction::CutQuorum(_) => self.partition_from_rest(
-                &[pick_majority_excluding(self.current_members(), nodes, key)],
+                &[pick_majority_excluding(self.view().current_members(), nodes, key)],
                 duration,
             ),
             TrafficAction::Throttle(throttle) => self.start_throttle(*throttle, nodes, duration, key),
@@ -179,7 +179,7 @@ impl<S: System> World<S> {
     }
 
     fn partition_in_half(&mut self, duration: Option<Nanos>, key: Key) -> Option<FollowUp> {
-        let half_of_nodes = pick_random_nodes(self.nodes_where(|_| true), self.plan.nodes / 2, key);
+        let half_of_nodes = pick_random_nodes(self.view().nodes_where(|_| true), self.plan.nodes / 2, key);
         self.partition_from_rest(&[half_of_nodes], duration)
     }
 
@@ -305,9 +305,9 @@ impl<S: System> World<S> {
             return assign_nodes(groups, key, |target| self.matching_nodes_and_count(target)).is_some();
         }
         if let Action::Traffic(TrafficAction::CutQuorum(target)) = action {
-            return self
-                .select_nodes(*target, key)
-                .is_some_and(|nodes| pick_majority_excluding(self.current_members(), nodes, key) != 0);
+            return self.select_nodes(*target, key).is_some_and(|nodes| {
+                pick_majority_excluding(self.view().current_members(), nodes, key) != 0
+            });
         }
         if let Action::Traffic(TrafficAction::Throttle(throttle)) = action {
             return self

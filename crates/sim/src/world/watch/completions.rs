@@ -1,9 +1,9 @@
 //! Records when the requests sent by a timeline action complete, so that a scenario can refer to
 //! the action by its ID in a `completed(ID)` condition.
 
+use crate::record::request_outcomes::AdminRequestLog;
 use crate::replica::System;
 use crate::world::World;
-use crate::world::request_outcomes::AdminRequestLog;
 use std::ops::Range;
 use whitewater_check::types::{Command, Nanos};
 use whitewater_scenario::internal::{DecodedAction, timeline_actions};
@@ -172,7 +172,7 @@ impl<S: System> World<S> {
     /// Returns true if `action` is a leadership transfer to the node that is already the leader.
     fn is_transfer_to_current_leader(&self, action: &Action) -> bool {
         let Action::Administer(_, AdminRequest::Transfer(to)) = action else { return false };
-        self.leader().is_some_and(|leader| [Target::Leader, Target::node(leader)].contains(to))
+        self.view().leader().is_some_and(|leader| [Target::Leader, Target::node(leader)].contains(to))
     }
 
     /// Records a response to `command`. Returns true if that was the last outstanding response for some

@@ -13,7 +13,7 @@ impl<S: System> World<S> {
     pub(crate) fn note_first_convergence(&mut self) {
         if self.expectation_watcher.recovered_leader.is_none() {
             self.accept_eventual_conditions();
-            self.expectation_watcher.recovered_leader = self.leader_and_term();
+            self.expectation_watcher.recovered_leader = self.view().leader_and_term();
         }
     }
 
@@ -60,6 +60,6 @@ impl<S: System> World<S> {
     }
 
     fn down_nodes(&self) -> u64 {
-        self.nodes_where(|_| true) & !self.live_nodes()
+        self.view().nodes_where(|_| true) & !self.view().live_nodes()
     }
 }

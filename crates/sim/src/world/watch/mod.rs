@@ -5,10 +5,10 @@ mod completions;
 mod eventually;
 
 use crate::environment::Environment;
+use crate::record::request_outcomes::AdminRequestLog;
 use crate::replica::{Replica, System};
 use crate::verdict::ExpectationResult;
 use crate::world::World;
-use crate::world::request_outcomes::AdminRequestLog;
 use completions::CompletionTracker;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observe, Role};
@@ -46,6 +46,8 @@ pub(crate) struct WatchedExpectation {
     pub counterexample: Option<String>,
     /// For an end-of-run or pre-recovery expectation, the result at the end of the fault phase.
     pub result_before_recovery: Option<ExpectationResult>,
+    /// For an end-of-run expectation, the result before the probes of the last recovery stage.
+    pub result_before_probes: Option<ExpectationResult>,
     /// The parts of the cluster state that the condition depends on. Empty if the condition is not
     /// being watched.
     dependencies: StateDependencies,
@@ -85,6 +87,7 @@ impl ExpectationWatcher {
                 first_true_at: None,
                 counterexample: None,
                 result_before_recovery: None,
+                result_before_probes: None,
                 dependencies,
             })
         }));

@@ -1,0 +1,194 @@
+//! Samples the lags and queues of a run with `capacity`, and evaluates its measures.
+
+use crate::capacity::series::CapacitySample;
+use crate::environment::Environment;
+use crate::queue::event::ScheduledEvent;
+use crate::verdict::ExpectationResult;
+use crate::view::ClusterView;
+use std::collections::BTreeMap;
+use whitewater_check::types::{Index, Nanos, NodeId};
+use whitewater_scenario::internal::{CapacityMeasure, MeasureName, format_bytes};
+use whitewater_scenario::measure::Histogram;
+use whitewater_scenario::plan::Bound;
+use whitewater_scenario::text::format_duration;
+
+/// The number of samples per max election timeout.
+pub(crate) const SAMPLES_PER_TIMEOUT: usize = 8;
+
+#[derive(Debug, Default)]
+pub(crate) struct CapacityMonitor {
+    /// The highest applied index and the leader's last index, at the samples of the last max election timeout.
+    history: [(Index, Index); SAMPLES_PER_TIMEOUT],
+    sample_count: usize,
+    /// Since when each node has been behind.
+    behind_since: Vec<Option<Nanos>>,
+    /// The ended periods, each with whether the node caught up or was removed first.
+    catch_up_times: Vec<(Nanos, NodeId, bool)>,
+    /// The measures and their bounds, once `run_for` has ended.
+    pub results: Vec<ExpectationResult>,
+}
+
+/// One value of a measure, and its description.
+struct Measurement {
+    value: u64,
+    /// False if the value was still growing at the end, and so meets no upper bound.
+    is_final: bool,
+    text: String,
+}
+
+/// What one sample shows.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LagSample {
+    running_members: u64,
+    /// The members that have not applied what some node had applied a max election timeout ago.
+    pub behind_nodes: u64,
+    /// Where the leader's log ended then.
+    pub earlier_last_index: Index,
+}
+
+impl LagSample {
+    /// Adds the lags and queues to the series that a run's page draws.
+    pub(crate) fn record(self, environment: &mut Environment) {
+        let (now, applied_index) = (environment.now, environment.counters.max_applied_index);
+        let lags = (0..).map(NodeId).zip(&environment.observations).map(|(node, state)| {
+            (self.running_members & node.bit() != 0).then(|| applied_index.saturating_sub(state.last_applied))
+        });
+        let queues = environment.capacity.links.iter().map(|link| link.pipe.queued(now)).collect();
+        environment.capacity.series.add(CapacitySample { time: now, lags: lags.collect(), queues });
+    }
+}
+
+impl CapacityMonitor {
+    pub(crate) fn schedule_sample(&mut self, environment: &mut Environment) {
+        if environment.capacity.is_limited {
+            self.behind_since.resize(environment.processes.len(), None);
+            let period = environment.timing.election_timeout_max / SAMPLES_PER_TIMEOUT as Nanos;
+            environment.schedule(period.max(1), ScheduledEvent::SampleCapacity);
+        }
+    }
+
+    #[inline(never)]
+    pub(crate) fn sample(&mut self, view: &ClusterView<'_>) -> LagSample {
+        let (now, leader) = (view.environment.now, view.leader());
+        let members = view.membership.committed_configs.members().all_nodes()
+            | leader.map_or(0, |leader| view.membership_of_node(leader).all_nodes());
+        let running_members = members & view.live_nodes();
+        let states = &view.environment.observations;
+        let applied_index = view.environment.counters.max_applied_index;
+        let (earlier_applied_index, earlier_last_index) = std::mem::replace(
+            &mut self.history[self.sample_count % SAMPLES_PER_TIMEOUT],
+            (applied_index, leader.map_or(0, |leader| states[leader.slot()].last_index)),
+        );
+        self.sample_count += 1;
+        let mut behind_nodes = 0;
+        for (node, behind_since) in (0..).map(NodeId).zip(&mut self.behind_since) {
+            if running_members & node.bit() == 0 {
+                // A crash only prolongs a catch-up, but a removal ends it.
+                let since = behind_since.take_if(|_| members & node.bit() == 0);
+                self.catch_up_times.extend(since.map(|since| (now - since, node, false)));
+            } else if states[node.slot()].last_applied < earlier_applied_index {
+                behind_nodes |= node.bit();
+                behind_since.get_or_insert(now);
+            } else if let Some(since) = behind_since.take() {
+                self.catch_up_times.push((now - since, node, true));
+            }
+        }
+        LagSample { running_members, behind_nodes, earlier_last_index }
+    }
+
+    /// The values of the requested measures that need `capacity`.
+    pub(crate) fn capacity_histograms(&self, view: &ClusterView<'_>) -> BTreeMap<MeasureName, Histogram> {
+        let with_values = |&measure: &CapacityMeasure| {
+            let mut histogram = Histogram::default();
+            self.measurements_of(view, measure)
+                .iter()
+                .for_each(|measurement| histogram.add(measurement.value));
+            (MeasureName::Capacity(measure), histogram)
+        };
+        view.environment.capacity.plan.measures.iter().map(with_values).collect()
+    }
+
+    /// Evaluates the measures that need `capacity`, and their bounds.
+    pub(crate) fn evaluate_capacity_measures(&self, view: &ClusterView<'_>) -> Vec<ExpectationResult> {
+        let plan = &view.environment.capacity.plan;
+        let is_unbounded = |measure: &&CapacityMeasure| plan.bounds.iter().all(|bound| bound.0 != **measure);
+        let unbounded = plan.measures.iter().filter(is_unbounded).map(|measure| (*measure, 100, None));
+        let bounded = plan.bounds.iter().map(|&(measure, percent, bound)| (measure, percent, Some(bound)));
+        bounded
+            .chain(unbounded)
+            .map(|(measure, percent, bound)| self.evaluate_measure(view, measure, percent, bound))
+            .collect()
+    }
+
+    fn evaluate_measure(
+        &self,
+        view: &ClusterView<'_>,
+        measure: CapacityMeasure,
+        percent: u8,
+        bound: Option<Bound>,
+    ) -> ExpectationResult {
+        let mut measurements = self.measurements_of(view, measure);
+        measurements.sort_by_key(|measurement| (!measurement.is_final, measurement.value));
+        let rank = (measurements.len() * usize::from(percent)).div_ceil(100);
+        let unfinished =
+            measurements.last().filter(|last| !last.is_final && matches!(bound, Some(Bound::AtMost(_))));
+        let found = unfinished.or(measurements.get(rank.saturating_sub(1)));
+        let is_time = measure == CapacityMeasure::CatchUpTime;
+        let format = if is_time { format_duration } else { format_bytes };
+        // Without a value the bound is not met, so that it cannot pass vacuously.
+        let (held, bound_text) = match bound {
+            None => (true, String::new()),
+            Some(Bound::AtMost(max)) => (
+                found.is_some_and(|found| found.is_final && found.value <= max),
+                format!(" at most {}", format(max)),
+            ),
+            Some(Bound::AtLeast(min)) => {
+                (found.is_some_and(|found| found.value >= min), format!(" at least {}", format(min)))
+            }
+        };
+        let absence =
+            if is_time { "no samples (no node fell behind)" } else { "no samples (nothing was sent)" };
+        ExpectationResult {
+            what: format!("{} p{percent}{bound_text}", measure.name()),
+            measured: found.map_or(absence, |found| &found.text).to_owned(),
+            held,
+            over_seeds: false,
+        }
+    }
+
+    fn measurements_of(&self, view: &ClusterView<'_>, measure: CapacityMeasure) -> Vec<Measurement> {
+        if measure == CapacityMeasure::CatchUpTime {
+            let finished = self.catch_up_times.iter().map(|&(value, node, is_final)| {
+                let (time, traffic) =
+                    (format_duration(value), &view.environment.capacity.hosts[node.slot()].inbound);
+                let text = match (is_final, traffic.install_count) {
+                    (false, _) => format!("over {time} ({node} was removed while it was behind)"),
+                    (true, 0) => {
+                        format!("{time} ({node}, from entries alone: the state was NOT transferred)")
+                    }
+                    (true, _) => format!("{time} ({node})"),
+                };
+                Measurement { value, is_final, text }
+            });
+            let unfinished = view.nodes().filter_map(|node| {
+                let value = view.environment.now - self.behind_since[node.slot()]?;
+                let traffic = &view.environment.capacity.hosts[node.slot()].inbound;
+                let (begun, installed) = (traffic.transfer_count, traffic.install_count);
+                let text = format!(
+                    "over {} ({node} was still behind at the end of run_for; snapshots begun: {begun}, installed: {installed})",
+                    format_duration(value)
+                );
+                Some(Measurement { value, is_final: false, text })
+            });
+            return finished.chain(unfinished).collect();
+        }
+        let pairs = view.nodes().flat_map(|from| view.nodes().map(move |to| (from, to)));
+        let used_links = pairs.zip(&view.environment.capacity.links).filter(|(_, link)| link.sent_bytes > 0);
+        let measurements = used_links.map(|((from, to), link)| {
+            let value =
+                if measure == CapacityMeasure::LinkBytes { link.sent_bytes } else { link.max_queued_bytes };
+            Measurement { value, is_final: true, text: format!("{} ({from} to {to})", format_bytes(value)) }
+        });
+        measurements.collect()
+    }
+}

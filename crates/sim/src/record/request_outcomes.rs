@@ -1,0 +1,240 @@
+//! Tracks the outcome of each leadership transfer, membership change and disk replacement. Success is
+//! determined from elections and the committed log. Only refusals and aborts come from nodes' reports.
+
+use crate::record::admin_requests::AdminCounts;
+use whitewater_check::membership::Membership;
+use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_scenario::plan::MembershipChange;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TransferRequest {
+    recipient: NodeId,
+    target: NodeId,
+    requested_at: Nanos,
+    pub refused: bool,
+    pub aborted: bool,
+    /// Whether the transfer target was the next node to become leader.
+    pub completed: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MembershipChangeRequest {
+    pub change: MembershipChange,
+    /// Whether the simulator resends the request until the membership change commits.
+    pub retries_until_commit: bool,
+    /// The term of the last leader that received the request.
+    pub last_leader_term: Option<Term>,
+    /// A bitmask of the nodes that received the request's first attempt and have not refused the
+    /// request.
+    pub nodes_yet_to_refuse: u64,
+    /// Whether every node that received the request's first attempt has refused the request.
+    pub refused: bool,
+    /// Whether the membership change has taken effect in a committed configuration that is not joint.
+    pub completed: bool,
+}
+
+/// The progress of a `replace_disk` action, which removes a node, wipes its disk and adds the node
+/// back.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DiskReplacement {
+    pub node: NodeId,
+    /// The membership change that restores the node's former role as voter or learner.
+    pub rejoin_change: MembershipChange,
+    pub stage: DiskReplacementWait,
+    /// Whether the node has rejoined in its former role, with a new disk.
+    pub completed: bool,
+}
+
+/// What a disk replacement is waiting for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DiskReplacementWait {
+    Removal,
+    /// The given member has not applied the removal, and could still count the removed node's vote.
+    LaggingMember(NodeId),
+    /// The removed node and some lagging nodes would form a quorum of an earlier configuration.
+    StaleQuorumCatchUp,
+    /// The node still has messages in flight. A leader would take a delayed acknowledgement as proof
+    /// that the wiped node still has the entries.
+    InFlightMessages,
+    Rejoin,
+}
+
+impl DiskReplacement {
+    /// Describes the stage at which an incomplete disk replacement stopped.
+    pub(crate) fn describe_unfinished_stage(&self) -> String {
+        let node = self.node;
+        let describe_wait = |reason: &str| format!("{node} was removed but not wiped, because {reason}");
+        let stage_text = match self.stage {
+            DiskReplacementWait::Removal => {
+                format!("{node} was being removed and was not wiped yet")
+            }
+            DiskReplacementWait::LaggingMember(member) => {
+                describe_wait(&format!("{member} had not applied the removal"))
+            }
+            DiskReplacementWait::StaleQuorumCatchUp => {
+                describe_wait("it and lagging nodes were a quorum of an old configuration")
+            }
+            DiskReplacementWait::InFlightMessages => describe_wait("its messages were still in flight"),
+            DiskReplacementWait::Rejoin => format!("{node} had a new disk but had not rejoined"),
+        };
+        format!("at the end of `run_for`, {stage_text}")
+    }
+}
+
+/// The scenario's admin requests, in the order in which they were first sent. Retries, including those
+/// that the liveness check sends, are not recorded.
+#[derive(Debug, Default)]
+pub(crate) struct AdminRequestLog {
+    pub transfers: Vec<TransferRequest>,
+    pub membership_changes: Vec<MembershipChangeRequest>,
+    /// The membership changes that the simulator is still retrying on behalf of the scenario.
+    pub pending_changes: Vec<PendingMembershipChange>,
+    pub disk_replacements: Vec<DiskReplacement>,
+    /// The number of transfers, from the start of the list, that a later election can no longer
+    /// complete.
+    finalized_transfer_count: usize,
+    /// The number of membership changes, from the start of the list, that have all completed.
+    completed_prefix_len: usize,
+    /// The target and term of the last leadership transfer from a leader to a live voter. `None` if
+    /// that transfer has completed.
+    pub unfinished_transfer: Option<(NodeId, Term)>,
+    /// Whether the liveness check has already retried an unfinished membership change in this run.
+    pub has_probed_membership_change: bool,
+    /// The run's counts of refused and aborted requests when `match_responses_to_requests` last ran.
+    last_seen_counts: AdminCounts,
+}
+
+/// A membership change that the simulator, acting as administrator, retries until it commits.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PendingMembershipChange {
+    pub change: MembershipChange,
+    /// The position of the change in `AdminRequestLog::membership_changes`.
+    pub change_id: u32,
+    /// If the change removes a node for a disk replacement, the position of that replacement in
+    /// `AdminRequestLog::disk_replacements`.
+    pub replacement_index: Option<usize>,
+}
+
+impl PendingMembershipChange {
+    /// Returns true if the committed membership `members` already reflects the change.
+    pub(crate) fn is_reflected_in(&self, members: Option<Membership>) -> bool {
+        members.is_some_and(|members| self.change.apply_to(members) == members)
+    }
+}
+
+impl AdminRequestLog {
+    pub(crate) fn add_transfer(&mut self, recipient: NodeId, target: NodeId, requested_at: Nanos) {
+        self.transfers.push(TransferRequest {
+            recipient,
+            target,
+            requested_at,
+            refused: false,
+            aborted: false,
+            completed: false,
+        });
+    }
+
+    /// Records that a membership change is sent to `node`. Only a refusal of the first attempt counts,
+    /// because a node may refuse a retry while the change is in progress.
+    pub(crate) fn record_change_sent(&mut self, node: NodeId, change_id: usize) {
+        let request = &mut self.membership_changes[change_id];
+        if request.retries_until_commit && request.last_leader_term.is_some() {
+            // The node's next refusal answers this retry, so it must not count against any first attempt.
+            self.membership_changes.iter_mut().for_each(|request| request.nodes_yet_to_refuse &= !node.bit());
+        } else {
+            request.nodes_yet_to_refuse |= node.bit();
+            request.refused = false;
+        }
+    }
+
+    /// Matches the refusals and aborts that are new in `counts` to the requests that `node` received.
+    /// Refusals are matched to the most recent requests.
+    pub(crate) fn match_responses_to_requests(&mut self, node: NodeId, counts: AdminCounts, now: Nanos) {
+        let previous_counts = std::mem::replace(&mut self.last_seen_counts, counts);
+        let is_unrefused_by_node =
+            |request: &&mut TransferRequest| request.recipient == node && !request.refused;
+        let new_refusals =
+            counts.transfers.refused.saturating_sub(previous_counts.transfers.refused) as usize;
+        self.transfers
+            .iter_mut()
+            .rev()
+            .filter(is_unrefused_by_node)
+            .take(new_refusals)
+            .for_each(|request| request.refused = true);
+        if counts.transfers.gave_up > previous_counts.transfers.gave_up {
+            // A new transfer request can make the leader abort an earlier one, so mark only earlier requests.
+            self.transfers
+                .iter_mut()
+                .filter(is_unrefused_by_node)
+                .for_each(|request| request.aborted |= request.requested_at < now);
+        }
+        let new_refusals = counts.changes.refused.saturating_sub(previous_counts.changes.refused) as usize;
+        for request in self
+            .membership_changes
+            .iter_mut()
+            .rev()
+            .filter(|request| request.nodes_yet_to_refuse & node.bit() != 0)
+            .take(new_refusals)
+        {
+            request.nodes_yet_to_refuse &= !node.bit();
+            request.refused = request.nodes_yet_to_refuse == 0;
+        }
+    }
+
+    /// Records that `node` has become leader, which completes the pending transfers to that node.
+    #[cold]
+    pub(crate) fn on_leader_elected(&mut self, node: NodeId) {
+        // Only the first election after a transfer request can complete the transfer.
+        for transfer in self.transfers[self.finalized_transfer_count..]
+            .iter_mut()
+            .filter(|request| request.target == node)
+        {
+            transfer.completed = true;
+            self.unfinished_transfer.take_if(|(target, _)| *target == node);
+        }
+        self.finalize_transfers();
+    }
+
+    /// Stops waiting for the transfers requested so far, so that later elections do not complete them.
+    pub(crate) fn finalize_transfers(&mut self) {
+        self.finalized_transfer_count = self.transfers.len();
+    }
+
+    /// Records a newly committed configuration, and marks the membership changes and disk replacements
+    /// that the configuration completes.
+    #[cold]
+    pub(crate) fn on_config_committed(&mut self, members: Membership) {
+        for request in &mut self.membership_changes[self.completed_prefix_len..] {
+            request.completed |= request.change.apply_to(members) == members;
+        }
+        // Skip the completed prefix next time, so that long runs do not rescan every change.
+        self.completed_prefix_len += self.membership_changes[self.completed_prefix_len..]
+            .iter()
+            .take_while(|request| request.completed)
+            .count();
+        for replacement in self
+            .disk_replacements
+            .iter_mut()
+            .filter(|replacement| replacement.stage == DiskReplacementWait::Rejoin)
+        {
+            replacement.completed |= replacement.rejoin_change.apply_to(members) == members;
+        }
+    }
+
+    /// Returns the unfinished membership changes that a liveness probe should retry, latest first. A
+    /// change qualifies if a leader received it in term `min_term` or later, and if it is either a retried
+    /// request or the most recent request.
+    pub(crate) fn unfinished_changes(
+        &self,
+        min_term: Term,
+    ) -> impl Iterator<Item = &MembershipChangeRequest> {
+        self.membership_changes.iter().rev().enumerate().filter_map(move |(newer_request_count, request)| {
+            // A request that is sent only once may be superseded by a later one, so it counts only if it is
+            // last.
+            let needs_retry =
+                !request.completed && (request.retries_until_commit || newer_request_count == 0);
+            (needs_retry && request.last_leader_term >= Some(min_term) && !self.has_probed_membership_change)
+                .then_some(request)
+        })
+    }
+}

@@ -1,0 +1,59 @@
+//! All that the recovery check can do to a cluster. Sets of nodes are bitmasks.
+
+use crate::clients::Request;
+use crate::monitors::step_down::Resignations;
+use crate::view::{ClusterView, RecoveryPhase};
+use whitewater_check::membership::Membership;
+use whitewater_check::types::{Command, Nanos, NodeId};
+
+pub(crate) trait Controls {
+    fn view(&self) -> ClusterView<'_>;
+    fn resignations(&self) -> Resignations;
+    fn phase(&mut self) -> &mut RecoveryPhase;
+    /// Has `Recovery::on_timer` called after `delay`. Earlier timers stay set.
+    fn set_timer(&mut self, delay: Nanos);
+
+    /// Ends the faults of disks and clocks, except for permanent ones.
+    fn repair_nodes(&mut self);
+    /// Crashes `kept_down_nodes`, and resumes or restarts all others.
+    fn run_all_except(&mut self, kept_down_nodes: u64);
+    fn crash_nodes(&mut self, nodes: u64);
+    fn restart_nodes(&mut self, nodes: u64);
+    /// Ends the temporary throttles, and counts traffic from now on.
+    fn restore_capacity(&mut self);
+    /// Removes all limits of capacity.
+    fn lift_capacity(&mut self, discards_queues: bool);
+
+    /// Puts the scenario's load on the cluster again.
+    fn start_clients(&mut self);
+    fn stop_clients(&mut self);
+    /// Sends a write from a client that retries until the write completes.
+    fn send_test_write(&mut self) -> Command;
+    /// Sends a new read, or repeats an earlier one.
+    fn send_read(&mut self, node: NodeId, earlier: Option<Request>) -> Request;
+    /// Sends each node a read (true) or a write, without retries. These replace the burst whose responses are tracked.
+    fn send_burst(&mut self, requests: &[(NodeId, bool)]);
+    fn transfer(&mut self, leader: NodeId, target: NodeId);
+    fn change_members(&mut self, leader: NodeId, target: Membership);
+
+    /// Reports each wiped voter that should have halted. Returns true if some still has time to.
+    fn check_wiped_voters_halt(&mut self) -> bool;
+    /// Returns true if the scenario expects something of the final state that a probe could change.
+    fn has_fragile_expectations(&self) -> bool;
+    fn announce(&mut self, milestone: Milestone);
+}
+
+/// A point in the recovery check that matters to the scenario's expectations and requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Milestone {
+    /// The cluster has passed a stage.
+    Converged,
+    /// The check causes the elections from here on, so they must not count as a successful transfer.
+    ForcesElections,
+    /// Only probes remain, and their changes must not affect what the scenario expects of the final state.
+    FinalState,
+    /// A probe has taken over the unfinished transfer.
+    ProbesTransfer,
+    /// A probe has taken over the unfinished membership changes.
+    ProbesChange,
+}

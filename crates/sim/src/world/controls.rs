@@ -1,0 +1,218 @@
+//! Ends the fault phase, and carries out what the recovery check asks for.
+
+use crate::clients::{BurstRequest, Request};
+use crate::monitors::lost_nodes::WipedVoters;
+use crate::monitors::step_down::Resignations;
+use crate::node::disk::DiskCondition;
+use crate::queue::event::ScheduledEvent;
+use crate::record::trace::RecordKind;
+use crate::recovery::controls::{Controls, Milestone};
+use crate::replica::System;
+use crate::view::delivery_times::DeliveryTimes;
+use crate::view::{ClusterView, RecoveryPhase};
+use crate::world::World;
+use crate::world::faults::FollowUp;
+use whitewater_check::membership::Membership;
+use whitewater_check::types::{Command, Nanos, NodeId};
+use whitewater_scenario::plan::{Action, MembershipChange, Target};
+use whitewater_scenario::predicate::Predicate;
+
+/// How long the simulator waits for a response to its own write before retrying at the next node,
+/// in nanoseconds.
+const TEST_WRITE_TIMEOUT: Nanos = 100_000_000;
+
+/// How long an outdated node may wait for a witness in the recovery phase, in maximum election timeouts.
+const OUTDATED_GRACE_ELECTION_TIMEOUTS: Nanos = 2;
+
+impl<S: System> World<S> {
+    /// Takes the measures and the expectations of the fault phase, before any fault is repaired.
+    pub(crate) fn end_fault_phase(&mut self) {
+        self.environment.stop_measuring();
+        self.evaluate_before_recovery();
+        if self.environment.capacity.is_limited {
+            self.monitors.capacity.results = self.monitors.capacity.evaluate_capacity_measures(&self.view());
+            self.environment.metrics.capacity_histograms =
+                self.monitors.capacity.capacity_histograms(&self.view());
+        }
+    }
+
+    /// Stops injecting faults, and repairs the network except for permanent faults.
+    pub(crate) fn begin_recovery_phase(&mut self) {
+        assert!(self.recovery.is_none(), "the faults end only once");
+        self.nemesis.stop();
+        self.delivery_times = DeliveryTimes::new_enabled(self.plan.nodes);
+        let permanent_faults = self.timeline.permanent_faults.clone();
+        self.environment.network.stop_random_faults();
+        self.end_slowdowns(|_| true);
+        // The check needs clients that can reach whichever nodes it keeps up.
+        self.environment.client_routes.clear();
+        self.environment.clients.attach(&[]);
+        let remaining_cuts = self.heal_partitions_except(&permanent_faults.partition_ids);
+        self.release_held_messages(|interceptor| {
+            interceptor.end_interceptions_except(&permanent_faults.interception_ids)
+        });
+        self.environment.trace_cluster_event(RecordKind::Settling, remaining_cuts as u64, 0);
+        self.recovery = Some(RecoveryPhase::default());
+    }
+
+    /// Schedules the crash of outdated nodes that no witness stops. They hear from no other node, so
+    /// their elections could disrupt the cluster forever.
+    fn schedule_stop_of_outdated_nodes(&mut self) {
+        if self.environment.lost_state.outdated_nodes != 0 {
+            let delay =
+                self.plan.timing.election_timeout_max.saturating_mul(OUTDATED_GRACE_ELECTION_TIMEOUTS);
+            self.schedule_follow_up(delay, FollowUp::StopOutdatedNodes);
+        }
+    }
+
+    pub(crate) fn stop_outdated_nodes(&mut self) {
+        let nodes = self.environment.lost_state.outdated_nodes & self.view().live_nodes();
+        self.log_action(Action::Crash(Target::Nodes(nodes)), None);
+        self.for_each_node(nodes, Self::crash);
+    }
+}
+
+impl<S: System> Controls for World<S> {
+    fn view(&self) -> ClusterView<'_> {
+        view!(self)
+    }
+
+    fn resignations(&self) -> Resignations {
+        self.monitors.step_down.resignations
+    }
+
+    fn phase(&mut self) -> &mut RecoveryPhase {
+        self.recovery.as_mut().expect("the check begins after the faults have ended")
+    }
+
+    fn set_timer(&mut self, delay: Nanos) {
+        self.environment.schedule(delay, ScheduledEvent::PhaseEnd);
+    }
+
+    fn repair_nodes(&mut self) {
+        self.for_each_node(!self.timeline.permanent_faults.stalled_disks, Self::unstall_disk);
+        self.for_each_node(!self.timeline.permanent_faults.broken_disks, |world, node| {
+            world.set_disk_condition(node, DiskCondition::Healthy)
+        });
+        let drifting_clocks = self.nemesis.drifting_clocks & !self.timeline.permanent_faults.drifting_clocks;
+        self.for_each_node(drifting_clocks, |world, node| world.set_clock_rate(node, None));
+    }
+
+    fn run_all_except(&mut self, kept_down_nodes: u64) {
+        // Log the actions before applying them, because logging depends on which nodes are still down.
+        self.log_recovery_start(!kept_down_nodes, kept_down_nodes);
+        self.for_each_node(kept_down_nodes, Self::crash);
+        self.resume(!kept_down_nodes & !self.timeline.permanent_faults.paused_nodes);
+        self.restart(!kept_down_nodes);
+        self.schedule_stop_of_outdated_nodes();
+    }
+
+    fn crash_nodes(&mut self, nodes: u64) {
+        self.log_action(Action::Crash(Target::Nodes(nodes)), None);
+        self.for_each_node(nodes, Self::crash);
+        self.after_event();
+    }
+
+    fn restart_nodes(&mut self, nodes: u64) {
+        self.log_action(Action::Restart(Target::Nodes(nodes)), None);
+        self.restart(nodes);
+        self.after_event();
+    }
+
+    fn restore_capacity(&mut self) {
+        self.end_throttles(|throttle| throttle.has_duration);
+        self.environment.capacity.reset_counts();
+    }
+
+    fn lift_capacity(&mut self, discards_queues: bool) {
+        if discards_queues {
+            for a in self.nodes() {
+                self.nodes().for_each(|b| self.environment.discard_queues_between(a, b));
+            }
+        }
+        self.environment.capacity.is_limited = false;
+        self.environment.update_rates();
+    }
+
+    fn start_clients(&mut self) {
+        let environment = &mut self.environment;
+        for client in environment.clients.start_workload_clients(&environment.keys) {
+            environment.schedule(
+                environment.clients.first_request_delay(client),
+                ScheduledEvent::NextClientRequest(client),
+            );
+        }
+    }
+
+    fn stop_clients(&mut self) {
+        self.environment.clients.stop_requests();
+    }
+
+    fn send_test_write(&mut self) -> Command {
+        let environment = &mut self.environment;
+        let operation =
+            environment.clients.start_liveness_write(TEST_WRITE_TIMEOUT, environment.now, &environment.keys);
+        environment.record_invocation(&operation);
+        environment.send_request(operation.request);
+        operation.request.command
+    }
+
+    fn send_read(&mut self, node: NodeId, earlier: Option<Request>) -> Request {
+        let environment = &mut self.environment;
+        let request = if let Some(request) = earlier {
+            environment.trace_client_event(RecordKind::AskedAgain, node, request.command);
+            request
+        } else {
+            let operation =
+                environment.clients.start_probe_request(node, true, environment.now, &environment.keys);
+            environment.record_invocation(&operation);
+            operation.request
+        };
+        environment.send_request(request);
+        request
+    }
+
+    fn send_burst(&mut self, requests: &[(NodeId, bool)]) {
+        let environment = &mut self.environment;
+        environment.clients.request_tracker.burst.clear();
+        environment.clients.request_tracker.installed_since_burst = 0;
+        for &(node, is_read) in requests {
+            let operation =
+                environment.clients.start_probe_request(node, is_read, environment.now, &environment.keys);
+            let request = operation.request;
+            environment.clients.request_tracker.burst.push(BurstRequest { request, has_response: false });
+            environment.record_invocation(&operation);
+            environment.send_request(request);
+        }
+    }
+
+    fn transfer(&mut self, leader: NodeId, target: NodeId) {
+        self.request_transfer(leader, target);
+    }
+
+    fn change_members(&mut self, leader: NodeId, target: Membership) {
+        self.request_membership_change(leader, MembershipChange::Set(target.voters, target.learners));
+    }
+
+    fn check_wiped_voters_halt(&mut self) -> bool {
+        self.environment.lost_state.wiped_voters != 0
+            && WipedVoters::of(&self.view()).check(&mut self.environment)
+    }
+
+    fn has_fragile_expectations(&self) -> bool {
+        self.expectation_watcher.expectations.iter().any(|expectation| {
+            expectation.depends_on_final_state()
+                && !matches!(expectation.condition.as_predicate(), Some(Predicate::LogsEqual))
+        })
+    }
+
+    fn announce(&mut self, milestone: Milestone) {
+        match milestone {
+            Milestone::Converged => self.note_first_convergence(),
+            Milestone::ForcesElections => self.admin_requests.finalize_transfers(),
+            Milestone::FinalState => self.save_final_results(),
+            Milestone::ProbesTransfer => self.admin_requests.unfinished_transfer = None,
+            Milestone::ProbesChange => self.admin_requests.has_probed_membership_change = true,
+        }
+    }
+}
