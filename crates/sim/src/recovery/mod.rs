@@ -189,6 +189,7 @@ impl Recovery {
     /// Begins a stage, in which the cluster must recover unaided before the deadline.
     fn begin_stage(&mut self, cluster: &mut dyn Controls, stage: RecoveryStage, test_write: Option<Command>) {
         let view = &cluster.view();
+        assert!(!self.has_ended(), "{stage:?} would begin after the end of the check");
         let time_limit = self.stage_timeout(view, stage);
         self.stage = stage;
         self.test_write = test_write;

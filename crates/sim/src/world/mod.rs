@@ -409,6 +409,10 @@ impl<S: System> World<S> {
 
     /// Runs one step: one replica handles one event.
     fn run_step(&mut self, node: NodeId, input: InboxEvent) {
+        debug_assert!(
+            self.environment.processes[node.slot()].is_ready(),
+            "{node} is down, paused or in a step"
+        );
         // The timer may have been reset or cancelled while this event waited in the inbox.
         if let InboxEvent::Timer(timer, deadline) = input
             && !self.environment.expire_timer(node, timer, deadline)
@@ -425,7 +429,7 @@ impl<S: System> World<S> {
     #[inline(always)]
     fn pass_input_to_replica(&mut self, at: At, input: InboxEvent) {
         let (environment, payloads) = (&mut self.environment, &mut self.payloads);
-        let Some(replica) = self.replicas[at.node.slot()].as_mut() else { return };
+        let replica = self.replicas[at.node.slot()].as_mut().expect("only a running node takes a step");
         let mut borrowed_message = None;
         let event = match input {
             InboxEvent::Message(message_slot) => {
@@ -437,8 +441,8 @@ impl<S: System> World<S> {
                     self.monitors.step_down.on_message(at, from, info.term);
                 }
                 // Take the message out of the pool, because the replica may send others while reading it.
-                borrowed_message = payloads.take(message_slot).map(|message| (message_slot, message));
-                let Some((_, message)) = &borrowed_message else { return };
+                let message = payloads.take(message_slot).expect("a message in flight has a payload");
+                let (_, message) = &*borrowed_message.insert((message_slot, message));
                 if environment.trace_contents.is_enabled() {
                     environment.trace_contents.attach_entries(S::Replica::entries(message));
                 }
@@ -568,7 +572,7 @@ impl<S: System> World<S> {
     /// monitors.
     #[inline(always)]
     fn observe_replica(&mut self, node: NodeId) {
-        let Some(replica) = self.replicas[node.slot()].as_mut() else { return };
+        let replica = self.replicas[node.slot()].as_mut().expect("only a running node takes a step");
         let observation = replica.look();
         let environment = &mut self.environment;
         let process = &mut environment.processes[node.slot()];

@@ -8,14 +8,14 @@ use whitewater_check::membership::Membership;
 use whitewater_check::types::{At, Command, NodeId};
 
 impl<S: System> World<S> {
-    /// Runs `handler` on the node's replica, if the node is up.
+    /// Runs `handler` on the node's replica, within a step.
     #[cold]
     pub(crate) fn call_replica(
         &mut self,
         node: NodeId,
         handler: impl FnOnce(&mut S::Replica, &mut Effects<'_, S::Replica>),
     ) {
-        let Some(replica) = self.replicas[node.slot()].as_mut() else { return };
+        let replica = self.replicas[node.slot()].as_mut().expect("only a running node takes a step");
         // While `is_in_system_code` is set, a panic is attributed to the node instead of the simulator.
         self.is_in_system_code = true;
         handler(replica, &mut Effects::new(&mut self.environment, &mut self.payloads, node));

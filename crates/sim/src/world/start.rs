@@ -55,6 +55,7 @@ impl<S: System> World<S> {
 
     /// Starts or restarts a node from the durable state on its disk.
     pub(crate) fn start_node(&mut self, node: NodeId) {
+        assert!(self.replicas[node.slot()].is_none(), "{node} is running already");
         let process = &mut self.environment.processes[node.slot()];
         // Do not start a node with a corrupt disk, which may have lost a vote or an acknowledged entry.
         if process.disk.is_corrupted {

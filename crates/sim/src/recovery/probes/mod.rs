@@ -93,6 +93,7 @@ impl Recovery {
     /// Before the last recovery stage, only requests from the current term are retried. Those must be
     /// retried early, because stage 4 crashes the leader and would hide a leader that is stuck.
     pub(crate) fn start_probe(&mut self, cluster: &mut dyn Controls, is_last_stage: bool) -> bool {
+        assert!(!self.probes.is_active(), "only one probe runs at a time");
         let view = &cluster.view();
         let Some((leader, term)) = view.leader_and_term() else { return false };
         // Probes change the leader, the membership and the log, which must not affect end-of-run
