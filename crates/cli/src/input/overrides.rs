@@ -180,7 +180,8 @@ pub(crate) fn uses_default_config(args: &OverrideArgs) -> bool {
 
 /// Replaces the value `on` or `off` by `true` or `false`, except in fields that hold free text.
 fn normalize_boolean(setting: &str) -> String {
-    let is_free_text_field = |path: &str| matches!(path.rsplit('.').next(), Some("name" | "about" | "note"));
+    let is_free_text_field =
+        |path: &str| matches!(path.rsplit('.').next(), Some("name" | "about" | "note" | "variant"));
     match setting.split_once('=') {
         Some((path, value @ ("on" | "off"))) if !is_free_text_field(path) => {
             format!("{path}={}", value == "on")

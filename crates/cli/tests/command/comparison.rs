@@ -110,3 +110,27 @@ fn short_name_goes_to_the_system_under_test() {
     let (code, _, errors) = run_in(&folder, "run a.json --system noraft --vary entries_per_append=1,2");
     assert!(code == 2 && errors.contains("entries_per_append"), "{errors}");
 }
+
+#[test]
+fn variants_may_be_named_like_booleans() {
+    let folder = folder_with(
+        "compare-on-off",
+        &format!("{CRASH}, variants: {{ off: {{}}, on: {{ pre_vote: true }} }}"),
+    );
+    let (code, text, errors) = run_in(&folder, "run a.json --seeds 2");
+    assert!(code == 0 && text.lines().any(|line| line.starts_with("on ")), "{text}{errors}");
+}
+
+#[test]
+fn what_the_numbers_leave_out_is_named() {
+    let folder = folder_with("compare-warnings", CRASH);
+    for (options, warning) in [
+        ("--set 'timeline[0].at=10ms' --set 'timeline[0].do.crash.node=n1'", "a fault can begin"),
+        (r#"--set 'election_timeout=["5s","6s"]' --set run_for=8s"#, "the start-up, which"),
+        ("--set in_order=true --set loss=0.1", "costs no TCP timeout"),
+    ] {
+        let run = |options| run_in(&folder, &format!("run a.json --seeds 2 --vary nodes=3,5 {options}")).1;
+        assert!(run(options).contains(warning), "{}", run(options));
+        assert!(!run("").contains(warning));
+    }
+}

@@ -7,11 +7,12 @@ use crate::text::styled::{Style, StyledText};
 use crate::text::table::aligned_rows;
 use serde::{Deserialize, Serialize};
 use whitewater_campaign::summary::Summary;
+use whitewater_scenario::draws::Chance;
 use whitewater_scenario::internal::{
     ClientRetries, MeasureName, Measurements, Quantity, RunMeasure, Statistic, client_settings_of,
 };
 use whitewater_scenario::measure::{Histogram, Measure};
-use whitewater_scenario::plan::Plan;
+use whitewater_scenario::plan::{Plan, TimelineEntry, Trigger};
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 
 const INDENT: &str = "     ";
@@ -250,12 +251,31 @@ pub(crate) fn measure_warnings(
     let is_always_cancelled = retries == ClientRetries::NextNode
         && plan.clients.iter().map(|group| group.timeout).max().is_some_and(all_exceed);
     let is_always_slow = threshold.is_some_and(all_exceed) && !is_always_cancelled;
+    let start_up = measurements.details.map_or(0, |details| details.longest_start_up);
+    // A fault that lasts for the whole run is a property of the cluster, and is measured after the start-up too.
+    let is_during_start_up = |entry: &TimelineEntry| {
+        entry.act.is_fault()
+            && matches!(entry.due, Trigger::At(time) if time < start_up && (time > 0 || entry.lasts.is_some()))
+    };
+    let mut links = plan.network.links.iter().map(|(_, _, link)| link).chain([&plan.network.all]);
     let warnings = [
         (
             retries == ClientRetries::OnTimeout,
             "these clients retry only `on_timeout`, which can prolong or hide an outage",
         ),
-        (is_always_slow, "nearly every request takes longer than `outage_threshold`; raise it"),
+        (
+            is_always_slow,
+            "nearly every request waits longer than `outage_threshold`; if that is normal, raise it",
+        ),
+        (
+            plan.timeline.iter().any(is_during_start_up),
+            "a fault can begin during the start-up, which is not counted; inject it later",
+        ),
+        (start_up > plan.run_for / 2, "the start-up, which is not counted, can take most of `run_for`"),
+        (
+            plan.network.all.is_ordered() && links.any(|link| link.loss != Chance::NEVER),
+            "with `in_order`, `loss` costs no TCP timeout between nodes; `slow_link` models one",
+        ),
         (
             is_always_cancelled,
             "nearly every request takes longer than the clients' `timeout`, which cancels it",

@@ -103,7 +103,7 @@ impl Environment {
         self.checks.on_invoke(at, command, operation.operation);
         if self.metrics.is_collecting() {
             let (session, is_read) = (command.client(), operation.request.read_only);
-            self.metrics.on_request(session, is_read, self.clients.is_workload(session), self.now);
+            self.metrics.on_request(session, is_read, self.clients.group_of(session), self.now);
         }
         self.digest.add_words(self.now << 8 | u64::from(to.0), command.word());
         self.trace_client_event(RecordKind::Asked, to, command);

@@ -40,6 +40,8 @@ struct Leader {
     stopped: Option<(Nanos, Stop)>,
     /// When it crashed while it was leading.
     crashed_at: Option<Nanos>,
+    /// When its last TimeoutNow arrived, or 0.
+    handed_over_at: Nanos,
     /// Bitmask of the nodes that have heard from it.
     known_to: u64,
     /// Bitmask of those that have heard from it since their last message to it.
@@ -155,6 +157,7 @@ impl LeadershipTracker {
             is_leading: true,
             stopped: None,
             crashed_at: None,
+            handed_over_at: 0,
             known_to: at.node.bit(),
             owing_reply: 0,
         });
@@ -182,6 +185,9 @@ impl LeadershipTracker {
         } else if message.from == leader.elected.node && message.sent_step >= leader.elected.step {
             leader.owing_reply |= message.to.bit();
             leader.known_to |= message.to.bit();
+            if matches!(message.kind, Kind::Named(_)) && message.kind.standard_name() == "TimeoutNow" {
+                leader.handed_over_at = now;
+            }
             if self.failover_start.or(self.replacement_start).is_some() {
                 self.end_failover(now, running_nodes);
             }
@@ -252,7 +258,7 @@ impl LeadershipTracker {
         Some(
             self.stop_since_last_contact(now)
                 .filter(was_still_leading)
-                .map_or(last_contact, |(time, _)| time),
+                .map_or(last_contact.max(self.leader?.handed_over_at), |(time, _)| time),
         )
     }
 

@@ -112,8 +112,8 @@ impl RunMetrics {
     }
 
     /// Records that a client starts an operation. Call it only while collecting.
-    pub(crate) fn on_request(&mut self, session: u32, is_read: bool, is_workload: bool, now: Nanos) {
-        self.outages.on_request(session, is_read, is_workload, now);
+    pub(crate) fn on_request(&mut self, session: u32, is_read: bool, group: Option<usize>, now: Nanos) {
+        self.outages.on_request(session, is_read, group, now);
     }
 
     pub(crate) fn on_retry(&mut self, session: u32, now: Nanos) {

@@ -15,8 +15,9 @@ struct Wait {
     /// `None` until the request counts.
     counts_from: Option<Nanos>,
     is_read: bool,
-    /// A scripted request is never retried, so its wait is no sign of an outage.
-    is_workload: bool,
+    /// The position in the scenario's `clients`. A scripted request has none: it is never retried, so its wait is no sign of
+    /// an outage.
+    group: Option<usize>,
 }
 
 /// A histogram of the lengths of periods, and the longest of them.
@@ -64,15 +65,15 @@ pub(crate) struct OutageTracker {
     waiting_count: u32,
     waiting_write_count: u32,
     outage_start: Option<Nanos>,
-    /// When the requests that were abandoned in the current outage began to count.
-    abandoned: Vec<Nanos>,
+    /// For each group of clients, when the requests began to count that it has abandoned since it was last served.
+    abandoned: Vec<Vec<Nanos>>,
 }
 
 impl OutageTracker {
     /// Prepares for another run, keeping the allocations.
     pub(super) fn reset(&mut self, threshold: Nanos) {
         self.waits.clear();
-        self.abandoned.clear();
+        self.abandoned.iter_mut().for_each(Vec::clear);
         *self = Self {
             threshold,
             latencies: self.latencies.take_cleared(),
@@ -94,7 +95,7 @@ impl OutageTracker {
             (None, Some(blocked_at)) if now > usual_end => self.give_up_on_start_up(blocked_at),
             (None, _) => {
                 self.measured_from = Some(now);
-                self.abandoned.clear();
+                self.abandoned.iter_mut().for_each(Vec::clear);
             }
         }
     }
@@ -102,8 +103,8 @@ impl OutageTracker {
     /// Ends the start-up at `start`. Every waiting request counts, but not for the time before that.
     fn give_up_on_start_up(&mut self, start: Nanos) {
         self.measured_from = Some(start);
-        self.abandoned.iter_mut().for_each(|sent_at| *sent_at = start.max(*sent_at));
-        self.outage_start = self.abandoned.iter().copied().min();
+        self.abandoned.iter_mut().flatten().for_each(|sent_at| *sent_at = start.max(*sent_at));
+        self.outage_start = self.abandoned.iter().flatten().copied().min();
         for session in 0..self.waits.len() {
             if let Some(wait) = self.waits[session] {
                 self.begin_to_count(session, wait.sent_at.max(start));
@@ -111,12 +112,15 @@ impl OutageTracker {
         }
     }
 
-    pub(super) fn on_request(&mut self, session: u32, is_read: bool, is_workload: bool, now: Nanos) {
+    pub(super) fn on_request(&mut self, session: u32, is_read: bool, group: Option<usize>, now: Nanos) {
         if self.waits.len() <= session as usize {
             self.waits.resize(session as usize + 1, None);
         }
-        self.waits[session as usize] = Some(Wait { sent_at: now, counts_from: None, is_read, is_workload });
-        self.had_requests |= is_workload;
+        self.waits[session as usize] = Some(Wait { sent_at: now, counts_from: None, is_read, group });
+        if let Some(group) = group {
+            self.had_requests = true;
+            self.abandoned.resize_with(self.abandoned.len().max(group + 1), Vec::new);
+        }
         self.on_attempt(session, now);
     }
 
@@ -131,7 +135,7 @@ impl OutageTracker {
             return;
         };
         wait.counts_from = Some(time);
-        if wait.is_workload {
+        if wait.group.is_some() {
             self.waiting_count += 1;
             self.waiting_write_count += u32::from(!wait.is_read);
             self.outage_start = Some(self.outage_start.map_or(time, |start| start.min(time)));
@@ -141,7 +145,7 @@ impl OutageTracker {
     /// Ends a request's wait. Returns the time from which it counts, if it does.
     fn end_wait(&mut self, session: u32) -> Option<Nanos> {
         let wait = self.waits.get_mut(session as usize)?.take()?;
-        if wait.is_workload && wait.counts_from.is_some() {
+        if wait.group.is_some() && wait.counts_from.is_some() {
             self.waiting_count -= 1;
             self.waiting_write_count -= u32::from(!wait.is_read);
         }
@@ -149,8 +153,17 @@ impl OutageTracker {
     }
 
     pub(super) fn on_answer(&mut self, session: u32, is_read: bool, now: Nanos) {
+        let group = self.group_of(session);
         if let Some(start) = self.end_wait(session) {
             self.latencies.add(start..now);
+        }
+        // Clients in another region, or at another node, may still be cut off.
+        if let Some(group) = group.filter(|group| !self.abandoned[*group].is_empty()) {
+            let is_own_write =
+                |wait: &Wait| wait.group == Some(group) && !wait.is_read && wait.counts_from.is_some();
+            if !is_read || !self.waits.iter().flatten().any(is_own_write) {
+                self.count_abandoned(group, now);
+            }
         }
         if !is_read || self.waiting_write_count == 0 {
             self.end_outage(now);
@@ -162,24 +175,34 @@ impl OutageTracker {
         self.end_wait(session);
     }
 
-    /// An abandoned request counts until the outage ends. Otherwise no latency could exceed the client's patience.
+    fn group_of(&self, session: u32) -> Option<usize> {
+        self.waits.get(session as usize)?.as_ref()?.group
+    }
+
+    /// An abandoned request counts until its group is served. Otherwise no latency could exceed the client's patience.
     pub(super) fn on_abandoned(&mut self, session: u32, now: Nanos) {
+        // A scripted request just stays unanswered.
+        let Some(group) = self.group_of(session) else { return };
         if self.measured_from.is_none() {
             // The request counts only if no leader is elected first.
             let wait = self.waits[session as usize].take();
-            self.abandoned.extend(wait.map(|wait| wait.sent_at));
+            self.abandoned[group].extend(wait.map(|wait| wait.sent_at));
         } else if let Some(start) = self.end_wait(session) {
-            self.abandoned.push(start);
+            self.abandoned[group].push(start);
             if self.waiting_count == 0 {
+                self.count_abandoned(group, now);
                 self.end_outage(now);
             }
         }
     }
 
-    fn end_outage(&mut self, now: Nanos) {
-        for start in self.abandoned.drain(..) {
+    fn count_abandoned(&mut self, group: usize, now: Nanos) {
+        for start in self.abandoned[group].drain(..) {
             self.latencies.add(start..now);
         }
+    }
+
+    fn end_outage(&mut self, now: Nanos) {
         if let Some(start) = self.outage_start {
             self.longest_outage = self.longest_outage.max(now - start);
             if now - start > self.threshold {
@@ -199,6 +222,9 @@ impl OutageTracker {
         }
         for start in self.waits.iter().flatten().filter_map(|wait| wait.counts_from) {
             self.latencies.add(start..now);
+        }
+        for group in 0..self.abandoned.len() {
+            self.count_abandoned(group, now);
         }
         self.ends_in_outage = self.outage_start.is_some_and(|start| now - start > self.threshold);
         self.end_outage(now);

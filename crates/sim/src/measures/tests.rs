@@ -2,6 +2,7 @@
 
 use super::*;
 use whitewater_check::observe::Kind;
+use whitewater_check::observe::MessageName;
 use whitewater_scenario::scenario::Scenario;
 
 /// The measures of five nodes, with times in milliseconds.
@@ -59,7 +60,7 @@ impl Script {
     }
 
     fn asks(&mut self, session: u32, is_read: bool, time: u64) {
-        self.metrics.on_request(session, is_read, true, time * MS);
+        self.metrics.on_request(session, is_read, Some(0), time * MS);
     }
 
     /// The number of samples and their max.
@@ -234,4 +235,26 @@ fn metrics_record_no_samples_after_the_fault_phase_ends() {
     script.metrics.on_answer(0, false, 3_000 * MS);
     let results = ["unavailability", "commit_latency", "throughput"].map(|name| script.result(name));
     assert_eq!(results, [(1, Some(1_500)), (1, Some(1_500)), (1, Some(3))]);
+}
+
+#[test]
+fn abandoned_request_counts_until_its_own_group_is_served() {
+    let mut script = Script::with_leader();
+    script.asks(0, false, 100);
+    script.asks(1, false, 190);
+    script.metrics.on_abandoned(0, 200 * MS);
+    script.metrics.on_request(2, false, Some(1), 200 * MS);
+    script.metrics.on_answer(2, false, 210 * MS);
+    script.metrics.on_answer(1, false, 900 * MS);
+    assert_eq!(script.result("commit_latency"), (3, Some(800)));
+}
+
+#[test]
+fn leader_that_hands_over_is_not_lost_before_that() {
+    let mut script = Script::with_leader();
+    script.heartbeat(4, &[0, 1], 100);
+    script.deliver(4, 1, Kind::Named(MessageName::new("TimeoutNow").unwrap()), 140);
+    script.becomes(1, Role::Leader, 4, 142);
+    script.heartbeat(1, &[2], 143);
+    assert_eq!(script.result("failover_time"), (1, Some(3)));
 }

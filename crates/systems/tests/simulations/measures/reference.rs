@@ -144,7 +144,11 @@ impl Trace<'_> {
                 RecordKind::Became(_) => stop.time - last_contact < self.plan.timing.election_timeout_min,
                 _ => self.new_candidate(since_contact..reign.end).is_none_or(|time| time >= stop.time),
             });
-            losses.push((lost_at.map_or(last_contact, |stop| stop.time), reign.end));
+            let handover = self.records[reign.elected..reign.end].iter().rfind(|record| {
+                self.is_from_leader(record, reign) && matches!(record.what, RecordKind::Received(kind) if kind.standard_name() == "TimeoutNow")
+            });
+            let last_act = handover.map_or(last_contact, |record| record.time.max(last_contact));
+            losses.push((lost_at.map_or(last_act, |stop| stop.time), reign.end));
         }
         let crash = |reign: &Reign| {
             let mut own_records = self.records[reign.elected + 1..reign.end]
