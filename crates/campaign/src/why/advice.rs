@@ -31,8 +31,8 @@ pub struct Advice {
     pub ordered_writes: bool,
     /// A node restarts without its term and its log.
     pub no_persistence: bool,
-    /// A failure has a cluster of this size, in which the system fails without any fault. With three nodes it does not.
-    pub too_few_nodes: Option<u8>,
+    /// The size of a failing cluster in which the system fails even without faults, and the next size at which it passes.
+    pub too_few_nodes: Option<(u8, u8)>,
     /// Whether the system makes its declarations in `hello`, and not in Rust.
     pub is_for_program: bool,
 }
@@ -53,10 +53,12 @@ pub fn advise(failures: &[(&Batch<'_>, u64)], settings: &Settings) -> Advice {
         let trial = Plan { timeline: Vec::new(), ..restart_trial(&plan.system, nodes) };
         runner.run(trial, &Settings::default()).is_ok_and(|verdict| verdict.outcome() == Outcome::Held)
     };
+    let size = voters(&plan);
+    let is_too_small = size < USUAL_NODES && !passes_with(size);
+    let min_size = (size + 1..=USUAL_NODES).find(|nodes| is_too_small && passes_with(*nodes));
     Advice {
         ordered_writes,
-        too_few_nodes: Some(voters(&plan))
-            .filter(|nodes| *nodes < USUAL_NODES && !passes_with(*nodes) && passes_with(USUAL_NODES)),
+        too_few_nodes: min_size.map(|min| (size, min)),
         no_persistence: restarts_empty(runner.as_mut(), &plan.system),
         is_for_program: plan.system.name == EXTERNAL_SYSTEM,
     }

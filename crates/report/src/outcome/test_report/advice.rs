@@ -23,8 +23,7 @@ pub(super) fn advice_notes(advice: Advice) -> Vec<String> {
              yet, declare {declaration}"
         ));
     }
-    if let Some(nodes) = advice.too_few_nodes {
-        let min = nodes + 1;
+    if let Some((nodes, min)) = advice.too_few_nodes {
         let declaration = if advice.is_for_program {
             format!("a `min_nodes` of {min} (in Go, `MinNodes`)")
         } else {
