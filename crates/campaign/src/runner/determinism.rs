@@ -33,6 +33,10 @@ pub(crate) fn run_twice(
 ) -> Result<(Verdict, Option<Difference>), Unsupported> {
     // Both runs record a digest per step, so that the step at which they diverge can be found.
     let first_run = runner.run(plan.clone(), &Settings { ladder: true, ..*settings })?;
+    // The first runner keeps its buffers, so a second run could fail to allocate before it checks its memory.
+    if memory::ran_out_of_memory(&first_run) {
+        return Ok((first_run, None));
+    }
     let untraced_settings = Settings { ladder: true, keep: TraceRetention::Nothing, ..*settings };
     let second_run = fresh_runner.run(plan, &untraced_settings)?;
     let difference = find_difference(&first_run, &second_run);

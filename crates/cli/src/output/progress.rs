@@ -29,7 +29,8 @@ const MIN_LONG_RUN: Nanos = 60_000_000_000;
 /// the runs in progress outweigh the finished runs.
 const MIN_SHARE_FOR_ESTIMATE: u128 = 20;
 
-/// After this long, the speed is known however much work is left.
+/// After this long, or this many runs, the speed is known however much work is left.
+const MIN_RUNS_FOR_ESTIMATE: u128 = 200;
 const MIN_TIME_FOR_ESTIMATE: Duration = Duration::from_secs(60);
 
 /// How progress is shown.
@@ -287,7 +288,8 @@ impl CampaignProgress {
             let lines = self.failure_messages.values_mut().filter_map(Option::take);
             lines.for_each(|line| self.display.suspend(|| eprint(line)));
         }
-        let time_left = time_left(Work { done: work.done - self.resumed_work, ..work }, elapsed, time_limit);
+        let new_work = Work { done: work.done - self.resumed_work, ..work };
+        let time_left = time_left(new_work, progress.done - resumed_progress.done, elapsed, time_limit);
         let message = || status_text(progress, resumed_progress, elapsed, time_left, time_limit.is_some());
         self.display.update(elapsed, done_permille(work, elapsed, time_limit), message);
     }
@@ -304,9 +306,11 @@ fn done_permille(work: Work, elapsed: Duration, time_limit: Option<Duration>) ->
 }
 
 /// Estimates the time left, given the work that was done in the `elapsed` time. `None` if that is not known yet.
-fn time_left(work: Work, elapsed: Duration, time_limit: Option<Duration>) -> Option<Duration> {
+fn time_left(work: Work, runs: u128, elapsed: Duration, time_limit: Option<Duration>) -> Option<Duration> {
     let is_representative = |remaining: &u128| {
-        work.done * MIN_SHARE_FOR_ESTIMATE >= work.done + remaining || elapsed >= MIN_TIME_FOR_ESTIMATE
+        work.done * MIN_SHARE_FOR_ESTIMATE >= work.done + remaining
+            || elapsed >= MIN_TIME_FOR_ESTIMATE
+            || runs >= MIN_RUNS_FOR_ESTIMATE
     };
     let millis = work
         .remaining
@@ -416,12 +420,13 @@ mod tests {
     fn time_left_is_estimated_from_work_once_enough_is_known() {
         let second = Duration::from_secs(1);
         let work = Work { done: 500, remaining: Some(1_500) };
-        assert_eq!(time_left(work, second, None), Some(3 * second));
-        assert_eq!(time_left(work, second, Some(2 * second)), Some(second));
-        assert_eq!(time_left(Work { remaining: None, ..work }, 100 * second, None), None);
+        assert_eq!(time_left(work, 1, second, None), Some(3 * second));
+        assert_eq!(time_left(work, 1, second, Some(2 * second)), Some(second));
+        assert_eq!(time_left(Work { remaining: None, ..work }, 1, 100 * second, None), None);
         let barely_started = Work { done: 1, remaining: Some(99) };
-        assert_eq!(time_left(barely_started, second, None), None);
-        assert_eq!(time_left(barely_started, 60 * second, None), Some(99 * 60 * second));
+        assert_eq!(time_left(barely_started, 1, second, None), None);
+        assert_eq!(time_left(barely_started, 1, 60 * second, None), Some(99 * 60 * second));
+        assert_eq!(time_left(barely_started, 200, second, None), Some(99 * second));
         assert_eq!(done_permille(work, second, None), 250);
         assert_eq!(done_permille(work, second, Some(2 * second)), 500);
     }
