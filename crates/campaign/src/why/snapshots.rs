@@ -212,8 +212,19 @@ impl Explainer<'_> {
             return self.blame_record(pos, "figure 13", text);
         }
         self.add_line(Priority::SNAPSHOT_CHUNK, pos, "§7", (LineTopic::Snapshot, text));
+        self.explain_wrong_state_from(sender, arrival_pos, pos);
+    }
+
+    /// Explains why the snapshot that arrived at `arrival_pos`, and was written at `pos`, has the state of another index.
+    fn explain_wrong_state_from(&mut self, sender: NodeId, arrival_pos: usize, pos: usize) {
+        let write = self.record_at(pos);
+        let (node, index, applied_index) =
+            (write.node, write.event().log_index(), snapshot_state_index(write));
         let has_wrong_state = |record: &Record| {
-            is_write(record) && record.node == sender && snapshot_state_index(record) != index
+            record.what == RecordKind::WroteSnapshot
+                && record.event().log_index() == index
+                && record.node == sender
+                && snapshot_state_index(record) != index
         };
         // If the node stored another index than the one that was sent, the sender's label is not at fault.
         let sent_index = self.record_at(arrival_pos).event().log_index();

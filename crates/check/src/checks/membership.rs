@@ -99,15 +99,9 @@ impl Checks {
         }
     }
 
-    /// Checks the configuration entries that a step appended, and the node's active configuration.
-    /// `old_config` is the node's configuration before the step.
-    #[inline(never)]
-    pub(super) fn check_configurations(
-        &mut self,
-        step: &ObservedStep,
-        (old_config, was_truncating): (Membership, bool),
-        replica: &(impl Observe + ?Sized),
-    ) {
+    /// Records the configuration entries that a step removed or appended, and checks the new ones.
+    #[inline]
+    fn check_config_entries(&mut self, step: &ObservedStep, replica: &(impl Observe + ?Sized)) {
         let Self { deferred, quorums, violations, coverage, .. } = self;
         if let Some(change) = step.log_change.filter(|change| change.removes_entries()) {
             coverage.on_truncation(step.at.node, change.from_index);
@@ -136,6 +130,22 @@ impl Checks {
                 .check_append(at, entry.term, (index, members), &quorums.sizes, violations);
             }
         }
+    }
+
+    /// Checks the configuration entries that a step appended, and the node's active configuration.
+    /// `old_config` is the node's configuration before the step.
+    #[inline(never)]
+    pub(super) fn check_configurations(
+        &mut self,
+        step: &ObservedStep,
+        (old_config, was_truncating): (Membership, bool),
+        replica: &(impl Observe + ?Sized),
+    ) {
+        self.check_config_entries(step, replica);
+        let Self { deferred, quorums, violations, .. } = self;
+        let (at, node_bit, initial_config) = (step.at, step.at.node.bit(), quorums.initial_config);
+        let (log, snapshot_index) = (&self.logs[at.node.slot()].in_memory, replica.snapshot().0);
+        let is_running = self.nodes.running_mask & node_bit != 0;
         let members = quorums.active_config(at.node);
         // A read that is in progress may have been confirmed under the previous configuration.
         if members != old_config {

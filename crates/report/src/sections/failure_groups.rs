@@ -327,8 +327,8 @@ impl RepresentativeGroup<'_> {
                     };
                     detail_line(format!("{seed_prefix}Steps of the saved capsule:"))
                 }
-                // Its step is the last one of the run, not the one that failed.
-                None if explanation.lines.is_empty() && self.group.is_unmet_expectation() => {
+                // A stall or an unmet expectation has no step that failed.
+                None if explanation.lines.is_empty() && self.group.property == Property::Progress => {
                     detail_line(format!("Seed {seed}."))
                 }
                 None if explanation.lines.is_empty() => {

@@ -12,7 +12,7 @@ use whitewater_scenario::internal::{
     ClientRetries, MeasureName, Measurements, Quantity, RunMeasure, Statistic, client_settings_of,
 };
 use whitewater_scenario::measure::{Histogram, Measure};
-use whitewater_scenario::plan::{Plan, TimelineEntry, Trigger};
+use whitewater_scenario::plan::{Action, Plan, TimelineEntry, Trigger};
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 
 const INDENT: &str = "     ";
@@ -255,6 +255,7 @@ pub(crate) fn measure_warnings(
     // A fault that lasts for the whole run is a property of the cluster, and is measured after the start-up too.
     let is_during_start_up = |entry: &TimelineEntry| {
         entry.act.is_fault()
+            && !matches!(entry.act.unannotated(), Action::Timeout(_))
             && matches!(entry.due, Trigger::At(time) if time < start_up && (time > 0 || entry.lasts.is_some()))
     };
     let mut links = plan.network.links.iter().map(|(_, _, link)| link).chain([&plan.network.all]);

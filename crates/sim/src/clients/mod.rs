@@ -219,12 +219,6 @@ impl Clients {
         session.is_some_and(|session| command.serial() <= session.last_serial)
     }
 
-    /// The position in the scenario's `clients` of the group that the session belongs to.
-    pub(crate) fn group_of(&self, session_id: u32) -> Option<usize> {
-        let ClientKind::Workload(group) = self.session_owner(session_id).kind else { return None };
-        Some(group as usize)
-    }
-
     /// Returns true if the session belongs to a client of the scenario's `clients`.
     pub(crate) fn is_workload(&self, session_id: u32) -> bool {
         matches!(self.session_owner(session_id).kind, ClientKind::Workload(_))

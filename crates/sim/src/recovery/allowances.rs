@@ -7,7 +7,6 @@
 use crate::recovery::Recovery;
 use crate::replica::Ability;
 use crate::view::ClusterView;
-use whitewater_check::observe::Observe;
 use whitewater_check::types::NodeId;
 
 /// A queue of events and fsyncs is long if it takes more than this many maximum election timeouts.

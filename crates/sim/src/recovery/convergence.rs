@@ -5,7 +5,6 @@ use crate::recovery::Recovery;
 use crate::recovery::allowances::Allowance;
 use crate::recovery::stage::RecoveryStage;
 use crate::view::ClusterView;
-use whitewater_check::observe::Observe;
 use whitewater_check::types::{Index, NodeId, Term};
 
 /// After this many consecutive committed no-ops, assume that the leader appends no-ops on its own

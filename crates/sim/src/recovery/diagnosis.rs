@@ -14,7 +14,6 @@ use crate::view::ClusterView;
 use crate::view::delivery_times::MessageClass;
 use crate::view::health::format_node_set;
 use whitewater_check::finding::{Fact, Finding};
-use whitewater_check::observe::Observe;
 use whitewater_check::property::Property;
 use whitewater_check::types::{Index, Nanos, NodeId};
 use whitewater_scenario::text::{format_duration, nodes_in_mask};
@@ -153,10 +152,18 @@ impl Recovery {
             (RecoveryStage::Idle, true) if self.is_silent(view, leader) => format!(
                 "leader {leader} is idle and silent (if by design, declare `hibernates`) but {lag_text}"
             ),
+            (RecoveryStage::Idle, true) if self.is_sending_snapshots(view, leader) => {
+                format!("leader {leader} still sends snapshots but {lag_text}")
+            }
             (RecoveryStage::Idle, true) => format!("leader {leader} is idle but {lag_text}"),
             (_, false) => format!("leader {leader} does not complete new requests"),
             (_, true) => format!("leader {leader} completes new requests but {lag_text}"),
         }
+    }
+
+    fn is_sending_snapshots(&self, view: &ClusterView<'_>, leader: NodeId) -> bool {
+        let (since, nodes) = (self.diagnosis_window_start(view), self.lagging_nodes(view, leader));
+        view.delivery_times.any_delivered_after(since, leader.bit(), nodes, &[MessageClass::Snapshot])
     }
 
     /// The virtual time at which the last quarter of the current recovery stage began.

@@ -14,7 +14,7 @@ use crate::record::admin_requests::AdminCounts;
 use crate::record::periods::Periods;
 use crate::record::trace::{Record, TraceRetention};
 use crate::recovery::diagnosis::RecoveryReport;
-use crate::replica::{Limitation, Message, Replica, System, Unsupported};
+use crate::replica::{Limitation, Message, System, Unsupported};
 use crate::run::driver::{Driver, OutOfMemory};
 use crate::run::outcome::{Ending, build_verdict};
 use crate::verdict::{RecoveryOutcome, Verdict};
@@ -482,14 +482,7 @@ impl<S: System> Simulation<S> {
         if verdict.settling == RecoveryOutcome::Settled {
             self.exercised_checks.insert(OptionalCheck::Recovery);
         }
-        if verdict.stalled.is_some()
-            && let Some(observer) = &mut world.observer
-        {
-            let stacks =
-                world.replicas.iter().map(|replica| replica.as_ref().map_or_else(Vec::new, Replica::stacks));
-            observer.stalls(stacks.collect());
-        }
-        world.notify_observer_of_end();
+        world.notify_observer_of_end(verdict.stalled.is_some());
         let verdict = Verdict { trace: world.environment.trace.finish(), ..verdict };
         self.reusable_buffers = Some((world.environment, world.payloads));
         Ok(verdict)

@@ -273,8 +273,15 @@ impl<S: System> World<S> {
     }
 
     /// Passes the final cluster state to the observer, if there is one.
-    pub(crate) fn notify_observer_of_end(&mut self) {
+    pub(crate) fn notify_observer_of_end(&mut self, has_stalled: bool) {
         if let Some(mut observer) = self.observer.take() {
+            if has_stalled {
+                let stacks = self
+                    .replicas
+                    .iter()
+                    .map(|replica| replica.as_ref().map_or_else(Vec::new, Replica::stacks));
+                observer.stalls(stacks.collect());
+            }
             observer.ends(&self.cluster_view());
         }
     }

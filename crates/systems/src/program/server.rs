@@ -361,7 +361,10 @@ impl ProgramNode {
             self.compact_log(snapshot);
         }
         if let Some((from, entries)) = suffix {
-            self.replace_suffix(from, entries);
+            // A program may write its remaining entries again with a snapshot, which truncates nothing.
+            if snapshot.is_none_or(|snapshot| from != snapshot.last_index + 1) || self.log != entries {
+                self.replace_suffix(from, entries);
+            }
             (from..)
                 .zip(&record.entries)
                 .for_each(|(index, entry)| store.record_entry(self.node, EntryPlace::Log(index), entry));

@@ -20,7 +20,9 @@ const SEED_COUNT: u64 = 300;
 fn parse_leader_and_lagging_nodes(stall_message: &str) -> Option<(u8, Vec<u8>)> {
     let parse_node = |name: &str| name.strip_prefix('n')?.parse::<u8>().ok()?.checked_sub(1);
     let (leader, rest) = stall_message.split_once(": leader ")?.1.split_once(' ')?;
-    let rest = rest.strip_prefix("completes new requests but ").or(rest.strip_prefix("is idle but "))?;
+    let rest = ["completes new requests but ", "is idle but ", "still sends snapshots but "]
+        .iter()
+        .find_map(|state| rest.strip_prefix(state))?;
     let lagging_nodes = rest.split_once(" did not catch up")?.0.trim_matches(['{', '}']);
     Some((parse_node(leader)?, lagging_nodes.split(", ").map(parse_node).collect::<Option<_>>()?))
 }

@@ -496,8 +496,7 @@ impl Explainer<'_> {
                 append.into_iter().for_each(|append_request| {
                     self.check_append_rules(&append_request);
                 });
-            }
-            if !is_up {
+            } else {
                 self.report_final_crash(peer);
             }
             let Some((pos, record)) = last_request else {

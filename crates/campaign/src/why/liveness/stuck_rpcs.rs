@@ -121,6 +121,7 @@ impl Explainer<'_> {
                 // A voter may deny a request by ignoring it.
                 return match rpc_name.ends_with("Vote") {
                     true => self.blame_response(first_pos, "figure 2", (LineTopic::Other, text)),
+                    false if rpc_name == "InstallSnapshot" => self.blame_record(first_pos, "figure 13", text),
                     false => self.blame_record(first_pos, "figure 2", text),
                 };
             }

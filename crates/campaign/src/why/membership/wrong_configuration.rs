@@ -133,9 +133,14 @@ impl Explainer<'_> {
         match origin_pos.filter(|_| self.is_config_from_snapshot(node, wrong_since)) {
             Some(origin_pos) => {
                 self.add_line(Priority::WRONG_CONFIGURATION, pos, "§7", (LineTopic::Configuration, text));
+                let author = self.record_at(origin_pos).node;
+                let later_entry = self
+                    .latest_config(author, Index::MAX, self.recording.moment_after(origin_pos))
+                    .filter(|(index, members)| *index > state.covered && *members == state.members)
+                    .map(|(index, _)| format!(", the configuration of its later entry {index},"))
+                    .unwrap_or_default();
                 let text = format!(
-                    "{} takes a snapshot at index {} that yields {config_name}{expected_config_clause}",
-                    self.record_at(origin_pos).node,
+                    "{author} takes a snapshot at index {} that yields {config_name}{later_entry}{expected_config_clause}",
                     state.covered
                 );
                 self.blame_record(origin_pos, "§7", (LineTopic::Snapshot, text));

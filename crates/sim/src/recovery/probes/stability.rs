@@ -7,7 +7,6 @@ use crate::recovery::Recovery;
 use crate::recovery::allowances::Allowance;
 use crate::recovery::stall::Stall;
 use crate::view::ClusterView;
-use whitewater_check::observe::Observe;
 use whitewater_check::types::Nanos;
 
 /// A slow reply can cost one leader its quorum, so the probe fails only after this many resignations in a row.
