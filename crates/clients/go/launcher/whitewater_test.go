@@ -62,11 +62,15 @@ func TestWhitewater(t *testing.T) {
 			if option == "" {
 				t.Fatalf("in the name of %s, replace %q with machine, store or raft", path, kind)
 			}
-			run := exec.Command(command, "test", "--progress=none", option, path)
+			progress := "--progress=none"
+			if testing.Verbose() {
+				progress = "--progress=plain"
+			}
+			run := exec.Command(command, "test", progress, option, path)
 			run.Args, run.Dir = append(run.Args, strings.Fields(os.Getenv("WHITEWATER_ARGS"))...), root
 			build := whitewaterBuildSettings()
 			run.Env = whitewaterEnvironment(build)
-			report, err := run.CombinedOutput()
+			report, err := whitewaterRun(run)
 			if run.ProcessState.ExitCode() == 4 && strings.Contains(run.String(), " --regressions") {
 				defer t.Skip("it has no regressions")
 			} else if err != nil {
@@ -87,6 +91,15 @@ func TestWhitewater(t *testing.T) {
 			whitewaterDisableCache(t, filepath.Join(root, ".whitewater", "uncached"))
 		})
 	}
+}
+
+// whitewaterRun returns the report. With -v, progress and the first failure appear at once, as a campaign can be long.
+func whitewaterRun(run *exec.Cmd) ([]byte, error) {
+	if !testing.Verbose() {
+		return run.CombinedOutput()
+	}
+	run.Stderr = os.Stdout
+	return run.Output()
 }
 
 // whitewaterEnvironment passes the flags of this test on to the build, to its processes and to the suggested commands.
