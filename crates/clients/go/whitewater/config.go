@@ -43,6 +43,14 @@ type Config struct {
 	Hibernates bool
 	// FlowControl is true if followers must catch up over slow links. Otherwise, a failed capacity check is only a note.
 	FlowControl bool
+	// MinNodes is the smallest cluster that the Raft supports. Smaller ones are never run.
+	MinNodes int
+	// NoPersistence is true if the Raft keeps its state only in memory. Nodes are then never restarted.
+	NoPersistence bool
+	// NoPreloading is true if the Raft cannot start from a disk that a scenario has prepared.
+	NoPreloading bool
+	// Stacks is true if the nodes implement StackReporter.
+	Stacks bool
 
 	_ struct{}
 }
@@ -89,6 +97,18 @@ func (c *Config) declare(hello *line) {
 	}
 	if c.FlowControl {
 		hello.truth("flow_control", true)
+	}
+	if c.MinNodes > 1 {
+		hello.number("min_nodes", uint64(c.MinNodes))
+	}
+	if c.NoPersistence {
+		hello.truth("no_persistence", true)
+	}
+	if c.NoPreloading {
+		hello.truth("no_preloading", true)
+	}
+	if c.Stacks {
+		hello.truth("stacks", true)
 	}
 	if c.DetectsEmptyDisk {
 		hello.truth("detects_empty_disk", true)

@@ -93,6 +93,12 @@ type Reconnecter interface {
 	Reconnected(peer int, do *Effects)
 }
 
+// StackReporter is for nodes that can show where they are blocked. Config.Stacks must be true.
+type StackReporter interface {
+	// Stacks is called after a run has stalled. It returns a short line for each place, the most suspicious first.
+	Stacks() []string
+}
+
 // Start contains a node's settings and persisted state.
 type Start struct {
 	Node int

@@ -151,6 +151,8 @@ func (c *cluster) answered(text []byte) (answer []byte) {
 		if c.config.NewRunInSlot != nil {
 			c.config.NewRunInSlot(c.event.slot)
 		}
+	case "stacks":
+		c.stacks()
 	default:
 		c.step()
 	}
@@ -171,6 +173,18 @@ func (c *cluster) hello() {
 	c.answer.truth("transfer", c.program.Transfer)
 	c.answer.truth("leases", c.program.Leases)
 	c.config.declare(&c.answer)
+}
+
+func (c *cluster) stacks() {
+	c.answer.key("stacks")
+	c.answer.raw("[")
+	if reporter, ok := c.runs[c.event.slot].nodes[c.event.node].node.(StackReporter); ok {
+		for _, place := range reporter.Stacks() {
+			c.answer.comma()
+			c.answer.quoted(place)
+		}
+	}
+	c.answer.raw("]")
 }
 
 // step delivers the event to its node and encodes the effects and state changes.
@@ -301,7 +315,7 @@ func place() string {
 		if isOurs || !more {
 			return text.String()
 		}
-		if !strings.HasPrefix(frame.Function, "runtime.") {
+		if !strings.HasPrefix(frame.Function, "runtime.") && !strings.HasPrefix(frame.Function, "whitewater/goroutines.") {
 			fmt.Fprintf(&text, "\n  at %s (%s:%d)", frame.Function, filepath.Base(frame.File), frame.Line)
 		}
 	}

@@ -53,7 +53,6 @@ func (c *cluster) restart(start ww.Start, do *ww.Effects) *Process {
 	if own, scenario := c.config.MaxElectionTimeout, start.ElectionTimeout[1]; own > 0 && scenario > 0 {
 		p.rate = (own*normalRate + scenario - 1) / scenario
 	}
-	p.recoverStorage()
 	p.scheduler = newScheduler(start.Luck^p.restarts<<40, p.recordPanic)
 	if c.config.LargeStacks {
 		p.scheduler.SetStackSize(16 << 10)
@@ -73,6 +72,11 @@ func (p *Process) Option(name string, fallback uint64) uint64 {
 // AdvanceClock moves the process's clock forward, as after a pause. The timers that it passes fire in this step.
 // It implements ForceTimeout for a Raft whose election timer is out of reach.
 func (p *Process) AdvanceClock(d time.Duration) { p.offset += d }
+
+// MaxElectionTimeout returns the scenario's max election timeout, on the process's clock.
+func (p *Process) MaxElectionTimeout() time.Duration {
+	return p.Start.ElectionTimeout[1] * p.rate / normalRate
+}
 
 func (p *Process) now() time.Duration { return p.offset + p.Do.Now()*p.rate/normalRate }
 
@@ -131,6 +135,9 @@ func (p *Process) catchUp() {
 }
 
 func (p *Process) runUntilBlocked(now time.Duration, f func()) (nextTimer time.Duration) {
+	if before := p.cluster.config.BeforeStep; before != nil {
+		before(p)
+	}
 	next := p.scheduler.Step(int64(now), f)
 	if p.panicText != "" {
 		panic(p.panicText)
@@ -158,7 +165,7 @@ func (p *Process) recordPanic(value any) {
 		var frame runtime.Frame
 		frame, more = frames.Next()
 		owner, _, _ := strings.Cut(frame.Function, ".")
-		if owner != "runtime" && owner != "reflect" && !strings.HasPrefix(frame.Function, "whitewater/goroutines.") {
+		if owner != "runtime" && owner != "reflect" && !isKit(frame.Function) {
 			function := strings.ReplaceAll(frame.Function, "%2e", ".")
 			p.panicText += fmt.Sprintf("\n  at %s (%s:%d)", function, path.Base(frame.File), frame.Line)
 		}

@@ -22,7 +22,7 @@ type packet struct {
 	call               *Call
 	value              any
 	isReply, delivered bool
-	isPreVote          bool
+	kind               ww.Kind
 }
 
 // Call sends a request to description.To and blocks until the reply arrives. It returns nil after the timeout.
@@ -42,7 +42,10 @@ func (p *Process) Go(description ww.Message, request any) *Call {
 func (c *Call) Done() <-chan struct{} { return c.done }
 
 // Wait returns the reply, or nil after the timeout.
-func (c *Call) Wait(timeout time.Duration) any {
+func (c *Call) Wait(timeout time.Duration) any { return c.WaitUnless(nil, timeout) }
+
+// WaitUnless is Wait that also ends when cancel is closed.
+func (c *Call) WaitUnless(cancel <-chan struct{}, timeout time.Duration) any {
 	p := c.caller
 	var timer *time.Timer
 	if last := len(p.spareTimers) - 1; last >= 0 {
@@ -54,6 +57,7 @@ func (c *Call) Wait(timeout time.Duration) any {
 	select {
 	case <-c.done:
 	case <-timer.C:
+	case <-cancel:
 	}
 	timer.Stop()
 	p.spareTimers = append(p.spareTimers, timer)
@@ -101,7 +105,7 @@ func (s *Stream) receive(p *Process, request *packet) {
 
 func (p *Process) send(description ww.Message, out *packet) {
 	description.Body = strconv.AppendInt(nil, int64(len(p.cluster.packets)), 10)
-	out.isPreVote = description.Kind == "PreVote"
+	out.kind = description.Kind
 	p.cluster.packets = append(p.cluster.packets, out)
 	p.Do.Send(description)
 }

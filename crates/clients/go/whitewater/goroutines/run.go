@@ -61,12 +61,18 @@ type Config struct {
 	// LargeStacks starts goroutines with 16 KiB of stack. That is faster if most of them make deep calls, as
 	// into encoding/gob.
 	LargeStacks bool
+	// MeasureElectionTimeout sets MaxElectionTimeout and MinWakeInterval before the first run, from how long a node
+	// without peers waits until it starts an election.
+	MeasureElectionTimeout bool
+	// BeforeStep is called before the goroutines of a process run, so that global hooks can tell whose they are.
+	BeforeStep func(*Process)
 }
 
 // scheduler is the type Sim that simbuild adds to package runtime.
 type scheduler interface {
 	Step(now int64, f func()) (nextTimer int64)
 	SetStackSize(size uint32)
+	Stacks(report func(reason string, calls []uintptr))
 	Kill()
 }
 
@@ -99,6 +105,22 @@ func Run[S Server](config Config, boot func(*Process) S) {
 
 	clusters := map[int]*cluster{}
 	program, client := config.Program, config.Client
+	launch := func(p *Process) {
+		p.step(func() {
+			p.booted = make(chan struct{})
+			p.server = boot(p)
+			close(p.booted)
+		})
+	}
+	client.NewRun = func() {
+		if config.MeasureElectionTimeout && config.MaxElectionTimeout == 0 {
+			config.MaxElectionTimeout = measureElectionTimeout(config, launch)
+			config.MinWakeInterval = config.MaxElectionTimeout / WakesPerTimeout
+		}
+		if config.Client.NewRun != nil {
+			config.Client.NewRun()
+		}
+	}
 	client.NewRunInSlot = func(slot int) {
 		if old := clusters[slot]; old != nil {
 			old.kill()
@@ -116,17 +138,14 @@ func Run[S Server](config Config, boot func(*Process) S) {
 	_, client.Snapshots = any(zero).(Snapshotter)
 	program.Start = func(start ww.Start, do *ww.Effects) ww.Node {
 		p := clusters[do.Slot()].restart(start, do)
-		p.step(func() {
-			p.booted = make(chan struct{})
-			p.server = boot(p)
-			close(p.booted)
-		})
+		p.recoverStorage(do.StoredValues(), do.RetainedEntries())
+		launch(p)
 		if _, ok := any(zero).(ww.Tracker); ok {
 			return trackingNode{node{p}}
 		}
 		return node{p}
 	}
-	client.SlowSteps, client.MessageReferences = true, true
+	client.SlowSteps, client.MessageReferences, client.Stacks = true, true, true
 	ww.RunWith(program, client)
 }
 
@@ -161,7 +180,7 @@ func (n node) Message(from int, body []byte, _ *ww.Effects) {
 	receive := func() { n.receive(from, in) }
 	// A step that receives a PreVote must change nothing, but any step fires the timers that are overdue, as
 	// after a pause. So the request waits for the next step, which is at the latest that of wakeTimer.
-	if in.isPreVote && n.nextTimer != 0 && n.nextTimer <= n.now() {
+	if in.kind == "PreVote" && n.nextTimer != 0 && n.nextTimer <= n.now() {
 		n.deferred = append(n.deferred, receive)
 		return
 	}

@@ -33,12 +33,12 @@ type storage struct {
 	wroteTerm bool
 }
 
-func (p *Process) recoverStorage() {
+func (p *Process) recoverStorage(values map[string][]byte, retained []ww.IndexedEntry) {
 	p.written = Disk{Term: p.Start.Term, Vote: p.Start.Vote, Log: append([]ww.Entry(nil), p.Start.Log...)}
 	if p.Start.Snapshot != nil {
 		p.written.Snapshot = *p.Start.Snapshot
 	}
-	p.values, p.retained, p.syncs = p.Do.StoredValues(), p.Do.RetainedEntries(), map[uint64]chan struct{}{}
+	p.values, p.retained, p.syncs = values, retained, map[uint64]chan struct{}{}
 	if p.values == nil {
 		p.values = map[string][]byte{}
 	}
