@@ -57,7 +57,7 @@ lint: lint-javascript ## clippy on all code, feature-gated adapters included, an
 	$(STEP) 'format of the API check' cargo fmt --manifest-path .ci/api/Cargo.toml --check
 	$(STEP) 'clippy on the API check' cargo clippy $(API_CHECK) --all-targets -- -D warnings
 	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/run .ci/step .ci/summary .ci/wheel .ci/runners .ci/api/rustdoc-json \
-		crates/playground/build $(addprefix crates/clients/,*/machine/test */store/test java/test go/lab/test go/machine/starter/build.sh)
+		crates/playground/build $(addprefix crates/clients/,*/machine/test */store/test java/test go/lab/test go/netrpc/test go/machine/starter/build.sh)
 doc: ## build the API documentation
 	RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps
 fuzz: ## five minutes of the campaigns

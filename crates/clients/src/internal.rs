@@ -43,18 +43,43 @@ pub const GO_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/storage.go",
     "whitewater/tasks.go",
     "whitewater/write.go",
+    "whitewater/goroutines/measure.go",
     "whitewater/goroutines/process.go",
     "whitewater/goroutines/rpc.go",
     "whitewater/goroutines/run.go",
     "whitewater/goroutines/runtime_patched.go",
+    "whitewater/goroutines/stacks.go",
     "whitewater/goroutines/storage.go",
+    "whitewater/internal/kit/copy.go",
+    "whitewater/internal/kit/inspection.go",
+    "whitewater/internal/kit/log.go",
+    "whitewater/internal/kit/messages.go",
+    "whitewater/internal/kit/names.go",
+    "whitewater/internal/kit/network.go",
+    "whitewater/internal/kit/server.go",
+    "whitewater/internal/kit/service.go",
+    "whitewater/internal/kit/snapshots.go",
+    "whitewater/internal/kit/storage.go",
+    "whitewater/lab/apply.go",
+    "whitewater/lab/hooks.go",
+    "whitewater/lab/lab.go",
+    "whitewater/netrpc/files.go",
+    "whitewater/netrpc/hooks_patched.go",
+    "whitewater/netrpc/netrpc.go",
+    "whitewater/netrpc/network.go",
+    "whitewater/netrpc/storage.go",
     "whitewater/simbuild/client.go",
+    "whitewater/simbuild/lab.go",
     "whitewater/simbuild/main.go",
+    "whitewater/simbuild/network.go",
     "whitewater/simbuild/patches.go",
     "whitewater/simbuild/toolchain.go",
     "whitewater/simbuild/overlay/maps.go.txt",
+    "whitewater/simbuild/overlay/net.go.txt",
     "whitewater/simbuild/overlay/os.go.txt",
+    "whitewater/simbuild/overlay/rpc.go.txt",
     "whitewater/simbuild/overlay/runtime.go.txt",
+    "whitewater/simbuild/overlay/tester.go.txt",
 };
 
 /// A starter Raft implementation in Go that uses goroutines, and its adapter to the simulator.
@@ -66,21 +91,8 @@ pub const GO_STARTER: &[(&str, &str)] = embed! { "go/starter/":
     "raft/replication.go",
 };
 
-/// The files that connect a solution of the MIT 6.5840 Raft lab to the simulator.
-pub const GO_LAB: &[(&str, &str)] = embed! { "go/lab/":
-    "go.mod" + ".txt",
-    "copy.go",
-    "main.go",
-    "messages.go",
-    "names.go",
-    "network.go",
-    "service.go",
-    "storage.go",
-    "labrpc/labrpc.go",
-    "raft1/whitewater.go",
-    "tester1/annotation.go",
-    "tester1/persister.go",
-};
+/// The template of the test for a solution of MIT's Raft lab.
+pub const GO_LAB: &[(&str, &str)] = embed! { "go/lab/": "whitewater_raft_test.go" + ".txt", };
 
 /// The adapter for hashicorp/raft.
 pub const GO_HASHICORP: &[(&str, &str)] = embed! { "go/hashicorp/":

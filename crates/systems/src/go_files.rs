@@ -7,7 +7,7 @@ pub const CLIENT: &[(&str, &str)] = whitewater_clients::internal::GO_CLIENT;
 /// A goroutine-based starter Raft and its adapter.
 pub const STARTER: &[(&str, &str)] = whitewater_clients::internal::GO_STARTER;
 
-/// The files that connect a solution of the MIT 6.5840 Raft lab to the simulator.
+/// The template of the test for a solution of MIT's Raft lab, which `whitewater new` fills in.
 pub const LAB: &[(&str, &str)] = whitewater_clients::internal::GO_LAB;
 
 /// The adapter for hashicorp/raft.

@@ -21,6 +21,8 @@ import (
 // clientFolder is where the client appears, below the tested package.
 const clientFolder = "_client"
 
+const labImport, netRPCImport = `"whitewater/lab"`, `"whitewater/netrpc"`
+
 // clientLanguage is the minor version of Go in which the client is written.
 const clientLanguage = 19
 
@@ -33,8 +35,10 @@ var (
 // testedPackage is part of the output of `go list` for the current folder.
 type testedPackage struct {
 	ImportPath string
-	Module     *struct{ Path, GoVersion string }
+	Module     *module
 }
+
+type module struct{ Path, GoVersion string }
 
 func goList(arguments ...string) ([]byte, error) {
 	command := exec.Command("go", append([]string{"list", "-e", "-buildvcs=false"}, arguments...)...)
@@ -47,7 +51,10 @@ func goList(arguments ...string) ([]byte, error) {
 }
 
 // addTestFile returns the contents that -file needs, by their apparent paths, and further arguments for go test.
-func addTestFile() (files map[string]string, arguments []string, err error) {
+func addTestFile(folder string) (files map[string]string, arguments []string, err error) {
+	if source, _ := os.ReadFile(*testFile); strings.Contains(string(source), labImport) {
+		return addLabTest(folder)
+	}
 	var tested testedPackage
 	text, err := goList("-json", ".")
 	if err == nil {
@@ -65,6 +72,13 @@ func (p testedPackage) overlayFiles() (map[string]string, error) {
 	// An ordinary test file uses the module's own copy of the client.
 	if err != nil || !ignoreConstraint.Match(source) {
 		return files, err
+	}
+	// These kits need none of the package's own tests, which may have dependencies or open sockets.
+	if strings.Contains(string(source), labImport) || strings.Contains(string(source), netRPCImport) {
+		tests, _ := filepath.Glob("*_test.go")
+		for _, path := range tests {
+			files[path] = omitted
+		}
 	}
 	if files[*testFile], err = p.relocateImports(ignoreConstraint.ReplaceAllString(string(source), "")); err != nil {
 		return nil, err

@@ -60,7 +60,7 @@ func build() error {
 	files, flags := map[string]string{}, []string(nil)
 	if *testFile != "" {
 		*test = true
-		if files, flags, err = addTestFile(); err != nil {
+		if files, flags, err = addTestFile(folder); err != nil {
 			return err
 		}
 	}
@@ -113,6 +113,9 @@ func compile(tools toolchain, root string, flags []string) error {
 	return nil
 }
 
+// omitted is the text of a file that the build must not see.
+const omitted = ""
+
 // writeOverlay returns the file for `go build -overlay`. Go's build cache depends on contents, not on folder.
 func writeOverlay(files map[string]string, folder string) (string, error) {
 	replace, err := includedFiles()
@@ -120,6 +123,10 @@ func writeOverlay(files map[string]string, folder string) (string, error) {
 		return "", err
 	}
 	for name, text := range files {
+		if text == omitted {
+			replace[name] = ""
+			continue
+		}
 		path := filepath.Join(folder, strconv.Itoa(len(replace))+".go")
 		replace[name] = path
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

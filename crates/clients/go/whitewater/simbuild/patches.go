@@ -148,7 +148,8 @@ func (r release) mapPatches() []patch {
 func filePatches() []patch {
 	const inRoot = `r.Name() + "/" + `
 	patches := []patch{
-		{"os/file.go", "func OpenFile(", "", "simOpen(name, flag)"},
+		{"os/file.go", "func OpenFile(", "", "simOpen(name, flag); flag = simSyncFlag(flag)"},
+		{"os/file_posix.go", "func (f *File) Sync(", "", "if SimSync != nil { SimSync(); return nil }"},
 		{"os/root.go", "func (r *Root) OpenFile(", "", "simOpen(" + inRoot + "name, flag)"},
 	}
 	change := func(file, paths string, functions ...string) {
@@ -175,11 +176,14 @@ func filePatches() []patch {
 // patchedFiles returns the contents of the changed and added files, by their path below the folder src.
 func (r release) patchedFiles(src string) (map[string]string, error) {
 	patches := append(append(filePatches(), commonPatches...), r.mapPatches()...)
+	patches = append(patches, networkPatches()...)
 	renames := strings.NewReplacer(r.renames...)
 	files := map[string]string{
 		"runtime/sim.go":       renames.Replace(runtimeSource),
 		mapsPackage + "sim.go": renames.Replace(mapsSource),
 		"os/sim.go":            osSource,
+		"net/sim.go":           netSource,
+		"net/rpc/sim.go":       rpcSource,
 	}
 	for _, p := range patches {
 		path := filepath.Join(src, p.file)

@@ -14,6 +14,8 @@ import (
 	tester "6.5840/tester1"
 )
 
+const leader, candidate = core.Leader, core.Candidate
+
 type Raft struct {
 	node      *core.Node
 	peers     []*labrpc.ClientEnd
@@ -28,6 +30,7 @@ type Reply struct {
 }
 
 func Make(peers []*labrpc.ClientEnd, me int, persister *tester.Persister, applyCh chan raftapi.ApplyMsg) any {
+	tester.Annotate("node", "starts", "")
 	var state core.Persistent
 	if persister.RaftStateSize() > 0 {
 		must(labgob.NewDecoder(bytes.NewReader(persister.ReadRaftState())).Decode(&state))
@@ -99,17 +102,6 @@ func (rf *Raft) Apply(index uint64, command string) {
 func (rf *Raft) Restore(s core.Snapshot) {
 	// Like the course's service, the kit must not rely on SnapshotTerm.
 	rf.applyCh <- raftapi.ApplyMsg{SnapshotValid: true, SnapshotIndex: rf.numbering.restore(s), Snapshot: []byte(s.Data)}
-}
-
-func (rf *Raft) inspect() (v Inspection) {
-	n := rf.node
-	v.Leader, v.Candidate = n.Role == core.Leader, n.Role == core.Candidate
-	v.Term, v.VotedFor, v.CommitIndex = int(n.Term), n.VotedFor-1, int(n.CommitIndex)
-	v.SnapshotIndex, v.SnapshotTerm = int(n.Snapshot.Index), int(n.Snapshot.Term)
-	for _, entry := range n.Log {
-		v.Append(int(entry.Term), value(entry.Command))
-	}
-	return v
 }
 
 func must(err error) {

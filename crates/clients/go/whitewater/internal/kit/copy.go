@@ -1,6 +1,6 @@
-// Copies of RPC arguments and replies, as labrpc makes them with gob.
+// Copies of RPC arguments and replies, as labrpc and net/rpc make them with gob.
 
-package main
+package kit
 
 import (
 	"bytes"
@@ -45,6 +45,19 @@ func clone(value any, as reflect.Type) reflect.Value {
 	return to.Elem()
 }
 
+// convert returns a copy from clone as the type that its receiver declares. To gob, a pointer equals its target.
+func convert(value reflect.Value, as reflect.Type) reflect.Value {
+	switch {
+	case value.Type() == as:
+		return value
+	case reflect.Indirect(value).Type() == as:
+		return value.Elem()
+	case value.CanAddr() && value.Addr().Type() == as:
+		return value.Addr()
+	}
+	return clone(value.Interface(), as)
+}
+
 // detach replaces the slices in a shallow copy with copies. It returns false if gob might give another result.
 func detach(value reflect.Value) bool {
 	if !value.CanSet() { // A private field.
@@ -52,9 +65,9 @@ func detach(value reflect.Value) bool {
 	}
 	switch value.Kind() {
 	case reflect.Interface:
-		return value.IsNil() || value.Elem().Type() == reflect.TypeFor[string]()
+		return value.IsNil() || value.Elem().Type() == reflect.TypeOf("")
 	case reflect.Struct:
-		for i := range value.NumField() {
+		for i := 0; i < value.NumField(); i++ {
 			if !detach(value.Field(i)) {
 				return false
 			}
@@ -63,12 +76,34 @@ func detach(value reflect.Value) bool {
 	case reflect.Slice:
 		// An empty slice becomes nil.
 		value.Set(reflect.AppendSlice(reflect.Zero(value.Type()), value))
-		for i := range value.Len() {
+		if isFlat(value.Type().Elem()) {
+			return true
+		}
+		for i := 0; i < value.Len(); i++ {
 			if !detach(value.Index(i)) {
 				return false
 			}
 		}
 		return true
 	}
-	return value.CanInt() || value.CanUint() || value.Kind() == reflect.Bool || value.Kind() == reflect.String
+	return isFlat(value.Type())
+}
+
+// flatStructs caches isFlat.
+var flatStructs = map[reflect.Type]bool{}
+
+// isFlat reports whether an assignment copies a value as gob would.
+func isFlat(t reflect.Type) bool {
+	if t.Kind() != reflect.Struct {
+		return isInteger(t) || isBool(t) || t.Kind() == reflect.String
+	}
+	flat, isKnown := flatStructs[t]
+	if !isKnown {
+		flat = true
+		for i := 0; i < t.NumField(); i++ {
+			flat = flat && t.Field(i).IsExported() && isFlat(t.Field(i).Type)
+		}
+		flatStructs[t] = flat
+	}
+	return flat
 }

@@ -1,6 +1,4 @@
-// The test script copies this file into the kit.
-
-package main
+package kit
 
 import (
 	"fmt"
@@ -49,28 +47,21 @@ func TestUsualNamesAreRecognised(t *testing.T) {
 			Term            int
 			LastIncludedLog entry
 		}{2, entry{1, 3}}, success{false, true}, "install_snapshot 2 3 0 0 true"},
-		{"RequestPreVote", struct{ Term int }{2}, voteReply{true}, "LabRequestPreVote 0 0 0 0 false"},
+		{"RequestPreVote", struct{ Term int }{2}, voteReply{true}, "RpcRequestPreVote 0 0 0 0 false"},
 		{"RequestVote", struct {
 			Term      int
 			IsPreVote bool
-		}{2, true}, voteReply{}, "LabRequestVote 0 0 0 0 false"},
-		{"Ping_" + strings.Repeat("x", 30), 7, 0, "LabPing" + strings.Repeat("x", 19) + " 0 0 0 0 false"},
+		}{2, true}, voteReply{}, "RpcRequestVote 0 0 0 0 false"},
+		{"AppendEntriesResponse", Header{2}, 0, "RpcAppendEntriesResponse 0 0 0 0 false"},
+		{"AppendCommand", struct{ LastLogTerm, T int }{1, 2}, success{}, "RpcAppendCommand 0 0 0 0 false"},
+		{"Ping_" + strings.Repeat("x", 30), 7, 0, "RpcPing" + strings.Repeat("x", 19) + " 0 0 0 0 false"},
 	} {
 		l := inferLayout(test.method, reflect.TypeOf(test.args), reflect.TypeOf(test.reply))
-		m := (&server{commitIndex: 10}).describeRequest(&l, reflect.ValueOf(test.args))
+		m := (&Server{commitIndex: 10}).describeRequest(&l, reflect.ValueOf(test.args))
 		got := fmt.Sprintln(m.Kind, m.Term, m.PrevLogIndex, m.Entries, m.CommitIndex,
 			l.granted.isTrue(reflect.ValueOf(test.reply)))
 		if got != test.want+"\n" {
 			t.Errorf("%s(%+v): got %s, want %s", test.method, test.args, got, test.want)
 		}
 	}
-}
-
-func TestMissingTermNamesTheRemedy(t *testing.T) {
-	defer func() {
-		if text := fmt.Sprint(recover()); !strings.Contains(text, "termName in names.go") {
-			t.Errorf("got %q", text)
-		}
-	}()
-	inferLayout("RequestVote", reflect.TypeFor[struct{ LastLogTerm, T int }](), reflect.TypeFor[success]())
 }

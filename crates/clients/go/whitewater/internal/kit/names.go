@@ -1,12 +1,10 @@
-// Recognises the RPCs of figures 2 and 13 by their names and types. If it misses one of yours, extend a pattern.
+// Recognises the RPCs of figures 2 and 13 by their names and types.
 
-package main
+package kit
 
 import (
-	"fmt"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 
 	ww "whitewater"
@@ -15,6 +13,7 @@ import (
 // The patterns match names in lower case, without underscores. The name of a nested field includes its parents'.
 var (
 	preVoteName  = regexp.MustCompile(`pre(request)?(vote|elect)`)
+	replyName    = regexp.MustCompile(`(reply|response|resp|result|ack)(rpc|handler)?$`)
 	voteName     = regexp.MustCompile(`vot(e|ing)|elect|ballot|candidate`)
 	snapshotName = regexp.MustCompile(`snap|lastinclude`)
 	appendName   = regexp.MustCompile(`append|entr(y|ies)|heartbeat|replicat|commit`)
@@ -25,6 +24,8 @@ var (
 	lastName       = regexp.MustCompile(`last|include|snap|index|idx`)
 	commitName     = regexp.MustCompile(`commit`)
 	notAnIndexName = regexp.MustCompile(`term|epoch|leader(id|index)|offset|size`)
+	logIndexName   = regexp.MustCompile(`^(prev|last)logindex$`)
+	logTermName    = regexp.MustCompile(`^(prev|last)logterm$`)
 	grantedName    = regexp.MustCompile(`succe|grant|accept|agree|approve|^(is)?(ok|voted?)$`)
 )
 
@@ -35,6 +36,10 @@ type layout struct {
 	// index is prevLogIndex or lastIncludedIndex. preVote is a flag that makes a RequestVote hypothetical.
 	term, index, prevTerm, entries, commitIndex, preVote *field
 	granted                                              *field
+	// position has the index and term that a request states about its log, if they have the names of the paper.
+	position [2]*field
+	// isOneWay is true if the reply says nothing, as when the answer is an RPC of its own.
+	isOneWay bool
 }
 
 func inferLayout(method string, args, reply reflect.Type) layout {
@@ -44,16 +49,22 @@ func inferLayout(method string, args, reply reflect.Type) layout {
 		return l
 	}
 	if l.term = find(fields, isInteger, termName, entryName); l.term == nil {
-		panic(fmt.Sprintf("cannot find the sender's term in %v; add its name to termName in names.go", args))
+		// Every RPC of the paper has a term. This may be a forwarded command.
+		return layout{customKind: l.customKind}
 	}
 	l.granted = find(listFields(reply), isBool, grantedName, nil)
+	l.isOneWay = l.granted == nil && find(listFields(reply), isInteger, nil, nil) == nil
+	l.position = [2]*field{find(fields, isInteger, logIndexName, nil), find(fields, isInteger, logTermName, nil)}
 	switch l.kind {
 	case ww.RequestVote:
 		l.preVote = find(fields, isBool, previousName, nil)
 	case ww.AppendEntries:
-		previous := slices.DeleteFunc(slices.Clone(fields), func(f *field) bool {
-			return !previousName.MatchString(f.name)
-		})
+		var previous []*field
+		for _, f := range fields {
+			if previousName.MatchString(f.name) {
+				previous = append(previous, f)
+			}
+		}
 		l.index, l.prevTerm = find(previous, isInteger, nil, termName), find(previous, isInteger, termName, nil)
 		l.entries = find(fields, isList, nil, nil)
 		l.commitIndex = find(fields, isInteger, commitName, termName)
@@ -66,7 +77,7 @@ func inferLayout(method string, args, reply reflect.Type) layout {
 // inferKind goes by the name of the method or, if that says nothing, by its arguments.
 func inferKind(method string, fields []*field) ww.Kind {
 	switch {
-	case preVoteName.MatchString(method):
+	case preVoteName.MatchString(method), replyName.MatchString(method):
 		return ""
 	case voteName.MatchString(method):
 		return ww.RequestVote
@@ -86,10 +97,13 @@ func inferKind(method string, fields []*field) ww.Kind {
 	return ""
 }
 
-// customKind has a prefix, because a name such as PreVote would enable checks of rules that the lab does not have.
+// customKind has a prefix, because a name such as PreVote would enable checks of rules that the Raft may not have.
 func customKind(method string) ww.Kind {
-	name := "Lab" + regexp.MustCompile(`[^A-Za-z0-9]`).ReplaceAllString(method, "")
-	return ww.Kind(name[:min(len(name), 26)]) // A kind has at most 32 letters, with the suffix of its reply.
+	name := "Rpc" + regexp.MustCompile(`[^A-Za-z0-9]`).ReplaceAllString(method, "")
+	if len(name) > 26 { // A kind has at most 32 letters, with the suffix of its reply.
+		name = name[:26]
+	}
+	return ww.Kind(name)
 }
 
 func normalize(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
@@ -105,6 +119,9 @@ const maxDepth = 3
 
 // listFields returns the outer fields first.
 func listFields(message reflect.Type) []*field {
+	if message == nil {
+		return nil
+	}
 	fields := []*field{{typ: message}}
 	for i := 0; i < len(fields); i++ {
 		parent := fields[i]
@@ -114,13 +131,13 @@ func listFields(message reflect.Type) []*field {
 		if parent.typ.Kind() != reflect.Struct || len(parent.path) == maxDepth {
 			continue
 		}
-		for j := range parent.typ.NumField() {
+		for j := 0; j < parent.typ.NumField(); j++ {
 			if f := parent.typ.Field(j); f.IsExported() {
 				name := parent.name
 				if !f.Anonymous {
 					name += normalize(f.Name)
 				}
-				fields = append(fields, &field{name, append(slices.Clone(parent.path), j), f.Type})
+				fields = append(fields, &field{name, append(append([]int(nil), parent.path...), j), f.Type})
 			}
 		}
 	}
@@ -140,6 +157,7 @@ func find(fields []*field, hasType func(reflect.Type) bool, include, exclude *re
 
 func isInteger(t reflect.Type) bool { return t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 }
 func isBool(t reflect.Type) bool    { return t.Kind() == reflect.Bool }
+func isBytes(t reflect.Type) bool   { return t.Kind() == reflect.Slice && !isList(t) }
 func isList(t reflect.Type) bool {
 	return t.Kind() == reflect.Slice && t.Elem().Kind() != reflect.Uint8
 }
@@ -158,15 +176,27 @@ func (f *field) isTrue(message reflect.Value) bool {
 	return value.IsValid() && value.Bool()
 }
 
-// number returns an integer, or the length of a list. Solutions use negative numbers for "none", which is 0 here.
-func (f *field) number(message reflect.Value) uint64 {
-	switch value := f.value(message); {
+// number returns an integer plus shift, or the length of a list.
+func (f *field) number(message reflect.Value, shift int) uint64 {
+	return numberOf(f.value(message), shift)
+}
+
+func numberOf(value reflect.Value, shift int) uint64 {
+	switch value = reflect.Indirect(value); {
 	case value.CanInt():
-		return uint64(max(value.Int(), 0))
+		return natural(int(value.Int()) + shift)
 	case value.CanUint():
-		return value.Uint()
+		return natural(int(value.Uint()) + shift)
 	case value.IsValid():
 		return uint64(value.Len())
 	}
 	return 0
+}
+
+// natural maps the negative numbers, which Rafts use for "none", to 0.
+func natural(number int) uint64 {
+	if number < 0 {
+		return 0
+	}
+	return uint64(number)
 }

@@ -1,6 +1,4 @@
-// The test script copies this file into the kit.
-
-package main
+package kit
 
 import (
 	"reflect"

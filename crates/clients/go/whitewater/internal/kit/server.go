@@ -1,0 +1,126 @@
+// Package kit is what the packages lab and netrpc share. It adapts a Raft that has its own RPC types and storage
+// format, by inspecting its memory.
+package kit
+
+import (
+	"time"
+
+	ww "whitewater"
+	"whitewater/goroutines"
+)
+
+// Config describes the Raft. The Spec of package lab or netrpc explains the fields.
+type Config struct {
+	Program                                      ww.Program
+	MaxElectionTimeout                           time.Duration
+	MinNodes                                     int
+	Waivers                                      []ww.Waiver
+	NoPersistence, AtomicWrites, CanForceTimeout bool
+	// BeforeStep, unless it is nil, is called with the ID of the node that runs next.
+	BeforeStep func(node int)
+	// NewRun is called before each run.
+	NewRun func()
+}
+
+// Raft is a started node.
+type Raft struct {
+	Inspect func() Inspection
+	// Submit returns false if the command certainly has no effect.
+	Submit       func(command string) bool
+	ForceTimeout func()
+	// Snapshot is nil if the Raft takes none.
+	Snapshot func(index int, data []byte)
+}
+
+// Server is a node from one start to the next crash.
+type Server struct {
+	*goroutines.Process
+	config Config
+	raft   Raft
+	// started is closed when raft is set.
+	started   chan struct{}
+	startedAt time.Time
+	services  map[string][]any
+	// commitIndex is the highest that this process has had at an inspection, and lastIndex the latest.
+	commitIndex, lastIndex uint64
+	service
+	storage
+}
+
+// runState is what the nodes of one run share.
+type runState struct {
+	conventions
+	// ids maps the name that the Raft has for a node to Whitewater's.
+	ids map[nodeName]int
+	// saves has what the nodes have written. The simulated disk stores an index into it, because gob's bytes depend
+	// on the types that earlier runs have encoded.
+	saves []*save
+	// noOps has the indexes at which any node has applied a no-op.
+	noOps map[uint64]bool
+	// snapshotTerms maps the last index of each snapshot to its term.
+	snapshotTerms map[uint64]uint64
+}
+
+var run runState
+
+func resetRun() {
+	run = runState{ids: map[nodeName]int{}, noOps: map[uint64]bool{}, snapshotTerms: map[uint64]uint64{}}
+}
+
+// Run hosts all nodes until stdin is closed. start starts a Raft, and passes it to Attach.
+func Run(config Config, start func(*Server)) {
+	if config.MinNodes == 0 {
+		// Most Rafts count votes only when a reply arrives.
+		config.MinNodes = 2
+	}
+	settings := goroutines.Config{
+		Program: config.Program,
+		Client: ww.Config{
+			MinNodes: config.MinNodes, NoPersistence: config.NoPersistence, NoPreloading: true, Waivers: config.Waivers,
+			NewRun: func() {
+				resetRun()
+				config.NewRun()
+			},
+		},
+		DropDuplicates:         true,
+		MaxElectionTimeout:     config.MaxElectionTimeout,
+		MinWakeInterval:        config.MaxElectionTimeout / goroutines.WakesPerTimeout,
+		MeasureElectionTimeout: config.MaxElectionTimeout == 0,
+		LargeStacks:            true,
+	}
+	if config.BeforeStep != nil {
+		settings.BeforeStep = func(p *goroutines.Process) { config.BeforeStep(p.Start.Node) }
+	}
+	boot := func(p *goroutines.Process) *Server {
+		s := &Server{Process: p, config: config, started: make(chan struct{}), services: map[string][]any{}}
+		s.openStorage()
+		s.startService()
+		start(s)
+		return s
+	}
+	if config.CanForceTimeout {
+		goroutines.Run(settings, func(p *goroutines.Process) elector { return elector{boot(p)} })
+	} else {
+		goroutines.Run(settings, boot)
+	}
+}
+
+type elector struct{ *Server }
+
+func (e elector) ForceTimeout() { e.raft.ForceTimeout() }
+
+// Attach completes the start of a node.
+func (s *Server) Attach(raft Raft) {
+	s.raft, s.startedAt = raft, time.Now()
+	close(s.started)
+}
+
+// State ends a step.
+func (s *Server) State() ww.State {
+	s.Flush()
+	s.readContents = nil
+	v := s.inspect()
+	s.showUnsavedLog(v)
+	s.applyUndelivered(v)
+	return ww.State{Role: v.role, Term: v.term, CommitIndex: s.commitIndex, LastApplied: s.applied}
+}
