@@ -120,7 +120,7 @@ def test_raft(module):
     module.write("lib/main.go", "package main\n\nfunc main() {}\n")
     for name in ("raft", "election", "replication"):
         module.copy(f"go/starter/raft/{name}.go", f"lib/raft/{name}.go")
-    module.run("whitewater new lib --kit raft")
+    module.run("whitewater new lib/main.go --kit raft")
     module.env["WHITEWATER_ARGS"] = "--only small --budget 100000 --no-shrink"
     assert "TODO: start a node" in module.run("go test", 1, "lib")
     shutil.rmtree(module.folder / "lib/whitewater-regressions", ignore_errors=True)
@@ -131,6 +131,26 @@ def test_raft(module):
     assert "PASSED" in module.run("go test -v", folder="lib")
     module.edit(test, "Vote: state.VotedFor, ", "")
     module.run(module.replay_command(module.run("go test", 1, "lib")), 1, "lib")
+
+
+def test_net_rpc_raft_shows_its_failure_before_the_report(module):
+    module.write("lib/go.mod", "module example\n\ngo 1.25\n")
+    for name in ("raft", "election", "replication"):
+        module.copy(f"go/starter/raft/{name}.go", f"lib/{name}.go")
+    for name in ("server", "disk"):
+        module.copy(f"go/netrpc/example/{name}.go", f"lib/{name}.go")
+    assert "found the net/rpc Raft `Node`" in module.run("whitewater new ./lib")
+    module.complete(
+        "lib/whitewater_raft_test.go",
+        "s, _ := Serve(node.Index+1, node.Addresses, node.Storage, netrpc.ApplyChannel[string](node)); return s.node",
+        "rf.Propose(command)",
+    )
+    module.env["WHITEWATER_ARGS"] = "--only small --budget 20000 --no-shrink"
+    assert "PASSED" in module.run("go test -v", folder="lib")
+    module.edit("lib/disk.go", ", state.VotedFor)", ", 0)")
+    streamed, report = module.run("go test -v", 1, "lib").split("paths start at")
+    assert "panicked" in streamed
+    assert "votedFor is none" in report
 
 
 def test_build_tags_and_soft_errors_are_not_lost(counter):

@@ -8,8 +8,9 @@ mod existing;
 mod project;
 mod write;
 
+use crate::args::choices::Language;
 use crate::args::{NewArgs, parse_scenario_name};
-use crate::commands::new::existing::{Sources, add_test};
+use crate::commands::new::existing::{Sources, add_test, create_lab_project};
 use crate::commands::new::project::create_project;
 use crate::commands::new::write::{create_file, path_argument, print_to_stdout, relative_path};
 use crate::error::CliError;
@@ -44,6 +45,10 @@ pub(crate) fn new_command(args: &NewArgs, program: &str, systems: &[SystemEntry]
         }
         result => result.is_ok(),
     };
+    if args.kit.as_deref() == Some("6.5840") && args.language.is_none_or(|language| language == Language::Go)
+    {
+        return create_lab_project(args, program).map(|()| Exit::Held);
+    }
     let is_own_project = matches!(args.kit.as_deref(), Some("6.5840" | "hashicorp"));
     if is_existing && !is_own_project {
         let sources = Sources::read(args.name.as_ref(), args.language);

@@ -48,18 +48,6 @@ const GO_TEMPLATE: ProjectTemplate = ProjectTemplate {
     next_step_hint: "to run it with Go 1.21 or later",
 };
 
-const MIT_LAB_TEMPLATE: ProjectTemplate = ProjectTemplate {
-    files: &[go_files::LAB, go_files::CLIENT],
-    project_config: "program = \"./raft-sim\"\nbuild = \"go run whitewater/simbuild -o raft-sim \
-              -include ../raft1,../raftapi,../labgob -exclude test.go,server.go,proxy.go .\"\n\n\
-              # The kit cannot encode prepared disks in your format, and the lab does not require a cluster of one.\n\
-              [profile.default]\nskip = [\"aged\", \"figure-7\", \"one-node\", \"stale-log\"]\n\
-              [profile.ci]\nskip = [\"aged\", \"figure-7\", \"one-node\", \"stale-log\"]\n\
-              [profile.nightly]\nskip = [\"aged\", \"figure-7\", \"one-node\", \"stale-log\"]",
-    gitignore_lines: &["/raft-sim"],
-    next_step_hint: "complete its raft1/whitewater.go, then run it with Go 1.21 or later",
-};
-
 const HASHICORP_TEMPLATE: ProjectTemplate = ProjectTemplate {
     files: &[go_files::HASHICORP, go_files::CLIENT],
     project_config: go_files::HASHICORP_PROJECT,
@@ -171,8 +159,7 @@ fn select_template(
         (Language::Python, Some(STORE_KIT)) => Ok(PYTHON_STORE_TEMPLATE),
         (Language::Go, Some(STORE_KIT)) => Ok(GO_STORE_TEMPLATE),
         (Language::Rust, Some(STORE_KIT)) => Ok(RUST_STORE_TEMPLATE),
-        (Language::Go, Some("hashicorp")) => Ok(HASHICORP_TEMPLATE),
-        (Language::Go, Some(_)) => Ok(MIT_LAB_TEMPLATE),
+        (Language::Go, Some(_)) => Ok(HASHICORP_TEMPLATE),
         (Language::Python | Language::Java | Language::Rust, Some(kit)) => {
             Err(CliError::usage(format!("the kit for {kit} is written in Go; pass --language go")))
         }
@@ -237,7 +224,11 @@ pub(super) fn create_project(args: &NewArgs, language: Language, program: &str) 
     ))
 }
 
-fn write_files(files: &[(PathBuf, String)], gitignore: &Path, patterns: &[&str]) -> Result<(), CliError> {
+pub(super) fn write_files(
+    files: &[(PathBuf, String)],
+    gitignore: &Path,
+    patterns: &[&str],
+) -> Result<(), CliError> {
     let mut changes = Vec::from_iter(files.iter().map(|(path, text)| Change::Create(path, text.as_bytes())));
     let old_text = gitignore.exists().then(|| fs::read(gitignore)).transpose();
     let old_text = old_text.map_err(|error| write_error(&gitignore.display().to_string(), &error))?;

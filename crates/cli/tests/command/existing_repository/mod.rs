@@ -3,6 +3,7 @@
 mod cargo;
 #[cfg(unix)]
 mod changes;
+mod go_raft;
 mod java;
 mod names;
 

@@ -1,15 +1,17 @@
 //! Adds a test to a Go package. It changes neither `go.mod` nor `vendor`.
 
+use super::go_inspect::Package;
 use super::go_names::{avoid_clashes, declared_names};
+use super::go_raft::{self, LAB, NET_RPC};
 use super::names::{fill, has_word, identifier, unused_name};
 use super::subject::{Addition, Kind, SourceFile, Subject, guess_kind, path_segments};
-use crate::commands::new::write::display;
+use crate::commands::new::write::{display, path_argument};
 use crate::error::CliError;
 use crate::files::read;
 use crate::project::discover::{MAX_DIR_ENTRIES_TO_SCAN, walk_folders};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use whitewater_clients::internal::GO_LAUNCHER;
+use whitewater_clients::internal::{GO_LAB, GO_LAUNCHER};
 use whitewater_report::subject::shell_quote;
 
 /// The files that the launcher runs, as its source has it.
@@ -61,16 +63,18 @@ pub(super) fn find_subjects(files: &[SourceFile]) -> Vec<Subject<'_>> {
         }
         roles.into_iter().map(move |(kind, library)| Subject { kind, library, file, type_name: Some(name) })
     });
-    subjects.collect()
+    subjects.chain(go_raft::find_rafts(files)).collect()
 }
 
-pub(super) fn addition(subject: &Subject<'_>) -> Result<Addition, CliError> {
+pub(super) fn addition(subject: &Subject<'_>, program: &str) -> Result<Addition, CliError> {
     let template = match (subject.kind, subject.library) {
         (Kind::Machine, Some(HASHICORP)) => template!("hashicorp-machine.go.txt"),
         (Kind::Machine, Some(_)) => template!("dragonboat-machine.go.txt"),
         (Kind::Machine, None) => template!("machine.go.txt"),
         (Kind::Store, Some(_)) => template!("hashicorp-store.go.txt"),
         (Kind::Store, None) => template!("store.go.txt"),
+        (Kind::Raft, Some(LAB)) => GO_LAB[0].1,
+        (Kind::Raft, Some(NET_RPC)) => template!("net-rpc-raft.go.txt"),
         (Kind::Raft, _) => template!("raft.go.txt"),
     };
     let (text, folder) = (&subject.file.text, subject.file.folder());
@@ -91,16 +95,27 @@ pub(super) fn addition(subject: &Subject<'_>) -> Result<Addition, CliError> {
     let own = built.iter().filter(|file| package_name(&file.text) == package);
     let taken = BTreeSet::from_iter(own.flat_map(|file| declared_names(&file.text)));
     let mut support = Vec::new();
-    if !built
-        .iter()
-        .any(|file| file.text.contains(LAUNCHER_PATTERN) && file.text.contains("func TestWhitewater"))
+    // A launcher would add a campaign to every run of the course's own tests.
+    if subject.library != Some(LAB)
+        && !built
+            .iter()
+            .any(|file| file.text.contains(LAUNCHER_PATTERN) && file.text.contains("func TestWhitewater"))
     {
         let path = |name: &str| folder.join(format!("{name}_test.go"));
         let name = unused_name("whitewater", |name| path(name).symlink_metadata().is_ok());
         support.push((path(&name), avoid_clashes(GO_LAUNCHER, &taken).replacen("launcher", package, 1)));
     }
     files.iter().try_for_each(|file| check_file_name(&file.path))?;
-    let values = [("PACKAGE", package), ("TYPE", type_name), ("CONSTRUCTOR", &constructor)];
+    let code = Package::new(built.iter().copied());
+    let inspect = code.inspect_body(type_name, subject.library == Some(LAB));
+    let is_conditional = go_raft::installs_conditionally(&built).to_string();
+    let values = [
+        ("PACKAGE", package),
+        ("TYPE", type_name),
+        ("CONSTRUCTOR", &constructor),
+        ("INSPECT", &inspect),
+        ("IS_CONDITIONAL", &is_conditional),
+    ];
     let test_path = |label: &str| folder.join(format!("whitewater_{label}_test.go"));
     let is_own = |test: &str| {
         !has_word(template, type_name)
@@ -108,13 +123,17 @@ pub(super) fn addition(subject: &Subject<'_>) -> Result<Addition, CliError> {
     };
     let root = subject.file.root(&["go.mod"]).unwrap_or(folder);
     let package_path = shell_quote(&[&["."], &path_segments(folder, root)[..]].concat().join("/"));
+    let test_path = test_path(&subject.test_label(test_path, is_own));
+    // `go test` cannot build the labs that have no module, and stops a long campaign after ten minutes.
+    let command = if matches!(subject.library, Some(LAB | NET_RPC)) {
+        format!("{program} test --program {}", path_argument(&path_segments(&test_path, root).join("/")))
+    } else {
+        format!("go test {package_path} -run TestWhitewater -v")
+    };
     Ok(Addition {
-        test: (
-            test_path(&subject.test_label(test_path, is_own)),
-            fill(&avoid_clashes(template, &taken), &values),
-        ),
+        test: (test_path, fill(&avoid_clashes(template, &taken), &values)),
         support,
-        command: (root.to_owned(), format!("go test {package_path} -run TestWhitewater -v")),
+        command: (root.to_owned(), command),
         ..Addition::default()
     })
 }

@@ -1,4 +1,4 @@
-//! `new FOLDER`: finds a state machine or a log store in the user's code, and adds a test for their own test runner.
+//! `new FOLDER`: finds a Raft, a state machine or a log store in the user's code, and adds a test for their own test runner.
 
 macro_rules! template {
     ($name:literal) => {
@@ -8,9 +8,12 @@ macro_rules! template {
 
 mod cargo_test;
 mod go;
+mod go_inspect;
 mod go_names;
+mod go_raft;
 mod gradle;
 mod java;
+mod lab_project;
 mod manifest;
 mod maven;
 mod names;
@@ -30,12 +33,15 @@ use crate::files::read;
 use crate::project::discover::walk_folders;
 use names::has_word;
 use ranking::{Medium, medium};
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use subject::{Addition, Kind, SourceFile, Subject};
 use whitewater_report::format::printable;
 use whitewater_report::subject::shell_quote;
+
+pub(super) use lab_project::create_lab_project;
 
 const EXTENSIONS: [(Language, &str); 4] =
     [(Language::Go, "go"), (Language::Rust, "rs"), (Language::Java, "java"), (Language::Python, "py")];
@@ -124,7 +130,17 @@ impl Sources {
             let is_sample =
                 ["example", "bench", "mock", "fake", "noop"].iter().any(|word| label.contains(word));
             let (medium, depth) = (medium(subject), subject.file.path.components().count());
-            (is_sample, medium == Medium::Memory, subject.library.is_none(), subject.kind, medium, depth)
+            // A repository may keep the stages of one Raft, of which the longest is the most complete.
+            let length = Reverse(if subject.kind == Kind::Raft { subject.file.text.len() } else { 0 });
+            (
+                is_sample,
+                medium == Medium::Memory,
+                subject.library.is_none(),
+                subject.kind,
+                medium,
+                length,
+                depth,
+            )
         });
         // A Rust type can have several `impl` blocks.
         let mut seen = BTreeSet::new();
@@ -150,7 +166,10 @@ impl Sources {
         let mut files = files.filter(|(_, file)| type_name.is_none_or(|name| declares(file, name)));
         match (files.next(), kind, type_name) {
             (Some((language, file)), Some(kind), _) => {
-                Ok((language, Subject { kind, library: None, file, type_name }))
+                let uses_net_rpc = self.by_language.iter().any(|(_, files)| go_raft::uses_net_rpc(files));
+                let library = (language == Language::Go && kind == Kind::Raft && uses_net_rpc)
+                    .then_some(go_raft::NET_RPC);
+                Ok((language, Subject { kind, library, file, type_name }))
             }
             (Some(_), None, Some(name)) => Err(CliError::usage(format!("cannot tell what `{name}` is"))
                 .with_help("add `--kit machine`, or store, or raft")),
@@ -158,7 +177,7 @@ impl Sources {
                 let help = format!(
                     "name its file and its kind: `{program} new FILE --kit machine`, or store, or raft"
                 );
-                Err(CliError::usage(format!("recognised no state machine or log store in {folder}"))
+                Err(CliError::usage(format!("recognised no Raft, state machine or log store in {folder}"))
                     .with_help(help))
             }
             (None, _, Some(name)) => Err(CliError::usage(format!("{folder} declares no type `{name}`"))
@@ -186,7 +205,7 @@ pub(super) fn add_test(args: &NewArgs, sources: &Sources, program: &str) -> Resu
         None => sources.unrecognized_subject(args, kind, program)?,
     };
     let mut addition = match language {
-        Language::Go => go::addition(&subject)?,
+        Language::Go => go::addition(&subject, program)?,
         Language::Java => java::addition(&subject)?,
         Language::Python => python::addition(&subject),
         Language::Rust => rust::addition(&subject, &args.dependency)?,
@@ -207,10 +226,13 @@ pub(super) fn add_test(args: &NewArgs, sources: &Sources, program: &str) -> Resu
     addition.notes.iter().for_each(|note| _ = writeln!(text, "note: {note}"));
     let (folder, command) = (display(&addition.command.0), &addition.command.1);
     let change_dir = if folder.is_empty() { folder } else { format!("cd {} && ", path_argument(&folder)) };
-    print_to_stdout(&format!(
-        "{text}Complete each TODO in {}, then run:\n  {change_dir}{command}\n",
-        display(&addition.test.0)
-    ))
+    print_to_stdout(&format!("{text}{}, then run:\n  {change_dir}{command}\n", next_step(&addition)))
+}
+
+fn next_step(addition: &Addition) -> String {
+    let (path, text) = &addition.test;
+    let verb = if text.to_uppercase().contains("TODO") { "Complete each TODO in" } else { "Review" };
+    format!("{verb} {}", display(path))
 }
 
 /// Returns a line for each change.
