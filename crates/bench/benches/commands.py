@@ -125,6 +125,24 @@ def speed(whitewater: Path, languages: Path, folder: Path, language: str) -> str
     return f"| {language} example | {seeds:,} | {seeds / seconds:,.0f} |\n"
 
 
+def goroutine_speeds(whitewater: Path, languages: Path, folder: Path) -> str:
+    """Returns a row for the goroutine starter, and one for the same Raft behind net/rpc."""
+    project = folder / "starter"
+    subprocess.run([whitewater, "new", project.name, "--language", "go"], cwd=folder, check=True)
+    subprocess.run(["go", "run", "whitewater/simbuild", "-o", "goroutines", "."], cwd=project, check=True)
+    shutil.copytree(languages / "go/netrpc/example", project / "raft", dirs_exist_ok=True)
+    flags = ["-o", "../net-rpc", "-client", "../whitewater", "-file", "whitewater_raft_test.go"]
+    subprocess.run(["go", "run", "whitewater/simbuild", *flags], cwd=project / "raft", check=True)
+    rows = ""
+    for name in ("goroutines", "net-rpc"):
+        seconds, report = fuzz(whitewater, "small", SEEDS, "--program", f'"{project / name}"')
+        if report["exit"] != 0:
+            raise SystemExit(f"the {name} example failed")
+        steps = report["total"]["steps"]
+        rows += f"| Go starter, {name}: {seconds / steps * 1e6:.0f} µs per step | {SEEDS:,} | {SEEDS / seconds:,.0f} |\n"
+    return rows
+
+
 def default_profile(whitewater: Path, name: str, *arguments: str) -> str:
     """Returns a row with the size and the wall time of `whitewater test`."""
     with tempfile.TemporaryDirectory() as folder:
@@ -176,7 +194,7 @@ def main() -> None:
     parser.add_argument("whitewater", type=Path)
     parser.add_argument("--languages", type=Path, default=CRATES / "clients")
     parser.add_argument("--every", type=int, default=3, help="measure every Nth bug of the zoo")
-    parser.add_argument("--only", choices=["built-in", "Python", "Go", "speed", "profile", "long"])
+    parser.add_argument("--only", choices=["built-in", "Python", "Go", "speed", "net-rpc", "profile", "long"])
     parser.add_argument("--report", type=Path, help="write the tables to this file")
     arguments = parser.parse_args()
     whitewater, languages, shrinking, speeds = arguments.whitewater.resolve(), arguments.languages, "", ""
@@ -188,6 +206,9 @@ def main() -> None:
                 shrinking += summary(f"{language} example", programs(whitewater, languages, Path(folder), language))
         if arguments.only in (None, "speed"):
             speeds = "".join(speed(whitewater, languages, Path(folder), language) for language in SPEED_SEEDS)
+        # Only on request, because it needs a newer Go than the rest.
+        if arguments.only == "net-rpc":
+            speeds = goroutine_speeds(whitewater, languages, Path(folder))
         profiles = ""
         if arguments.only in (None, "profile"):
             profiles = default_profile(whitewater, "built-in Raft")
