@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 if TYPE_CHECKING:
     import argparse
+    from subprocess import Popen
 
     from whitewater import Node
     from whitewater_store import Store
@@ -126,8 +127,10 @@ def _run_command(kind: str, subject: str, args: Sequence[str]) -> None:
     is_root = (folder for folder in file.parents if any((folder / marker).exists() for marker in _ROOT_MARKERS))
     root = next(is_root, file.parent)
     test_id = f"{file.relative_to(root).as_posix()}::{name}"
+    is_live = _shows_output()
+    progress = "--progress=plain" if is_live else "--progress=none"
     try:
-        command = [find_command(), "test", "--progress=none", f"--{kind}", test_id, *args]
+        command = [find_command(), "test", progress, f"--{kind}", test_id, *args]
     except FileNotFoundError as error:
         command, message = [], str(error)
     if not command:
@@ -141,7 +144,7 @@ def _run_command(kind: str, subject: str, args: Sequence[str]) -> None:
     if settings:
         env["WHITEWATER_SETTING"] = " ".join(f"{name}={shlex.quote(value)}" for name, value in settings.items())
     command += shlex.split(os.environ.get("WHITEWATER_ARGS", ""))
-    result = subprocess.run(
+    process = subprocess.Popen(
         command,
         cwd=root,
         env={**os.environ, **env, "PYTHONPATH": os.pathsep.join(path)},
@@ -150,15 +153,37 @@ def _run_command(kind: str, subject: str, args: Sequence[str]) -> None:
         stderr=subprocess.STDOUT,
         encoding="utf-8",
         errors="replace",
-        check=False,
     )
-    if result.returncode == _NOTHING_RAN and "--regressions" in command:
+    output = _read_output(process, is_live)
+    if process.returncode == _NOTHING_RAN and "--regressions" in command:
         _skip("this test has no regressions")
-    if result.returncode != 0:
-        _fail(f"Whitewater exited with {result.returncode}; paths start at {root}\n{result.stdout}")
-    print(result.stdout, end="")
+    if process.returncode != 0:
+        _fail(f"Whitewater exited with {process.returncode}; paths start at {root}\n{output}")
+    if not is_live:
+        print(output, end="")
     if "pytest" in sys.modules:
         print("not tested: checks that fail without raising, as those of pytest-check and `subtests` do")
+
+
+def _shows_output() -> bool:
+    """Whether pytest passes output on while a test runs, as with `-s`."""
+    frames = _runner_frames("_pytest.runner", "item")
+    return bool(frames) and frames[0].f_locals["item"].config.getoption("capture", "no") in ("no", "tee-sys")
+
+
+def _read_output(process: Popen[str], is_live: bool) -> str:
+    lines = []
+    with process:
+        try:
+            for line in process.stdout or ():
+                lines.append(line)
+                if is_live:
+                    print(line, end="", flush=True)
+        except BaseException:
+            # A test that times out must not wait for the campaign, or leave it running.
+            process.kill()
+            raise
+    return "".join(lines)
 
 
 def _fail(message: str) -> NoReturn:
