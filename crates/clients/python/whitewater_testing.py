@@ -30,9 +30,10 @@ if TYPE_CHECKING:
     from subprocess import Popen
 
     from whitewater import Node
+    from whitewater_asyncio import Adapter
     from whitewater_store import Store
 
-__all__ = ["assert_consumer", "assert_machine", "assert_raft", "assert_store"]
+__all__ = ["assert_asyncio_raft", "assert_consumer", "assert_machine", "assert_raft", "assert_store"]
 
 # These hide this module's frames from the tracebacks of pytest and unittest.
 __tracebackhide__ = __unittest = True
@@ -86,6 +87,15 @@ def assert_raft(node_class: type[Node], *, args: Sequence[str] = (), **options: 
     from whitewater import play
 
     _test("program", args, functools.partial(play, node_class, **options))
+
+
+def assert_asyncio_raft(adapter_class: type[Adapter], *, args: Sequence[str] = (), **options: Any) -> None:
+    """Tests a Raft that uses asyncio. The other arguments are those of `whitewater_asyncio.serve`."""
+    from whitewater_asyncio import NOT_TESTED, serve
+
+    _test("program", args, functools.partial(serve, adapter_class, **options))
+    for subject in NOT_TESTED:
+        print(f"not tested: {subject}")
 
 
 def find_command() -> str:

@@ -114,3 +114,23 @@ def test_known_failure_belongs_to_one_test(bank):
     bank.edit("shop/bank.py", *BUG)
     bank.run("pytest -k other", WHITEWATER_ARGS="--record-known-failures -j 1")
     assert "1 failed, 1 passed" in bank.run("pytest", 1, WHITEWATER_ARGS="--no-shrink -j 1")
+
+
+def test_asyncio_raft_reports_its_failure_while_it_runs(repository):
+    repository.copy("python/aio/udp_raft.py", "udp_raft.py")
+    repository.copy("../cli/templates/tests/asyncio-raft.py.txt", "test_raft.py")
+    repository.edit("test_raft.py", "IMPORT", "from udp_raft import Raft")
+    repository.complete(
+        "test_raft.py",
+        "self.raft = Raft(self.id, self.peers, self.storage, self.applied); await self.raft.listen(self.address)",
+        "self.raft.propose(command)",
+        "it = self.raft; return State(it.term, it.role, it.voted_for, it.log, it.commit_index)",
+        "assert_asyncio_raft(Check, max_election_timeout=3)",
+    )
+    repository.env["WHITEWATER_ARGS"] = "--only small --budget 100000 --no-shrink -j 1"
+    assert "not tested: a missing fsync" in repository.run("pytest -s")
+    repository.edit("udp_raft.py", " and is_up_to_date", "")
+    live, _, summary = repository.run("pytest -s", 1).partition("= FAILURES =")
+    assert "leader_completeness" in live
+    repository.run(repository.replay_command(live), 1)
+    assert "leader_completeness" in summary

@@ -1,0 +1,60 @@
+"""Correct Rafts pass and buggy ones fail, through the whitewater command."""
+
+import os
+import shlex
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+BRIEF = bool(os.environ.get("BRIEF"))
+SMALL = "test -k small --budget 100000 --no-shrink --fail-fast"
+
+
+class Verdicts(unittest.TestCase):
+    def whitewater(self, arguments, code, *variant):
+        program = shlex.join([sys.executable, str(Path(__file__).with_name("variants.py")), *variant])
+        command = [os.environ["WHITEWATER"], *arguments.split(), "-j", "1", "--program", program]
+        with tempfile.TemporaryDirectory() as folder:
+            result = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+        self.assertEqual(result.returncode, code, result.stdout + result.stderr)
+        return " ".join(result.stdout.split())
+
+    def test_example_passes(self):
+        self.assertNotIn("acknowledged", self.whitewater("test --budget 50000" if BRIEF else "test", 0, "Check"))
+
+    def test_correct_variants_pass_with_equal_digests(self):
+        for name in ("Check", "Streams", "Connections", "Calls", "Files", "Sqlite", "FromZero", "Globals"):
+            with self.subTest(name):
+                self.whitewater(f"run suite/small --seeds 1..{3 if BRIEF else 20} --twice", 0, name)
+
+    def test_pass_names_what_it_left_out(self):
+        self.assertRegex(self.whitewater(SMALL, 0, "Opaque"), "not tested:.*elected_by_a_quorum")
+        self.assertRegex(self.whitewater(SMALL, 0, "DeclaredVolatile"), "not tested:.*no_persistence")
+
+    def test_bugs_fail(self):
+        for name, expected in {
+            "VotesForStaleLog": "leader_completeness",
+            "SavesAfterSending": "persist_before_send",
+            "Volatile": "no_persistence",
+            "ForgetsTerm": "after a restart.*no_persistence",
+            "ForgetsLog": "acknowledged_means_kept|commit_durability",
+            "AcknowledgesEarly": "no node has committed it",
+            "Deadlocks": r"for a lock in submit \(variants.py",
+        }.items():
+            with self.subTest(name):
+                self.assertRegex(self.whitewater(SMALL, 1, name), expected)
+
+    def test_escape_fails_even_if_the_error_is_caught(self):
+        with tempfile.TemporaryDirectory() as folder:
+            for statement, expected in {
+                "import socket; socket.socket()": "a real socket",
+                "import threading; threading.Thread().start()": "a thread",
+                "asyncio.new_event_loop()": "another event loop",
+                "self.raft.loop.add_reader(0, print)": "loop.add_reader()",
+                f"open({folder!r} + '/state', 'w')": "a relative path",
+            }.items():
+                with self.subTest(statement):
+                    self.assertIn(expected, self.whitewater("run suite/small --seed 1", 1, "Swallows", statement))
+            self.assertEqual(os.listdir(folder), [])

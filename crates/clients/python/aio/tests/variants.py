@@ -1,0 +1,236 @@
+"""The example with other transports and storage, or with a bug: `python3 variants.py CLASS [STATEMENT]`."""
+
+import asyncio
+import contextlib
+import json
+import os
+import pickle
+import random
+import sqlite3
+import sys
+import time
+import uuid
+from collections import UserDict
+from pathlib import Path
+
+from whitewater_asyncio import State, serve
+
+from raft_check import Check
+from udp_raft import Raft
+
+
+class Variant(Check):
+    """Its methods `raft_NAME` replace those of the Raft."""
+
+    async def start(self):
+        self.raft = Raft(self.id, self.peers, await self.open_storage(), self.applied)
+        for name in dir(self):
+            if name.startswith("raft_"):
+                setattr(self.raft, name.removeprefix("raft_"), getattr(self, name))
+        await self.raft.listen(self.address)
+
+    async def open_storage(self):
+        return self.storage
+
+    def message(self, kind, fields):
+        return {"type": kind, "sender": self.id, "term": self.raft.term, **fields}
+
+
+class Streams(Variant):
+    """Pickles on lasting connections, numbered to show a hole."""
+
+    async def raft_listen(self, address):
+        self.writers = {}
+        async with await asyncio.start_server(self.read, *address):
+            await asyncio.gather(*map(self.connect, self.peers))
+
+    async def connect(self, peer):
+        while True:
+            with contextlib.suppress(ConnectionError):
+                reader, writer = await asyncio.open_connection(*self.peers[peer])
+                self.writers[peer] = writer, iter(range(10**9))
+                await reader.read()
+
+    async def read(self, reader, writer):
+        for expected in range(10**9):
+            message = pickle.loads(await reader.readexactly(int.from_bytes(await reader.readexactly(4), "big")))
+            assert message["number"] == expected
+            self.raft.receive(message["body"])
+
+    def raft_send(self, peer, kind, **fields):
+        if peer in self.writers:
+            writer, numbers = self.writers[peer]
+            data = pickle.dumps({"number": next(numbers), "body": self.message(kind, fields)})
+            writer.write(len(data).to_bytes(4, "big"))
+            writer.write(data)
+
+
+class Connections(Variant):
+    """A connection for each request, and replies without a name."""
+
+    async def raft_listen(self, address):
+        await asyncio.start_server(self.respond, "0.0.0.0", address[1])
+
+    async def respond(self, reader, writer):
+        writer.write(json.dumps(self.handle(json.loads(await reader.readline()))).encode())
+        writer.close()
+
+    def handle(self, message):
+        self.raft.receive(message)
+        return self.reply
+
+    def raft_send(self, peer, kind, **fields):
+        if kind.endswith("reply"):
+            self.reply = {"term": self.raft.term, **fields}
+        else:
+            asyncio.create_task(self.ask(peer, self.message(kind, fields)))
+
+    async def ask(self, peer, message):
+        reply = await asyncio.wait_for(self.exchange(peer, message), 2)
+        self.raft.receive({"type": "vote_reply" if "granted" in reply else "append_reply", "sender": peer, **reply})
+
+    async def exchange(self, peer, message):
+        reader, writer = await asyncio.open_connection("localhost", self.peers[peer][1])
+        with contextlib.closing(writer):
+            writer.write(json.dumps(message).encode() + b"\n")
+            return json.loads(await reader.read())
+
+
+class Calls(Connections):
+    async def exchange(self, peer, message):
+        return await self.call(peer, "handle", message)
+
+
+class Opaque(Variant):
+    def raft_send(self, peer, kind, **fields):
+        self.raft.transport.sendto(json.dumps(self.message(kind, fields)).encode().hex().encode(), self.peers[peer])
+
+    def raft_datagram_received(self, data, _):
+        self.raft.receive(json.loads(bytes.fromhex(data.decode())))
+
+
+class Saved(UserDict):
+    def __init__(self, text, save):
+        self.data, self.save = json.loads(text), save
+
+    def __setitem__(self, key, value):
+        self.data[key] = value
+        self.save(json.dumps(self.data))
+
+
+class Files(Variant):
+    async def open_storage(self):
+        await asyncio.sleep(0.1)
+        os.makedirs("data", exist_ok=True)
+        path = Path("data/state")
+        return Saved(await asyncio.to_thread(path.read_text) if path.exists() else "{}", self.save)
+
+    def save(self, text):
+        Path("new").write_text(text)
+        os.replace("new", "data/state")
+
+
+class Sqlite(Variant):
+    async def open_storage(self):
+        db = sqlite3.connect("raft.db", isolation_level=None)
+        db.execute("CREATE TABLE IF NOT EXISTS state AS SELECT '{}' AS text")
+        (text,) = db.execute("SELECT text FROM state").fetchone()
+        return Saved(text, lambda text: db.execute("UPDATE state SET text = ?", [text]))
+
+
+class FromZero(Variant):
+    """Shows a compacted log with indexes from 0, and reports `last_applied`."""
+
+    def raft_apply(self, command):
+        pass
+
+    def raft_send(self, peer, kind, **fields):
+        self.send(peer, "deliver", self.message(kind, self.shift(fields, -1)))
+
+    def deliver(self, message):
+        self.raft.receive(self.shift(message, 1))
+
+    def shift(self, fields, by):
+        return {name: value + by if name.endswith(("index", "commit")) else value for name, value in fields.items()}
+
+    def inspect(self):
+        raft, commit = self.raft, self.raft.commit_index - 1
+        count = max(0, commit) // 10 * 10
+        log = [{"term": term, "data": {"value": command}} for term, command in raft.log[count + 1 :]]
+        vote = -1 if raft.voted_for is None else raft.voted_for - 1
+        return State(raft.term, raft.role.upper(), vote, log, commit, commit, first_index=0, snapshot_index=count - 1)
+
+
+class Globals(Check):
+    """Uses a global, a `finally` block, and every source of nondeterminism."""
+
+    async def start(self):
+        import private
+
+        private.starts.append(self.id)
+        await super().start()
+        try:
+            while private.starts == [self.id]:
+                order = [await it for it in asyncio.as_completed([asyncio.sleep(1, n) for n in range(5)])]
+                random.randbytes(hash((*order, time.time(), uuid.uuid4(), random.Random().random())) % 50)
+            raise AssertionError(private.starts)
+        finally:
+            asyncio.get_running_loop().call_soon(sys.exit)
+
+
+class Volatile(Variant):
+    async def open_storage(self):
+        return {}
+
+
+class DeclaredVolatile(Volatile):
+    pass
+
+
+class ForgetsTerm(Variant):
+    async def open_storage(self):
+        self.storage.pop("vote", None)
+        return self.storage
+
+
+class ForgetsLog(Variant):
+    async def open_storage(self):
+        self.storage.pop("entry 1", None)
+        return self.storage
+
+
+class SavesAfterSending(Variant):
+    def raft_set_vote(self, *vote):
+        self.raft.term, self.raft.voted_for = vote
+        self.raft.loop.call_soon(self.storage.update, {"vote": vote})
+
+
+class VotesForStaleLog(Variant):
+    def raft_on_request_vote(self, sender, term, **_):
+        Raft.on_request_vote(self.raft, sender, term, 0, term)
+
+
+class AcknowledgesEarly(Check):
+    def submit(self, command):
+        super().submit(command)
+        self.acknowledged(command)
+
+
+class Deadlocks(Check):
+    async def submit(self, command):
+        lock = asyncio.Lock()
+        async with lock, lock:
+            pass
+
+
+class Swallows(Check):
+    async def start(self):
+        await super().start()
+        with contextlib.suppress(BaseException):
+            exec(sys.argv[2])  # noqa: S102
+
+
+if __name__ == "__main__":
+    variant = globals()[sys.argv[1]]
+    declarations = {"no_persistence": True, "min_nodes": 3} if variant is DeclaredVolatile else {}
+    serve(variant, max_election_timeout=3, **declarations)

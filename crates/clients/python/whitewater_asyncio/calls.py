@@ -1,0 +1,80 @@
+"""RPCs for a Raft whose transport can be replaced. A request may be lost or late, and is served at most once."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import pickle
+from functools import partial
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any
+
+from .decoding import extract
+from .messages import Packet
+from .network import Network
+
+if TYPE_CHECKING:
+    from .node import AsyncioNode
+
+
+class Calls:
+    def __init__(self, node: AsyncioNode) -> None:
+        self._node = node
+
+    async def call(self, peer: int, method: str, arguments: tuple[object, ...], named: dict[str, object]) -> Any:
+        loop = self._node.loop
+        reply = loop.create_future()
+        self.send(peer, method, arguments, named, reply)
+        timer = loop.call_later(self._node.max_election_timeout / 2, _resolve, reply, None)
+        data = await reply
+        timer.cancel()
+        if data is None:
+            raise ConnectionError(f"node {peer} did not reply to {method}")
+        return pickle.loads(data)
+
+    def send(
+        self, peer: int, method: str, arguments: tuple[object, ...], named: dict[str, object], reply: Any = None
+    ) -> None:
+        node = self._node
+        if peer != node.id and peer not in node.peers:
+            node.loop.refuse(f"there is no node {peer!r}; pass a key of self.peers")
+        try:
+            # The peer has the same method, whose parameters give names to the values.
+            values = inspect.signature(attrgetter(method)(node.adapter)).bind(*arguments, **named).arguments
+        except (AttributeError, TypeError) as error:
+            node.loop.refuse(f"cannot call {method}: {error}; name a method of the adapter, such as raft.request_vote")
+        data = self._encode((arguments, named))
+
+        def arrive(network: Network, request: Packet) -> None:
+            if not request.has_arrived and network.node.accepts_calls():
+                network.node.accept(request)
+                network.node.loop.create_task(network.node.calls._serve(request, method, data, reply))
+
+        node.transmit(Packet(node.id, peer, extract(dict(values), method.rpartition(".")[2]), arrive))
+
+    async def _serve(self, request: Packet, method: str, data: bytes, reply: asyncio.Future[Any] | None) -> None:
+        arguments, named = pickle.loads(data)
+        result = attrgetter(method)(self._node.adapter)(*arguments, **named)
+        if inspect.isawaitable(result):
+            result = await result
+        if reply is not None:
+            fields = extract([result], method.rpartition(".")[2] + "Reply")
+            packet = Packet(request.to, request.sender, fields, partial(_return, reply, self._encode(result)))
+            self._node.transmit(packet)
+            packet.cause = request
+
+    def _encode(self, value: object) -> bytes:
+        try:
+            return pickle.dumps(value)
+        except (pickle.PicklingError, AttributeError, TypeError) as error:
+            self._node.loop.refuse(f"cannot copy a message: {error}; pass values that pickle accepts")
+
+
+def _return(reply: Any, data: bytes, network: Network, _packet: Packet) -> None:
+    if reply.get_loop() is network.node.loop:  # Otherwise the caller has crashed.
+        _resolve(reply, data)
+
+
+def _resolve(reply: asyncio.Future[Any], data: bytes | None) -> None:
+    if not reply.done():
+        reply.set_result(data)

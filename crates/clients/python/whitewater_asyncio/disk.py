@@ -1,0 +1,112 @@
+"""A node's key-value storage and its files, and the versions of them that the simulated disk refers to.
+
+The files are real, in a folder of the node's own, so that any library can use them. Every start rebuilds the
+folder from the version that has survived on the simulated disk.
+"""
+
+from __future__ import annotations
+
+import os
+import pickle
+import shutil
+from collections.abc import Iterator, MutableMapping
+from pathlib import Path
+from typing import Any, Optional
+
+_PAGE = 4096
+Changes = dict[tuple[str, str], Optional[list[bytes]]]
+"""The pages of each "value", "file" or "folder" that has changed, by kind and name. None is a deletion."""
+
+
+class Storage(MutableMapping[str, Any]):
+    def __init__(self, disk: Disk) -> None:
+        self._disk = disk
+
+    def __getitem__(self, key: str) -> Any:
+        return pickle.loads(self._disk.values[key])
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        data = self._disk.values[key] = pickle.dumps(value)
+        self._disk.changes["value", key] = self._disk.split(data)
+
+    def __delitem__(self, key: str) -> None:
+        del self._disk.values[key]
+        self._disk.changes["value", key] = None
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._disk.values)
+
+    def __len__(self) -> int:
+        return len(self._disk.values)
+
+    def __bool__(self) -> bool:
+        return True  # `storage or {}` must not discard an empty one.
+
+
+class Disk:
+    def __init__(self, folder: str, versions: list[Changes]) -> None:
+        self.folder = folder
+        self.versions = versions or [{}]
+        self.changes: Changes = {}
+        self.values: dict[str, bytes] = {}
+        self.storage = Storage(self)
+        self.uses_files = False
+        self._paths: dict[tuple[str, str], int] = {}
+        self._pages: dict[bytes, bytes] = {}
+        self._restore()
+
+    def has_changes(self) -> bool:
+        if self.uses_files:
+            paths: dict[tuple[str, str], int] = {}
+            self._scan(self.folder, paths)
+            self.changes.update(dict.fromkeys(self._paths.keys() - paths.keys()))
+            self._paths = paths
+        return bool(self.changes)
+
+    def save(self, *, as_new_version: bool) -> None:
+        if as_new_version:
+            self.versions.append(self.changes)
+        else:
+            self.versions[-1].update(self.changes)
+        self.changes = {}
+
+    def split(self, data: bytes) -> list[bytes]:
+        """Versions share their pages, because many Rafts rewrite their whole log for each entry."""
+        if len(data) <= _PAGE:
+            return [data]
+        pages = (data[start : start + _PAGE] for start in range(0, len(data), _PAGE))
+        return [self._pages.setdefault(page, page) for page in pages]
+
+    def _scan(self, folder: str, paths: dict[tuple[str, str], int]) -> None:
+        for entry in list(os.scandir(folder)):
+            key = ("folder" if entry.is_dir() else "file", entry.path)
+            paths[key] = entry.inode()
+            is_new = paths[key] != self._paths.get(key)
+            if entry.is_dir():
+                if is_new:
+                    self.changes[key] = []
+                self._scan(entry.path, paths)
+            # SQLite rebuilds its shared memory from the other files.
+            elif (is_new or entry.stat().st_mtime) and not entry.name.endswith("-shm"):
+                with open(entry.path, "rb", buffering=0) as file:
+                    self.changes[key] = self.split(file.read())
+                os.utime(entry.path, (0, 0))  # The next write then shows, however coarse the real clock is.
+
+    def _restore(self) -> None:
+        os.makedirs(self.folder, exist_ok=True)
+        for path in Path(self.folder).iterdir():
+            if path.is_dir():
+                shutil.rmtree(path)
+            else:
+                path.unlink()
+        latest = {key: pages for version in self.versions for key, pages in version.items()}
+        for (kind, name), pages in latest.items():
+            if pages is None:
+                continue
+            if kind == "value":
+                self.values[name] = b"".join(pages)
+                continue
+            self.uses_files = True
+            os.makedirs(name if kind == "folder" else os.path.dirname(name), exist_ok=True)
+            if kind == "file":
+                Path(name).write_bytes(b"".join(pages))

@@ -1,0 +1,190 @@
+"""An event loop that runs only when the simulator delivers an event, on a clock that the simulator advances."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+from collections import deque
+from collections.abc import Callable
+from contextvars import Context, copy_context
+from heapq import heappop, heappush
+from math import inf
+from typing import Any, NoReturn
+
+from .stacks import describe_error
+
+# Real timers are never exact, and code such as `if now - last > timeout` relies on that.
+_LATENESS = 1e-5
+# A task that polls with `sleep(0)` never blocks. It gets this many callbacks in a step, and then time passes.
+_MAX_CALLBACKS = 5000
+_MAX_POLLING_CALLBACKS = 100
+
+
+class NotSimulatedError(RuntimeError):
+    """The Raft has used something that would escape the simulation."""
+
+
+class Handle:
+    """A scheduled callback, like `asyncio.TimerHandle`."""
+
+    __slots__ = ("arguments", "callback", "context", "deadline")
+
+    def __init__(self, deadline: float, callback: Callable[..., object], arguments: Any, context: Context | None):
+        self.deadline = deadline
+        self.callback: Callable[..., object] | None = callback
+        self.arguments = arguments
+        self.context = copy_context() if context is None else context
+
+    def cancel(self) -> None:
+        self.callback = None
+
+    def cancelled(self) -> bool:
+        return self.callback is None
+
+    def when(self) -> float:
+        return self.deadline
+
+
+def _serial_hash(future: Any) -> int:
+    """Makes sets of tasks, such as those of `asyncio.wait`, iterate in the same order in every process."""
+    if not hasattr(future, "serial"):
+        future.serial = next(future.get_loop().serials)
+    return int(future.serial)
+
+
+class _Future(asyncio.Future[Any]):
+    __hash__ = _serial_hash
+
+
+class _Task(asyncio.Task[Any]):
+    __hash__ = _serial_hash
+
+
+class Scheduler:
+    """The callbacks, timers and tasks of an event loop."""
+
+    def __init__(self, now: float) -> None:
+        self.now = now
+        self.serials = itertools.count()
+        self.tasks: dict[int, asyncio.Task[Any]] = {}
+        self.failure: Exception | None = None
+        """Ends the run after this step, even if the Raft has caught it."""
+        self.last_error = ""
+        self._ready: deque[Handle] = deque()
+        self._timers: list[tuple[float, int, Handle]] = []
+        self._finished: list[asyncio.Task[Any]] = []
+        self._budget = _MAX_CALLBACKS
+
+    # ---- For the kit ----
+
+    def run_ready(self) -> None:
+        ready, budget = self._ready, self._budget
+        while ready and budget:
+            budget -= 1
+            handle = ready.popleft()
+            if handle.callback is not None:
+                try:
+                    handle.context.run(handle.callback, *handle.arguments)
+                except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001
+                    self.log_error(error)
+        self._budget = _MAX_POLLING_CALLBACKS if ready else _MAX_CALLBACKS
+        while self._finished:
+            task = self._finished.pop()
+            # asyncio reports an exception that no one has retrieved only when it collects the task.
+            if task._log_traceback and (unretrieved := task.exception()):
+                self.log_error(unretrieved)
+
+    def run_timers(self, now: float) -> None:
+        self.now = max(self.now, now)
+        while self._timers and self._timers[0][0] <= self.now:
+            self._ready.append(heappop(self._timers)[2])
+        self.run_ready()
+
+    def next_timer(self) -> float:
+        timers = self._timers
+        while timers and timers[0][2].callback is None:
+            heappop(timers)
+        return timers[0][0] if timers else inf
+
+    def next_work(self) -> float:
+        return self.now if self._ready else self.next_timer()
+
+    def log_error(self, error: BaseException) -> None:
+        """A real loop survives an exception, and many correct Rafts let a task die with its connection."""
+        text = describe_error(error)
+        print(text)
+        if isinstance(error, AssertionError):
+            self.fail(error)
+        elif not isinstance(error, (ConnectionError, EOFError, asyncio.CancelledError)):
+            self.last_error = text
+
+    def fail(self, error: Exception) -> None:
+        self.failure = self.failure or error
+
+    def refuse(self, message: str) -> NoReturn:
+        error = NotSimulatedError(describe_error(message))
+        self.fail(error)
+        raise error
+
+    # ---- The interface of asyncio ----
+
+    def time(self) -> float:
+        return self.now
+
+    def call_soon(self, callback: Any, *arguments: Any, context: Context | None = None) -> Any:
+        handle = Handle(self.now, callback, arguments, context)
+        self._ready.append(handle)
+        return handle
+
+    call_soon_threadsafe = call_soon
+
+    def call_later(self, delay: float, callback: Any, *arguments: Any, context: Context | None = None) -> Any:
+        handle = Handle(self.now + delay if delay > 0 else self.now, callback, arguments, context)
+        heappush(self._timers, (handle.deadline + _LATENESS, next(self.serials), handle))
+        return handle
+
+    def call_at(self, when: float, callback: Any, *arguments: Any, context: Context | None = None) -> Any:
+        return self.call_later(when - self.now, callback, *arguments, context=context)
+
+    def create_future(self: Any) -> asyncio.Future[Any]:
+        return _Future(loop=self)
+
+    def create_task(self: Any, coro: Any, **options: Any) -> asyncio.Task[Any]:
+        task = _Task(coro, loop=self, **options)
+        self.tasks[hash(task)] = task
+        task.add_done_callback(lambda task: self._finished.append(self.tasks.pop(hash(task))))
+        return task
+
+    def run_in_executor(self, executor: object, func: Any, *arguments: Any) -> asyncio.Future[Any]:
+        """Runs the function on the loop, which suits file I/O. Real sockets are refused there too."""
+
+        async def run() -> Any:
+            return func(*arguments)
+
+        return self.create_task(run())
+
+    def run_until_complete(self: Any, future: Any) -> Any:
+        if asyncio.current_task() is None:
+            task = asyncio.ensure_future(future, loop=self)
+            self.run_ready()
+            if task.done():
+                return task.result()
+        self.refuse("run_until_complete() cannot wait here; await the coroutine in `async def start`")
+
+    def call_exception_handler(self, context: dict[str, Any]) -> None:
+        if "exception" in context and "future" not in context:
+            self.log_error(context["exception"])
+
+    def is_running(self) -> bool:
+        return True
+
+    def is_closed(self) -> bool:
+        return False
+
+    def get_debug(self) -> bool:
+        return False
+
+    def _ignore(self, *arguments: Any, **named: Any) -> Any:
+        """These settings have no meaning here: no signal arrives, and errors go to the step's log."""
+
+    add_signal_handler = remove_signal_handler = set_debug = set_default_executor = set_exception_handler = _ignore

@@ -1,0 +1,88 @@
+"""A node's addresses and ports, and reliable delivery over the simulator's lossy links."""
+
+from __future__ import annotations
+
+import errno
+from collections import deque
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from .messages import Packet
+
+if TYPE_CHECKING:
+    from .node import AsyncioNode
+    from .streams import Stream
+
+Address = tuple[str, int]
+
+_LOCAL_HOSTS = (None, "", "localhost", "0.0.0.0", "::", "::1")
+_FIRST_FREE_PORT = 32768
+# The number of packets that are sent again at a time, to a peer that is receiving and to one that is not.
+_WINDOW = 64
+_PROBES = 2
+
+
+class Network:
+    def __init__(self, node: AsyncioNode, addresses: dict[int, Address]) -> None:
+        self.node = node
+        self.host = _normal(addresses[node.id])[0]
+        self.endpoints: dict[tuple[str, int], Any] = {}
+        """The servers and datagram transports, by protocol and port."""
+        self.streams: dict[Stream, None] = {}
+        self.backlog: deque[Callable[[], None]] = deque()
+        """Deliveries that have waited for an earlier packet. Each gets a step, so that the checks see each state."""
+        self._nodes = {_normal(address): number for number, address in addresses.items()}
+        self._in_flight: dict[int, list[tuple[float, Packet]]] = {}
+        self._timeout = node.max_election_timeout / 4
+        self._has_timer = False
+
+    def route(self, address: Any) -> tuple[int, int]:
+        """Returns the node and the port."""
+        if type(address) is tuple and address in self._nodes:
+            return self._nodes[address], address[1]
+        host, port = _normal(address)
+        on_host = [number for known, number in self._nodes.items() if known[0] == host]
+        number = self._nodes.get((host, port)) or self.node.run.ports.get((host, port))
+        if number is None and len(on_host) != 1:
+            self.node.loop.refuse(f"no node has the address {host}:{port}; use self.peers, or override address_of()")
+        return number or on_host[0], port
+
+    def allocate(self, port: int | str | None = None) -> Address:
+        ports = self.node.run.ports
+        address = self.host, int(port or 0) or _FIRST_FREE_PORT + len(ports)
+        ports[address] = self.node.id
+        return address
+
+    def bind(self, protocol: str, port: int | str | None, endpoint: object) -> Address:
+        address = self.allocate(port)
+        if self.endpoints.setdefault((protocol, address[1]), endpoint) is not endpoint:
+            raise OSError(errno.EADDRINUSE, f"port {port} is already in use")
+        return address
+
+    def send_reliably(self, packet: Packet) -> None:
+        """Sends it until it arrives. TCP's own acknowledgements would double the steps, so they are instant."""
+        self.node.transmit(packet)
+        self._in_flight.setdefault(packet.to, []).append((self.node.loop.now, packet))
+        self._set_timer()
+
+    def _set_timer(self) -> None:
+        if not self._has_timer:
+            self._has_timer = True
+            self.node.loop.call_later(self._timeout, self._retransmit)
+
+    def _retransmit(self) -> None:
+        self._has_timer = False
+        overdue = self.node.loop.now - self._timeout
+        for queue in self._in_flight.values():
+            missing = [(sent, packet) for sent, packet in queue if not packet.has_arrived]
+            limit = _WINDOW if len(missing) < len(queue) else _PROBES
+            again = [packet for sent, packet in missing[:limit] if sent <= overdue]
+            queue[:] = missing[len(again) :]
+            for packet in again:
+                self.send_reliably(packet)
+            if queue:
+                self._set_timer()
+
+
+def _normal(address: Any) -> Address:
+    return "127.0.0.1" if address[0] in _LOCAL_HOSTS else address[0], int(address[1])
