@@ -17,9 +17,9 @@ Address = tuple[str, int]
 
 _LOCAL_HOSTS = (None, "", "localhost", "0.0.0.0", "::", "::1")
 _FIRST_FREE_PORT = 32768
-# The number of packets that are sent again at a time, to a peer that is receiving and to one that is not.
-_WINDOW = 64
-_PROBES = 2
+# A silent peer gets the newest packet again after these numbers of timeouts, and then at the interval.
+_FIRST_PROBES = (1, 2, 4)
+_PROBE_INTERVAL = 8
 
 
 class Network:
@@ -33,6 +33,7 @@ class Network:
         """Deliveries that have waited for an earlier packet. Each gets a step, so that the checks see each state."""
         self._nodes = {_normal(address): number for number, address in addresses.items()}
         self._in_flight: dict[int, list[tuple[float, Packet]]] = {}
+        self._silence: dict[int, int] = {}
         self._timeout = node.max_election_timeout / 4
         self._has_timer = False
 
@@ -73,12 +74,16 @@ class Network:
     def _retransmit(self) -> None:
         self._has_timer = False
         overdue = self.node.loop.now - self._timeout
-        for queue in self._in_flight.values():
-            missing = [(sent, packet) for sent, packet in queue if not packet.has_arrived]
-            limit = _WINDOW if len(missing) < len(queue) else _PROBES
-            again = [packet for sent, packet in missing[:limit] if sent <= overdue]
-            queue[:] = missing[len(again) :]
-            for packet in again:
+        for peer, queue in self._in_flight.items():
+            newest = max((position for position, (_, packet) in enumerate(queue) if packet.has_arrived), default=-1)
+            # Only a packet that was overtaken counts as lost. Repeating the others would swamp a slow link.
+            lost = [packet for _, packet in queue[: newest + 1] if not packet.has_arrived]
+            del queue[: newest + 1]
+            is_silent = newest < 0 and queue and queue[0][0] <= overdue
+            silence = self._silence[peer] = self._silence.get(peer, 0) + 1 if is_silent else 0
+            if silence and (silence in _FIRST_PROBES or silence % _PROBE_INTERVAL == 0):
+                self.node.transmit(queue[-1][1])
+            for packet in lost:
                 self.send_reliably(packet)
             if queue:
                 self._set_timer()
