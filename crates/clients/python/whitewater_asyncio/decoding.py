@@ -35,6 +35,7 @@ _JSON_START = re.compile(r'(\["\w+", ?)?\{\s*"')
 _parse_json = json.JSONDecoder().raw_decode
 
 
+@lru_cache(maxsize=64)  # Heartbeats and their replies repeat, and peers often get the same bytes.
 def decode(data: bytes) -> Fields | None:
     """Reads the message in one write, after any header."""
     text = data.decode("latin-1")

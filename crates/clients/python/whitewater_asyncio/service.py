@@ -23,9 +23,6 @@ class Service:
 
     def request(self, command: str) -> None:
         node = self._node
-        if node.role != "leader":
-            node.refuse(command, node.describer.leader)
-            return
         self._pending.add(command)
         try:
             result = node.adapter.submit(self._history.new_token(command))

@@ -14,6 +14,7 @@ from whitewater import Entry, Role
 from .decoding import fields_of
 
 _TOKEN = re.compile(r"ww\d+_")
+_WORD = re.compile(r"-?\w+")
 _MAX_DEPTH = 6
 
 
@@ -53,7 +54,11 @@ class History:
 
     def commands_in(self, value: object, depth: int = 0) -> list[str]:
         """Finds the tokens in a value, however the adapter or the Raft has wrapped them."""
+        if value is None or type(value) is int:
+            return []
         if tokens := _TOKEN.findall(repr(value)):
+            if len(tokens) == 1 and tokens[0] in self.commands:
+                return [self.commands[tokens[0]]]
             return [self.commands[token] for token in dict.fromkeys(tokens) if token in self.commands]
         if depth < _MAX_DEPTH:
             for part in value if isinstance(value, (list, tuple)) else fields_of(value).values():
@@ -81,6 +86,7 @@ class View:
         self.last_vote_for: dict[int | None, int] = {}
         self.last_candidate: dict[int, int] = {}
         """For each term, the last node that has asked this one for its vote."""
+        self._placeholders = 0
         self._election: object = None
         self._raw_log: list[Any] | None = None
 
@@ -121,22 +127,22 @@ class View:
 
     def _identify(self, voted_for: object) -> int | None:
         """Learns the Raft's names for its nodes: a name first appears when its owner votes for itself."""
-        name = " ".join(re.findall(r"-?\w+", str(voted_for)))  # An encoding may turn a tuple into a list.
+        name = " ".join(_WORD.findall(str(voted_for)))  # An encoding may turn a tuple into a list.
         candidate = self.last_candidate.get(self.term) if self.role == "follower" else self.node
         if candidate or self.term == 0:
             self.history.candidates.setdefault(name, candidate if self.term else None)
         return self.history.candidates.get(name)
 
     def _update_log(self, raw: list[Any], compacted: int) -> int | None:
-        placeholders = 1 if raw and _term_of(raw[0]) <= 0 and not self.history.commands_in(raw[0]) else 0
         same = _common_prefix(self._raw_log, raw) if self._raw_log and compacted == self.snapshot_index else 0
         if same:
-            kept = compacted + same - placeholders
+            kept = compacted + same - self._placeholders
             tail = [self._entry(entry) for entry in raw[same:]]
         else:
+            self._placeholders = 1 if raw and _term_of(raw[0]) <= 0 and not self.history.commands_in(raw[0]) else 0
             kept = min(compacted, self.snapshot_index)
             tail = [self._compacted_entry(index) for index in range(kept + 1, compacted + 1)]
-            tail += map(self._entry, raw[placeholders:])
+            tail += map(self._entry, raw[self._placeholders:])
         self._raw_log = raw[:]
         self.snapshot_index = compacted
         old, self.log[kept:] = self.log[kept:], tail
