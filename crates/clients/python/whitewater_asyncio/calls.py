@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import inspect
 import pickle
+from collections.abc import Callable
+from copy import deepcopy
 from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
@@ -15,6 +18,9 @@ from .network import Network
 
 if TYPE_CHECKING:
     from .node import AsyncioNode
+
+Copy = Callable[[], Any]
+"""Returns a value as it was when it was sent."""
 
 
 class Calls:
@@ -30,7 +36,7 @@ class Calls:
         timer.cancel()
         if data is None:
             raise ConnectionError(f"node {peer} did not reply to {method}")
-        return pickle.loads(data)
+        return data()
 
     def send(
         self, peer: int, method: str, arguments: tuple[object, ...], named: dict[str, object], reply: Any = None
@@ -43,7 +49,7 @@ class Calls:
             values = inspect.signature(attrgetter(method)(node.adapter)).bind(*arguments, **named).arguments
         except (AttributeError, TypeError) as error:
             node.loop.refuse(f"cannot call {method}: {error}; name a method of the adapter, such as raft.request_vote")
-        data = self._encode((arguments, named))
+        data = self._copy((arguments, named))
 
         def arrive(network: Network, request: Packet) -> None:
             if not request.has_arrived and network.node.accepts_calls():
@@ -52,29 +58,33 @@ class Calls:
 
         node.transmit(Packet(node.id, peer, extract(dict(values), method.rpartition(".")[2]), arrive))
 
-    async def _serve(self, request: Packet, method: str, data: bytes, reply: asyncio.Future[Any] | None) -> None:
-        arguments, named = pickle.loads(data)
+    async def _serve(self, request: Packet, method: str, data: Copy, reply: asyncio.Future[Any] | None) -> None:
+        arguments, named = data()
         result = attrgetter(method)(self._node.adapter)(*arguments, **named)
         if inspect.isawaitable(result):
             result = await result
         if reply is not None:
             fields = extract([result], method.rpartition(".")[2] + "Reply")
-            packet = Packet(request.to, request.sender, fields, partial(_return, reply, self._encode(result)))
+            packet = Packet(request.to, request.sender, fields, partial(_return, reply, self._copy(result)))
             self._node.transmit(packet)
             packet.cause = request
 
-    def _encode(self, value: object) -> bytes:
+    def _copy(self, value: object) -> Copy:
+        """Pickle is faster, and gives the receiver its own classes. It rejects local and some generated ones."""
+        with contextlib.suppress(pickle.PicklingError, AttributeError, TypeError):
+            return partial(pickle.loads, pickle.dumps(value))
         try:
-            return pickle.dumps(value)
-        except (pickle.PicklingError, AttributeError, TypeError) as error:
-            self._node.loop.refuse(f"cannot copy a message: {error}; pass values that pickle accepts")
+            copy = deepcopy(value)
+        except TypeError as error:
+            self._node.loop.refuse(f"cannot copy a message: {error}; pass only data")
+        return lambda: copy
 
 
-def _return(reply: Any, data: bytes, network: Network, _packet: Packet) -> None:
+def _return(reply: Any, data: Copy, network: Network, _packet: Packet) -> None:
     if reply.get_loop() is network.node.loop:  # Otherwise the caller has crashed.
         _resolve(reply, data)
 
 
-def _resolve(reply: asyncio.Future[Any], data: bytes | None) -> None:
+def _resolve(reply: asyncio.Future[Any], data: Copy | None) -> None:
     if not reply.done():
         reply.set_result(data)

@@ -129,6 +129,8 @@ class Sandbox:
         self._install_randomness()
         self._install_guards()
         _order_awaitables()
+        with contextlib.suppress(ImportError):
+            _shorten_sqlite_logs()
         _patch_aiohttp()
         # A log file is not state, and pytest's handlers would keep every record of the campaign.
         _patch(logging.FileHandler, "_open", lambda _: io.StringIO())
@@ -229,6 +231,20 @@ def _order_awaitables() -> None:
         for module in list(sys.modules.values()):
             if getattr(module, "__dict__", {}).get(name) is real:
                 _patch(module, name, in_order(real))
+
+
+def _shorten_sqlite_logs() -> None:
+    """A file is read whole after each write, and SQLite's write-ahead log would grow to 4 MB."""
+    import sqlite3
+
+    real = sqlite3.connect
+
+    def connect(*arguments: Any, **named: Any) -> Any:
+        connection = real(*arguments, **named)
+        connection.execute("PRAGMA wal_autocheckpoint = 8").close()
+        return connection
+
+    _patch(sqlite3, "connect", connect)
 
 
 def _patch_aiohttp() -> None:

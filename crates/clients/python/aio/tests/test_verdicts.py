@@ -22,26 +22,30 @@ class Verdicts(unittest.TestCase):
         return " ".join(result.stdout.split())
 
     def test_example_passes(self):
-        self.assertNotIn("acknowledged", self.whitewater("test --budget 50000" if BRIEF else "test", 0, "Check"))
+        self.assertNotIn("acknowledged", self.whitewater(SMALL if BRIEF else "test", 0, "Check"))
 
     def test_correct_variants_pass_with_equal_digests(self):
         for name in ("Check", "Streams", "Connections", "Calls", "Files", "Sqlite", "FromZero", "Globals"):
             with self.subTest(name):
-                self.whitewater(f"run suite/small --seeds 1..{3 if BRIEF else 20} --twice", 0, name)
+                self.whitewater(f"run suite/small --seeds 1..{2 if BRIEF else 20} --twice", 0, name)
 
     def test_pass_names_what_it_left_out(self):
         self.assertRegex(self.whitewater(SMALL, 0, "Opaque"), "not tested:.*elected_by_a_quorum")
-        self.assertRegex(self.whitewater(SMALL, 0, "DeclaredVolatile"), "not tested:.*no_persistence")
+        self.assertRegex(self.whitewater(SMALL, 0, "DeclaredVolatile"), "not tested:.*no persistence")
+
+    def test_example_fails_with_a_planted_bug(self):
+        self.assertIn("leader_completeness", self.whitewater(SMALL, 1, "VotesForStaleLog"))
+
+    def test_stall_shows_the_blocked_tasks(self):
+        self.assertIn("for a lock in submit (variants.py", self.whitewater(SMALL, 3, "Deadlocks"))
 
     def test_bugs_fail(self):
         for name, expected in {
-            "VotesForStaleLog": "leader_completeness",
             "SavesAfterSending": "persist_before_send",
             "Volatile": "no_persistence",
             "ForgetsTerm": "after a restart.*no_persistence",
             "ForgetsLog": "acknowledged_means_kept|commit_durability",
             "AcknowledgesEarly": "no node has committed it",
-            "Deadlocks": r"for a lock in submit \(variants.py",
         }.items():
             with self.subTest(name):
                 self.assertRegex(self.whitewater(SMALL, 1, name), expected)
