@@ -81,7 +81,9 @@ class Calls:
 
 
 def _return(reply: Any, data: Copy, network: Network, _packet: Packet) -> None:
-    if reply.get_loop() is network.node.loop:  # Otherwise the caller has crashed.
+    if reply.cancelled():
+        network.late_replies += 1
+    elif reply.get_loop() is network.node.loop:  # Otherwise the caller has crashed.
         _resolve(reply, data)
 
 

@@ -31,6 +31,8 @@ class Network:
         self.streams: dict[Stream, None] = {}
         self.backlog: deque[Callable[[], None]] = deque()
         """Deliveries that have waited for an earlier packet. Each gets a step, so that the checks see each state."""
+        self.late_replies = 0
+        """How many have arrived after the Raft gave up, since its last commit."""
         self._nodes = {_normal(address): number for number, address in addresses.items()}
         self._in_flight: dict[int, list[tuple[float, Packet]]] = {}
         self._silence: dict[int, int] = {}

@@ -76,6 +76,8 @@ class Stream(asyncio.Transport):
     def _on_accept(self, network: Network) -> None:
         if network is self._network and not self._connected.done():
             self._connected.set_result(None)
+        else:
+            network.late_replies += 1
 
     def _attach(self, protocol: Any) -> None:
         self._protocol = protocol
@@ -123,6 +125,7 @@ class Stream(asyncio.Transport):
             self._held[number] = segment
             self._deliver()
         elif segment.data:
+            network.late_replies += 1
             self.reset_peer(network)
 
     def _deliver(self) -> None:

@@ -9,7 +9,8 @@ import unittest
 from pathlib import Path
 
 BRIEF = bool(os.environ.get("BRIEF"))
-SMALL = "test -k small --budget 100000 --no-shrink --fail-fast"
+SMALL = "test -k small --budget 30000"
+SEARCH = "fuzz suite/small --seeds 1..20 --no-shrink --fail-fast"
 
 
 class Verdicts(unittest.TestCase):
@@ -34,10 +35,11 @@ class Verdicts(unittest.TestCase):
         self.assertRegex(self.whitewater(SMALL, 0, "DeclaredVolatile"), "not tested:.*no persistence")
 
     def test_example_fails_with_a_planted_bug(self):
-        self.assertIn("leader_completeness", self.whitewater(SMALL, 1, "VotesForStaleLog"))
+        self.assertIn("leader_completeness", self.whitewater(SEARCH, 1, "VotesForStaleLog"))
 
     def test_stall_shows_the_blocked_tasks(self):
-        self.assertIn("for a lock in submit (variants.py", self.whitewater(SMALL, 3, "Deadlocks"))
+        self.assertIn("for a lock in submit (variants.py", self.whitewater("run suite/small --seed 1", 3, "Deadlocks"))
+        self.assertIn("RPCs time out", self.whitewater("run suite/small --seed 1", 3, "Impatient"))
 
     def test_bugs_fail(self):
         for name, expected in {
@@ -48,7 +50,7 @@ class Verdicts(unittest.TestCase):
             "AcknowledgesEarly": "no node has committed it",
         }.items():
             with self.subTest(name):
-                self.assertRegex(self.whitewater(SMALL, 1, name), expected)
+                self.assertRegex(self.whitewater(SEARCH, 1, name), expected)
 
     def test_escape_fails_even_if_the_error_is_caught(self):
         with tempfile.TemporaryDirectory() as folder:

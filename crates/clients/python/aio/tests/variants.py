@@ -68,6 +68,8 @@ class Streams(Variant):
 class Connections(Variant):
     """A connection for each request, and replies without a name."""
 
+    timeout = 2
+
     async def raft_listen(self, address):
         await asyncio.start_server(self.respond, "0.0.0.0", address[1])
 
@@ -86,7 +88,7 @@ class Connections(Variant):
             asyncio.create_task(self.ask(peer, self.message(kind, fields)))
 
     async def ask(self, peer, message):
-        reply = await asyncio.wait_for(self.exchange(peer, message), 2)
+        reply = await asyncio.wait_for(self.exchange(peer, message), self.timeout)
         self.raft.receive({"type": "vote_reply" if "granted" in reply else "append_reply", "sender": peer, **reply})
 
     async def exchange(self, peer, message):
@@ -214,6 +216,10 @@ class AcknowledgesEarly(Check):
     def submit(self, command):
         super().submit(command)
         self.acknowledged(command)
+
+
+class Impatient(Connections):
+    timeout = 0.001
 
 
 class Deadlocks(Check):
