@@ -115,7 +115,7 @@ class Scheduler:
         print(text)
         if isinstance(error, AssertionError):
             self.fail(error)
-        elif not isinstance(error, (ConnectionError, EOFError, asyncio.CancelledError)):
+        elif not isinstance(error, (ConnectionError, EOFError, asyncio.CancelledError, asyncio.TimeoutError)):
             self.last_error = text
 
     def fail(self, error: Exception) -> None:

@@ -28,6 +28,8 @@ class Packet:
     metadata = ""
     """The fields of `send`, in JSON."""
     has_arrived = False
+    is_abandoned = False
+    """It is not retransmitted, but a copy in flight still arrives."""
 
     def __init__(self, sender: int, to: int, fields: Fields | None, arrive: Callable[..., None]) -> None:
         self.sender = sender

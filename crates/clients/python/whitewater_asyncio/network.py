@@ -77,6 +77,7 @@ class Network:
         self._has_timer = False
         overdue = self.node.loop.now - self._timeout
         for peer, queue in self._in_flight.items():
+            queue[:] = [(sent, packet) for sent, packet in queue if not packet.is_abandoned]
             newest = max((position for position, (_, packet) in enumerate(queue) if packet.has_arrived), default=-1)
             # Only a packet that was overtaken counts as lost. Repeating the others would swamp a slow link.
             lost = [packet for _, packet in queue[: newest + 1] if not packet.has_arrived]

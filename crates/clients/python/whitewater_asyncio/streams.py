@@ -54,7 +54,7 @@ class Stream(asyncio.Transport):
         try:
             await self._connected
         except BaseException:
-            request.has_arrived = True  # This ends its retransmission.
+            request.is_abandoned = True
             self.abort()
             raise
         self._attach(factory())
@@ -65,7 +65,9 @@ class Stream(asyncio.Transport):
         other = Stream(network, self._node.id, address, self.get_extra_info("sockname"))
         other._other = self
         server = network.endpoints.get(("tcp", address[1]))
-        if server is None or not self._node.is_running:
+        if self._is_closed:
+            self._network.late_replies += 1
+        if server is None or not self._is_open():
             other.reset_peer(network)
             return
         self._other = other
