@@ -91,11 +91,9 @@ def assert_raft(node_class: type[Node], *, args: Sequence[str] = (), **options: 
 
 def assert_asyncio_raft(adapter_class: type[Adapter], *, args: Sequence[str] = (), **options: Any) -> None:
     """Tests a Raft that uses asyncio. The other arguments are those of `whitewater_asyncio.serve`."""
-    from whitewater_asyncio import NOT_TESTED, serve
+    from whitewater_asyncio import serve
 
     _test("program", args, functools.partial(serve, adapter_class, **options))
-    for subject in NOT_TESTED:
-        print(f"not tested: {subject}")
 
 
 def find_command() -> str:

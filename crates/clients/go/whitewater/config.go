@@ -51,6 +51,8 @@ type Config struct {
 	NoPreloading bool
 	// Stacks is true if the nodes implement StackReporter.
 	Stacks bool
+	// KitLimits lists what the kit that hosts the Raft cannot test.
+	KitLimits []string
 
 	_ struct{}
 }
@@ -106,6 +108,15 @@ func (c *Config) declare(hello *line) {
 	}
 	if c.NoPreloading {
 		hello.truth("no_preloading", true)
+	}
+	if len(c.KitLimits) > 0 {
+		hello.key("kit_limits")
+		hello.raw("[")
+		for _, limit := range c.KitLimits {
+			hello.comma()
+			hello.quoted(limit)
+		}
+		hello.raw("]")
 	}
 	if c.Stacks {
 		hello.truth("stacks", true)

@@ -4,7 +4,7 @@ Write an `Adapter`, and pass it to `whitewater_testing.assert_asyncio_raft` in a
 """
 
 from .adapter import Adapter
-from .node import NOT_TESTED, serve
+from .node import serve
 from .state import State
 
-__all__ = ["NOT_TESTED", "Adapter", "State", "serve"]
+__all__ = ["Adapter", "State", "serve"]

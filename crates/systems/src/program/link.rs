@@ -87,6 +87,14 @@ pub fn declared_options() -> &'static [String] {
     REGISTERED_PROGRAM.get().map_or(&[], |program| &program.hello.options)
 }
 
+/// What the program's kit cannot test. Empty if it uses no kit.
+#[doc(hidden)]
+#[must_use]
+pub fn kit_limits() -> Vec<String> {
+    let limits = REGISTERED_PROGRAM.get().into_iter().flat_map(|program| &program.hello.kit_limits);
+    limits.map(|limit| sanitize_line(limit)).collect()
+}
+
 /// Returns true if the program declares that it is compiled, and interleaves its runs.
 #[doc(hidden)]
 #[must_use]

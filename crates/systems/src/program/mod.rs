@@ -45,7 +45,7 @@ use whitewater_sim::replica::{
 use whitewater_sim::run::Simulation;
 
 pub use crate::program::link::{
-    Peer, Starter, declared_options, has_fast_steps, is_registered, pause_at_next_event,
+    Peer, Starter, declared_options, has_fast_steps, is_registered, kit_limits, pause_at_next_event,
 };
 pub use crate::program::protocol::schema;
 

@@ -299,6 +299,9 @@ pub(super) struct Hello {
     /// Whether the program handles the `stacks` event.
     #[serde(default)]
     pub(super) stacks: bool,
+    /// What the kit that hosts the Raft cannot test. A pass lists each.
+    #[serde(default)]
+    pub(super) kit_limits: Vec<String>,
 }
 
 /// The response to `stacks`: a line for each place, the most suspicious first.

@@ -133,9 +133,9 @@ impl Explainer<'_> {
         for &node in [leader, behind, nodes.first()].into_iter().flatten() {
             let stacks = &recording.stacks[node.slot()];
             let (shown, omitted) = stacks.split_at(stacks.len().min(MAX_SHOWN_STACKS));
-            let mut text = format!("{node} waits here at the end: {}", shown.join("; "));
+            let mut text = format!("{node} reports at the end: {}", shown.join("; "));
             if !omitted.is_empty() {
-                text += &format!("; and in {}", pluralize(omitted.len() as u64, "other place"));
+                text += &format!("; and {}", pluralize(omitted.len() as u64, "more line"));
             }
             self.add_step_line(Priority::STACKS, node, end, "", text);
         }

@@ -33,6 +33,7 @@ pub(super) fn record_untested_features(
         FEATURES_BY_OPTION.into_iter().filter(|(option, _)| !used_options.contains_key(*option));
     let (options, features): (Vec<_>, Vec<_>) =
         unused_features.filter(|(option, _)| !probe.supports_option(option)).unzip();
+    let mut undeclared = Vec::new();
     if !options.is_empty() {
         let options = options.join(", ");
         let hint = if is_external_program {
@@ -43,17 +44,26 @@ pub(super) fn record_untested_features(
         } else {
             format!("if implemented, accept in `System::configure`: {options}")
         };
-        suite.add_coverage_gap(features.join(", "), hint);
+        undeclared.push((features.join(", "), hint));
     }
     if !probe.supports_action("transfer") {
         let enable_transfer_hint =
             if is_external_program { "`transfer` in `hello`" } else { "`Ability::Transfer`" };
-        suite.add_coverage_gap(
-            "leadership transfer",
+        undeclared.push((
+            "leadership transfer".to_owned(),
             format!("if implemented, declare {enable_transfer_hint}"),
-        );
+        ));
     }
-    record_undetected_losses(suite, is_external_program, probe);
+    undeclared.extend(undetected_losses(is_external_program, probe));
+    let kit_limits = if is_external_program { program::kit_limits() } else { Vec::new() };
+    if kit_limits.is_empty() {
+        undeclared.into_iter().for_each(|(feature, hint)| suite.add_coverage_gap(feature, hint));
+    } else {
+        // The kit answers `hello`, so its user cannot follow the hints.
+        for feature in undeclared.into_iter().map(|(feature, _)| feature).chain(kit_limits) {
+            suite.add_coverage_gap(feature, "a limit of this kit");
+        }
+    }
     if probe.rejects_forced_timeouts() {
         suite.add_coverage_gap("forced election timeouts", "the election timer is declared unforceable");
     }
@@ -73,11 +83,11 @@ pub(super) fn record_untested_features(
     }
 }
 
-/// Adds to the suite's report the losses of state that the system does not claim to detect.
-fn record_undetected_losses(suite: &mut Suite, is_external_program: bool, probe: &mut FeatureProbe) {
+/// The losses of state that the system does not claim to detect, and how it can.
+fn undetected_losses(is_external_program: bool, probe: &mut FeatureProbe) -> Option<(String, String)> {
     let (description, declaration) =
         match (probe.detects_loss("wipe"), probe.detects_loss("restore"), is_external_program) {
-            (true, true, _) => return,
+            (true, true, _) => return None,
             (false, false, true) => {
                 ("lost disks (suite/operations skipped)", "`detects_empty_disk` in `hello`")
             }
@@ -87,7 +97,7 @@ fn record_undetected_losses(suite: &mut Suite, is_external_program: bool, probe:
             (true, false, true) => ("outdated disks", "`detects_outdated_disk` in `hello`"),
             (true, false, false) => ("outdated disks", "`Ability::DetectsOutdatedDisk`"),
         };
-    suite.add_coverage_gap(description, format!("if detected, declare {declaration}"));
+    Some((description.to_owned(), format!("if detected, declare {declaration}")))
 }
 
 /// Returns the options that the system under test declares. An external program lists them in its

@@ -87,6 +87,11 @@ func Run[R any](spec Spec[R]) {
 		Program:            ww.Program{Name: "net-rpc-raft", Version: "0.1"},
 		MaxElectionTimeout: spec.MaxElectionTimeout, MinNodes: spec.MinNodes, Waivers: spec.Waivers,
 		NoPersistence: spec.NoPersistence, AtomicWrites: spec.AtomicWrites, CanForceTimeout: spec.ForceTimeout != nil,
+		Limits: []string{
+			"one missing fsync among others, torn writes, and reconnecting",
+			"data races, your state machine, and snapshots",
+			"the Raft's own replies, unless Submit calls Acknowledge",
+		},
 		NewRun: func() { nodes, listeners, hasSynced = map[int]*Node{}, map[string]int{}, false },
 		BeforeStep: func(node int) {
 			if node != running {

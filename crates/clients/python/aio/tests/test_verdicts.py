@@ -32,7 +32,10 @@ class Verdicts(unittest.TestCase):
 
     def test_pass_names_what_it_left_out(self):
         self.assertRegex(self.whitewater(SMALL, 0, "Opaque"), "not tested:.*elected_by_a_quorum")
-        self.assertRegex(self.whitewater(SMALL, 0, "DeclaredVolatile"), "not tested:.*no persistence")
+        output = self.whitewater(SMALL, 0, "DeclaredVolatile")
+        self.assertRegex(output, "not tested:.*no persistence")
+        self.assertRegex(output, "not tested:.*a missing fsync")
+        self.assertNotIn("in `hello`", output)
 
     def test_example_fails_with_a_planted_bug(self):
         self.assertIn("leader_completeness", self.whitewater(SEARCH, 1, "VotesForStaleLog"))

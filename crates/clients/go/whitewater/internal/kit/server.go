@@ -20,6 +20,8 @@ type Config struct {
 	BeforeStep func(node int)
 	// NewRun is called before each run.
 	NewRun func()
+	// Limits lists what the kit cannot test.
+	Limits []string
 }
 
 // Raft is a started node.
@@ -77,6 +79,7 @@ func Run(config Config, start func(*Server)) {
 		Program: config.Program,
 		Client: ww.Config{
 			MinNodes: config.MinNodes, NoPersistence: config.NoPersistence, NoPreloading: true, Waivers: config.Waivers,
+			KitLimits: config.Limits,
 			NewRun: func() {
 				resetRun()
 				config.NewRun()
