@@ -20,7 +20,7 @@ pub(crate) fn manual(args: &ManualArgs, global_args: &GlobalArgs, program: &str)
     let mut pages = walk_files(&folder, usize::MAX).map(|file| file.path);
     let text = if let Some(name) = &args.page {
         // A link from another page works as a name too.
-        let wanted = Path::new(name.split('#').next().unwrap_or(name)).file_stem();
+        let wanted = Path::new(name.split('#').next().unwrap_or(name).trim_end_matches(".md")).file_name();
         let page = pages.find(|page| page.file_stem() == wanted).ok_or_else(|| {
             CliError::usage(format!("the manual has no page `{name}`"))
                 .with_help(format!("`{program} manual` lists them"))
