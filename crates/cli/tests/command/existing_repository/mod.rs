@@ -37,6 +37,27 @@ fn repository(name: &str, files: &[(&str, &str)]) -> ComponentProject {
 }
 
 #[test]
+fn asyncio_raft_is_preferred_to_its_storage_and_machine() {
+    let raft = "import asyncio
+class Storage:
+  def save(self, term, voted_for): ...
+class Machine:
+  def apply(self): ...
+class Node:
+  async def elect(self): self.term, self.votedFor, self.leader = 1, self.id, None
+";
+    let unusual = "import asyncio\nclass Node: ...\n";
+    for (text, args) in
+        [(raft, &["new", "."][..]), (unusual, &["new", ".", "--kit", "raft", "--type", "Node"])]
+    {
+        let project = repository("asyncio", &[("a.py", text)]);
+        assert_contains(&project.run(args, 0), "found the asyncio Raft `Node`");
+        let test = std::fs::read_to_string(project.path().join("test_whitewater_raft.py")).unwrap();
+        assert_contains(&test, "from a import Node\n\n\nclass Check(Adapter):");
+    }
+}
+
+#[test]
 fn library_and_type_are_recognized() {
     let dragonboat = "package kv\nfunc (KV) Update(e sm.Entry) {}\nfunc (*KV) RecoverFromSnapshot(\n";
     let log_store = "package kv\r\nfunc (w *WAL) StoreLogs(logs []*raft.Log) error {\r\n";

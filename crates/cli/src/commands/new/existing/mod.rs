@@ -47,7 +47,7 @@ const EXTENSIONS: [(Language, &str); 4] =
     [(Language::Go, "go"), (Language::Rust, "rs"), (Language::Java, "java"), (Language::Python, "py")];
 
 /// These folders hold tests, copies of clients, and other people's code.
-const FOREIGN_DIRS: [&str; 9] = [
+const FOREIGN_DIRS: [&str; 10] = [
     "vendor",
     "third_party",
     "testdata",
@@ -55,6 +55,7 @@ const FOREIGN_DIRS: [&str; 9] = [
     "tests",
     "build",
     "whitewater",
+    "whitewater_asyncio",
     "whitewater_machine",
     "whitewater_store",
 ];
@@ -166,9 +167,16 @@ impl Sources {
         let mut files = files.filter(|(_, file)| type_name.is_none_or(|name| declares(file, name)));
         match (files.next(), kind, type_name) {
             (Some((language, file)), Some(kind), _) => {
-                let uses_net_rpc = self.by_language.iter().any(|(_, files)| go_raft::uses_net_rpc(files));
-                let library = (language == Language::Go && kind == Kind::Raft && uses_net_rpc)
-                    .then_some(go_raft::NET_RPC);
+                let mut all_files = self.by_language.iter().map(|(_, files)| &files[..]);
+                let library = match (language, kind) {
+                    (Language::Go, Kind::Raft) => {
+                        all_files.any(go_raft::uses_net_rpc).then_some(go_raft::NET_RPC)
+                    }
+                    (Language::Python, Kind::Raft) => {
+                        all_files.any(python::uses_asyncio).then_some(python::ASYNCIO)
+                    }
+                    _ => None,
+                };
                 Ok((language, Subject { kind, library, file, type_name }))
             }
             (Some(_), None, Some(name)) => Err(CliError::usage(format!("cannot tell what `{name}` is"))

@@ -13,7 +13,9 @@ const KEYWORDS: &str = "False None True and as assert async await break class co
     finally for from global if import in is lambda nonlocal not or pass raise return try while with yield";
 
 /// The names that the templates import or define.
-const TEMPLATE_NAMES: &str = "Check Entry State Store command";
+const TEMPLATE_NAMES: &str = "Adapter Check Entry State Store command";
+
+pub(super) const ASYNCIO: &str = "asyncio";
 
 /// The name and the text of each class at the top level of a file.
 fn classes(text: &str) -> impl Iterator<Item = (&str, &str)> {
@@ -25,9 +27,23 @@ fn classes(text: &str) -> impl Iterator<Item = (&str, &str)> {
     })
 }
 
+pub(super) fn uses_asyncio(files: &[SourceFile]) -> bool {
+    files.iter().any(|file| file.text.contains("import asyncio") || file.text.contains("from asyncio"))
+}
+
+/// Whether a class holds elections. One that only stores the vote or forwards RPCs does not.
+fn is_raft(body: &str) -> bool {
+    let body = body.to_lowercase().replace('_', "");
+    ["votedfor", "term", "elect", "leader"].iter().all(|word| body.contains(word))
+}
+
 pub(super) fn find_subjects(files: &[SourceFile]) -> Vec<Subject<'_>> {
+    let is_async = uses_asyncio(files);
     let all_classes = files.iter().flat_map(|file| classes(&file.text).map(move |class| (file, class)));
     let subjects = all_classes.filter_map(|(file, (name, body))| {
+        if is_async && is_raft(body) {
+            return Some(Subject { kind: Kind::Raft, library: Some(ASYNCIO), file, type_name: Some(name) });
+        }
         let decorators = || body.lines().map(str::trim).filter(|line| line.starts_with('@'));
         let library = decorators().any(|line| line.contains("replicated")).then_some("PySyncObj");
         let methods = Vec::from_iter(body.split(" def ").skip(1).map(identifier));
@@ -44,7 +60,8 @@ pub(super) fn addition(subject: &Subject<'_>) -> Addition {
         (Kind::Machine, Some(_)) => template!("pysyncobj-machine.py.txt"),
         (Kind::Machine, None) => template!("machine.py.txt"),
         (Kind::Store, _) => template!("store.py.txt"),
-        (Kind::Raft, _) => template!("raft.py.txt"),
+        (Kind::Raft, Some(_)) => template!("asyncio-raft.py.txt"),
+        (Kind::Raft, None) => template!("raft.py.txt"),
     };
     let file = subject.file;
     let Layout { root, import_root, tests_dir, test_paths } = Layout::of(file);
@@ -67,8 +84,10 @@ pub(super) fn addition(subject: &Subject<'_>) -> Addition {
     if !test_paths.is_empty() && !test_paths.iter().any(|folder| path.starts_with(folder)) {
         notes.push(format!("add {relative_test} to pytest's `testpaths`, or it runs only when you name it"));
     }
+    // A Raft's campaign takes minutes, so its progress is worth seeing.
+    let flags = if subject.kind == Kind::Raft { " -s" } else { "" };
     Addition {
-        command: (root.to_owned(), format!("python -m pytest {}", path_argument(&relative_test))),
+        command: (root.to_owned(), format!("python -m pytest{flags} {}", path_argument(&relative_test))),
         test: (path, fill(template, &[("TYPE", class), ("IMPORT", &import), ("CONSTRUCTOR", &constructor)])),
         notes,
         ..Addition::default()
