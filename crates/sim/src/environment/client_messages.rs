@@ -124,7 +124,8 @@ impl Environment {
     #[inline(always)]
     fn arm_client_timer(&mut self, command: Command) {
         if let Some(deadline) = self.clients.arm_timeout(command) {
-            self.queue.push(deadline, ScheduledEvent::ClientTimeout(command.client()).pack());
+            // A client that has been stopped keeps its expired deadline, and can still get a late refusal.
+            self.queue.push(deadline.max(self.now), ScheduledEvent::ClientTimeout(command.client()).pack());
         }
     }
 
