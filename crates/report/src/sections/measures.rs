@@ -9,10 +9,11 @@ use serde::{Deserialize, Serialize};
 use whitewater_campaign::summary::Summary;
 use whitewater_scenario::draws::Chance;
 use whitewater_scenario::internal::{
-    ClientRetries, MeasureName, Measurements, Quantity, RunMeasure, Statistic, client_settings_of,
+    ClientRetries, DecodedAction, MeasureName, Measurements, Quantity, RunMeasure, Statistic,
+    client_settings_of, timeline_actions,
 };
 use whitewater_scenario::measure::{Histogram, Measure};
-use whitewater_scenario::plan::{Action, Plan, TimelineEntry, Trigger};
+use whitewater_scenario::plan::{Action, Plan, Trigger};
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 
 const INDENT: &str = "     ";
@@ -253,9 +254,9 @@ pub(crate) fn measure_warnings(
     let is_always_slow = threshold.is_some_and(all_exceed) && !is_always_cancelled;
     let start_up = measurements.details.map_or(0, |details| details.longest_start_up);
     // A fault that lasts for the whole run is a property of the cluster, and is measured after the start-up too.
-    let is_during_start_up = |entry: &TimelineEntry| {
-        entry.act.is_fault()
-            && !matches!(entry.act.unannotated(), Action::Timeout(_))
+    let is_during_start_up = |DecodedAction { action, entry, .. }| {
+        action.is_fault()
+            && !matches!(action, Action::Timeout(_))
             && matches!(entry.due, Trigger::At(time) if time < start_up && (time > 0 || entry.lasts.is_some()))
     };
     let mut links = plan.network.links.iter().map(|(_, _, link)| link).chain([&plan.network.all]);
@@ -269,7 +270,7 @@ pub(crate) fn measure_warnings(
             "nearly every request waits longer than `outage_threshold`; if that is normal, raise it",
         ),
         (
-            plan.timeline.iter().any(is_during_start_up),
+            timeline_actions(plan).any(is_during_start_up),
             "a fault can begin during the start-up, which is not counted; inject it later",
         ),
         (start_up > plan.run_for / 2, "the start-up, which is not counted, can take most of `run_for`"),
