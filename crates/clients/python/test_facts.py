@@ -177,7 +177,7 @@ CASES: dict[type[Raft], tuple[list[dict[str, object]], str, str]] = {
     InstallLeavesIndexes: (LAGGING, "but leaves commitIndex at 0 and lastApplied at 0", "has all of"),
     StoresWrongTerm: (
         LAGGING,
-        "n3 installs n1's snapshot at index 3 with term 2, but entry 3 is from term 1 breaks",
+        "n3 installs n1's snapshot at index 3 with term 2, but entry 3 is from term 1; n1 sent lastIncludedTerm 1 breaks",
         "n1 sends",
     ),
     SendsWrongTerm: (LAGGING, "n1 sends n3 its snapshot at index 3 with term 2, not 1 breaks", "term 1 breaks"),

@@ -72,7 +72,10 @@ impl Explainer<'_> {
                 self.recording.trace().records().partition_point(|record| record.time <= end_time),
             );
         }
-        self.show_stacks();
+        // The stacks are from the end of the run, which can be long after a violation.
+        if first_violation.is_none() {
+            self.show_stacks();
+        }
         if let Some(first_violation) =
             first_violation.filter(|_| self.lines.len() < 2 || lacks_lines && !self.has_blamed_step())
         {

@@ -155,7 +155,10 @@ impl<'a> Explainer<'a> {
                 );
                 self.blame_record(send_pos, "figure 13", text.stating(Does(Act::SendsTo(node))));
             }
-            Some(_) => self.blame_record(pos, "figure 13", (LineTopic::Snapshot, text)),
+            Some(((_, sent_term), _)) => {
+                let text = say!("{}; {sender} sent lastIncludedTerm {sent_term}", text);
+                self.blame_record(pos, "figure 13", (LineTopic::Snapshot, text));
+            }
             None => {
                 let text = say!("{}; either this is wrong, or {sender} sent a wrong term", text);
                 self.add_line(
