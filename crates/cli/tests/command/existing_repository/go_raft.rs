@@ -88,3 +88,10 @@ fn net_rpc_raft_follows_the_machine_of_a_library() {
         assert_contains(&project.read(TEST), line);
     }
 }
+
+#[test]
+fn command_for_a_raft_without_a_module_creates_one() {
+    let project = repository("no-module", &[("raft/raft.go", NET_RPC)]);
+    std::fs::remove_file(project.path().join("go.mod")).unwrap();
+    assert_contains(&project.run(&["new", "."], 0), "cd raft && go mod init raft && ");
+}

@@ -58,6 +58,15 @@ class Node:
 }
 
 #[test]
+fn subpackage_without_init_is_imported_through_its_package() {
+    let machine = "class Machine:\n  def apply(self): ...\n";
+    let project = repository("subpackage", &[("app/__init__.py", ""), ("app/parts/app.py", machine)]);
+    project.run(&["new", "."], 0);
+    let test = std::fs::read_to_string(project.path().join("test_whitewater_machine.py")).unwrap();
+    assert_contains(&test, "from app.parts.app import Machine");
+}
+
+#[test]
 fn library_and_type_are_recognized() {
     let dragonboat = "package kv\nfunc (KV) Update(e sm.Entry) {}\nfunc (*KV) RecoverFromSnapshot(\n";
     let log_store = "package kv\r\nfunc (w *WAL) StoreLogs(logs []*raft.Log) error {\r\n";

@@ -130,6 +130,9 @@ pub(super) fn addition(subject: &Subject<'_>, program: &str) -> Result<Addition,
     } else {
         format!("go test {package_path} -run TestWhitewater -v")
     };
+    // Only the lab's kit can build without a module.
+    let needs_module = subject.library == Some(NET_RPC) && !root.join("go.mod").exists();
+    let command = if needs_module { format!("go mod init raft && {command}") } else { command };
     Ok(Addition {
         test: (test_path, fill(&avoid_clashes(template, &taken), &values)),
         support,

@@ -110,7 +110,12 @@ impl<'a> Layout<'a> {
         // A project's own folder is often no valid name. pytest then does not take it for a package either.
         let is_package = |folder: &Path| {
             let is_valid = folder.file_name().is_some_and(|name| is_identifier(&name.to_string_lossy()));
-            folder.join("__init__.py").exists() && (is_valid || Some(folder) != project)
+            let has_init = |folder: &Path| folder.join("__init__.py").exists();
+            // A subpackage needs no `__init__.py` of its own.
+            let is_below_root =
+                |outer: &&Path| project.is_some_and(|root| outer.starts_with(root) && *outer != root);
+            has_init(folder) && (is_valid || Some(folder) != project)
+                || folder.ancestors().take_while(is_below_root).any(has_init)
         };
         let import_root =
             file.folder().ancestors().find(|folder| !is_package(folder)).unwrap_or(file.folder());
