@@ -54,7 +54,10 @@ func Run[R Raft, End, Persister, Message, Made any](
 		Program: ww.Program{Name: "lab-raft", Version: "0.1"}, NewRun: disconnectAll,
 		MaxElectionTimeout: spec.MaxElectionTimeout, MinNodes: spec.MinNodes, Waivers: spec.Waivers,
 		NoPersistence: spec.NoPersistence, CanForceTimeout: spec.ForceTimeout != nil,
-		Limits: []string{"data races, and the service above the Raft"},
+		Limits: []string{
+			"GetState, and the index and term that Start returns",
+			"data races, and the service above the Raft",
+		},
 	}
 	hasSnapshots := !spec.NoPersistence && supportsSnapshots[R, Message]()
 	if hasSnapshots {

@@ -28,6 +28,8 @@ type Inspection struct {
 // conventions are learned from the first node of a run, whose state is known to be empty.
 type conventions struct {
 	areKnown, hasCompacted bool
+	// isCommitRelative is true if CommitIndex is a position in the compacted log.
+	isCommitRelative bool
 	// The shifts are 1 for what the Raft counts from 0, where the paper counts from 1.
 	termShift, indexShift, snapshotShift, appliedShift int
 	// These count the entries before the first real one, without and with a snapshot.
@@ -84,10 +86,18 @@ func (s *Server) inspect() view {
 		v.snapshotTerm = natural(raw.SnapshotTerm + run.termShift)
 	}
 	v.lastApplied = natural(raw.LastApplied + run.appliedShift)
+	commitIndex := natural(raw.CommitIndex + run.indexShift)
+	// The first snapshot of a run is a node's own, and lowers a relative index by exactly its length.
+	if !run.hasCompacted && v.snapshotIndex > 0 {
+		run.isCommitRelative = commitIndex+v.snapshotIndex == s.commitIndex
+	}
+	if run.isCommitRelative {
+		commitIndex += v.snapshotIndex
+	}
 	v.log.skip(s.countPlaceholders(v))
 	s.lastIndex = v.lastIndex()
 	// In figure 2, commitIndex restarts at 0 despite a snapshot, and a late AppendEntries can lower it.
-	for _, index := range [...]uint64{natural(raw.CommitIndex + run.indexShift), v.snapshotIndex} {
+	for _, index := range [...]uint64{commitIndex, v.snapshotIndex} {
 		if index > s.commitIndex {
 			s.commitIndex = index
 		}

@@ -26,7 +26,12 @@ func (s *Server) snapshotIfDue() {
 	if s.raft.Snapshot == nil || last.log%every != 0 || last.log != s.applied {
 		return
 	}
-	if entry, ok := s.inspect().entry(last.log); ok {
+	v := s.inspect()
+	// If the Raft does not count its no-ops, the index also names those that follow, and it may compact them too.
+	if next, ok := v.entry(last.log + 1); ok && next.Command == "" && last.log != natural(last.applyCh) {
+		return
+	}
+	if entry, ok := v.entry(last.log); ok {
 		run.snapshotTerms[last.log] = entry.Term
 	}
 	s.raft.Snapshot(last.applyCh, fmt.Appendf(nil, snapshotFormat, last.log, last.applyCh, s.Do.Capture()))
