@@ -46,11 +46,11 @@ func (n node) Stacks() (lines []string) {
 		return a.wait < b.wait || a.wait == b.wait && a.place < b.place
 	})
 	for _, b := range found {
-		wait := waits[b.wait]
+		wait, noun := waits[b.wait], "goroutines"
 		if counts[b] == 1 {
-			wait.verb += "s"
+			wait.verb, noun = wait.verb+"s", "goroutine"
 		}
-		lines = append(lines, fmt.Sprintf("%d %s%s in %s", counts[b], wait.verb, wait.object, b.place))
+		lines = append(lines, fmt.Sprintf("%d %s %s%s in %s", counts[b], noun, wait.verb, wait.object, b.place))
 	}
 	return lines
 }
