@@ -45,6 +45,7 @@ class History:
     commands: dict[str, str] = field(default_factory=dict)
     committed: dict[int, Entry] = field(default_factory=dict)
     candidates: dict[str, int | None] = field(default_factory=lambda: {"": None, "-1": None})
+    has_bootstrap_entry: bool = False
 
     def new_token(self, command: str) -> str:
         """Names one attempt at a command, in characters that survive any encoding."""
@@ -92,13 +93,16 @@ class View:
 
     def update(self, state: State) -> int | None:
         """Returns the first index at which the log has changed."""
-        shift = self.shift = 1 - state.first_index
         election = (state.term, state.role, state.voted_for)
         if election != self._election:
             self._election = election
             self._update_election(state)
         changed = None
         raw = state.log if type(state.log) is list else _entries_of(state.log)
+        if raw and not self._raw_log and self._is_placeholder(raw[0]):
+            # Some Rafts begin with an entry of term 0 that has a real index. The checks start after it.
+            self.history.has_bootstrap_entry |= fields_of(raw[0]).get("index") == state.first_index
+        shift = self.shift = 1 - state.first_index - self.history.has_bootstrap_entry
         compacted = 0 if state.snapshot_index is None else max(0, state.snapshot_index + shift)
         if raw != self._raw_log or compacted != self.snapshot_index:
             changed = self._update_log(raw, compacted)
@@ -133,13 +137,16 @@ class View:
             self.history.candidates.setdefault(name, candidate if self.term else None)
         return self.history.candidates.get(name)
 
+    def _is_placeholder(self, entry: object) -> bool:
+        return _term_of(entry) <= 0 and not self.history.commands_in(entry)
+
     def _update_log(self, raw: list[Any], compacted: int) -> int | None:
         same = _common_prefix(self._raw_log, raw) if self._raw_log and compacted == self.snapshot_index else 0
         if same:
             kept = compacted + same - self._placeholders
             tail = [self._entry(entry) for entry in raw[same:]]
         else:
-            self._placeholders = 1 if raw and _term_of(raw[0]) <= 0 and not self.history.commands_in(raw[0]) else 0
+            self._placeholders = 1 if raw and self._is_placeholder(raw[0]) else 0
             kept = min(compacted, self.snapshot_index)
             tail = [self._compacted_entry(index) for index in range(kept + 1, compacted + 1)]
             tail += map(self._entry, raw[self._placeholders:])
