@@ -133,13 +133,25 @@ def goroutine_speeds(whitewater: Path, languages: Path, folder: Path) -> str:
     shutil.copytree(languages / "go/netrpc/example", project / "raft", dirs_exist_ok=True)
     flags = ["-o", "../net-rpc", "-client", "../whitewater", "-file", "whitewater_raft_test.go"]
     subprocess.run(["go", "run", "whitewater/simbuild", *flags], cwd=project / "raft", check=True)
+    return step_costs(whitewater, SEEDS, {f"Go, {name}": f'"{project / name}"' for name in ("goroutines", "net-rpc")})
+
+
+def asyncio_speeds(whitewater: Path, languages: Path) -> str:
+    """Returns a row for the Python example, and one for that of the asyncio kit."""
+    folder = (languages / "python").resolve()
+    python = f'env "PYTHONPATH={folder}" "{sys.executable}"'
+    commands = {f"Python, {file}": f'{python} "{folder / file}"' for file in ("raft.py", "aio/raft_check.py")}
+    return step_costs(whitewater, SEEDS, commands)
+
+
+def step_costs(whitewater: Path, seeds: int, commands: dict[str, str]) -> str:
     rows = ""
-    for name in ("goroutines", "net-rpc"):
-        seconds, report = fuzz(whitewater, "small", SEEDS, "--program", f'"{project / name}"')
+    for name, command in commands.items():
+        seconds, report = fuzz(whitewater, "small", seeds, "--program", command)
         if report["exit"] != 0:
-            raise SystemExit(f"the {name} example failed")
+            raise SystemExit(f"{name} failed")
         steps = report["total"]["steps"]
-        rows += f"| Go starter, {name}: {seconds / steps * 1e6:.0f} µs per step | {SEEDS:,} | {SEEDS / seconds:,.0f} |\n"
+        rows += f"| {name}: {seconds / steps * 1e6:.0f} µs per step | {seeds:,} | {seeds / seconds:,.0f} |\n"
     return rows
 
 
@@ -194,7 +206,7 @@ def main() -> None:
     parser.add_argument("whitewater", type=Path)
     parser.add_argument("--languages", type=Path, default=CRATES / "clients")
     parser.add_argument("--every", type=int, default=3, help="measure every Nth bug of the zoo")
-    parser.add_argument("--only", choices=["built-in", "Python", "Go", "speed", "net-rpc", "profile", "long"])
+    parser.add_argument("--only", choices=["built-in", "Python", "Go", "speed", "kits", "profile", "long"])
     parser.add_argument("--report", type=Path, help="write the tables to this file")
     arguments = parser.parse_args()
     whitewater, languages, shrinking, speeds = arguments.whitewater.resolve(), arguments.languages, "", ""
@@ -207,8 +219,8 @@ def main() -> None:
         if arguments.only in (None, "speed"):
             speeds = "".join(speed(whitewater, languages, Path(folder), language) for language in SPEED_SEEDS)
         # Only on request, because it needs a newer Go than the rest.
-        if arguments.only == "net-rpc":
-            speeds = goroutine_speeds(whitewater, languages, Path(folder))
+        if arguments.only == "kits":
+            speeds = goroutine_speeds(whitewater, languages, Path(folder)) + asyncio_speeds(whitewater, languages)
         profiles = ""
         if arguments.only in (None, "profile"):
             profiles = default_profile(whitewater, "built-in Raft")
