@@ -5,8 +5,10 @@ use super::types::{EntryOf, LogIdOf, VoteOf};
 use crate::adapters::openraft::failed;
 use crate::client::store::BoxError;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
-use openraft::{RaftLogReader, RaftTypeConfig, StorageError};
+use openraft::{OptionalSend, OptionalSync, RaftLogReader, RaftTypeConfig, StorageError};
+use std::any::Any;
 use std::ops::Range;
+use std::panic::AssertUnwindSafe;
 
 /// Whether openraft starts on a log whose last ID is before its purged ID.
 pub(super) const REPAIRS_LAST_ID: bool = true;
@@ -14,9 +16,14 @@ pub(super) const TRUNCATE_CALL: &str = "truncate";
 
 type ReaderOf<S> = <<S as OpenraftSpec>::Storage as RaftLogStorage<<S as OpenraftSpec>::Config>>::LogReader;
 
+/// Hides the type of a reader, on which the auto traits of the public `Openraft` must not depend.
+trait AnyReader: Any + OptionalSend + OptionalSync {}
+
+impl<T: Any + OptionalSend + OptionalSync> AnyReader for T {}
+
 pub(super) struct Log<S: OpenraftSpec> {
     /// A leader keeps one reader for each follower, and expects to see every later entry through it.
-    reader: Option<ReaderOf<S>>,
+    reader: Option<AssertUnwindSafe<Box<dyn AnyReader>>>,
     pub(super) storage: S::Storage,
 }
 
@@ -98,10 +105,11 @@ impl<S: OpenraftSpec> Log<S> {
 
     async fn replication_reader(&mut self) -> &mut ReaderOf<S> {
         let reader = match self.reader.take() {
-            Some(reader) => reader,
-            None => self.storage.get_log_reader().await,
+            Some(reader) => reader.0,
+            None => Box::new(self.storage.get_log_reader().await),
         };
-        self.reader.insert(reader)
+        let reader: &mut dyn Any = &mut *self.reader.insert(AssertUnwindSafe(reader)).0;
+        reader.downcast_mut().expect("only this function stores a reader")
     }
 }
 
