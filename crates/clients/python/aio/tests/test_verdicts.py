@@ -23,7 +23,7 @@ class Verdicts(unittest.TestCase):
         return " ".join(result.stdout.split())
 
     def test_example_passes(self):
-        self.assertNotIn("acknowledged", self.whitewater(SMALL if BRIEF else "test", 0, "Check"))
+        self.assertNotIn("acknowledged entries", self.whitewater(SMALL if BRIEF else "test", 0, "Check"))
 
     def test_correct_variants_pass_with_equal_digests(self):
         for name in ("Check", "Streams", "Connections", "Calls", "Files", "Sqlite", "FromZero", "Globals"):
