@@ -44,7 +44,8 @@ fn page_of_a_shrunk_stall_has_the_seed_and_steps_of_the_terminal() {
         }
     }
 
-    browser.click("#story li:nth-child(4) a");
+    let end_of_faults = links.split(',').position(|link| link.starts_with("0.749")).expect(&links);
+    browser.click(&format!("#story li:nth-child({}) a", end_of_faults + 1));
     let events = browser.eval_text("return document.getElementById('happened').innerText");
     assert!(events.contains("earlier, at 0.749000s: faults end"), "{events}");
 
