@@ -107,6 +107,7 @@ const BUG_REPRO_SEEDS: &[(&str, u64, &[BugSymptom])] = &[
     ("inherited-joint-stays", 7, &[Stall]),
     ("install-drops-tail", 193, &[Safety(AcknowledgedMeansKept), Invariant(CommitDurability)]),
     ("install-keeps-conflicting-tail", 16, &[Safety(LogMatching)]),
+    ("install-keeps-old-state", 12, &[Safety(StateMachineSafety)]),
     (
         "installs-old-snapshot",
         89,
@@ -160,6 +161,7 @@ const BUG_REPRO_SEEDS: &[(&str, u64, &[BugSymptom])] = &[
     ("restores-nothing-at-start", 1, &[Safety(StateMachineSafety)]),
     ("restores-only-its-own", 1, &[Safety(StateMachineSafety)]),
     ("resurrects-truncated", 16, &[Safety(LogMatching)]),
+    ("rollback-forgets-peer", 9, &[Stall]),
     ("same-timeout-for-all", 1, &[UnmetExpectation("election time p50")]),
     ("sends-newer-state", 12, &[Safety(StateMachineSafety)]),
     ("sessions-expire-by-the-clock", 1, &[Safety(StateMachineSafety)]),
