@@ -251,6 +251,16 @@ impl Explainer<'_> {
                     let text =
                         format!("{sent}; either it has the wrong state, or {node} stores its own old one");
                     self.add_line(Priority::VIOLATION_SYMPTOM, send_pos, "§7", text);
+                } else if self.records(0, send_pos).any(|(_, record)| {
+                    (record.node, record.what) == (sender, RecordKind::WroteSnapshot)
+                        && snapshot_state_index(record) == applied_index
+                }) {
+                    // The step that replaced that snapshot may be at fault, and would look correct in the trace.
+                    let text = format!(
+                        "{sent} that contains the state of its snapshot at index {applied_index}; \
+                         either it kept that state when it replaced the snapshot, or it picks the wrong one"
+                    );
+                    self.add_line(Priority::UNATTRIBUTED_VIOLATION, send_pos, "§7", text);
                 } else {
                     self.blame_record(
                         send_pos,

@@ -178,9 +178,15 @@ pub(crate) const CITED_SECTION_OVERRIDES: &[(&str, &str)] = &[
 ];
 
 /// Bugs whose failure explanation marks no step as faulty, because each step is correct in isolation.
-/// The failure comes from an omission: a missing message, too little time, or a lost earlier write.
-pub(crate) const BUGS_WITHOUT_FAULTY_STEP: [&str; 4] =
-    ["cuts-tail-apart", "gives-up-on-followers", "heartbeats-too-slow", "writes-entries-apart"];
+/// The failure comes from an omission: a missing message, too little time, a lost earlier write, or outdated state
+/// that no trace shows.
+pub(crate) const BUGS_WITHOUT_FAULTY_STEP: [&str; 5] = [
+    "cuts-tail-apart",
+    "gives-up-on-followers",
+    "heartbeats-too-slow",
+    "install-keeps-old-state",
+    "writes-entries-apart",
+];
 
 /// Pairs of a planted bug and a phrase that its failure explanation must contain to name the cause.
 pub(crate) const EXPECTED_CAUSE_TEXTS: &[(&str, &str)] = &[
@@ -202,6 +208,6 @@ pub(crate) const EXPECTED_CAUSE_TEXTS: &[(&str, &str)] = &[
     ("transfers-for-ever", "does not abort the transfer"),
     ("mixes-snapshots", "it had received chunk"),
     ("removed-servers-stand", "in its committed configuration"),
-    ("install-keeps-old-state", "a snapshot labelled index"),
+    ("install-keeps-old-state", "it kept that state when it replaced the snapshot"),
     ("rollback-forgets-peer", "but no request to"),
 ];
