@@ -1,14 +1,13 @@
 //! The calls to a log store that are specific to openraft 0.9.
 
+use super::local_slot::LocalSlot;
 use super::spec::OpenraftSpec;
 use super::types::{EntryOf, LogIdOf, VoteOf};
 use crate::adapters::openraft::failed;
 use crate::client::store::BoxError;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
-use openraft::{OptionalSend, OptionalSync, RaftLogReader, RaftTypeConfig, StorageError};
-use std::any::Any;
+use openraft::{RaftLogReader, RaftTypeConfig, StorageError};
 use std::ops::Range;
-use std::panic::AssertUnwindSafe;
 
 /// Whether openraft starts on a log whose last ID is before its purged ID.
 pub(super) const REPAIRS_LAST_ID: bool = true;
@@ -16,20 +15,15 @@ pub(super) const TRUNCATE_CALL: &str = "truncate";
 
 type ReaderOf<S> = <<S as OpenraftSpec>::Storage as RaftLogStorage<<S as OpenraftSpec>::Config>>::LogReader;
 
-/// Hides the type of a reader, on which the auto traits of the public `Openraft` must not depend.
-trait AnyReader: Any + OptionalSend + OptionalSync {}
-
-impl<T: Any + OptionalSend + OptionalSync> AnyReader for T {}
-
 pub(super) struct Log<S: OpenraftSpec> {
     /// A leader keeps one reader for each follower, and expects to see every later entry through it.
-    reader: Option<AssertUnwindSafe<Box<dyn AnyReader>>>,
+    reader: LocalSlot,
     pub(super) storage: S::Storage,
 }
 
 impl<S: OpenraftSpec> Log<S> {
     pub(super) async fn new(storage: S::Storage) -> Self {
-        Self { reader: None, storage }
+        Self { reader: LocalSlot::new(), storage }
     }
 
     pub(super) async fn close(self) -> Result<(), BoxError> {
@@ -54,7 +48,7 @@ impl<S: OpenraftSpec> Log<S> {
 
     /// Like openraft, this waits for the flush callback before it makes any other call.
     pub(super) async fn append(&mut self, entries: Vec<EntryOf<S>>) -> Result<(), BoxError> {
-        self.replication_reader().await;
+        self.with_reader(async |_| ()).await;
         self.storage.blocking_append(entries).await.map_err(failed("append"))
     }
 
@@ -69,7 +63,7 @@ impl<S: OpenraftSpec> Log<S> {
         first_deleted: LogIdOf<S>,
     ) -> Result<(), BoxError> {
         // Only a follower truncates, and it has no readers.
-        self.reader = None;
+        self.reader.take();
         self.storage.truncate(first_deleted).await.map_err(failed(TRUNCATE_CALL))
     }
 
@@ -79,7 +73,7 @@ impl<S: OpenraftSpec> Log<S> {
         range: Range<u64>,
     ) -> Result<[(&str, Vec<EntryOf<S>>); 3], BoxError> {
         let applied = self.storage.try_get_log_entries(range.clone()).await;
-        let listed = self.replication_reader().await.try_get_log_entries(range.clone()).await;
+        let listed = self.with_reader(async |reader| reader.try_get_log_entries(range.clone()).await).await;
         Ok([
             ("try_get_log_entries", applied.map_err(failed("try_get_log_entries"))?),
             ("try_get_log_entries", listed.map_err(failed("try_get_log_entries"))?),
@@ -91,7 +85,10 @@ impl<S: OpenraftSpec> Log<S> {
     pub(super) async fn replicate(&mut self, mut range: Range<u64>) -> Result<Vec<EntryOf<S>>, BoxError> {
         let mut entries = Vec::new();
         while !range.is_empty() {
-            let part = self.replication_reader().await.limited_get_log_entries(range.start, range.end).await;
+            #[allow(unused_mut, reason = "`UnlimitedReader` needs it")]
+            let part = self
+                .with_reader(async |mut reader| reader.limited_get_log_entries(range.start, range.end).await)
+                .await;
             let part = part.map_err(failed("limited_get_log_entries"))?;
             // Replication would be stuck here. The caller reports the entries that are missing.
             if part.is_empty() {
@@ -103,13 +100,14 @@ impl<S: OpenraftSpec> Log<S> {
         Ok(entries)
     }
 
-    async fn replication_reader(&mut self) -> &mut ReaderOf<S> {
-        let reader = match self.reader.take() {
-            Some(reader) => reader.0,
+    async fn with_reader<T>(&mut self, read: impl AsyncFnOnce(&mut ReaderOf<S>) -> T) -> T {
+        let mut reader: Box<ReaderOf<S>> = match self.reader.take() {
+            Some(reader) => reader.downcast().expect("only this function stores a reader"),
             None => Box::new(self.storage.get_log_reader().await),
         };
-        let reader: &mut dyn Any = &mut *self.reader.insert(AssertUnwindSafe(reader)).0;
-        reader.downcast_mut().expect("only this function stores a reader")
+        let result = read(&mut *reader).await;
+        self.reader.put(reader);
+        result
     }
 }
 

@@ -8,6 +8,7 @@ mod convert;
 mod driver;
 
 mod calls;
+mod local_slot;
 mod spec;
 mod types;
 
