@@ -5,6 +5,7 @@
 
 use crate::whitewater::Server;
 use crate::whitewater::habits::backend::Backend;
+use crate::whitewater::habits::waiting::{RequestQueue, Stage, WaitingRequest};
 use crate::whitewater::habits::{HabitOptions, REQUEST_TIMER};
 use crate::whitewater::wire::Relayed;
 use whitewater_check::types::{Command, Index, Nanos, NodeId};
@@ -15,9 +16,6 @@ use whitewater_sim::contract_types::NotLeader;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::Event;
 
-/// When a node gives up on a request: etcd's default request timeout, and Consul's `rpc_hold_timeout`.
-const REQUEST_TIMEOUT: Nanos = 7_000_000_000;
-
 #[derive(Debug)]
 pub(super) struct Forwarding {
     fails_fast: bool,
@@ -25,7 +23,7 @@ pub(super) struct Forwarding {
     max_poll_interval: Nanos,
     random_key: u64,
     backend: Option<Backend>,
-    requests: Vec<WaitingRequest>,
+    requests: Requests,
     /// A bitmask of the followers at which a client waits for an entry that this step has applied.
     followers_to_notify: u64,
     was_leader: bool,
@@ -33,33 +31,31 @@ pub(super) struct Forwarding {
     timer_due: Nanos,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct WaitingRequest {
-    command: Command,
-    /// The node that has forwarded it, at which the client waits.
-    follower: Option<NodeId>,
-    /// Which of the client's attempts this is, if the client cancels one when it makes the next.
-    attempt: Option<u32>,
-    stage: Stage,
-    /// When the node replies if the request is applied, and otherwise gives up.
-    due: Nanos,
+/// One queue for each `Stage`.
+#[derive(Debug, Default)]
+struct Requests {
+    held: RequestQueue,
+    sleeping: RequestQueue,
+    submitted: RequestQueue,
+    appended: RequestQueue,
+    applied: RequestQueue,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
-    /// The node knows no leader.
-    Held {
-        read_only: bool,
-    },
-    /// The same, and it looks for one again only at this time.
-    Sleeping {
-        read_only: bool,
-        until: Nanos,
-    },
-    /// The leader has been given the request.
-    Submitted,
-    Appended(Index),
-    Applied(Index),
+impl Requests {
+    fn insert(&mut self, request: WaitingRequest) {
+        let queue = match request.stage {
+            Stage::Held { .. } => &mut self.held,
+            Stage::Sleeping { .. } => &mut self.sleeping,
+            Stage::Submitted => &mut self.submitted,
+            Stage::Appended(_) => &mut self.appended,
+            Stage::Applied(_) => &mut self.applied,
+        };
+        queue.insert(request);
+    }
+
+    fn queues(&mut self) -> [&mut RequestQueue; 5] {
+        [&mut self.applied, &mut self.appended, &mut self.submitted, &mut self.sleeping, &mut self.held]
+    }
 }
 
 impl Forwarding {
@@ -70,7 +66,7 @@ impl Forwarding {
             max_poll_interval: options.leader_poll_interval,
             random_key,
             backend: (interval > 0).then(|| Backend::new(interval)),
-            requests: Vec::new(),
+            requests: Requests::default(),
             followers_to_notify: 0,
             was_leader: false,
             timer_due: 0,
@@ -88,55 +84,90 @@ impl Forwarding {
         let applied_at = self.backend.as_mut().map_or(now, |backend| backend.apply(now, fsync_latency));
         // Another leader may have put another entry there.
         let command_at = |index: Index| entries.get(index.checked_sub(first_index)? as usize)?.command;
-        self.requests.retain_mut(|request| {
-            if let Stage::Appended(index) = request.stage
-                && command_at(index) == Some(request.command)
-            {
-                if let Some(follower) = request.follower {
-                    self.followers_to_notify |= follower.bit();
-                    return false;
-                }
-                request.stage = Stage::Applied(index);
-                request.due = applied_at;
+        self.requests.appended.retain(|request| {
+            let Stage::Appended(index) = request.stage else { unreachable!("each stage has its queue") };
+            if command_at(index) != Some(request.command) {
+                return true;
             }
-            true
+            match request.follower {
+                _ if request.is_cancelled(effects) => {}
+                Some(follower) => self.followers_to_notify |= follower.bit(),
+                None => self.requests.applied.insert(WaitingRequest {
+                    stage: Stage::Applied(index),
+                    due: applied_at,
+                    ..*request
+                }),
+            }
+            false
         });
     }
 
-    fn add(
+    /// Notes the index that the leader has given to a request of this node.
+    fn on_appended(
+        &mut self,
+        command: Command,
+        index: Index,
+        is_applied: bool,
+        effects: &Effects<'_, Server>,
+    ) {
+        let Requests { submitted, appended, applied, .. } = &mut self.requests;
+        let mut advance = |request: WaitingRequest| match is_applied {
+            true => applied.insert(WaitingRequest {
+                stage: Stage::Applied(index),
+                due: effects.clock(),
+                ..request
+            }),
+            false => appended.insert(WaitingRequest { stage: Stage::Appended(index), ..request }),
+        };
+        let mut was_submitted = false;
+        submitted.retain(|request| {
+            if request.command == command && !request.is_cancelled(effects) {
+                was_submitted = true;
+                advance(*request);
+            }
+            request.command != command
+        });
+        // A leader without ReadIndex appends a read, which this node has left to it to answer.
+        if !was_submitted {
+            advance(WaitingRequest::new(command, None, Stage::Submitted, effects));
+        }
+    }
+
+    fn hold(
         &mut self,
         command: Command,
         follower: Option<NodeId>,
-        stage: Stage,
+        read_only: bool,
         effects: &Effects<'_, Server>,
     ) {
-        let (attempt, due) =
-            (effects.cancellable_attempt(command), effects.clock().saturating_add(REQUEST_TIMEOUT));
-        self.requests.push(WaitingRequest { command, follower, attempt, stage, due });
+        self.requests.insert(WaitingRequest::new(command, follower, Stage::Held { read_only }, effects));
     }
 
-    /// Drops the requests that their clients have cancelled. If the node polls for a leader, wakes those whose time has
-    /// come, and puts those to sleep that find none.
-    fn review_requests(&mut self, knows_leader: bool, effects: &Effects<'_, Server>) {
+    /// If the node polls for a leader, wakes the requests whose time has come, and puts those to sleep that find none.
+    fn poll_for_leader(&mut self, knows_leader: bool, effects: &mut Effects<'_, Server>) {
         let now = effects.clock();
-        self.requests.retain_mut(|request| {
+        while let Some(request) = self.requests.sleeping.pop_until(now, effects) {
             if let Stage::Sleeping { read_only, until } = request.stage
                 && until <= now
             {
-                request.stage = Stage::Held { read_only };
+                self.requests.insert(WaitingRequest { stage: Stage::Held { read_only }, ..request });
+            } else {
+                finish(&request, effects);
             }
-            if let Stage::Held { read_only } = request.stage
-                && !knows_leader
-                && self.max_poll_interval > 0
-            {
-                let random_bits = mix(mix(self.random_key, request.command.word()), now);
-                let until = now + uniform_between(random_bits, 1, self.max_poll_interval);
-                request.stage = Stage::Sleeping { read_only, until };
-            }
-            request
-                .attempt
-                .is_none_or(|attempt| effects.cancellable_attempt(request.command) == Some(attempt))
-        });
+        }
+        while !knows_leader
+            && self.max_poll_interval > 0
+            && let Some((request, read_only)) = self.pop_held(effects)
+        {
+            let random_bits = mix(mix(self.random_key, request.command.word()), now);
+            let until = now + uniform_between(random_bits, 1, self.max_poll_interval);
+            self.requests.insert(WaitingRequest { stage: Stage::Sleeping { read_only, until }, ..request });
+        }
+    }
+
+    fn pop_held(&mut self, effects: &Effects<'_, Server>) -> Option<(WaitingRequest, bool)> {
+        let request = self.requests.held.pop(effects)?;
+        Some((request, request.stage == Stage::Held { read_only: true }))
     }
 
     /// Returns the oldest held request that `leader` can be given, and whether it is a read.
@@ -146,15 +177,7 @@ impl Forwarding {
         effects: &mut Effects<'_, Server>,
     ) -> Option<(WaitingRequest, bool)> {
         loop {
-            let (position, read_only) =
-                self.requests.iter().enumerate().find_map(|(position, request)| {
-                    if let Stage::Held { read_only } = request.stage {
-                        Some((position, read_only))
-                    } else {
-                        None
-                    }
-                })?;
-            let request = self.requests.remove(position);
+            let (request, read_only) = self.pop_held(effects)?;
             if !(self.fails_fast && effects.is_connection_refused(leader)) {
                 return Some((request, read_only));
             }
@@ -166,35 +189,33 @@ impl Forwarding {
     fn respond(&mut self, is_leader: bool, effects: &mut Effects<'_, Server>) {
         let now = effects.clock();
         let has_lost_leadership = std::mem::replace(&mut self.was_leader, is_leader) && !is_leader;
-        let has_failed = self.fails_fast && has_lost_leadership;
-        self.requests.retain(|&WaitingRequest { command, follower, stage, due, .. }| {
-            match stage {
-                Stage::Applied(index) if due <= now => effects.reply(command, index),
-                Stage::Appended(_) if has_failed => refuse(command, effects),
-                _ if due > now => return true,
-                // The follower has a timeout of its own.
-                _ if follower.is_some() => {}
-                Stage::Held { .. }
-                | Stage::Sleeping { .. }
-                | Stage::Submitted
-                | Stage::Appended(_)
-                | Stage::Applied(_) => refuse(command, effects),
+        while self.fails_fast
+            && has_lost_leadership
+            && let Some(request) = self.requests.appended.pop(effects)
+        {
+            refuse(request.command, effects);
+        }
+        for queue in self.requests.queues() {
+            while let Some(request) = queue.pop_until(now, effects) {
+                finish(&request, effects);
             }
-            false
-        });
-        let next_look = |request: &WaitingRequest| {
-            if let Stage::Sleeping { until, .. } = request.stage {
-                until.min(request.due)
-            } else {
-                request.due
-            }
-        };
-        if let Some(due) = self.requests.iter().map(next_look).min()
+        }
+        if let Some(due) = self.requests.queues().into_iter().filter_map(|queue| queue.next_look()).min()
             && (self.timer_due <= now || due < self.timer_due)
         {
             self.timer_due = due;
             effects.set_timer(REQUEST_TIMER, due - now);
         }
+    }
+}
+
+/// Responds to a request that is due.
+fn finish(request: &WaitingRequest, effects: &mut Effects<'_, Server>) {
+    if let Stage::Applied(index) = request.stage {
+        effects.reply(request.command, index);
+    } else if request.follower.is_none() {
+        // A follower has a timeout of its own for what it has forwarded.
+        refuse(request.command, effects);
     }
 }
 
@@ -208,7 +229,7 @@ impl Server {
     }
 
     pub(super) fn accept_request(&mut self, command: Command, read_only: bool, effects: &Effects<'_, Self>) {
-        self.forwarding().add(command, None, Stage::Held { read_only }, effects);
+        self.forwarding().hold(command, None, read_only, effects);
     }
 
     pub(super) fn handle_relayed(&mut self, from: NodeId, relayed: Relayed, effects: &mut Effects<'_, Self>) {
@@ -216,24 +237,13 @@ impl Server {
             Relayed::Request { command, read_only } => {
                 // Without a leader, a call waits as a client's own does, but a mere message is dropped.
                 if self.node.leader_hint().is_some() || self.forwarding().fails_fast {
-                    self.forwarding().add(command, Some(from), Stage::Held { read_only }, effects);
+                    self.forwarding().hold(command, Some(from), read_only, effects);
                 }
             }
             Relayed::Appended { command, index } => {
                 // Without ordered connections, the commit can overtake this message.
                 let is_applied = index <= self.node.last_applied() && self.has_entry(index, command);
-                let forwarding = self.forwarding();
-                let is_submitted = |request: &WaitingRequest| {
-                    (request.command, request.stage) == (command, Stage::Submitted)
-                };
-                // A leader without ReadIndex appends a read, which this node has left to it to answer.
-                if !forwarding.requests.iter().any(is_submitted) {
-                    forwarding.add(command, None, Stage::Submitted, effects);
-                }
-                for request in forwarding.requests.iter_mut().filter(|request| is_submitted(request)) {
-                    request.stage = if is_applied { Stage::Applied(index) } else { Stage::Appended(index) };
-                    request.due = if is_applied { effects.clock() } else { request.due };
-                }
+                self.forwarding().on_appended(command, index, is_applied, effects);
             }
         }
     }
@@ -272,7 +282,7 @@ impl Server {
     /// Passes on the held requests if there is a leader, and responds to those that are done.
     pub(super) fn serve_waiting_requests(&mut self, effects: &mut Effects<'_, Self>) {
         let knows_leader = self.node.leader_hint().is_some();
-        self.forwarding().review_requests(knows_leader, effects);
+        self.forwarding().poll_for_leader(knows_leader, effects);
         while let Some(leader) = self.node.leader_hint().map(|leader| NodeId(leader.0))
             && let Some((request, read_only)) = self.forwarding().take_held(leader, effects)
         {
@@ -291,7 +301,9 @@ impl Server {
                 self.relay(leader, Relayed::Request { command, read_only }, effects);
                 (!(read_only && self.uses_read_index)).then_some(Stage::Submitted)
             };
-            self.forwarding().requests.extend(stage.map(|stage| WaitingRequest { stage, ..request }));
+            if let Some(stage) = stage {
+                self.forwarding().requests.insert(WaitingRequest { stage, ..request });
+            }
         }
         for follower in nodes_in_mask(std::mem::take(&mut self.forwarding().followers_to_notify)) {
             self.announce_commit(follower, effects);

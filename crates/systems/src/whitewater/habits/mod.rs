@@ -7,6 +7,7 @@ mod backend;
 mod election_timer;
 mod forwarding;
 mod options;
+mod waiting;
 
 pub(super) use options::{HABIT_NAMES, HabitOptions};
 
