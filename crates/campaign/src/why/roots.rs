@@ -304,8 +304,11 @@ impl Explainer<'_> {
             (entry_in_log(log_a, mismatch_index), entry_in_log(log_b, mismatch_index))
             && entry_b != entry_a
         {
-            let other_log_text =
-                if log_a.0 == log_b.0 { "its earlier log".to_owned() } else { format!("{}'s", log_a.0) };
+            let other_log_text = if log_a.0 == log_b.0 {
+                "the log that it had earlier".to_owned()
+            } else {
+                format!("{}'s", log_a.0)
+            };
             let text = match mismatch_index < index {
                 true => {
                     format!(

@@ -354,8 +354,10 @@ fn status_text(
         0 => format!("{} seeds/min", new_runs * 60_000 / elapsed_ms),
         per_second => format!("{} seeds/s", format_number(per_second)),
     };
-    let simulation_speedup = simulated_ns / 1_000_000 / elapsed_ms;
-    text + &format!(", {speed}, {}x real time", format_number(simulation_speedup))
+    match simulated_ns / 1_000_000 / elapsed_ms {
+        0 => format!("{text}, {speed}"),
+        speedup => format!("{text}, {speed}, {}x real time", format_number(speedup)),
+    }
 }
 
 #[cfg(test)]

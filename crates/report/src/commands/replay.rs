@@ -15,6 +15,7 @@ use whitewater_campaign::finding::matching_finding;
 use whitewater_campaign::replay::Replay;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::finding::Finding;
+use whitewater_check::property::Property;
 use whitewater_scenario::ladder::Divergence;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 
@@ -92,7 +93,10 @@ impl ReplayReport<'_> {
         let RecordedFailure { property, step, digest: recorded_digest, version, .. } = self.found;
         let failure_name =
             if self.found.is_unmet_expectation() { "unmet expectation" } else { property.name() };
-        let failure = format!("{failure_name} at step {}", format_number(*step));
+        // A stall has no failing step. Its step is the one at which the faults ended.
+        let is_stall = *property == Property::Progress && !self.found.is_unmet_expectation();
+        let failure =
+            format!("{failure_name} {} step {}", if is_stall { "after" } else { "at" }, format_number(*step));
         let version_label = version
             .as_deref()
             .map_or("another version".to_owned(), |version| format!("whitewater {version}"));

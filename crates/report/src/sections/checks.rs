@@ -75,7 +75,7 @@ fn purpose_and_required_input(check: OptionalCheck) -> (&'static str, &'static s
         OptionalCheck::SentCommitIndex => {
             ("commit indexes in messages", "`commit_index` in messages of the kind `append_entries`")
         }
-        OptionalCheck::MatchIndex => ("matchIndex and nextIndex", "the leader's `progress`"),
+        OptionalCheck::MatchIndex => ("matchIndex and nextIndex", "the leader to report them as `progress`"),
         OptionalCheck::PreVoteRequests => ("PreVote requests", "messages named PreVote"),
         OptionalCheck::PreVoteGrants => ("PreVote grants", "messages named PreVoteReply, with `granted`"),
         OptionalCheck::StepDown => ("CheckQuorum step-down", "`leads_unheard` in the leader's state"),

@@ -65,7 +65,10 @@ pub(super) fn record_untested_features(
         }
     }
     if probe.rejects_forced_timeouts() {
-        suite.add_coverage_gap("forced election timeouts", "the election timer is declared unforceable");
+        suite.add_coverage_gap(
+            "forced election timeouts",
+            "the simulator cannot fire this system's election timer",
+        );
     }
     for (option, feature) in
         FEATURES_BY_OPTION.into_iter().filter(|(option, _)| used_options.get(*option) == Some(&(0, 0)))

@@ -46,7 +46,7 @@ fn liveness_failure_is_shrunk_and_saved_for_replay() {
     assert_eq!(replay_output.status.code(), Some(3), "{}{}", stdout(&replay_output), stderr(&replay_output));
     let replay_text = stdout(&replay_output);
     assert!(
-        replay_text.contains("Reproduced: progress at step ")
+        replay_text.contains("Reproduced: progress after step ")
             && replay_text.contains(&format!("  {FAILURE_HEADING}\n")),
         "{replay_text}"
     );
