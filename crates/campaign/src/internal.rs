@@ -2,7 +2,6 @@
 
 pub use crate::recording::lean::{RecordedDetail, discard_explanation_data, record_lean};
 pub use crate::runner::fuzz::resume::Resumption;
-pub use crate::runner::worker::RunOutline;
 pub use crate::shrink::ddmin::ddmin;
 pub use crate::text::{format_number, pluralize, printable};
 pub use crate::why::advice::{Advice, advise};
@@ -20,6 +19,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::internal::MeasureBound;
+use whitewater_sim::internal::RunDetails;
 use whitewater_sim::internal::{CapacitySample, ExpectationKind, Periods};
 use whitewater_sim::verdict::Verdict;
 
@@ -57,7 +57,7 @@ pub fn run_with_outline(
     on_event: &mut dyn FnMut(RunEvent<'_>),
     on_verdict: &mut dyn FnMut(usize, &Verdict),
     on_wait: &mut dyn FnMut(Nanos, Nanos),
-    outline: Option<&OnceLock<RunOutline>>,
+    outline: Option<&OnceLock<RunDetails>>,
 ) -> (Vec<Summary>, CauseCounts) {
     run_batches(batches, options, abort, on_event, on_verdict, on_wait, outline)
 }

@@ -6,7 +6,8 @@
 
 use crate::environment::Environment;
 use crate::verdict::Verdict;
-use crate::verdict::kind::{ExpectationKind, HasExpectationKind, SIMULATOR_LIMIT};
+use crate::verdict::kind::SIMULATOR_LIMIT;
+use crate::verdict::measured::EarlyEnd;
 use crate::world::scene::RunObserver;
 use std::hint::black_box;
 
@@ -25,7 +26,7 @@ const BYTES_PER_INDEXED_RECORD: u64 = 128;
 const BYTES_PER_RENDERED_RECORD: u64 = 448;
 
 /// What identifies the message that [`out_of_memory_message`] returns.
-const OUT_OF_MEMORY: &str = "out of memory";
+pub(crate) const OUT_OF_MEMORY: &str = "out of memory";
 
 /// Estimates the memory use of one run, and detects when the run must end for lack of memory.
 pub(crate) struct MemoryGuard {
@@ -72,10 +73,7 @@ pub fn has_memory_to_render_trace(verdict: &Verdict) -> bool {
 /// seed may end at a different step next time.
 #[must_use]
 pub fn ran_out_of_memory(verdict: &Verdict) -> bool {
-    verdict.unmet().any(|unmet_expectation| {
-        unmet_expectation.kind() == ExpectationKind::Termination
-            && unmet_expectation.measured.contains(OUT_OF_MEMORY)
-    })
+    EarlyEnd::of_run(verdict) == Some(EarlyEnd::OutOfMemory)
 }
 
 fn can_allocate(bytes: u64) -> bool {

@@ -1,12 +1,14 @@
 //! The result of one run: property violations, expectation results, counters and metrics.
 
 pub(crate) mod kind;
+pub(crate) mod measured;
 
 pub use whitewater_scenario::ladder::StepDigest;
 
 use crate::record::actions::ActionLog;
 use crate::record::trace::Record;
-use crate::verdict::kind::{ExpectationKind, HasExpectationKind, SIMULATOR_LIMIT};
+use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
+use crate::verdict::measured::{EarlyEnd, actual_values, lacks_subject};
 use whitewater_check::finding::{Finding, InvariantViolation};
 use whitewater_check::history::History;
 use whitewater_check::markers::Markers;
@@ -132,19 +134,16 @@ impl ExpectationResult {
         if self.held {
             return format!("{}: {measured}", Self::title_for_key(key));
         }
-        let actual_values = measured.strip_prefix("no: ").unwrap_or("it was false");
+        let actual_values = actual_values(self);
         match self.kind() {
-            // Campaign results saved by earlier releases omit the start of the sentence, so add the title.
-            ExpectationKind::Recovery | ExpectationKind::SearchFinishes
-                if measured.starts_with("not within") =>
-            {
+            ExpectationKind::Recovery | ExpectationKind::SearchFinishes if lacks_subject(self) => {
                 format!("{}: {measured}", Self::title_for_key(key))
             }
             // For these kinds, the measured text is already a complete sentence.
             ExpectationKind::Recovery | ExpectationKind::SearchFinishes | ExpectationKind::TimelineRuns => {
                 measured.clone()
             }
-            ExpectationKind::Termination if measured.starts_with(SIMULATOR_LIMIT) => measured.clone(),
+            ExpectationKind::Termination if EarlyEnd::from_text(measured).is_limit() => measured.clone(),
             ExpectationKind::Termination => format!("run did not terminate: {measured}"),
             ExpectationKind::Violation(property) => {
                 let suffix = if measured.parse::<Property>().is_ok() { " was violated instead" } else { "" };

@@ -38,6 +38,7 @@ use whitewater_check::statement::Evidence;
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::{CrashMode, Plan};
 use whitewater_sim::contents::RecordContent;
+use whitewater_sim::internal::StandardOption;
 use whitewater_sim::internal::{CapacitySample, ExpectationKind, Periods};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
@@ -217,16 +218,9 @@ fn run_and_record(
     let election_timeout_max = plan.timing.election_timeout_max;
     let unsynced_writes_survive = plan.disk.crash_leaves == CrashMode::All;
     let crash_keeps_write_order = plan.disk.crash_leaves != CrashMode::Any;
-    let has_recover_wiped_option = |node: &NodeId| {
-        plan.system
-            .for_node(*node)
-            .options
-            .get("recover_wiped")
-            .is_some_and(|option_value| *option_value != 0)
-    };
     let wipe_recovery_node_mask = (0..plan.nodes)
         .map(NodeId)
-        .filter(has_recover_wiped_option)
+        .filter(|node| StandardOption::RecoverWiped.is_on(&plan.system, *node))
         .fold(0, |node_mask, node| node_mask | node.bit());
     let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes, &detail_level, footprint)));
     let observer = RecordingObserver { recorder: Rc::clone(&recorder), last_step, detail_level };

@@ -9,7 +9,7 @@ use crate::runner::determinism::Difference;
 use crate::runner::exemptions::{CauseCounts, CauseLog};
 use crate::runner::finished::FinishedRun;
 use crate::runner::summary::Summary;
-use crate::runner::worker::{RunOutline, Worker, lock_ignoring_poison};
+use crate::runner::worker::{Worker, lock_ignoring_poison};
 use crate::why::{Explanation, Line, run_and_explain};
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
 use whitewater_check::types::{At, Nanos, NodeId};
-use whitewater_sim::internal::{SIMULATOR_LIMIT, memory};
+use whitewater_sim::internal::{EarlyEnd, RunDetails, memory};
 use whitewater_sim::run::{RunMonitor, Settings};
 use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::{Outcome, Verdict};
@@ -103,7 +103,7 @@ pub(crate) fn run_batches(
     on_event: &mut dyn FnMut(RunEvent<'_>),
     on_verdict: &mut dyn FnMut(usize, &Verdict),
     on_wait: &mut dyn FnMut(Nanos, Nanos),
-    outline: Option<&OnceLock<RunOutline>>,
+    outline: Option<&OnceLock<RunDetails>>,
 ) -> (Vec<Summary>, CauseCounts) {
     let cause_log = CauseLog::default();
     let seed_queue = Mutex::new(SeedQueue::new(batches.iter().map(|batch| batch.seeds), Shard::WHOLE));
@@ -248,7 +248,7 @@ fn explain_failures(batch: &Batch<'_>, options: &RunOptions, summary: &mut Summa
     let mut determinism_failures = Vec::new();
     for failed_run in [&mut summary.violation, &mut summary.missed].into_iter().flatten() {
         // An explanation would look for the cause in the system, which has done nothing wrong.
-        let has_reached_limit = failed_run.unmet().any(|unmet| unmet.measured.starts_with(SIMULATOR_LIMIT));
+        let has_reached_limit = EarlyEnd::of_run(failed_run).is_some_and(EarlyEnd::is_limit);
         if has_reached_limit && failed_run.failures().next().is_none() {
             continue;
         }

@@ -11,20 +11,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
-use whitewater_sim::internal::Periods;
+use whitewater_sim::internal::RunDetails;
 use whitewater_sim::run::{RunMonitor, Runner, Settings};
-use whitewater_sim::trace::Record;
-
-/// What the overview of a run is drawn from.
-#[derive(Debug)]
-pub struct RunOutline {
-    /// The trace records of faults, elections and commits.
-    pub records: Vec<Record>,
-    /// The outages and faults.
-    pub periods: Periods,
-    /// The options to which the system gave another value than the scenario, each with that value.
-    pub overridden_options: Vec<(String, u64)>,
-}
 
 /// One thread of a campaign.
 pub(crate) struct Worker<'a> {
@@ -36,7 +24,7 @@ pub(crate) struct Worker<'a> {
     /// One cached runner per system, so that a run reuses the allocations of the previous one.
     runners_by_system: BTreeMap<String, Box<dyn Runner>>,
     /// Receives the outline of the first run that ends.
-    pub(crate) outline: Option<&'a OnceLock<RunOutline>>,
+    pub(crate) outline: Option<&'a OnceLock<RunDetails>>,
 }
 
 impl<'a> Worker<'a> {
@@ -73,14 +61,11 @@ impl<'a> Worker<'a> {
             Ok((mut verdict, difference)) => {
                 // The per-step digests are only needed to compare the two runs.
                 verdict.ladder = Vec::new();
+                let run = FinishedRun::new(job_index, seed, Ok((verdict, difference)), runner);
                 if let Some(outline) = self.outline {
-                    _ = outline.set(RunOutline {
-                        records: runner.take_outline(),
-                        periods: runner.take_periods(),
-                        overridden_options: runner.overridden_options(),
-                    });
+                    _ = outline.set(runner.take_details());
                 }
-                FinishedRun::new(job_index, seed, Ok((verdict, difference)), runner)
+                run
             }
             // Do not read statistics from the runner here: they may be left over from its previous run.
             Err(reason) => FinishedRun::rejected(job_index, seed, reason),

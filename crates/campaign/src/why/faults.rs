@@ -7,6 +7,7 @@ use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::decoded::TraceEvent;
+use whitewater_sim::internal::StagedValue;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 /// The explanation line for a crash lists the individual unsynced writes only if there are at most
@@ -315,7 +316,6 @@ impl Explainer<'_> {
     }
 
     /// Describes the metadata keys that the disk write at trace position `write_pos` stores or deletes.
-    /// The keys are parsed from the diagnostic lines that the simulator logs before each write.
     fn describe_metadata_changes(&self, write_pos: usize) -> Vec<String> {
         let node = self.record_at(write_pos).node;
         let is_write = |record: &Record| {
@@ -329,13 +329,10 @@ impl Explainer<'_> {
             .log()
             .lines()
             .filter(|line| line.at.node == node && positions_since_last_write.contains(&line.record));
-        let metadata_changes = log_lines.filter_map(|line| line.text.strip_prefix("disk: next record "));
         let change_texts =
-            metadata_changes.filter_map(|metadata_change| match metadata_change.strip_prefix("deletes ") {
-                Some(key_name) => Some(format!("deletion of `{key_name}`")),
-                None => {
-                    Some(format!("value `{}`", metadata_change.strip_prefix("stores ")?.split_once(" = ")?.0))
-                }
+            log_lines.filter_map(|line| line.staged_value.as_ref()).map(|change| match change {
+                StagedValue::Stored(name) => format!("value `{name}`"),
+                StagedValue::Deleted(name) => format!("deletion of `{name}`"),
             });
         change_texts.collect()
     }

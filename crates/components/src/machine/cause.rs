@@ -34,6 +34,13 @@ pub(super) fn property_of(failure: &Failure) -> Property {
     }
 }
 
+const BROKEN_INVARIANT: &str = "invariant is violated";
+
+/// Reads a [`symptom_name`] from a capsule, which stores nothing else about the kind of failure.
+pub(super) fn is_broken_invariant(saved_symptom: &str) -> bool {
+    saved_symptom.ends_with(BROKEN_INVARIANT)
+}
+
 /// Says how a failure shows, without any data.
 pub(super) fn symptom_name(failure: &Failure) -> String {
     let call = failure.call.name();
@@ -41,7 +48,7 @@ pub(super) fn symptom_name(failure: &Failure) -> String {
         Symptom::State { .. } => format!("state differs after {call}"),
         Symptom::Result { .. } => "result differs".to_owned(),
         Symptom::Retry { .. } => "retry changes the state".to_owned(),
-        Symptom::Invariant(_) => "invariant is violated".to_owned(),
+        Symptom::Invariant(_) => BROKEN_INVARIANT.to_owned(),
         Symptom::AppliedIndex { .. } => "applied index is too high".to_owned(),
         Symptom::StaleIndex { .. } => "applied index is stale".to_owned(),
         Symptom::IgnoredStreamError => "persist ignores a failed write".to_owned(),

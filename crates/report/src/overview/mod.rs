@@ -21,14 +21,13 @@ use crate::sections::scenario_line::{has_failed, status_label};
 use crate::subject::Subject;
 use crate::text::format::{format_time, pluralize};
 use crate::text::styled::{Style, StyledText};
-use whitewater_campaign::internal::RunOutline;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::observe::Role;
 use whitewater_scenario::internal::DISRUPTION_OPTION;
 use whitewater_scenario::internal::{ClientRetries, ScenarioExt, client_settings_of};
 use whitewater_scenario::plan::{MEMBERS_OPTION, Plan, Quantifier};
 use whitewater_scenario::text::node_names;
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, Periods};
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, Periods, RunDetails, is_known_failure};
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
 
@@ -61,10 +60,10 @@ pub struct RunOverview<'a> {
 impl<'a> RunOverview<'a> {
     /// Returns `None` unless the scenario ran exactly once, on a runner that keeps outlines.
     #[must_use]
-    pub fn new(subject: &'a Subject, summary: &'a Summary, outline: &'a RunOutline) -> Option<Self> {
-        let verdict = summary.only.as_deref().filter(|_| !outline.records.is_empty())?;
+    pub fn new(subject: &'a Subject, summary: &'a Summary, details: &'a RunDetails) -> Option<Self> {
+        let verdict = summary.only.as_deref().filter(|_| !details.outline.is_empty())?;
         let (commits, records): (_, Vec<Record>) =
-            outline.records.iter().partition(|record| record.what == RecordKind::Committed);
+            details.outline.iter().partition(|record| record.what == RecordKind::Committed);
         let recovery_position =
             records.iter().take_while(|record| record.what != RecordKind::Settling).count();
         let plan = subject.scenario.plan(verdict.seed).without_annotations();
@@ -75,8 +74,8 @@ impl<'a> RunOverview<'a> {
             plan,
             records,
             commits,
-            periods: &outline.periods,
-            overridden_options: &outline.overridden_options,
+            periods: &details.periods,
+            overridden_options: &details.overridden_options,
             recovery_position,
         })
     }
@@ -346,7 +345,7 @@ impl<'a> RunOverview<'a> {
                 || evaluation.never_met().any(|key| key == result.what)
                 || evaluation.bound_results().any(|(_, bound)| bound.what == result.what && !bound.held);
             let (style, status) = match (result.held, fails_scenario) {
-                (true, _) if result.measured.ends_with("(known failure)") => (Style::Notice, "unmet"),
+                (true, _) if is_known_failure(result) => (Style::Notice, "unmet"),
                 (true, _) => (Style::Plain, "ok"),
                 (false, true) => (Style::Bad, "unmet"),
                 (false, false) => (Style::Notice, "not in this seed"),

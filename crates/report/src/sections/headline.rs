@@ -11,7 +11,7 @@ use whitewater_check::finding::specific_heading;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::internal::capacity_heading;
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, MESSAGE_STORM, SIMULATOR_LIMIT};
+use whitewater_sim::internal::{EarlyEnd, ExpectationKind, HasExpectationKind};
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
 /// The failure heading for a run that did not meet one of the scenario's `expect` assertions.
@@ -19,9 +19,7 @@ pub(crate) const UNMET_EXPECTATION_HEADING: &str = "expectation not met";
 
 /// The heading of a run that has failed without a violation or a stall, given the sentences that describe it.
 pub(crate) fn unmet_heading(sentences: impl IntoIterator<Item: AsRef<str>>) -> String {
-    let heading = sentences.into_iter().find_map(|sentence| {
-        [MESSAGE_STORM, SIMULATOR_LIMIT].into_iter().find(|heading| sentence.as_ref().contains(heading))
-    });
+    let heading = sentences.into_iter().find_map(|sentence| EarlyEnd::from_text(sentence.as_ref()).heading());
     heading.unwrap_or(UNMET_EXPECTATION_HEADING).to_owned()
 }
 

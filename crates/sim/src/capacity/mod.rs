@@ -11,6 +11,7 @@ use crate::capacity::pipe::{NANOS_PER_SECOND, Pipe, UNLIMITED};
 use crate::capacity::series::CapacitySeries;
 use crate::capacity::traffic::{InboundTraffic, InstallStreak};
 use crate::queue::event::Resource;
+use crate::replica::options::StandardOption;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::internal::{CapacityPlan, capacity_of};
@@ -101,7 +102,12 @@ impl Capacity {
             (link.latest_arrival, link.sent_bytes, link.max_queued_bytes) = Default::default();
         }
         self.throttles.clear();
-        self.chunk_count = plan.system.options.get("snapshot_pieces").copied().filter(|count| *count > 0);
+        self.chunk_count = plan
+            .system
+            .options
+            .get(StandardOption::SnapshotChunks.name())
+            .copied()
+            .filter(|count| *count > 0);
         self.has_blocking_snapshots = false;
         self.reset_counts();
     }

@@ -7,6 +7,7 @@ use crate::contract_types::{LeaseStatus, raise_contract_violation};
 use crate::environment::{Environment, ResponseInFlight, command_trace_detail};
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::RecordKind;
+use crate::replica::options::StandardOption;
 use whitewater_check::markers::Marker;
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
 use whitewater_scenario::draws::mix;
@@ -16,10 +17,9 @@ impl Environment {
     /// Tells the checker which nodes are configured to serve ReadIndex reads or lease reads.
     pub(crate) fn configure_read_checks(&mut self, plan: &Plan) {
         for node in (0..plan.nodes).map(NodeId) {
-            let config = plan.system.for_node(node);
-            let is_option_on = |option: &str| config.options.get(option).is_some_and(|value| *value != 0);
-            if is_option_on("read_index") || is_option_on("lease_reads") {
-                self.checks.enable_read_checks(node, is_option_on("lease_reads"));
+            let has_leases = StandardOption::LeaseReads.is_on(&plan.system, node);
+            if has_leases || StandardOption::ReadIndex.is_on(&plan.system, node) {
+                self.checks.enable_read_checks(node, has_leases);
             }
         }
     }

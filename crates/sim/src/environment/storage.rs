@@ -71,9 +71,14 @@ impl Environment {
             self.digest.add_words(u64::from(node.0), entry.command.map_or(0, Command::word));
         }
         if self.node_log.is_some() {
-            update.describe().for_each(|description| {
-                self.record_node_log_line(node, &format!("disk: next record {description}"))
-            });
+            // The descriptions of the named values come first.
+            let mut named_values = update.named_values.iter();
+            for description in update.describe() {
+                self.record_node_log_line(node, &format!("disk: next record {description}"));
+                if let Some(((name, value), log)) = named_values.next().zip(self.node_log.as_mut()) {
+                    log.mark_staged_value(name, value.is_some());
+                }
+            }
         }
         self.processes[node.slot()].disk.stage_metadata(update);
     }

@@ -30,6 +30,18 @@ pub struct LogLine {
     pub record: usize,
     /// The text, without control characters.
     pub text: String,
+    /// The change that the line describes, if the simulator logged it for a write. Not part of the stable API.
+    #[doc(hidden)]
+    pub staged_value: Option<StagedValue>,
+}
+
+/// A change to a named value that the node's next disk record contains.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StagedValue {
+    /// The value of this name is stored.
+    Stored(String),
+    /// The value of this name is deleted.
+    Deleted(String),
 }
 
 /// The log lines of all nodes in one run. The total size is bounded by discarding the oldest lines.
@@ -56,7 +68,7 @@ impl NodeLog {
     pub(crate) fn add_lines(&mut self, at: At, record_position: usize, text: &str) {
         for text in text.lines().map(str::trim_end).filter(|line| !line.is_empty()).map(sanitize_line) {
             self.total_bytes += text.len() + LINE_OVERHEAD_BYTES;
-            self.lines.push_back(LogLine { at, record: record_position, text });
+            self.lines.push_back(LogLine { at, record: record_position, text, staged_value: None });
             // If this step has exceeded its line limit, discard the step's oldest line and keep the lines of
             // other steps.
             if let Some(oldest_line_index) = self.lines.len().checked_sub(MAX_LINES_PER_STEP + 1)
@@ -68,6 +80,13 @@ impl NodeLog {
                 self.discard_line(0);
             }
         }
+    }
+
+    /// Notes that the last line describes a change to the value `name`.
+    pub(crate) fn mark_staged_value(&mut self, name: &str, is_stored: bool) {
+        let (line, name) = (self.lines.back_mut().expect("a line describes the change"), sanitize_line(name));
+        line.staged_value =
+            Some(if is_stored { StagedValue::Stored(name) } else { StagedValue::Deleted(name) });
     }
 
     fn discard_line(&mut self, position: usize) {

@@ -4,12 +4,12 @@
 //! The reason for skipping must name a fault that is still active and that explains the stall.
 
 use crate::recovery::Recovery;
+use crate::replica::options::StandardOption;
 use crate::view::ClusterView;
 use crate::view::health::format_node_set;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::NodeId;
-use whitewater_scenario::internal::DISRUPTION_OPTION;
 use whitewater_scenario::text::nodes_in_mask;
 
 impl Recovery {
@@ -34,8 +34,9 @@ impl Recovery {
     pub(super) fn explain_disruption_by_removed_nodes(&self, view: &ClusterView<'_>) -> Option<String> {
         let term_at_start = self.highest_term_at_start;
         let members = view.membership.committed_configs.members().all_nodes();
-        let is_exposed =
-            |node| is_option_enabled(view, node, DISRUPTION_OPTION) && !has_check_quorum(view, node);
+        let is_exposed = |node| {
+            StandardOption::AllowDisruption.is_on(&view.plan.system, node) && !has_check_quorum(view, node)
+        };
         if !nodes_in_mask(members & view.live_nodes()).any(is_exposed) {
             return None;
         }
@@ -132,7 +133,7 @@ impl Recovery {
             });
         };
         // A system that enables `recover_wiped` must bring wiped followers up to date.
-        if is_option_enabled(view, leader, "recover_wiped") {
+        if StandardOption::RecoverWiped.is_on(&view.plan.system, leader) {
             return None;
         }
         // A leader never decreases matchIndex (figure 2), so it need not resend entries to a follower that
@@ -177,12 +178,8 @@ fn suppresses_elections(view: &ClusterView<'_>, leader: NodeId) -> bool {
         && view.largest_connected_quorum(healthy_nodes & !followers_hearing_leader & !leader.bit()) == 0
 }
 
-fn is_option_enabled(view: &ClusterView<'_>, node: NodeId, option: &str) -> bool {
-    view.plan.system.for_node(node).options.get(option).is_some_and(|value| *value != 0)
-}
-
 fn has_check_quorum(view: &ClusterView<'_>, node: NodeId) -> bool {
-    is_option_enabled(view, node, "check_quorum")
+    StandardOption::CheckQuorum.is_on(&view.plan.system, node)
         || view.replica(node).and_then(Observe::leads_unheard).is_some()
 }
 

@@ -32,6 +32,7 @@
 
 pub mod effects;
 pub(crate) mod limitations;
+pub(crate) mod options;
 
 pub use limitations::Limitation;
 

@@ -1,5 +1,6 @@
 //! Runs a plan (a scenario resolved for one seed) on a system and returns the run's result.
 
+pub(crate) mod details;
 mod driver;
 mod limits;
 mod outcome;
@@ -15,6 +16,7 @@ use crate::record::periods::Periods;
 use crate::record::trace::{Record, TraceRetention};
 use crate::recovery::diagnosis::RecoveryReport;
 use crate::replica::{Limitation, Message, System, Unsupported};
+use crate::run::details::RunDetails;
 use crate::run::driver::{Driver, OutOfMemory};
 use crate::run::outcome::{Ending, build_verdict};
 use crate::verdict::{RecoveryOutcome, Verdict};
@@ -231,16 +233,16 @@ pub trait Runner {
         Vec::new()
     }
 
-    /// Takes the outages and faults of the last run, if it kept a trace or an outline. Empty by default.
+    /// Takes everything about the last run that its verdict lacks.
     #[doc(hidden)]
-    fn take_periods(&mut self) -> Periods {
-        Periods::default()
-    }
-
-    /// The options to which the system gave another value in the last run, each with that value. Empty by default.
-    #[doc(hidden)]
-    fn overridden_options(&self) -> Vec<(String, u64)> {
-        Vec::new()
+    fn take_details(&mut self) -> RunDetails {
+        RunDetails {
+            causes: self.causes(),
+            exercised_checks: self.exercised(),
+            admin_counts: self.orders(),
+            outline: self.take_outline(),
+            ..RunDetails::default()
+        }
     }
 
     /// Counts of the administrative requests in the last run. All zero by default.
@@ -265,10 +267,8 @@ pub struct Simulation<S: System> {
     reusable_buffers: Option<(Environment, Payloads<Message<S>>)>,
     monitor: Option<Arc<RunMonitor>>,
     exemptions: Exemptions,
-    failure_causes: Vec<Cause>,
-    exercised_checks: ExercisedChecks,
     keeps_outlines: bool,
-    overridden_options: Vec<(String, u64)>,
+    last_run: RunDetails,
 }
 
 /// The former name of [`Simulation`].
@@ -283,10 +283,8 @@ impl<S: System> Simulation<S> {
             reusable_buffers: None,
             monitor: None,
             exemptions: Exemptions::default(),
-            failure_causes: Vec::new(),
-            exercised_checks: ExercisedChecks::default(),
             keeps_outlines: false,
-            overridden_options: Vec::new(),
+            last_run: RunDetails::default(),
         }
     }
 }
@@ -363,11 +361,11 @@ impl<S: System> Runner for Simulation<S> {
     }
 
     fn causes(&self) -> Vec<Cause> {
-        self.failure_causes.clone()
+        self.last_run.causes.clone()
     }
 
     fn exercised(&self) -> Option<ExercisedChecks> {
-        Some(self.exercised_checks)
+        self.last_run.exercised_checks
     }
 
     fn keep_outlines(&mut self) {
@@ -375,26 +373,15 @@ impl<S: System> Runner for Simulation<S> {
     }
 
     fn take_outline(&mut self) -> Vec<Record> {
-        self.reusable_buffers
-            .as_mut()
-            .map_or_else(Vec::new, |(environment, _)| environment.trace.take_outline())
+        std::mem::take(&mut self.last_run.outline)
     }
 
-    fn take_periods(&mut self) -> Periods {
-        let Some((environment, _)) = &mut self.reusable_buffers else { return Periods::default() };
-        let periods = environment.periods();
-        environment.trace.fault_log = None;
-        periods
-    }
-
-    fn overridden_options(&self) -> Vec<(String, u64)> {
-        self.overridden_options.clone()
+    fn take_details(&mut self) -> RunDetails {
+        std::mem::take(&mut self.last_run)
     }
 
     fn orders(&self) -> AdminCounts {
-        self.reusable_buffers
-            .as_ref()
-            .map_or_else(AdminCounts::default, |(environment, _)| environment.counters.admin_request_counts)
+        self.last_run.admin_counts
     }
 
     fn show(&mut self, monitor: Arc<RunMonitor>) {
@@ -414,14 +401,14 @@ impl<S: System> Simulation<S> {
         observer: Option<Box<dyn RunObserver>>,
         forgetting: Option<Forgetting>,
     ) -> Result<Verdict, Unsupported> {
-        self.failure_causes.clear();
+        self.last_run = RunDetails::default();
         // If the scenario expects a violation, report the violation even if it is a known failure.
         let without_known_failures =
             expects_violation(&plan).then(|| self.exemptions.without_known_failures());
         let exemptions = without_known_failures.as_ref().unwrap_or(&self.exemptions);
         let systems = NodeSystems::<S>::configure(&plan)?;
-        self.overridden_options = systems.overridden_options(&plan.system);
-        correct_drawn_options(&mut plan, &self.overridden_options);
+        let overridden_options = systems.overridden_options(&plan.system);
+        correct_drawn_options(&mut plan, &overridden_options);
         self.monitor.iter().for_each(|monitor| _ = monitor.runs_started.fetch_add(1, Ordering::Relaxed));
         let needs_coverage_counts = plan.waits_for_coverage_marker();
         let mut world = World::new(systems, plan, self.reusable_buffers.take());
@@ -478,12 +465,20 @@ impl<S: System> Simulation<S> {
         let recovery =
             driver.recovery.map_or(RecoveryReport::NOT_REACHED, |recovery| recovery.report(&world.view()));
         let (verdict, causes) = build_verdict(&mut world, &ending, &recovery, settings, exemptions);
-        (self.failure_causes, self.exercised_checks) = (causes, world.environment.checks.exercised_checks());
+        let mut exercised_checks = world.environment.checks.exercised_checks();
         if verdict.settling == RecoveryOutcome::Settled {
-            self.exercised_checks.insert(OptionalCheck::Recovery);
+            exercised_checks.insert(OptionalCheck::Recovery);
         }
         world.notify_observer_of_end(verdict.stalled.is_some());
         let verdict = Verdict { trace: world.environment.trace.finish(), ..verdict };
+        self.last_run = RunDetails {
+            causes,
+            exercised_checks: Some(exercised_checks),
+            admin_counts: world.environment.counters.admin_request_counts,
+            outline: world.environment.trace.take_outline(),
+            periods: if self.keeps_outlines { world.environment.periods() } else { Periods::default() },
+            overridden_options,
+        };
         self.reusable_buffers = Some((world.environment, world.payloads));
         Ok(verdict)
     }

@@ -8,6 +8,7 @@ use crate::recovery::diagnosis::RecoveryReport;
 use crate::replica::System;
 use crate::verdict::ExpectationResult;
 use crate::verdict::kind::ExpectationKind;
+use crate::verdict::measured::actual_values;
 use crate::world::World;
 use crate::world::failures::expects_violation;
 use crate::world::watch::WatchedExpectation;
@@ -196,7 +197,7 @@ impl<S: System> World<S> {
             .recovery
             .filter(|_| !result.held && before_recovery.is_some_and(|earlier_result| earlier_result.held))
         {
-            let actual_values = result.measured.strip_prefix("no: ").unwrap_or("it was false");
+            let actual_values = actual_values(&result);
             let crash_text = recovery
                 .crashed_leader
                 .map(|(node, time)| format!(", which crashed leader {node} at {}", format_duration(time)));

@@ -7,6 +7,7 @@ use crate::recovery::diagnosis::{RecoveryReport, StallReport};
 use crate::replica::System;
 use crate::verdict::ExpectationResult;
 use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
+use crate::verdict::measured::KNOWN_FAILURE_SUFFIX;
 use crate::world::World;
 use std::ops::BitOr;
 use whitewater_check::exemptions::{Cause, Exemptions};
@@ -88,7 +89,7 @@ impl<S: System> World<S> {
                     true => violation.is_none() && reported_stall.is_none(),
                     false => !record_cause(self.scenario_specific_cause(&format!("unmet `{}`", result.what))),
                 };
-                result.measured += if result.held { " (known failure)" } else { "" };
+                result.measured += if result.held { KNOWN_FAILURE_SUFFIX } else { "" };
             }
         }
         // An expected violation is not a failure, and must not enter the list of known failures.

@@ -11,7 +11,7 @@ use whitewater_campaign::why::{Explanation, run_and_explain_plan};
 use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_report::format::{format_number, printable};
 use whitewater_report::internal::check_not_run_message;
-use whitewater_sim::internal::MESSAGE_STORM;
+use whitewater_sim::internal::EarlyEnd;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{RecordKind, TraceRetention};
 use whitewater_sim::verdict::{Outcome, Verdict};
@@ -113,7 +113,7 @@ impl ProgramCheck<'_> {
             };
             if verdict.outcome() != Outcome::Held {
                 let (feature, symptom, command) = (check.feature, symptom(&verdict), self.command);
-                let cause = cause_of_endless_run(&verdict, &symptom).map_or_else(
+                let cause = cause_of_endless_run(&verdict).map_or_else(
                     || {
                         let explained_run = run_and_explain_plan(runner.as_mut(), plan, &settings);
                         describe_cause(
@@ -166,11 +166,12 @@ fn count_messages(verdict: &Verdict) -> u64 {
 }
 
 /// Returns the likely bug if the run was cut short. It does not depend on the feature that was tried.
-fn cause_of_endless_run(verdict: &Verdict, symptom: &str) -> Option<&'static str> {
+fn cause_of_endless_run(verdict: &Verdict) -> Option<&'static str> {
     let timer_count =
         count_records(verdict, |kind| matches!(kind, RecordKind::Interval | RecordKind::ElectionTimeout));
     let is_driven_by_messages = count_messages(verdict) > MAX_MESSAGES_PER_TIMER * timer_count;
-    let is_cut_short = verdict.events >= MAX_EVENTS || symptom.contains(MESSAGE_STORM);
+    let is_cut_short =
+        verdict.events >= MAX_EVENTS || EarlyEnd::of_run(verdict) == Some(EarlyEnd::MessageStorm);
     is_cut_short.then_some(if is_driven_by_messages { AMPLIFICATION_BUG } else { SHORT_TIMER_BUG })
 }
 

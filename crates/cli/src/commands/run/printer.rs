@@ -8,7 +8,6 @@ use crate::output::Output;
 use crate::output::campaign::finish_report;
 use crate::replay::node_logs::collect_node_logs;
 use std::sync::OnceLock;
-use whitewater_campaign::internal::RunOutline;
 use whitewater_campaign::summary::Summary;
 use whitewater_report::admin_requests::admin_request_totals;
 use whitewater_report::failure::{TraceMode, failure_sections_with_logs};
@@ -22,6 +21,7 @@ use whitewater_report::subject::Subject;
 use whitewater_report::test_report::TestReport;
 use whitewater_report::totals::{determinism_summary, sum_totals, totals_text};
 use whitewater_report::trace::LogSource;
+use whitewater_sim::internal::RunDetails;
 use whitewater_sim::trace::NodeLog;
 use whitewater_sim::verdict::Verdict;
 
@@ -37,7 +37,7 @@ pub(crate) struct ResultPrinter<'a> {
     /// The number of scenarios whose result has been printed so far.
     printed_count: usize,
     /// Receives the outline of the only run, if its overview is to be shown.
-    pub(super) outline: Option<&'a OnceLock<RunOutline>>,
+    pub(super) outline: Option<&'a OnceLock<RunDetails>>,
 }
 
 impl<'a> ResultPrinter<'a> {
@@ -46,7 +46,7 @@ impl<'a> ResultPrinter<'a> {
         args: &RunCommandArgs,
         global_args: &'a GlobalArgs,
         output: Output,
-        outline: Option<&'a OnceLock<RunOutline>>,
+        outline: Option<&'a OnceLock<RunDetails>>,
     ) -> Self {
         let trace_mode = select_trace_mode(args.trace, global_args.verbose);
         let verbosity = Verbosity::from_flags(global_args.quiet, global_args.verbose, rows.len());

@@ -2,7 +2,7 @@
 
 use crate::kind::component::{Retest, RetestVerdict};
 use crate::machine::capsule::MachineCapsule;
-use crate::machine::cause::{causes_of, symptom_name};
+use crate::machine::cause::{causes_of, is_broken_invariant, symptom_name};
 use crate::machine::shrink::reproduce;
 use crate::machine::target::Worker;
 use crate::machine::target::example::Example;
@@ -26,7 +26,7 @@ pub(super) fn retest(
     let (outcome, runs) = reproduce(&mut worker.hosts(), &capsule.script, Conditions::default());
     // Rejecting a command is a proper fix for a panic or a broken invariant, but not for a divergence.
     let may_be_rejected =
-        capsule.found.property == Property::Panicked.name() || capsule.found.symptom.contains("invariant");
+        capsule.found.property == Property::Panicked.name() || is_broken_invariant(&capsule.found.symptom);
     let Evidence { commands, rejected_commands, runs_with_changes, .. } = outcome.evidence;
     let has_no_effect = runs_with_changes == 0 || (commands > 0 && rejected_commands == commands);
     let (found, causes) = (&capsule.found, outcome.failure().map(causes_of).unwrap_or_default());

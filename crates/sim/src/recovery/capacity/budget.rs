@@ -8,6 +8,7 @@ use crate::capacity::HEADER_BYTES;
 use crate::capacity::pipe::{Pipe, UNLIMITED};
 use crate::recovery::Recovery;
 use crate::recovery::time_limits::default_stage_timeout;
+use crate::replica::options::StandardOption;
 use crate::view::ClusterView;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::text::nodes_in_mask;
@@ -126,10 +127,9 @@ impl Recovery {
         let capacity = &view.environment.capacity;
         let (host, entry_bytes) = (&capacity.hosts[node.slot()], capacity.entry_bytes());
         // A window that the scenario has narrowed is a limit of capacity too.
-        let windows = view.plan.system.options.iter().filter_map(|(name, value)| {
-            (*value > 0 && (name.ends_with("entries_per_append") || name.ends_with("max_in_flight")))
-                .then_some(*value)
-        });
+        let windows = [StandardOption::EntriesPerAppend, StandardOption::MaxInFlight]
+            .into_iter()
+            .filter_map(|option| option.lowest_limit(&view.plan.system));
         let window = windows.fold((WINDOW_BYTES / entry_bytes).clamp(1, WINDOW_ENTRIES), u64::min);
         sum([
             self.exchange_time(view, node, entry_bytes),

@@ -1,0 +1,25 @@
+//! The results of a run that the frozen `Verdict` has no field for.
+
+use crate::record::admin_requests::AdminCounts;
+use crate::record::periods::Periods;
+use crate::record::trace::Record;
+use whitewater_check::exemptions::Cause;
+use whitewater_check::internal::exercised::ExercisedChecks;
+
+/// What a runner knows about its last run besides the verdict. A new result of a run becomes a field here.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct RunDetails {
+    /// The distinct causes of the failures, including known failures.
+    pub causes: Vec<Cause>,
+    /// The optional checks that could run; `None` if that is unknown.
+    pub exercised_checks: Option<ExercisedChecks>,
+    /// How many administrative requests the run made.
+    pub admin_counts: AdminCounts,
+    /// The trace records of faults, elections and commits, if the runner keeps outlines.
+    pub outline: Vec<Record>,
+    /// The outages and faults, if the runner keeps outlines.
+    pub periods: Periods,
+    /// The options to which the system gave another value than the scenario, each with that value.
+    pub overridden_options: Vec<(String, u64)>,
+}
