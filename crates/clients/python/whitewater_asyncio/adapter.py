@@ -49,7 +49,7 @@ class Adapter(ABC):
 
     def applied(self, *entry: object) -> None:
         """Reports that the Raft has applied an entry. Pass anything that contains its command."""
-        self.__node.emit(self.__node.service.applied(entry))
+        self.__node.emit(self.__node.service.applied(entry[0] if len(entry) == 1 else entry))
 
     def acknowledged(self, command: str) -> None:
         """Reports that the Raft has told its caller that a command is committed, which is then checked."""

@@ -17,25 +17,24 @@ from .state import View
 class Packet:
     """One message on the simulated network. `arrive` is called with the receiver's `Network`, and the packet."""
 
-    cause: Packet | None = None
-    """The message from the same peer that the sender was handling."""
-    kind = ""
-    term = 0
-    last_index = 0
-    """In AppendEntries: the index of the last entry."""
-    is_promise = False
-    """Whether it may rely on the sender's durable state."""
-    metadata = ""
-    """The fields of `send`, in JSON."""
-    has_arrived = False
-    is_abandoned = False
-    """It is not retransmitted, but a copy in flight still arrives."""
-
     def __init__(self, sender: int, to: int, fields: Fields | None, arrive: Callable[..., None]) -> None:
         self.sender = sender
         self.to = to
         self.fields = fields
         self.arrive = arrive
+        self.cause: Packet | None = None
+        """The message from the same peer that the sender was handling."""
+        self.kind = ""
+        self.term = 0
+        self.last_index = 0
+        """In AppendEntries: the index of the last entry."""
+        self.is_promise = False
+        """Whether it may rely on the sender's durable state."""
+        self.metadata = ""
+        """The fields of `send`, in JSON."""
+        self.has_arrived = False
+        self.is_abandoned = False
+        """It is not retransmitted, but a copy in flight still arrives."""
 
 
 class Describer:

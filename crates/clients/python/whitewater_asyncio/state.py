@@ -43,6 +43,8 @@ class History:
     """What the kit has learned from all nodes of a run."""
 
     commands: dict[str, str] = field(default_factory=dict)
+    tokens: dict[str, str] = field(default_factory=dict)
+    """Like `commands`, but by the whole token, which saves a search if nothing wraps it."""
     committed: dict[int, Entry] = field(default_factory=dict)
     candidates: dict[str, int | None] = field(default_factory=lambda: {"": None, "-1": None})
     has_bootstrap_entry: bool = False
@@ -50,13 +52,16 @@ class History:
     def new_token(self, command: str) -> str:
         """Names one attempt at a command, in characters that survive any encoding."""
         prefix = f"ww{len(self.commands)}_"
-        self.commands[prefix] = command
-        return prefix + command.replace("#", "_")
+        token = prefix + command.replace("#", "_")
+        self.commands[prefix] = self.tokens[token] = command
+        return token
 
     def commands_in(self, value: object, depth: int = 0) -> list[str]:
         """Finds the tokens in a value, however the adapter or the Raft has wrapped them."""
         if value is None or type(value) is int:
             return []
+        if type(value) is str and value in self.tokens:
+            return [self.tokens[value]]
         if tokens := _TOKEN.findall(repr(value)):
             if len(tokens) == 1 and tokens[0] in self.commands:
                 return [self.commands[tokens[0]]]
@@ -163,11 +168,12 @@ class View:
             )
         return self.history.committed.get(index) or self.log[index - 1]
 
-    def _entry(self, raw: object) -> Entry:
-        commands = self.history.commands_in(raw)
+    def _entry(self, raw: Any) -> Entry:
+        is_pair = type(raw) in (list, tuple) and len(raw) == 2 and type(raw[0]) is int
+        commands = self.history.commands_in(raw[1] if is_pair else raw)
         if len(commands) > 1:
             raise ValueError(f"inspect(): the entry {raw!r:.80} has several commands; turn batching off")
-        return Entry(_term_of(raw), commands[0] if commands else None)
+        return Entry(raw[0] if is_pair else _term_of(raw), commands[0] if commands else None)
 
 
 def _entries_of(log: Iterable[Any]) -> list[Any]:
