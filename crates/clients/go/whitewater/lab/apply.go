@@ -9,8 +9,44 @@ import (
 	"whitewater/internal/kit"
 )
 
+// submissions has the calls of Start in a run, by command. A client that retries causes several.
+type submissions map[string][]*submission
+
+type submission struct {
+	index                 int
+	isLeader, hasReturned bool
+}
+
+// record makes a call, which may block or end in a crash, and returns whether the node was the leader.
+func (s submissions) record(command string, start func() (index int, isLeader bool)) bool {
+	call := &submission{}
+	s[command] = append(s[command], call)
+	call.index, call.isLeader = start()
+	call.hasReturned = true
+	return call.isLeader
+}
+
+// check fails the run if a command is applied at an index that no call of Start has promised.
+func (s submissions) check(command any, index int) {
+	text, _ := command.(string)
+	var promised *submission
+	for _, call := range s[text] {
+		if !call.hasReturned || call.isLeader && call.index == index {
+			return
+		}
+		if call.isLeader {
+			promised = call
+		}
+	}
+	if promised != nil {
+		panic(fmt.Sprintf("Start returned index %d for %s, but applyCh has it with CommandIndex %d",
+			promised.index, text, index))
+	}
+}
+
 type applier struct {
-	server *kit.Server
+	server  *kit.Server
+	started submissions
 	// installer is nil unless the service calls CondInstallSnapshot. installed is the last index that it accepted.
 	installer installer
 	installed int
@@ -33,7 +69,9 @@ func (a *applier) receive(message reflect.Value) {
 	} else if field("CommandValid").Bool() {
 		// Entries may be in flight when CondInstallSnapshot replaces them. The tester of 2021 ignores those.
 		if index := int(field("CommandIndex").Int()); a.installed == 0 || index > a.installed {
-			a.server.Deliver(index, field("Command").Interface())
+			command := field("Command").Interface()
+			a.started.check(command, index)
+			a.server.Deliver(index, command)
 		}
 	}
 }

@@ -4,6 +4,7 @@
 package lab
 
 import (
+	"fmt"
 	"reflect"
 	"time"
 
@@ -18,6 +19,8 @@ type Inspection = kit.Inspection
 type Raft interface {
 	Start(command any) (index, term int, isLeader bool)
 }
+
+type stateGetter interface{ GetState() (int, bool) }
 
 type snapshotter interface{ Snapshot(index int, data []byte) }
 
@@ -50,24 +53,30 @@ type Spec[R Raft] struct {
 func Run[R Raft, End, Persister, Message, Made any](
 	makeRaft func([]*End, int, *Persister, chan Message) Made, spec Spec[R],
 ) {
+	var started submissions
 	config := kit.Config{
-		Program: ww.Program{Name: "lab-raft", Version: "0.1"}, NewRun: disconnectAll,
+		Program: ww.Program{Name: "lab-raft", Version: "0.1"},
+		NewRun: func() {
+			disconnectAll()
+			started = submissions{}
+		},
 		MaxElectionTimeout: spec.MaxElectionTimeout, MinNodes: spec.MinNodes, Waivers: spec.Waivers,
 		NoPersistence: spec.NoPersistence, CanForceTimeout: spec.ForceTimeout != nil,
 		Limits: []string{
-			"GetState, and the index and term that Start returns",
+			"a leader whose GetState denies that it leads",
 			"data races, and the service above the Raft",
 		},
 	}
 	hasSnapshots := !spec.NoPersistence && supportsSnapshots[R, Message]()
 	if hasSnapshots {
 		config.Program.Options = []string{"snapshot_every"}
+		config.Limits = append(config.Limits, "a snapshot just before a no-op, if applyCh omits no-ops")
 	}
 	kit.Run(config, func(s *kit.Server) {
 		persister, messages := new(Persister), make(chan Message)
 		connectPersister(s, persister)
 		// Until 2020, the tester read applyCh during Make, so a solution may send its snapshot there.
-		made, reader := make(chan struct{}), applier{server: s}
+		made, reader := make(chan struct{}), applier{server: s, started: started}
 		go func() {
 			for message := range messages {
 				<-made
@@ -79,7 +88,7 @@ func Run[R Raft, End, Persister, Message, Made any](
 			reader.installer = any(raft).(installer)
 		}
 		s.Register("Raft", raft)
-		s.Attach(spec.adapt(raft, hasSnapshots))
+		s.Attach(spec.adapt(raft, started, hasSnapshots))
 		s.Flush()
 		close(made)
 	})
@@ -92,17 +101,48 @@ func supportsSnapshots[R, Message any]() bool {
 	return ok && message.Kind() == reflect.Struct && message.FieldByName("SnapshotValid").IsValid()
 }
 
-func (spec Spec[R]) adapt(raft R, hasSnapshots bool) kit.Raft {
+func (spec Spec[R]) adapt(raft R, started submissions, hasSnapshots bool) kit.Raft {
 	adapted := kit.Raft{
 		Inspect:      func() Inspection { return spec.Inspect(raft) },
 		ForceTimeout: func() { spec.ForceTimeout(raft) },
 		Submit: func(command string) bool {
-			_, _, isLeader := raft.Start(command)
-			return isLeader
+			spec.checkGetState(raft)
+			return started.record(command, func() (int, bool) { return spec.start(raft, command) })
 		},
 	}
 	if hasSnapshots {
 		adapted.Snapshot = any(raft).(snapshotter).Snapshot
 	}
 	return adapted
+}
+
+func (spec Spec[R]) start(raft R, command string) (index int, isLeader bool) {
+	before := spec.Inspect(raft)
+	index, term, isLeader := raft.Start(command)
+	if isLeader {
+		checkTerm("Start", term, before, spec.Inspect(raft))
+	}
+	return index, isLeader
+}
+
+// checkGetState lets a leader deny its role, as some do until their no-op is committed.
+func (spec Spec[R]) checkGetState(raft R) {
+	getter, ok := any(raft).(stateGetter)
+	if !ok {
+		return
+	}
+	before := spec.Inspect(raft)
+	term, isLeader := getter.GetState()
+	after := spec.Inspect(raft)
+	checkTerm("GetState", term, before, after)
+	if isLeader && !before.Leader && !after.Leader && before.Term == after.Term {
+		panic(fmt.Sprintf("GetState says that this node leads term %d, but Inspect says that it does not", term))
+	}
+}
+
+// checkTerm allows for a call that blocks while the term changes.
+func checkTerm(method string, term int, before, after Inspection) {
+	if before.Term == after.Term && term != after.Term {
+		panic(fmt.Sprintf("%s returned term %d, but Inspect shows term %d", method, term, after.Term))
+	}
 }

@@ -31,6 +31,20 @@ type numbering struct {
 // snapshotNumbers has the index on applyCh for each snapshot's data. A real solution would store and send it.
 var snapshotNumbers = map[string]int{}
 
+// numberOf returns the index on applyCh of an entry in the log.
+func numberOf(node *core.Node, index uint64) int {
+	if noOp != "uncounted" || index == 0 {
+		return int(index)
+	}
+	number := snapshotNumbers[node.Snapshot.Data]
+	for _, entry := range node.Log[:index-node.Snapshot.Index] {
+		if entry.Command != "" {
+			number++
+		}
+	}
+	return number
+}
+
 func (n *numbering) next(index uint64) int {
 	if n.last++; noOp != "uncounted" {
 		n.last = int(index)

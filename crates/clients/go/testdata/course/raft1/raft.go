@@ -47,11 +47,18 @@ func Make(peers []*labrpc.ClientEnd, me int, persister *tester.Persister, applyC
 
 func (rf *Raft) Start(command any) (int, int, bool) {
 	index, ok := rf.node.Propose(command.(string))
-	return int(index), int(rf.node.Term), ok
+	return numberOf(rf.node, index), int(rf.node.Term), ok
 }
 
+func (rf *Raft) GetState() (int, bool) { return int(rf.node.Term), rf.node.Role == leader }
+
 func (rf *Raft) Snapshot(index int, data []byte) {
-	rf.node.Compact(rf.numbering.compact(index, string(data)), string(data))
+	last := rf.numbering.compact(index, string(data))
+	// An uncounted no-op has the number of the command before it, and the snapshot ends at the last such entry.
+	for rf.node.Snapshot.Index < last && last < rf.node.CommitIndex && numberOf(rf.node, last+1) == index {
+		last++
+	}
+	rf.node.Compact(last, string(data))
 }
 
 func (rf *Raft) RequestVote(args *core.RequestVote, reply *Reply) {

@@ -79,7 +79,7 @@ func Run(config Config, start func(*Server)) {
 		Program: config.Program,
 		Client: ww.Config{
 			MinNodes: config.MinNodes, NoPersistence: config.NoPersistence, NoPreloading: true, Waivers: config.Waivers,
-			KitLimits: config.Limits,
+			KitLimits: append(config.Limits, "a commitIndex that falls"),
 			NewRun: func() {
 				resetRun()
 				config.NewRun()
