@@ -90,7 +90,7 @@ func Run[R any](spec Spec[R]) {
 		Limits: []string{
 			"one missing fsync among others, torn writes, and reconnecting",
 			"data races, your state machine, and snapshots",
-			"the Raft's own replies, unless Submit calls Acknowledge",
+			"any reply of the Raft that Submit does not pass to Acknowledge",
 		},
 		NewRun: func() { nodes, listeners, hasSynced = map[int]*Node{}, map[string]int{}, false },
 		BeforeStep: func(node int) {

@@ -17,6 +17,7 @@ type Inspection struct {
 	// A VotedFor that is no node's ID means none. Either may be a pointer.
 	ID, VotedFor any
 	// Log is a slice of structs or of pointers to them, each with a field for its term. It may start with a placeholder.
+	// It may also be a map from index to entry.
 	Log any
 	// SnapshotIndex and SnapshotTerm identify the last entry that a snapshot has replaced.
 	SnapshotIndex, SnapshotTerm int
@@ -90,6 +91,9 @@ func (s *Server) inspect() view {
 	// The first snapshot of a run is a node's own, and lowers a relative index by exactly its length.
 	if !run.hasCompacted && v.snapshotIndex > 0 {
 		run.isCommitRelative = commitIndex+v.snapshotIndex == s.commitIndex
+		if run.isCommitRelative {
+			fmt.Println("whitewater: CommitIndex fell by the snapshot's length, so SnapshotIndex is added to it from here on")
+		}
 	}
 	if run.isCommitRelative {
 		commitIndex += v.snapshotIndex

@@ -29,6 +29,10 @@ func TestNumberingsGiveTheSameView(t *testing.T) {
 			{SnapshotIndex: -1, Log: []entry{none}}, {SnapshotIndex: -1, Log: []entry{none, a, b}},
 			{Term: 2, VotedFor: 0, CommitIndex: 2, SnapshotIndex: 1, Log: []entry{b}},
 		},
+		"map": {
+			{Log: map[uint64]entry{0: none}}, {Log: map[uint64]entry{2: b, 1: a, 0: none}},
+			{Term: 2, VotedFor: 0, CommitIndex: 2, SnapshotIndex: 1, Log: map[uint64]entry{2: b, 1: a}},
+		},
 		"terms from 0": {
 			{Term: -1, Log: []entry{}}, {Log: []entry{none, a}},
 			{Term: 1, VotedFor: 0, CommitIndex: 2, SnapshotIndex: 1, Log: []entry{a}},
@@ -47,6 +51,27 @@ func TestNumberingsGiveTheSameView(t *testing.T) {
 		}
 	}
 	resetRun()
+}
+
+func TestCommitIndexIsRelativeOnlyIfItFallsByTheLengthOfTheSnapshot(t *testing.T) {
+	defer resetRun()
+	// CommitIndex is 3 before a snapshot of two entries, and later 4.
+	for afterSnapshot, want := range map[int]uint64{0: 4, 1: 6, 2: 4, 3: 4} {
+		resetRun()
+		s := &Server{Process: &goroutines.Process{Start: ww.Start{Node: 1}}}
+		for _, state := range []Inspection{
+			{Log: []entry{}},
+			{CommitIndex: 3, Log: make([]entry, 6)},
+			{CommitIndex: afterSnapshot, SnapshotIndex: 2, Log: make([]entry, 4)},
+			{CommitIndex: 4, SnapshotIndex: 2, Log: make([]entry, 4)},
+		} {
+			s.raft = Raft{Inspect: func() Inspection { return state }, Snapshot: func(int, []byte) {}}
+			s.inspect()
+		}
+		if s.commitIndex != want {
+			t.Errorf("%d after the snapshot: got %d, want %d", afterSnapshot, s.commitIndex, want)
+		}
+	}
 }
 
 func TestCommandIsFoundInAnyWrapping(t *testing.T) {

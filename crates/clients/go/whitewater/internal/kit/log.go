@@ -5,6 +5,7 @@ package kit
 import (
 	"fmt"
 	"reflect"
+	"sort"
 	"strings"
 
 	ww "whitewater"
@@ -85,8 +86,11 @@ func inferEntryLayout(log reflect.Type) *entryLayout {
 
 func openLog(log any) memoryLog {
 	entries := reflect.ValueOf(log)
+	if entries.Kind() == reflect.Map && isInteger(entries.Type().Key()) {
+		entries = sortedValues(entries)
+	}
 	if entries.Kind() != reflect.Slice {
-		panic(fmt.Sprintf("Inspect returned %T as Log; return a slice of entries", log))
+		panic(fmt.Sprintf("Inspect returned %T as Log; return a slice of entries, or a map from index to entry", log))
 	}
 	layout := entryLayouts[entries.Type()]
 	if layout == nil {
@@ -94,6 +98,18 @@ func openLog(log any) memoryLog {
 		entryLayouts[entries.Type()] = layout
 	}
 	return memoryLog{entries: entries, entryLayout: layout, length: entries.Len()}
+}
+
+// sortedValues returns a slice of a map's values, in the order of their integer keys.
+func sortedValues(entries reflect.Value) reflect.Value {
+	keys := entries.MapKeys()
+	// The shift keeps a placeholder at -1 before the entry at 0.
+	sort.Slice(keys, func(a, b int) bool { return numberOf(keys[a], 1) < numberOf(keys[b], 1) })
+	values := reflect.MakeSlice(reflect.SliceOf(entries.Type().Elem()), len(keys), len(keys))
+	for i, key := range keys {
+		values.Index(i).Set(entries.MapIndex(key))
+	}
+	return values
 }
 
 func (l *memoryLog) skip(count int) {
