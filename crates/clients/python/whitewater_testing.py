@@ -166,6 +166,9 @@ def _run_command(kind: str, subject: str, args: Sequence[str]) -> None:
     if process.returncode == _NOTHING_RAN and "--regressions" in command:
         _skip("this test has no regressions")
     if process.returncode != 0:
+        if is_live:
+            headings = [line for line in output.splitlines() if line.startswith(("FAIL ", "error:"))]
+            output = "\n".join([*headings, "The full report is above."])
         _fail(f"Whitewater exited with {process.returncode}; paths start at {root}\n{output}")
     if not is_live:
         print(output, end="")

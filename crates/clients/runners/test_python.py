@@ -134,3 +134,4 @@ def test_asyncio_raft_reports_its_failure_while_it_runs(repository):
     assert "leader_completeness" in live
     repository.run(repository.replay_command(live), 1)
     assert "leader_completeness" in summary
+    assert repository.replay_command(live) not in summary
