@@ -35,7 +35,10 @@ class Verdicts(unittest.TestCase):
         output = self.whitewater(SMALL, 0, "DeclaredVolatile")
         self.assertRegex(output, "not tested:.*no persistence")
         self.assertRegex(output, "not tested:.*a missing fsync")
+        self.assertRegex(output, "not tested:.*a commitIndex that falls")
         self.assertNotIn("in `hello`", output)
+        self.assertIn("own replies", output)
+        self.assertNotIn("own replies", self.whitewater(SMALL, 0, "Acknowledges"))
 
     def test_example_fails_with_a_planted_bug(self):
         self.assertIn("leader_completeness", self.whitewater(SEARCH, 1, "VotesForStaleLog"))

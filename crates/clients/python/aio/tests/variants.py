@@ -212,6 +212,12 @@ class VotesForStaleLog(Variant):
         Raft.on_request_vote(self.raft, sender, term, 0, term)
 
 
+class Acknowledges(Check):
+    def applied(self, command):
+        super().applied(command)
+        self.raft.loop.call_soon(lambda: self.acknowledged(command))
+
+
 class AcknowledgesEarly(Check):
     def submit(self, command):
         super().submit(command)
