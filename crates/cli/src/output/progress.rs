@@ -257,10 +257,10 @@ impl CampaignProgress {
         }
     }
 
-    /// A display that shows nothing.
-    pub(crate) fn silent() -> Self {
+    /// The display for a few runs outside a campaign.
+    pub(crate) fn for_reruns(kind: ProgressKind) -> Self {
         Self {
-            display: ProgressDisplay::Silent,
+            display: ProgressDisplay::new(kind),
             start_time: Instant::now(),
             time_limit: None,
             resumed_progress: fuzz::Progress::default(),
@@ -368,7 +368,7 @@ mod tests {
 
     #[test]
     fn progress_output_distinguishes_unmet_expectation_from_liveness_failure() {
-        let mut progress = CampaignProgress::silent();
+        let mut progress = CampaignProgress::for_reruns(ProgressKind::Silent);
         let unmet = format!("{}finally, measured false", RecordedFailure::EXPECTATION_PREFIX);
         for (seed, failure_path, facts) in
             [(1, vec!["expectation", "finally"], vec![unmet]), (2, vec![], vec![])]

@@ -6,6 +6,7 @@
 
 use crate::campaign::retry::rerun::{RerunResult, rerun_with_causes};
 use crate::campaign::retry::variations::{is_within_fault_model, vary_plan};
+use crate::output::progress::ProgressKind;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::{Overrides, RunnerFactory};
@@ -126,6 +127,7 @@ pub(crate) fn retry_failures(
     strategies: &[RetryStrategy],
     options: FuzzOptions,
     stop_flag: &AtomicBool,
+    progress: ProgressKind,
 ) -> Vec<RetryResults> {
     // Failure causes are counted over all runs of a batch. With known failures configured, retry one
     // saved failure at a time, so that no cause is attributed to the wrong one.
@@ -134,7 +136,9 @@ pub(crate) fn retry_failures(
     {
         return failures
             .chunks(1)
-            .flat_map(|single_failure| retry_failures(single_failure, strategies, options, stop_flag))
+            .flat_map(|single_failure| {
+                retry_failures(single_failure, strategies, options, stop_flag, progress)
+            })
             .collect();
     }
     let mut results: Vec<RetryResults> = failures.iter().map(|_| RetryResults::default()).collect();
@@ -155,7 +159,8 @@ pub(crate) fn retry_failures(
         } else {
             options.threads.min(jobs.len())
         };
-        let (runs, causes) = rerun_with_causes(&jobs, FuzzOptions { threads, ..options }, stop_flag);
+        let (runs, causes) =
+            rerun_with_causes(&jobs, FuzzOptions { threads, ..options }, stop_flag, progress);
         let mut runs = jobs.into_iter().zip(runs);
         for ((saved_failure, result), job_count) in
             failures.iter().zip(&mut results).zip(job_counts).filter(|pair| pair.1 > 0)

@@ -1,7 +1,7 @@
 //! Runs a few seeds outside a campaign. Detects hung runs as a campaign does, but writes no file.
 
 use crate::campaign::watchdog::supervise;
-use crate::output::progress::CampaignProgress;
+use crate::output::progress::{CampaignProgress, ProgressKind};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use whitewater_campaign::fuzz::{CauseCounts, Fuzz, FuzzListener, FuzzOptions, Job};
@@ -42,7 +42,7 @@ impl FuzzListener for InMemoryCapsules {
 /// Runs all seeds of each job. Every job must have a distinct `file`, which identifies its
 /// failures.
 pub(crate) fn rerun(jobs: &[Job], options: FuzzOptions, stop_flag: &AtomicBool) -> Vec<RerunResult> {
-    rerun_with_causes(jobs, options, stop_flag).0
+    rerun_with_causes(jobs, options, stop_flag, ProgressKind::Silent).0
 }
 
 /// Like [`rerun`], but also returns how often each failure cause occurred.
@@ -50,6 +50,7 @@ pub(crate) fn rerun_with_causes(
     jobs: &[Job],
     options: FuzzOptions,
     stop_flag: &AtomicBool,
+    progress: ProgressKind,
 ) -> (Vec<RerunResult>, CauseCounts) {
     if jobs.is_empty() {
         return Default::default();
@@ -62,7 +63,8 @@ pub(crate) fn rerun_with_causes(
     let capsule_store = Arc::new(InMemoryCapsules::default());
     let campaign = Fuzz::start(jobs.to_vec(), options, capsule_store.clone());
     let causes = campaign.causes();
-    let (results, hung_workers) = supervise(campaign, stop_flag, None, CampaignProgress::silent(), &mut ());
+    let (results, hung_workers) =
+        supervise(campaign, stop_flag, None, CampaignProgress::for_reruns(progress), &mut ());
     let capsule_texts = capsule_store.0.lock().unwrap_or_else(PoisonError::into_inner);
     let find_capsule_text = |job: &Job| {
         let groups = results.groups.iter().filter(|group| group.scenario == job.file);

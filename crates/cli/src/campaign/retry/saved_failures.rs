@@ -10,6 +10,7 @@ use crate::error::CliError;
 use crate::files::{find_scenarios, read};
 use crate::output::capsule_store::{CapsuleSortKey, ProtectedCapsule, file_name};
 use crate::output::eprint;
+use crate::output::progress::ProgressKind;
 use crate::output::report_folder::ReportFolder;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -65,8 +66,13 @@ pub(crate) fn retry_saved_failures(
         );
     }
     let (capsules, failures) = to_retry;
-    let retried =
-        capsules.iter().zip(&failures).zip(retry_failures(&failures, &RETRY_STRATEGIES, options, stop_flag));
+    let retried = capsules.iter().zip(&failures).zip(retry_failures(
+        &failures,
+        &RETRY_STRATEGIES,
+        options,
+        stop_flag,
+        ProgressKind::Silent,
+    ));
     let mut results: Vec<RetriedCapsule> = retried
         .map(|((capsule, saved_failure), retry_results)| {
             capsule.retry_result(saved_failure, retry_results, folder)

@@ -11,6 +11,7 @@ use crate::campaign::retry::regressions::folder::{
 };
 use crate::campaign::retry::rerun::RerunResult;
 use crate::output::eprint;
+use crate::output::progress::ProgressKind;
 use crate::output::report_folder::ReportFolder;
 use std::path::Path;
 use std::slice;
@@ -247,8 +248,14 @@ impl RegressionTarget<'_> {
         stop_flag: &AtomicBool,
         causes: &mut Vec<Cause>,
     ) -> Option<Regression> {
-        let results =
-            retry_failures(slice::from_ref(saved_failure), &RETRY_STRATEGIES, options, stop_flag).pop()?;
+        let results = retry_failures(
+            slice::from_ref(saved_failure),
+            &RETRY_STRATEGIES,
+            options,
+            stop_flag,
+            ProgressKind::from_args(self.global_args),
+        )
+        .pop()?;
         let mut result = match &results.outcome {
             RetryOutcome::Interrupted if stop_flag.load(Ordering::Relaxed) => return None,
             RetryOutcome::Interrupted => unrunnable_regression(name, "a run did not finish"),
