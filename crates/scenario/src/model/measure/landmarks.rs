@@ -17,25 +17,17 @@ pub struct LimitCount {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Landmarks {
-    /// The greatest value in each bucket.
-    maxima: Vec<u64>,
     limits: Vec<LimitCount>,
 }
 
 impl Landmarks {
-    pub(crate) fn add(&mut self, bucket: usize, value: u64) {
-        if bucket >= self.maxima.len() {
-            self.maxima.resize(bucket + 1, 0);
-        }
-        self.maxima[bucket] = self.maxima[bucket].max(value);
+    pub(crate) fn add(&mut self, value: u64) {
         for within in self.limits.iter_mut().filter(|within| value <= within.limit) {
             (within.count, within.greatest) = (within.count + 1, within.greatest.max(value));
         }
     }
 
     pub(crate) fn merge(&mut self, other: &Self) {
-        self.maxima.resize(self.maxima.len().max(other.maxima.len()), 0);
-        self.maxima.iter_mut().zip(&other.maxima).for_each(|(max, other_max)| *max = *other_max.max(max));
         // A count that lacks the values of one side would be wrong.
         self.limits.retain_mut(|within| {
             let Some(other) = other.limits.iter().find(|other| other.limit == within.limit) else {
@@ -49,15 +41,14 @@ impl Landmarks {
 
     /// Removes everything, keeping the allocations.
     pub(crate) fn take_cleared(&mut self) -> Self {
-        self.maxima.clear();
         self.limits.clear();
         std::mem::take(self)
     }
 
-    /// The least known value that is not below the value of this rank, which is in `bucket`.
-    pub(crate) fn upper_estimate(&self, bucket: usize, rank: u64) -> u64 {
+    /// The least known value that is not below the value of this rank, given the greatest value in its bucket.
+    pub(crate) fn upper_estimate(&self, bucket_max: u64, rank: u64) -> u64 {
         let covering = self.limits.iter().filter(|within| within.count >= rank);
-        covering.map(|within| within.greatest).fold(self.maxima[bucket], u64::min)
+        covering.map(|within| within.greatest).fold(bucket_max, u64::min)
     }
 }
 
@@ -74,8 +65,7 @@ pub fn track_bound(histogram: &mut Histogram, bound: Bound) {
 /// The greatest value of each non-empty bucket, and the counts for the tracked bounds.
 #[must_use]
 pub fn landmarks_of(histogram: &Histogram) -> (Vec<u64>, &[LimitCount]) {
-    let Landmarks { maxima, limits } = &histogram.landmarks;
-    (histogram.buckets().map(|(upper_bound, _)| maxima[bucket_index(upper_bound)]).collect(), limits)
+    (histogram.buckets.iter().map(|bucket| bucket.greatest).collect(), &histogram.landmarks.limits)
 }
 
 /// Adds the results of [`landmarks_of`] to a histogram that was rebuilt from its buckets. Returns `None` if they
@@ -86,13 +76,13 @@ pub fn with_landmarks(
     maxima: &[u64],
     limits: Vec<LimitCount>,
 ) -> Option<Histogram> {
-    let buckets = histogram.buckets().map(|(upper_bound, _)| bucket_index(upper_bound));
+    let buckets = histogram.buckets.iter().map(|bucket| bucket.index);
     if !buckets.eq(maxima.iter().copied().map(bucket_index))
         || limits.iter().any(|within| within.count > histogram.count() || within.greatest > within.limit)
     {
         return None;
     }
-    maxima.iter().for_each(|&max| histogram.landmarks.maxima[bucket_index(max)] = max);
+    histogram.buckets.iter_mut().zip(maxima).for_each(|(bucket, max)| bucket.greatest = *max);
     histogram.landmarks.limits = limits;
     Some(histogram)
 }

@@ -119,8 +119,8 @@ const BUCKETS_PER_DOUBLING: u64 = 1 << PRECISION_BITS;
 /// exact.
 #[derive(Clone, Debug, Default, Eq)]
 pub struct Histogram {
-    /// The count per bucket, up to the last non-empty bucket.
-    buckets: Vec<u32>,
+    /// The non-empty buckets in ascending order. A run fills a few dozen of the thousands that there are.
+    buckets: Vec<Bucket>,
     pub(crate) landmarks: Landmarks,
     count: u64,
     sum: u128,
@@ -130,27 +130,48 @@ pub struct Histogram {
     pub(crate) details: Option<Box<MeasureDetails>>,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Bucket {
+    index: u16,
+    count: u32,
+    greatest: u64,
+}
+
+impl Bucket {
+    fn new(greatest: u64, count: u32) -> Self {
+        Self { index: bucket_index(greatest), count, greatest }
+    }
+}
+
 /// Histograms with the same values are equal.
 impl PartialEq for Histogram {
     fn eq(&self, other: &Self) -> bool {
-        let Self { buckets, count, sum, min, max, landmarks: _, details: _ } = self;
-        (buckets, count, sum, min, max) == (&other.buckets, &other.count, &other.sum, &other.min, &other.max)
+        let Self { buckets: _, count, sum, min, max, landmarks: _, details: _ } = self;
+        self.buckets().eq(other.buckets())
+            && (count, sum, min, max) == (&other.count, &other.sum, &other.min, &other.max)
     }
 }
 
 impl Histogram {
     /// Adds a value.
     pub fn add(&mut self, value: u64) {
-        let bucket = bucket_index(value);
-        if bucket >= self.buckets.len() {
-            self.buckets.resize(bucket + 1, 0);
-        }
-        self.buckets[bucket] = self.buckets[bucket].saturating_add(1);
-        self.landmarks.add(bucket, value);
+        self.add_bucket(Bucket::new(value, 1));
+        self.landmarks.add(value);
         self.min = if self.count == 0 { value } else { self.min.min(value) };
         self.max = self.max.max(value);
         self.count += 1;
         self.sum += u128::from(value);
+    }
+
+    fn add_bucket(&mut self, added: Bucket) {
+        match self.buckets.binary_search_by_key(&added.index, |bucket| bucket.index) {
+            Ok(position) => {
+                let bucket = &mut self.buckets[position];
+                bucket.count = bucket.count.saturating_add(added.count);
+                bucket.greatest = bucket.greatest.max(added.greatest);
+            }
+            Err(position) => self.buckets.insert(position, added),
+        }
     }
 
     /// Adds all values of another histogram.
@@ -161,10 +182,7 @@ impl Histogram {
         if other.count == 0 {
             return;
         }
-        self.buckets.resize(self.buckets.len().max(other.buckets.len()), 0);
-        for (count, other_count) in self.buckets.iter_mut().zip(&other.buckets) {
-            *count = count.saturating_add(*other_count);
-        }
+        other.buckets.iter().for_each(|bucket| self.add_bucket(*bucket));
         if self.count == 0 {
             self.landmarks.clone_from(&other.landmarks);
         } else {
@@ -186,19 +204,18 @@ impl Histogram {
     ) -> Option<Self> {
         let mut histogram = Self { min, max, sum, ..Self::default() };
         for (upper_bound, count) in buckets {
-            let bucket = bucket_index(upper_bound);
-            if count == 0 || bucket_upper_bound(bucket) != upper_bound || bucket < histogram.buckets.len() {
+            let index = bucket_index(upper_bound);
+            let is_ascending = histogram.buckets.last().is_none_or(|last| last.index < index);
+            if count == 0 || bucket_upper_bound(index) != upper_bound || !is_ascending {
                 return None;
             }
-            histogram.buckets.resize(bucket + 1, 0);
-            histogram.buckets[bucket] = count;
-            histogram.landmarks.add(bucket, upper_bound.min(max));
+            histogram.buckets.push(Bucket { index, count, greatest: upper_bound.min(max) });
             histogram.count += u64::from(count);
         }
-        let (min_bucket, max_bucket) = (bucket_index(min), bucket_index(max));
-        let bounds_match = histogram.buckets.iter().position(|count| *count > 0) == Some(min_bucket)
-            && histogram.buckets.len() == max_bucket + 1
-            && min <= max;
+        let holds =
+            |bucket: Option<&Bucket>, value| bucket.is_some_and(|bucket| bucket.index == bucket_index(value));
+        let bounds_match =
+            holds(histogram.buckets.first(), min) && holds(histogram.buckets.last(), max) && min <= max;
         (histogram.count == 0 || bounds_match).then_some(histogram)
     }
 
@@ -248,30 +265,29 @@ impl Histogram {
             return self.min();
         }
         let mut cumulative_count = 0;
-        let quantile_bucket = self.buckets.iter().position(|&bucket_count| {
-            cumulative_count += u64::from(bucket_count);
+        let quantile_bucket = self.buckets.iter().find(|bucket| {
+            cumulative_count += u64::from(bucket.count);
             cumulative_count >= rank
         });
-        Some(quantile_bucket.map_or(max, |bucket| self.landmarks.upper_estimate(bucket, rank)))
+        Some(quantile_bucket.map_or(max, |bucket| self.landmarks.upper_estimate(bucket.greatest, rank)))
     }
 
     /// Iterates over the upper bound and count of each non-empty bucket.
     pub fn buckets(&self) -> impl Iterator<Item = (u64, u32)> {
-        let non_empty_buckets = self.buckets.iter().enumerate().filter(|(_, count)| **count > 0);
-        non_empty_buckets.map(|(bucket, &count)| (bucket_upper_bound(bucket), count))
+        self.buckets.iter().map(|bucket| (bucket_upper_bound(bucket.index), bucket.count))
     }
 }
 
 /// The index of the bucket that holds `value`. Each value below 128 has its own bucket. Above that,
 /// each power of two is split into 64 buckets.
-pub(crate) fn bucket_index(value: u64) -> usize {
+fn bucket_index(value: u64) -> u16 {
     let shift = (u64::BITS - (value | BUCKETS_PER_DOUBLING).leading_zeros()) - (PRECISION_BITS + 1);
-    (u64::from(shift) * BUCKETS_PER_DOUBLING + (value >> shift)) as usize
+    (u64::from(shift) * BUCKETS_PER_DOUBLING + (value >> shift)) as u16
 }
 
 /// The largest value that falls into a bucket.
-fn bucket_upper_bound(bucket: usize) -> u64 {
-    let bucket = bucket as u64;
+fn bucket_upper_bound(bucket: u16) -> u64 {
+    let bucket = u64::from(bucket);
     let shift = (bucket / BUCKETS_PER_DOUBLING).saturating_sub(1);
     let mantissa = bucket - shift * BUCKETS_PER_DOUBLING;
     (((u128::from(mantissa) + 1) << shift) - 1) as u64
