@@ -29,9 +29,14 @@ pub fn node_names(node_mask: u64) -> String {
 }
 
 /// Iterates over the nodes in a bitmask.
+#[inline]
 pub fn nodes_in_mask(node_mask: u64) -> impl Iterator<Item = NodeId> {
-    let all_nodes = (0..NodeId::MAX as u8).map(NodeId);
-    all_nodes.filter(move |node| node_mask & node.bit() != 0)
+    let mut remaining = node_mask & ((1 << NodeId::MAX) - 1);
+    std::iter::from_fn(move || {
+        let node = (remaining != 0).then(|| NodeId(remaining.trailing_zeros() as u8))?;
+        remaining &= !node.bit();
+        Some(node)
+    })
 }
 
 #[cfg(test)]

@@ -106,8 +106,7 @@ impl Recovery {
     }
 
     fn leaders_of(&self, node: NodeId) -> impl Iterator<Item = NodeId> {
-        let leaders = self.capacity_check.leaders & !node.bit();
-        nodes_in_mask(leaders).take(leaders.count_ones() as usize)
+        nodes_in_mask(self.capacity_check.leaders & !node.bit())
     }
 
     /// The time to transmit a message to the node, and its reply, over the slowest links with a leader.
