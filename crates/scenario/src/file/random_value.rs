@@ -177,12 +177,12 @@ impl Sampler {
         let (path, value) = match value_spec {
             MaybeRandom::Constant(value) => return *value,
             MaybeRandom::Between(low, high) => {
-                let path = path.to_string();
+                let path = path.text();
                 let number = uniform_between(random_bits(&path), low.to_number(), high.to_number());
                 (path, T::from_number(number))
             }
             MaybeRandom::OneOf(values) => {
-                let path = path.to_string();
+                let path = path.text();
                 let index = uniform_between(random_bits(&path), 0, values.len() as u64 - 1);
                 (path, values[index as usize])
             }
@@ -204,13 +204,13 @@ impl Sampler {
     /// Returns true for about half of all seeds. Swarm testing uses this coin flip to decide whether the
     /// fault kind that `path` names is disabled in this run.
     pub(crate) fn is_disabled_for_seed(&self, path: &JsonPath<'_>) -> bool {
-        self.random_key.draw(address_of(&path.to_string())) & 1 == 1
+        self.random_key.draw(address_of(&path.text())) & 1 == 1
     }
 
     /// Adds a choice that the caller made, such as the fault kinds that swarm testing disabled, to the
     /// list of this run's sampled values.
     pub(crate) fn record_choice(&mut self, path: &JsonPath<'_>, value: String) {
-        self.sampled_values.push((path.to_string(), value));
+        self.sampled_values.push((path.text(), value));
     }
 
     /// Returns the path and text of each sampled value, in sampling order.

@@ -47,16 +47,21 @@ impl<'a> JsonPath<'a> {
         steps.push(last_step);
         steps
     }
+
+    /// Every seed needs the text of dozens of paths, so this avoids nested formatting and a growing string.
+    pub(crate) fn text(&self) -> String {
+        match self {
+            Self::Root => String::with_capacity(64),
+            Self::Field(root @ JsonPath::Root, name) => root.text() + name,
+            Self::Field(parent, name) => parent.text() + "." + name,
+            Self::Item(parent, index) => parent.text() + "[" + &index.to_string() + "]",
+        }
+    }
 }
 
 impl fmt::Display for JsonPath<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Root => Ok(()),
-            Self::Field(JsonPath::Root, name) => f.write_str(name),
-            Self::Field(parent, name) => write!(f, "{parent}.{name}"),
-            Self::Item(parent, index) => write!(f, "{parent}[{index}]"),
-        }
+        f.write_str(&self.text())
     }
 }
 
