@@ -55,18 +55,21 @@ impl Key {
 
     /// Returns 64 random bits for the event that `address` identifies. The same key and address always
     /// give the same bits.
+    #[inline]
     #[must_use]
     pub fn draw(self, address: u64) -> u64 {
         mix(self.0, address)
     }
 
     /// Derives an independent random key from this key and the identifier `subject_id`.
+    #[inline]
     #[must_use]
     pub fn subkey(self, subject_id: u64) -> Self {
         Self(mix(self.0, !subject_id))
     }
 
     /// Returns 64 random bits for the event that the pair (`a`, `b`) identifies.
+    #[inline]
     #[must_use]
     pub fn draw_pair(self, a: u64, b: u64) -> u64 {
         mix(mix(self.0, a), b)
@@ -106,6 +109,7 @@ impl KeyGenerator {
 
 /// Hashes two 64-bit words into one. Two rounds of multiplication make consecutive inputs give
 /// unrelated results.
+#[inline]
 #[must_use]
 pub fn mix(a: u64, b: u64) -> u64 {
     folded_multiply(
@@ -114,12 +118,14 @@ pub fn mix(a: u64, b: u64) -> u64 {
     )
 }
 
+#[inline]
 fn folded_multiply(a: u64, b: u64) -> u64 {
     let product = u128::from(a) * u128::from(b);
     (product as u64) ^ (product >> 64) as u64
 }
 
 /// Maps 64 random bits to an integer from `low` to `high`, inclusive.
+#[inline]
 #[must_use]
 pub fn uniform_between(random_bits: u64, low: u64, high: u64) -> u64 {
     let width = u128::from(high - low) + 1;

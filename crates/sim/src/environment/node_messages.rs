@@ -295,6 +295,7 @@ fn pack_for_digest(info: &MessageInfo) -> (u64, u64) {
 /// Encodes a message as a trace record's `RecordDetail`. Field `a` is the acknowledged index if there is
 /// one, or else `prev_log_index`. Field `b` is the granted or success flag of a reply, or the entry
 /// count of any other message.
+#[inline]
 pub(crate) fn message_trace_detail(peer: NodeId, sent_step: u32, info: &MessageInfo) -> RecordDetail {
     // Trace readers take field `a` of a successful AppendEntries reply as the acknowledged index, so
     // `a` must not fall back to `prev_log_index`.

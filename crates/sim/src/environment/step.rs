@@ -110,6 +110,7 @@ impl Environment {
     }
 
     /// Records in the trace and digest that the step `at` handles a client request.
+    #[inline]
     pub(crate) fn record_client_request(&mut self, at: At, command: Command) {
         self.digest.add_words(pack_time_and_node(at), command.word());
         self.trace.record(at, RecordKind::Requested, command_trace_detail(Some(command), 0));
@@ -117,6 +118,7 @@ impl Environment {
 
     /// Records that a step handles the completion of an asynchronous fsync. `started_in_step` is the number of
     /// the step that started the fsync.
+    #[inline]
     pub(crate) fn record_sync_completed(&mut self, at: At, sync_token: u64, started_in_step: u32) {
         self.digest.add_words(pack_time_and_node(at), sync_token << 4 | 2);
         self.trace.record(

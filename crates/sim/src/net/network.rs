@@ -166,6 +166,7 @@ impl Network {
     }
 
     /// Records the arrival of message `sequence` on a link. Returns true if it arrived out of order.
+    #[inline]
     pub(crate) fn record_arrival(&mut self, from: NodeId, to: NodeId, sequence: u32) -> bool {
         let link = &mut self.links[from.slot() * self.node_count + to.slot()];
         let was_overtaken = sequence < link.highest_delivered_sequence;

@@ -285,18 +285,18 @@ impl EventQueue {
         let event = head_node.event;
         self.free_list_head = index;
         // A bucket with a single event needs no sorting, so the event bypasses the heap.
-        if next == END_OF_LIST { Some(event) } else { self.drain_rest_of_bucket(event, next) }
+        Some(if next == END_OF_LIST { event } else { self.drain_rest_of_bucket(event, next) })
     }
 
     #[inline(never)]
-    fn drain_rest_of_bucket(&mut self, first_event: QueuedEvent, mut next: u32) -> Option<QueuedEvent> {
-        self.current_bucket_heap.push(Reverse(first_event));
+    fn drain_rest_of_bucket(&mut self, mut earliest: QueuedEvent, mut next: u32) -> QueuedEvent {
         while let Some(node) = self.list_nodes.get_mut(next as usize) {
-            self.current_bucket_heap.push(Reverse(node.event));
+            self.current_bucket_heap.push(Reverse(earliest.max(node.event)));
+            earliest = earliest.min(node.event);
             let index = std::mem::replace(&mut next, std::mem::replace(&mut node.next, self.free_list_head));
             self.free_list_head = index;
         }
-        self.current_bucket_heap.pop().map(|Reverse(event)| event)
+        earliest
     }
 
     /// The number of the first occupied bucket after the current bucket; `u64::MAX` if there is none.

@@ -116,6 +116,7 @@ impl RunMonitor {
     }
 
     /// Returns true if `cancel` was called.
+    #[inline]
     #[must_use]
     pub fn is_cancelled(&self) -> bool {
         self.cancelled.load(Ordering::Relaxed)
@@ -135,6 +136,7 @@ impl RunMonitor {
     }
 
     /// Stores the number of events handled so far, for the watchdog thread to read.
+    #[inline]
     fn set_event_count(&self, event_count: u64) {
         self.event_count.store(event_count, Ordering::Relaxed);
     }
@@ -423,25 +425,7 @@ impl<S: System> Simulation<S> {
         {
             world.environment.checks.ignore_replies();
         }
-        world.environment.trace.reset(settings.keep);
-        if self.keeps_outlines {
-            world.environment.trace.keep_outline();
-        }
-        if world.environment.trace.is_enabled() || observer.is_some() {
-            world.environment.metrics.keep_periods();
-        }
-        let wants_message_contents = observer.as_ref().is_some_and(|observer| observer.wants_contents());
-        // Recorded message contents are indexed by trace position, so they need the full trace.
-        world
-            .environment
-            .trace_contents
-            .reset(wants_message_contents && settings.keep == TraceRetention::All);
-        if let Some(observer) = &observer {
-            world.environment.node_log = observer.wants_log().then(Box::default);
-            world.environment.breakpoint = observer.breakpoint().unwrap_or(world.environment.breakpoint);
-        }
-        world.environment.action_log = settings.story.then(Box::default);
-        (world.step_digests, world.observer) = (settings.ladder.then(Vec::new), observer);
+        self.prepare_recording(&mut world, settings, observer);
         // A panic in the system under test is a result of the run, not a reason to abort the campaign.
         let monitor = self.monitor.as_deref();
         let mut driver = Driver::default();
@@ -481,6 +465,33 @@ impl<S: System> Simulation<S> {
         };
         self.reusable_buffers = Some((world.environment, world.payloads));
         Ok(verdict)
+    }
+
+    fn prepare_recording(
+        &self,
+        world: &mut World<S>,
+        settings: &Settings,
+        observer: Option<Box<dyn RunObserver>>,
+    ) {
+        world.environment.trace.reset(settings.keep);
+        if self.keeps_outlines {
+            world.environment.trace.keep_outline();
+        }
+        if world.environment.trace.is_enabled() || observer.is_some() {
+            world.environment.metrics.keep_periods();
+        }
+        let wants_message_contents = observer.as_ref().is_some_and(|observer| observer.wants_contents());
+        // Recorded message contents are indexed by trace position, so they need the full trace.
+        world
+            .environment
+            .trace_contents
+            .reset(wants_message_contents && settings.keep == TraceRetention::All);
+        if let Some(observer) = &observer {
+            world.environment.node_log = observer.wants_log().then(Box::default);
+            world.environment.breakpoint = observer.breakpoint().unwrap_or(world.environment.breakpoint);
+        }
+        world.environment.action_log = settings.story.then(Box::default);
+        (world.step_digests, world.observer) = (settings.ladder.then(Vec::new), observer);
     }
 }
 
