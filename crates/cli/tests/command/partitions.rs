@@ -79,7 +79,7 @@ fn message_is_dropped_exactly_if_its_link_is_reported_as_cut() {
             { "at": "3s", "do": { "isolate": { "node": "n5" } }, "standing": true },
         ]);
         let (trace, events) = run_traced("partitions-shapes", node_count, &timeline, "full");
-        assert!(trace.contains("settle phase begins, but links are still cut (isolated: n5)"));
+        assert!(trace.contains("recovery check begins, but links are still cut (isolated: n5)"));
         let (mut cut_links, mut dropped_count) = (BTreeSet::new(), 0);
         for event in &events {
             if let Some(links) = event["cut_links"].as_array() {

@@ -182,7 +182,7 @@ fn liveness_summary(totals: &Totals) -> StyledText {
     if stalled_runs > 0 || skipped_runs > 0 {
         let (failed, skipped, runs) =
             (format_number(stalled_runs), format_number(skipped_runs), pluralize(runs, "run"));
-        output.plain(format!("Liveness checks: {failed} failed and {skipped} skipped in {runs}")).end_line();
+        output.plain(format!("Recovery checks: {failed} failed and {skipped} skipped in {runs}")).end_line();
     }
     output
 }
@@ -244,7 +244,7 @@ mod tests {
             liveness_summary(&Totals { runs, impossible: skipped, stalled, ..Totals::default() }).to_string()
         };
         assert_eq!(summary_for(200, 0, 0), "");
-        assert_eq!(summary_for(5_000, 3, 0), "Liveness checks: 0 failed and 3 skipped in 5,000 runs\n");
-        assert_eq!(summary_for(200, 0, 2), "Liveness checks: 2 failed and 0 skipped in 200 runs\n");
+        assert_eq!(summary_for(5_000, 3, 0), "Recovery checks: 0 failed and 3 skipped in 5,000 runs\n");
+        assert_eq!(summary_for(200, 0, 2), "Recovery checks: 2 failed and 0 skipped in 200 runs\n");
     }
 }

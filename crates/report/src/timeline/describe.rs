@@ -147,8 +147,10 @@ pub(crate) fn describe_event(record: &Record) -> String {
         TraceEvent::RequestLost { request } => format!("request {request} is lost"),
         TraceEvent::AnswerLost { request } => format!("reply to {request} is lost"),
         TraceEvent::Answered { request } => format!("client receives the reply to {request}"),
-        TraceEvent::Settling { remaining: 0 } => "faults end; settle phase begins".to_owned(),
-        TraceEvent::Settling { .. } => "faults end; settle phase begins, but links are still cut".to_owned(),
+        TraceEvent::Settling { remaining: 0 } => "faults end; recovery check begins".to_owned(),
+        TraceEvent::Settling { .. } => {
+            "faults end; recovery check begins, but links are still cut".to_owned()
+        }
         TraceEvent::TransferAsked { to: target } => format!("is asked to transfer leadership to {target}"),
         TraceEvent::TransferEnded { to: target, outcome } => match outcome {
             Transferred::Done => format!("reports the leadership transfer to {target} as complete"),

@@ -74,7 +74,9 @@ fn performance_bounds_are_evaluated_across_all_seeds() {
     let (exit_code, printed) = run_with_bound("9s", &["--seeds", "1..20"]);
     assert_eq!((exit_code, count_metric_lines(&printed)), (Some(0), 3), "{printed}");
     assert!(
-        printed.contains("\nPASSED built-in Raft: ") && !printed.to_lowercase().contains("liveness"),
+        printed.contains("\nPASSED built-in Raft: ")
+            && !printed.to_lowercase().contains("liveness")
+            && !printed.contains("Recovery checks:"),
         "{printed}"
     );
     let (exit_code, printed) = run_with_bound("1ms", &["--seeds", "1..20"]);
@@ -124,7 +126,7 @@ fn trace_shows_timeline_actions_with_their_scenario_comments() {
         "action 1   All is calm.".to_owned(),
         format!("action 2: crash the leader ({node})   It falls."),
         format!("action 3: restart the crashed nodes ({node})"),
-        "faults end; settle phase begins".to_owned(),
+        "faults end; recovery check begins".to_owned(),
     ];
     assert_eq!(actions, expected);
 }

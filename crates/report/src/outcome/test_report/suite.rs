@@ -167,7 +167,7 @@ impl TestReport {
         // The run totals alone are not enough: a run that a known failure terminated counts as neither
         // stalled nor skipped, although it never reached the liveness check.
         if !self.executed_scenarios().any(passed_liveness) || self.check_never_ran(OptionalCheck::Recovery) {
-            return Some("no run passed the liveness check".to_owned());
+            return Some("no run passed the recovery check".to_owned());
         }
         let (subject, summary) =
             self.executed_scenarios().find(|(subject, _)| subject.file == READ_ONLY_SCENARIO)?;

@@ -127,5 +127,5 @@ fn run_ended_by_a_known_violation_is_not_counted_as_checking_liveness() {
         read_project_file(&folder) + &Vec::from_iter(known_failure_lines).join("\n"),
     )
     .unwrap();
-    assert_contains(&assert_exit(3, &folder, "test -k own-"), "no run passed the liveness check");
+    assert_contains(&assert_exit(3, &folder, "test -k own-"), "no run passed the recovery check");
 }
