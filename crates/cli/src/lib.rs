@@ -199,7 +199,7 @@ fn dispatch(
         CliCommand::Check(args) => commands::check::check(args, global_args, program, systems, stop_flag),
         CliCommand::Judge(args) => commands::judge::judge(args, global_args),
         CliCommand::New(args) => commands::new::new_command(args, program, systems),
-        CliCommand::Init(args) => commands::init::init(args),
+        CliCommand::Init(args) => commands::new::init(&args.name, &args.dependency),
         CliCommand::Refresh(args) => commands::refresh::refresh(args, global_args, program),
         CliCommand::List(args) => commands::list::list(args, global_args, systems),
         CliCommand::Manual(args) => commands::manual::manual(args, global_args, program),
@@ -211,10 +211,10 @@ fn dispatch(
 /// Returns the example commands that are shown when the user gives no subcommand or scenario.
 fn getting_started_help(program: &str, systems: &[SystemEntry]) -> String {
     let suggestions = [
-        ("test", "run the whole test suite on the Raft that whitewater.toml names"),
-        ("run campaign/small --seeds 200", "run a built-in scenario with 200 seeds"),
+        ("run split-brain", "run a built-in scenario and draw it"),
         ("fuzz campaign/small --seeds 200 --bug forgets-vote", "find and explain a planted bug"),
         ("new my-first", "create your own scenario"),
+        ("test", "run the whole test suite on the Raft that whitewater.toml names"),
         ("--help", "see all commands"),
     ];
     // The planted bugs are in the built-in Raft, which a user's own executable may not include.

@@ -1,44 +1,45 @@
-//! The text below the options in `--help`. A test runs each command's examples in order, in an empty folder.
-
-pub(super) const MAIN_SHORT_HELP: &str = "\
-Examples:
-  whitewater new my-service --language go --kit machine
-  whitewater test --bug forgets-vote --fail-fast --no-shrink";
+//! The text below the options in `--help`. The first example is the usual use, and a test runs them all.
 
 pub(super) const MAIN_HELP: &str = "\
 Examples:
-  whitewater test --bug forgets-vote --fail-fast --no-shrink
-  whitewater run teaching
-  whitewater fuzz campaign/small --seeds 200 --bug forgets-vote
+  whitewater run split-brain
+  whitewater fuzz leader-in-minority --seeds 20 --bug votes-twice
+  whitewater replay
 
+Add --help to a command to see its options. --version prints the version.";
+
+/// The manual's table of exit codes is generated from this text.
+pub(super) const EXIT_CODES: &str = "\
 Exit codes:
-  0    passed
-  1    a safety property or protocol invariant was violated
-  2    usage error or invalid file
-  3    liveness failure, unmet expectation or incomplete result
-  4    nothing ran
-  5    a capsule did not reproduce
-  6    nondeterminism: two runs of one seed differ
-  70   internal error
-  74   output could not be written
-  130  interrupted";
+  0    every run passed, or had only known failures or the violation that it expects
+  1    a safety property or protocol invariant was violated, or the system panicked or hung
+  2    a usage error, an invalid file, or shards that do not belong together
+  3    the cluster did not recover, an expectation was not met, or the result is undecided or incomplete
+  4    nothing ran: there was no scenario, or all were skipped
+  5    a capsule did not reproduce its recorded run
+  6    two runs of one seed differ
+  70   an internal error in Whitewater
+  74   the output could not be written
+  130  a signal interrupted the command; the results so far are written";
 
 pub(super) const TEST_HELP: &str = "\
 Tests the Raft, the state machine and the log store that whitewater.toml names, or the built-in Raft if there is no such file. The profile ci does 10 \
 times the work of the default; nightly does 200 times, with random seeds.
 
 Examples:
+  whitewater test
   whitewater test -k snapshots --budget 1_000_000
   whitewater test --bug forgets-vote --fail-fast --no-shrink";
 
 pub(super) const RUN_HELP: &str = "\
 Examples:
-  whitewater run figure-8 --trace short
-  whitewater run leader-in-minority --vary pre_vote=false,true
-  whitewater run campaign/small --seeds 1,5,20-30 --set network.loss=0.1";
+  whitewater run split-brain
+  whitewater run partial-partition --vary pre_vote=false,true --seeds 20
+  whitewater run figure-8 --set network.loss=0 --trace short";
 
 pub(super) const FUZZ_HELP: &str = "\
 Examples:
+  whitewater fuzz leader-in-minority --seeds 200
   whitewater fuzz campaign --for 8h --resume
   whitewater fuzz campaign/small --bug forgets-vote --fail-fast";
 
@@ -60,19 +61,44 @@ Exit codes:
 
 pub(super) const WHY_HELP: &str = "\
 Examples:
-  whitewater fuzz campaign/small --seeds 200 --bug forgets-vote
   whitewater why
   whitewater why campaign/small --seed 152 --bug forgets-vote";
 
 pub(super) const REPLAY_HELP: &str = "\
 Examples:
-  whitewater explore --bug votes-twice --requests 0 --crashes 0
-  whitewater replay reports/failures/explored-election_safety.json --to 5";
+  whitewater replay
+  whitewater replay reports/failures/election-safety-d167c7e8.json --to 5";
+
+pub(super) const SHRINK_HELP: &str = "\
+Examples:
+  whitewater shrink reports/failures/election-safety-d167c7e8.json";
+
+pub(super) const CHECK_HELP: &str = "\
+Examples:
+  whitewater check my-first.json";
+
+pub(super) const SCHEMA_HELP: &str = "\
+Examples:
+  whitewater schema -o scenario.schema.json
+  whitewater schema program --format markdown";
+
+pub(super) const MANUAL_HELP: &str = "\
+On a terminal, a page is formatted and shown in $PAGER, or in less. A pipe gets its Markdown source.
+
+Examples:
+  whitewater manual getting-started";
+
+pub(super) const ZOO_HELP: &str = "\
+Examples:
+  whitewater zoo --bug votes-twice";
+
+pub(super) const COMPLETIONS_HELP: &str = "\
+Examples:
+  whitewater completions bash -o whitewater.bash";
 
 pub(super) const REPORT_HELP: &str = "\
 Examples:
-  whitewater report figure-8
-  whitewater fuzz campaign/small --seeds 200
+  whitewater report split-brain
   whitewater report reports -o campaign.html";
 
 pub(super) const EXPORT_HELP: &str = "\
@@ -81,29 +107,27 @@ Examples:
   whitewater export chrome-trace campaign/small --seed 7 -o trace.json";
 
 pub(super) const MERGE_HELP: &str = "\
+Run each shard with its own folder first, as in `--shard 1/2 --report-dir shards/1`.
+
 Examples:
-  whitewater fuzz campaign/small --seeds 200 --shard 1/2 --report-dir shards/1
-  whitewater fuzz campaign/small --seeds 200 --shard 2/2 --report-dir shards/2
   whitewater merge shards";
 
 pub(super) const NEW_HELP: &str = "\
 Examples:
   whitewater new my-first
   whitewater new my-campaign --from campaign/small
-  whitewater new my-service --language go --kit machine
-  whitewater new my-raft --language python
-  whitewater new my-go-raft --language go";
+  whitewater new my-raft --language rust
+  whitewater new my-service --language go --kit machine";
 
 pub(super) const REFRESH_HELP: &str = "\
 Changes only the files of the Python, Go, Java and C clients, below the project file or else the current folder. It \
 follows no links, and skips build folders. A client with an edited file is left as it is, and so is a kit's adapter.
 
 Examples:
-  whitewater new my-raft --language python
+  whitewater refresh
   whitewater refresh --project my-raft";
 
 pub(super) const JUDGE_HELP: &str = r#"Examples:
-  whitewater run campaign/small --seed 7 --history run.ndjson
   whitewater judge run.ndjson
 
 To check a real cluster, record when each operation was invoked and answered:
@@ -122,5 +146,5 @@ Exit codes:
 
 pub(super) const LIST_HELP: &str = "\
 Examples:
-  whitewater list bugs
-  whitewater list scenarios teaching";
+  whitewater list scenarios
+  whitewater list faults";

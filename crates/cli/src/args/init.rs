@@ -24,7 +24,7 @@ pub(crate) struct DependencyArgs {
 }
 
 /// Checks the name for a new crate.
-fn parse_crate_name(text: &str) -> Result<String, String> {
+pub(crate) fn parse_crate_name(text: &str) -> Result<String, String> {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     if !text.starts_with(|first_char: char| first_char.is_ascii_lowercase()) || !text.bytes().all(is_allowed)
     {

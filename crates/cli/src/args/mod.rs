@@ -21,7 +21,7 @@ pub(crate) use component::{TestCommand, TestedPart};
 pub(crate) use explore::ExploreArgs;
 pub(crate) use github::GithubEnv;
 pub(crate) use groups::{OverrideArgs, RunSelector, SharedRunArgs, SingleRunArgs, ThreadArgs};
-pub(crate) use init::{DependencyArgs, InitArgs};
+pub(crate) use init::{DependencyArgs, InitArgs, parse_crate_name};
 pub(crate) use runs::{
     ExportArgs, ExportFormat, FuzzArgs, MergeArgs, ReplayArgs, ReportArgs, RunCommandArgs, ShrinkArgs,
     WhyArgs,
@@ -46,9 +46,9 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::slice;
 
-/// Tests a Raft, a state machine or a log store under simulated faults.
+/// Simulates a Raft cluster under faults, and checks it after every step.
 #[derive(Debug, Parser)]
-#[command(name = "whitewater", version, after_help = examples::MAIN_SHORT_HELP, after_long_help = examples::MAIN_HELP)]
+#[command(name = "whitewater", version, after_help = examples::MAIN_HELP)]
 pub(crate) struct CliArgs {
     #[command(subcommand)]
     pub(crate) command: CliCommand,
@@ -132,6 +132,7 @@ pub(crate) enum CliCommand {
     #[command(after_help = examples::REPLAY_HELP, mut_arg("file", default_to_latest_failure))]
     Replay(Box<ReplayArgs>),
     /// Shrink a capsule in place, or a failing seed into a new capsule
+    #[command(after_help = examples::SHRINK_HELP)]
     Shrink(ShrinkArgs),
     /// Write an HTML report of a run or a campaign folder
     #[command(after_help = examples::REPORT_HELP, mut_arg("file", default_to_latest_failure))]
@@ -145,12 +146,14 @@ pub(crate) enum CliCommand {
     /// Create a scenario or a project, or add a test to an existing repository
     #[command(after_help = examples::NEW_HELP)]
     New(NewArgs),
-    /// Create a Rust crate that tests your own Raft
+    /// Create a Rust crate that tests your own Raft, as `new NAME --language rust` does
+    #[command(hide = true)]
     Init(InitArgs),
     /// Replace the clients that were copied into the project with those of this release
     #[command(after_help = examples::REFRESH_HELP)]
     Refresh(RefreshArgs),
     /// Validate scenarios, or check the project file, its copied clients and its programs
+    #[command(after_help = examples::CHECK_HELP)]
     Check(CheckArgs),
     /// Check a client history from any cluster for linearizability
     #[command(after_help = examples::JUDGE_HELP)]
@@ -159,12 +162,16 @@ pub(crate) enum CliCommand {
     #[command(after_help = examples::LIST_HELP)]
     List(ListArgs),
     /// Print the JSON Schema or the reference for scenario files or the line protocol
+    #[command(after_help = examples::SCHEMA_HELP)]
     Schema(SchemaArgs),
-    /// List the pages of the manual, or print one
+    /// List the pages of the manual, or show one
+    #[command(after_help = examples::MANUAL_HELP)]
     Manual(ManualArgs),
     /// Measure how many seeds it takes to find each planted bug
+    #[command(after_help = examples::ZOO_HELP)]
     Zoo(BugZooArgs),
     /// Generate shell completions
+    #[command(after_help = examples::COMPLETIONS_HELP)]
     Completions(CompletionsArgs),
 }
 

@@ -1,36 +1,27 @@
-//! Shapes the help: groups the commands, and keeps `-h` to one screen. `--help` lists every option.
+//! Shapes the help: the overview fits one screen, and a subcommand lists only the options that affect it.
 
-use clap::Command;
+use crate::args::examples::EXIT_CODES;
+use clap::{Arg, Command};
 use std::fmt::Write;
 
-const EVERYDAY_COMMANDS: [(&str, &str); 9] = [
-    ("new", "Create a scenario or a project, or add a test to yours"),
-    ("check", "Check the project file and your adapter"),
-    ("test", "Test your Raft, state machine or log store; use this in CI"),
-    ("run", "Run scenarios as written, to look at one or while you write it"),
-    ("fuzz", "Run a campaign: many seeds of chosen scenarios, to find failures"),
-    ("why", "Explain a failure"),
+const EVERYDAY_COMMANDS: [(&str, &str); 10] = [
+    ("run", "Run a scenario and draw it, or compare its settings"),
+    ("fuzz", "Run many seeds of a scenario, and save the failures"),
     ("replay", "Reproduce a failure, or step through it"),
+    ("why", "Explain a failure"),
     ("report", "Write a run or a campaign as a web page"),
-    ("manual", "Read the manual"),
+    ("new", "Create a scenario or a project, or add a test to your code"),
+    ("check", "Validate a scenario, or your project and its adapter"),
+    ("test", "Test your Raft, state machine or log store; use this in CI"),
+    ("list", "List scenarios, faults, properties and planted bugs"),
+    ("manual", "Read the guides and the reference"),
 ];
 
-const ADVANCED_COMMANDS: [(&str, &str); 11] = [
-    ("init", "Create a Rust crate that tests your own Raft"),
-    ("refresh", "Update the clients that were copied into the project"),
-    ("explore", "Check every schedule of a small cluster, within bounds"),
-    ("shrink", "Shrink a failure"),
-    ("export", "Export a run as a trace or a diagram"),
-    ("merge", "Merge the reports of a campaign's shards"),
-    ("judge", "Check a client history for linearizability"),
-    ("list", "List scenarios, faults, properties and planted bugs"),
-    ("schema", "Print the reference for a file format or a protocol"),
-    ("zoo", "Measure how quickly each planted bug is found"),
-    ("completions", "Generate shell completions"),
-];
+const OTHER_COMMANDS: [&str; 9] =
+    ["explore", "shrink", "export", "merge", "judge", "schema", "refresh", "zoo", "completions"];
 
 /// The options that only `--help` lists, besides the global ones.
-const ADVANCED_OPTIONS: [&str; 17] = [
+const ADVANCED_OPTIONS: [&str; 16] = [
     "copies",
     "events",
     "first-seed",
@@ -39,7 +30,6 @@ const ADVANCED_OPTIONS: [&str; 17] = [
     "judge",
     "keep-going",
     "known-failure",
-    "losses",
     "memory",
     "no-known-failures",
     "record-known-failures",
@@ -61,24 +51,51 @@ const FURTHER_ADVANCED_OPTIONS: [(&str, &[&str]); 5] = [
 
 pub(super) fn shape_help(command: Command) -> Command {
     let header = *command.get_styles().get_header();
-    let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();
-    for (heading, commands) in [("Everyday", &EVERYDAY_COMMANDS[..]), ("Advanced", &ADVANCED_COMMANDS)] {
-        _ = writeln!(template, "\n{header}{heading} commands:{header:#}");
-        commands.iter().for_each(|(name, summary)| _ = writeln!(template, "  {name:<12} {summary}"));
+    let mut template = "{about}\n\n{usage-heading} {usage}\n\n".to_owned();
+    for (name, summary) in EVERYDAY_COMMANDS {
+        _ = writeln!(template, "  {name:<8} {summary}");
     }
-    _ = write!(template, "\n{header}Options:{header:#}\n{{options}}{{after-help}}");
+    _ = write!(template, "\n{header}Also:{header:#} {}{{after-help}}", OTHER_COMMANDS.join(", "));
     let command = command.help_template(template).mut_args(|option| option.hide_short_help(true));
-    command.mut_subcommands(|subcommand| {
-        let further_options =
-            FURTHER_ADVANCED_OPTIONS.iter().find(|(name, _)| *name == subcommand.get_name());
-        let further_options = further_options.map_or(&[][..], |(_, options)| options);
-        subcommand.mut_args(|option| {
-            let is_advanced = option
-                .get_long()
-                .is_some_and(|name| ADVANCED_OPTIONS.contains(&name) || further_options.contains(&name));
-            option.hide_short_help(is_advanced)
-        })
+    let global_options = Vec::from_iter(command.get_arguments().cloned());
+    command.mut_subcommands(|subcommand| shape_subcommand(subcommand, &global_options))
+}
+
+fn shape_subcommand(mut subcommand: Command, global_options: &[Arg]) -> Command {
+    let name = subcommand.get_name().to_owned();
+    if matches!(name.as_str(), "run" | "fuzz" | "replay" | "why" | "test" | "merge") {
+        let text = format!("{EXIT_CODES}\n\n{}", subcommand.get_after_help().unwrap_or_default());
+        subcommand = subcommand.after_long_help(text);
+    }
+    let further_options = FURTHER_ADVANCED_OPTIONS.iter().find(|(command, _)| *command == name);
+    let further_options = further_options.map_or(&[][..], |(_, options)| options);
+    // A subcommand's own copy of a global option replaces the inherited one, so it can be hidden there alone.
+    subcommand.args(global_options).mut_args(|option| {
+        let long = option.get_long().unwrap_or_default();
+        let is_advanced =
+            option.is_global_set() || ADVANCED_OPTIONS.contains(&long) || further_options.contains(&long);
+        let is_hidden = option.is_hide_set() || !affects(long, &name);
+        option.hide_short_help(is_advanced).hide(is_hidden)
     })
+}
+
+/// Returns false for an option that the subcommand accepts but has no use for.
+fn affects(option: &str, subcommand: &str) -> bool {
+    let runs_components = matches!(subcommand, "test" | "fuzz" | "check" | "why" | "replay" | "shrink");
+    let runs_raft = runs_components || matches!(subcommand, "run" | "explore" | "report" | "export");
+    match option {
+        "machine" | "old-machine" | "store" | "test-name" => runs_components,
+        "program" | "start-timeout" | "step-timeout" | "no-build" => runs_raft,
+        "project" | "no-project" => runs_raft || matches!(subcommand, "merge" | "refresh" | "list"),
+        "quiet" => runs_raft || matches!(subcommand, "merge" | "judge" | "list" | "zoo"),
+        "verbose" => matches!(subcommand, "run" | "fuzz" | "test" | "merge" | "replay" | "why" | "shrink"),
+        "progress" => matches!(subcommand, "run" | "fuzz" | "test" | "explore" | "report" | "zoo"),
+        "color" => {
+            !matches!(subcommand, "new" | "init" | "refresh" | "report" | "export" | "schema" | "completions")
+        }
+        "known-failure" | "no-known-failures" => subcommand != "explore",
+        _ => true,
+    }
 }
 
 #[cfg(test)]
@@ -90,8 +107,9 @@ mod tests {
 
     #[test]
     fn every_command_is_in_one_group() {
-        let mut grouped =
-            Vec::from_iter(EVERYDAY_COMMANDS.iter().chain(&ADVANCED_COMMANDS).map(|(name, _)| *name));
+        let mut grouped = Vec::from_iter(
+            EVERYDAY_COMMANDS.iter().map(|(name, _)| *name).chain(OTHER_COMMANDS).chain(["init"]),
+        );
         grouped.sort_unstable();
         let command = CliArgs::command();
         let names = BTreeSet::from_iter(command.get_subcommands().map(Command::get_name));

@@ -149,7 +149,7 @@ pub(crate) struct ListArgs {
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct ManualArgs {
-    /// The page to print, such as getting-started [default: list all pages]
+    /// The page to show, such as getting-started [default: list all pages]
     #[arg(value_hint = ValueHint::Other)]
     pub(crate) page: Option<String>,
 }

@@ -6,7 +6,6 @@ pub(crate) mod component_run;
 pub(crate) mod explore;
 pub(crate) mod export;
 pub(crate) mod fuzz;
-pub(crate) mod init;
 pub(crate) mod judge;
 pub(crate) mod list;
 pub(crate) mod manual;

@@ -36,6 +36,24 @@ fn init_creates_the_named_crate_and_prints_the_next_steps() {
 }
 
 #[test]
+fn new_with_language_rust_does_what_init_does() {
+    let created_by = |args: &[&str]| {
+        let folder = temp_dir("init-by-new");
+        let output =
+            cli_command(args).args(["--git", "https://example.com/w"]).current_dir(&folder).output().unwrap();
+        let mut files =
+            Vec::from_iter(list_files(&folder).into_iter().map(|file| (fs::read(&file).unwrap(), file)));
+        files.sort();
+        (output.status.code(), stdout(&output), files)
+    };
+    for name in ["mine", "build", "9lives"] {
+        let expected = created_by(&["init", name]);
+        assert_eq!(created_by(&["new", name, "--language", "rust"]), expected);
+        assert_eq!(created_by(&["new", name, "--language", "rust", "--kit", "raft"]), expected);
+    }
+}
+
+#[test]
 fn init_uses_the_given_git_or_path_dependency() {
     let folder = temp_dir("init-source");
     let dependency_line = |crate_name: &str, args: &[&str]| {

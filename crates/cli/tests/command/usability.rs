@@ -196,11 +196,11 @@ fn misspelt_bug_name_gets_a_one_line_suggestion() {
 /// The name of every subcommand, plus an empty string for the top-level command.
 fn subcommands() -> Vec<String> {
     let text = help_text("", "--help", "80");
-    let section =
-        text.lines().skip_while(|line| *line != "Everyday commands:").take_while(|line| *line != "Options:");
-    let names = section.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
-    let names: Vec<&str> = names.filter(|name| !["", "help"].contains(name)).chain([""]).collect();
-    assert!(names.len() >= 18, "{names:?}");
+    let sections = Vec::from_iter(text.split("\n\n"));
+    let everyday = sections[2].lines().filter_map(|line| line.split_whitespace().next());
+    let names: Vec<&str> =
+        everyday.chain(sections[3].trim_start_matches("Also: ").split(", ")).chain(["init", ""]).collect();
+    assert!(names.len() >= 21, "{names:?}");
     names.into_iter().map(str::to_owned).collect()
 }
 
@@ -236,9 +236,49 @@ fn short_help_fits_40_lines_and_long_help_has_the_rest() {
         let (short_help, long_help) =
             (help_text(&subcommand, "-h", "80"), help_text(&subcommand, "--help", "80"));
         assert!(short_help.lines().count() <= 40, "{short_help}");
-        assert!(short_help.contains("--help") && long_help.contains("--step-timeout"), "{long_help}");
+        assert!(short_help.contains("--help") && long_help.len() >= short_help.len(), "{long_help}");
     }
     assert!(help_text("test", "--help", "80").contains("--record-known-failures"));
+}
+
+#[test]
+fn main_help_fits_one_screen_and_starts_with_the_simulator() {
+    assert!(help_text("", "--help", "80").lines().count() < 24);
+    assert_eq!(subcommands()[..3], ["run", "fuzz", "replay"]);
+}
+
+#[test]
+fn option_is_listed_only_where_it_has_an_effect_but_is_accepted_everywhere() {
+    for (option, expected) in [
+        ("--step-timeout", "run fuzz replay why report check test explore shrink export"),
+        ("--store", "fuzz replay why check test shrink"),
+        ("--losses", ""),
+    ] {
+        let mut names = subcommands();
+        names.retain(|name| help_text(name, "--help", "80").contains(&format!("{option} <")));
+        assert_eq!(names.join(" "), expected);
+    }
+    let folder = temp_dir("hidden-options");
+    assert_exit(&folder, "--store x -v schema --step-timeout 1s --color never --no-project", 0);
+    assert_exit(&folder, "explore --losses 1 --no-known-failures --timeouts 0", 0);
+    assert!(assert_exit(&folder, "--color always run first-leader", 0).0.contains('\u{1b}'));
+}
+
+/// The commands that write the files which a subcommand's examples read.
+fn example_setup(subcommand: &str) -> &'static [&'static str] {
+    match subcommand {
+        "why" | "replay" | "shrink" | "report" => {
+            &["fuzz leader-in-minority --seed 18 --bug votes-twice --no-shrink"]
+        }
+        "merge" => &[
+            "fuzz small --seeds 2 --shard 1/2 --report-dir shards/1",
+            "fuzz small --seeds 2 --shard 2/2 --report-dir shards/2",
+        ],
+        "judge" => &["run campaign/small --seed 7 --history run.ndjson"],
+        "refresh" => &["new my-raft --language python"],
+        "check" => &["new my-first"],
+        _ => &[],
+    }
 }
 
 /// Rewrites an example to use fewer seeds or a smaller search, so that it runs quickly.
@@ -248,6 +288,12 @@ fn shorten_example(example: &str) -> String {
         line += if line.contains("--seed") { " --no-shrink" } else { " --no-shrink --seed 1" };
     } else if line.starts_with("explore") && !line.contains("--crashes") {
         line += " --crashes 0 --requests 0";
+    } else if line == "test" {
+        line += " -k small --budget 100_000";
+    } else if line.starts_with("zoo") {
+        line += " --campaigns 1 --first-only --no-shrink --stories 1";
+    } else if line.starts_with("shrink") {
+        line += " --budget 1000";
     }
     line
 }
@@ -257,8 +303,17 @@ fn every_example_in_the_help_runs() {
     let mut example_count = 0;
     for subcommand in subcommands() {
         let (folder, text) = (temp_dir("help-examples"), help_text(&subcommand, "--help", "80"));
+        for command in example_setup(&subcommand) {
+            assert_exit(&folder, command, command.contains("--bug").into());
+        }
+        assert!(
+            subcommand == "init" || text.contains(&format!("Examples:\n  whitewater {subcommand}")),
+            "{text}"
+        );
         for example in text.lines().filter_map(|line| line.strip_prefix("  whitewater ")) {
-            let should_fail = example.contains("--bug") || example.starts_with("replay") || example == "why";
+            let should_fail = example.contains("--bug") && subcommand != "zoo"
+                || example.starts_with("replay")
+                || example == "why";
             // A help example may pass to `--system` only a system that a default install includes. Check the
             // text: the test binary may include more systems, so the example could still run here.
             assert!(!example.replace("--system noraft", "").contains("--system"), "{example}");

@@ -6,10 +6,13 @@
 mod changes;
 mod existing;
 mod project;
+mod rust_crate;
 mod write;
 
+pub(crate) use rust_crate::init;
+
 use crate::args::choices::Language;
-use crate::args::{NewArgs, parse_scenario_name};
+use crate::args::{NewArgs, parse_crate_name, parse_scenario_name};
 use crate::commands::new::existing::{Sources, add_test, create_lab_project};
 use crate::commands::new::project::create_project;
 use crate::commands::new::write::{create_file, path_argument, print_to_stdout, relative_path};
@@ -66,6 +69,12 @@ pub(crate) fn new_command(args: &NewArgs, program: &str, systems: &[SystemEntry]
     if args.type_name.is_some() {
         return Err(CliError::usage(format!("--type selects from your code, and {} has none", args.name))
             .with_help("name its folder or its file"));
+    }
+    if args.language == Some(Language::Rust) && args.kit.as_deref().is_none_or(|kit| kit == "raft") {
+        let name = parse_crate_name(&args.name).map_err(|reason| {
+            CliError::usage(format!("`{}` cannot name a crate", args.name)).with_help(reason)
+        })?;
+        return init(&name, &args.dependency);
     }
     if let Some(language) = args.language {
         return create_project(args, language, program).map(|()| Exit::Held);

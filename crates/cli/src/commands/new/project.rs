@@ -149,10 +149,7 @@ fn select_template(
             Err(CliError::usage(format!("`--kit {kit}` supports Python, Go and Rust, but not Java"))
                 .with_help(help))
         }
-        (Language::Rust, None) => {
-            Err(CliError::usage("a project in Rust needs `--kit machine` or `--kit store`")
-                .with_help(format!("to test a Raft in Rust, run `{program} init NAME`")))
-        }
+        (Language::Rust, None) => unreachable!("`init` writes the crate for a Raft in Rust"),
         (Language::Python, Some(MACHINE_KIT)) => Ok(PYTHON_MACHINE_TEMPLATE),
         (Language::Go, Some(MACHINE_KIT)) => Ok(GO_MACHINE_TEMPLATE),
         (Language::Rust, Some(MACHINE_KIT)) => Ok(RUST_MACHINE_TEMPLATE),

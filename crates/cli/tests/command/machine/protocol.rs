@@ -116,5 +116,5 @@ fn new_project_has_every_file_of_its_client() {
     assert_eq!(source_files(&project.path().join("python-store/whitewater_store")), store_files);
     let python_files = source_files(&clients.join("python/whitewater_machine"));
     assert_eq!(source_files(&project.path().join("python/whitewater_machine")), python_files);
-    assert_contains(&project.run(&["new", "raft", "--language", "rust"], 2), "whitewater init");
+    assert_contains(&project.run(&["new", "raft", "--language", "rust"], 0), "created the crate raft");
 }

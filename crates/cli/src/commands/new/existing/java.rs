@@ -41,7 +41,7 @@ pub(super) fn addition(subject: &Subject<'_>) -> Result<Addition, CliError> {
             "JUnit can run the test of a state machine, but not of a {}",
             subject.kind.noun()
         ))
-        .with_help("see `whitewater manual other-languages`"));
+        .with_help("see `whitewater manual java`"));
     }
     let root = subject.file.root(&BUILD_FILES).ok_or_else(|| {
         CliError::usage(format!("{} is in no project of Maven or Gradle", subject.file.path.display()))

@@ -92,8 +92,9 @@ pub(super) fn addition(subject: &Subject<'_>, source: &DependencyArgs) -> Result
         (Kind::Store, Some(_)) => (template!("openraft-store.rs"), Some("openraft-0-10")),
         (Kind::Store, None) => (template!("store.rs.txt"), None),
         (Kind::Raft, _) => {
-            return Err(CliError::usage("a Raft in Rust is tested from a crate of its own")
-                .with_help("run `whitewater init NAME`, and add your crate to its dependencies"));
+            return Err(CliError::usage("a Raft in Rust is tested from a crate of its own").with_help(
+                "run `whitewater new NAME --language rust`, and add your crate to its dependencies",
+            ));
         }
     };
     let (file, key) = (subject.file, subject.kind.key());

@@ -1,8 +1,8 @@
-//! `init`: writes a crate in which users test their own Raft.
+//! `new --language rust` and `init`: write a crate in which users test their own Raft.
 //!
 //! The templates are in `templates/`. The crate `whitewater` builds and tests them.
 
-use crate::args::InitArgs;
+use crate::args::DependencyArgs;
 use crate::args::choices::ColorMode;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -22,18 +22,17 @@ const DEPENDENCY_SOURCE_PLACEHOLDER: &str = "SOURCE";
 
 /// The path and template text of each file in the new crate.
 const TEMPLATE_FILES: [(&str, &str); 5] = [
-    ("Cargo.toml", include_str!("../../templates/manifest.toml")),
-    ("src/main.rs", include_str!("../../templates/main.rs")),
-    ("src/adapter.rs", include_str!("../../templates/adapter.rs")),
-    ("src/raft.rs", include_str!("../../templates/raft.rs")),
-    ("scenarios/first.json", include_str!("../../templates/first.json")),
+    ("Cargo.toml", include_str!("../../../templates/manifest.toml")),
+    ("src/main.rs", include_str!("../../../templates/main.rs")),
+    ("src/adapter.rs", include_str!("../../../templates/adapter.rs")),
+    ("src/raft.rs", include_str!("../../../templates/raft.rs")),
+    ("scenarios/first.json", include_str!("../../../templates/first.json")),
 ];
 
 /// Runs the `whitewater init` subcommand: writes the new crate, and prints the commands for
 /// testing it.
-pub(crate) fn init(args: &InitArgs) -> Result<Exit, CliError> {
-    let name = &args.name;
-    let source = dependency_source(&args.dependency, "whitewater")?;
+pub(crate) fn init(name: &str, dependency: &DependencyArgs) -> Result<Exit, CliError> {
+    let source = dependency_source(dependency, "whitewater")?;
     create_crate(name, &source)?;
     let mut output = Output::open(None, ColorMode::Never)?;
     output.write_text(&format!(
