@@ -281,7 +281,9 @@ fn scenario_reference_is_up_to_date_and_its_links_resolve() {
     expect_file![file].assert_eq(&markdown);
     let section_anchors: Vec<String> = markdown
         .lines()
-        .filter_map(|line| line.strip_prefix("## "))
+        .filter_map(|line| {
+            line.strip_prefix("## ").or_else(|| line.strip_prefix("- <a id=\"")?.split('"').next())
+        })
         .map(|name| name.to_lowercase().replace(' ', "-"))
         .collect();
     let links: Vec<&str> =

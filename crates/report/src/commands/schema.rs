@@ -1,64 +1,72 @@
 //! Generates the Markdown reference manual for scenario files from the scenario JSON Schema.
 //!
-//! Each schema definition becomes a chapter with a description, a table of fields and examples.
-//! Chapters appear in depth-first order of their references. All content comes from the schema, so
-//! the manual agrees with what an editor validates.
+//! Each main definition becomes a chapter with a description, a table of fields and examples. The others are
+//! items of two closing lists. All content comes from the schema, so the manual agrees with what an editor validates.
 
 use crate::text::markdown_table::{self, Align};
 use serde_json::{Map, Value};
+use std::collections::BTreeMap;
 
 /// The introduction of the scenario reference manual, which precedes the generated chapters.
 const INTRODUCTION: &str = include_str!("../scenarios.md");
 
+/// The titles of the definitions that get a chapter, in the order in which a scenario's author needs them.
+const CHAPTERS: [&str; 10] = [
+    "Clients",
+    "Network",
+    "Disk",
+    "Timeline entry",
+    "Chaos",
+    "Action",
+    "Predicate",
+    "Expectation",
+    "Measure",
+    "Capacity",
+];
+
 /// Renders the Markdown reference for a schema whose definitions are under `$defs`.
 #[must_use]
 pub fn reference(schema: &Value) -> String {
-    let mut pending_definitions = Vec::new();
-    let root = resolve_references(schema, &schema["$defs"], &mut pending_definitions);
+    let all_definitions = &schema["$defs"];
+    let mut definitions = BTreeMap::new();
+    for (name, definition) in all_definitions.as_object().into_iter().flatten() {
+        if fixed_value_schema(definition).is_none() {
+            definitions
+                .insert(definition_title(name, definition), resolve_references(definition, all_definitions));
+        }
+    }
+    let root = resolve_references(schema, all_definitions);
     let mut text = format!("{INTRODUCTION}\n## Scenario\n{}", render_chapter(&root));
-    let mut rendered_definitions = Vec::new();
-    pending_definitions.reverse();
-    while let Some(name) = pending_definitions.pop() {
-        let Some(definition) = schema["$defs"].get(name).filter(|_| !rendered_definitions.contains(&name))
-        else {
-            continue;
-        };
-        rendered_definitions.push(name);
-        let mut child_definitions = Vec::new();
-        let body = render_chapter(&resolve_references(definition, &schema["$defs"], &mut child_definitions));
-        text += &format!("\n## {}\n{body}", definition_title(name, definition));
-        pending_definitions.extend(child_definitions.into_iter().rev());
+    for (title, definition) in CHAPTERS.iter().filter_map(|title| definitions.remove_entry(title)) {
+        text += &format!("\n## {title}\n{}", render_chapter(&definition));
+    }
+    let (arguments, types): (Vec<_>, Vec<_>) = definitions
+        .iter()
+        .partition(|(_, definition)| description(definition).starts_with("The arguments of"));
+    for (heading, items) in [("Arguments of actions", arguments), ("Other types", types)] {
+        text += &format!("\n## {heading}\n\n");
+        text.extend(items.into_iter().map(|(title, definition)| render_item(title, definition)));
     }
     text
 }
 
-/// Copies a schema, rewrites each `$ref` to use the title of the target definition, and appends the
-/// target's name to `referenced_names`. A definition that only adds the random forms (`between`, `one_of`)
-/// to another type is inlined instead, so that it gets no chapter.
-fn resolve_references<'a>(
-    value: &'a Value,
-    definitions: &'a Value,
-    referenced_names: &mut Vec<&'a str>,
-) -> Value {
+/// Copies a schema, and rewrites each `$ref` to use the title of the target definition. A definition that
+/// only adds the random forms (`between`, `one_of`) to another type is inlined instead.
+fn resolve_references(value: &Value, definitions: &Value) -> Value {
     if let Some(values) = value.as_array() {
-        return values.iter().map(|value| resolve_references(value, definitions, referenced_names)).collect();
+        return values.iter().map(|value| resolve_references(value, definitions)).collect();
     }
     let Some(object) = value.as_object() else { return value.clone() };
     let mut resolved = Map::new();
     for (key, value) in object.iter().filter(|(key, _)| *key != "$defs") {
         match value.as_str().and_then(definition_name).filter(|_| key == "$ref") {
-            Some(name) if fixed_value_schema(&definitions[name]).is_some() => resolved.insert(
-                "anyOf".to_owned(),
-                resolve_references(&definitions[name]["anyOf"], definitions, referenced_names),
+            Some(name) if fixed_value_schema(&definitions[name]).is_some() => resolved
+                .insert("anyOf".to_owned(), resolve_references(&definitions[name]["anyOf"], definitions)),
+            Some(name) => resolved.insert(
+                key.clone(),
+                format!("#/$defs/{}", definition_title(name, &definitions[name])).into(),
             ),
-            Some(name) => {
-                referenced_names.push(name);
-                resolved.insert(
-                    key.clone(),
-                    format!("#/$defs/{}", definition_title(name, &definitions[name])).into(),
-                )
-            }
-            None => resolved.insert(key.clone(), resolve_references(value, definitions, referenced_names)),
+            None => resolved.insert(key.clone(), resolve_references(value, definitions)),
         };
     }
     Value::Object(resolved)
@@ -74,34 +82,53 @@ fn definition_name(reference: &str) -> Option<&str> {
 
 /// Renders the body of a chapter: description, fields or values, and examples.
 fn render_chapter(schema: &Value) -> String {
-    let mut text = match description(schema) {
-        "" => String::new(),
-        intro => format!("\n{intro}\n"),
-    };
-    let alternatives = schema_alternatives(schema);
-    if let Some(fields) = schema["properties"].as_object().filter(|fields| !fields.is_empty()) {
-        text += &markdown_table_of(
-            ["Field", "Type", "Description"],
-            fields.iter().map(|(name, field)| field_row(schema, name, field)),
-        );
-        text += &one_required_field_note(alternatives);
-    } else if fixed_value_schema(schema).is_none()
-        && alternatives.iter().any(|alternative| !description(alternative).is_empty())
-    {
-        text += &markdown_table_of(
-            ["Value", "Description"],
-            alternatives
-                .iter()
-                .map(|alternative| [describe_type(alternative), one_line_description(alternative)]),
-        );
-    } else {
-        text += &format!("\nType: {}.\n", describe_type(schema));
+    let mut text = format!("\n{}\n", summary(schema));
+    if field_rows(schema).next().is_some() {
+        text += &markdown_table_of(["Field", "Type", "Description"], field_rows(schema));
+    } else if value_rows(schema).next().is_some() {
+        text += &markdown_table_of(["Value", "Description"], value_rows(schema));
+    }
+    text
+}
+
+/// Renders a definition as a list item, with its fields or values below it.
+fn render_item(title: &str, schema: &Value) -> String {
+    let mut text = format!("- <a id=\"{}\"></a>**{title}.** {}\n", anchor(title), summary(schema));
+    let fields = field_rows(schema).map(|[name, kind, about]| [format!("{name}, {kind}"), about]);
+    for [label, about] in fields.chain(value_rows(schema)) {
+        text += &format!("  - {label}{}{about}\n", if about.is_empty() { "" } else { ": " });
+    }
+    text
+}
+
+/// Says everything about a definition except its fields and values.
+fn summary(schema: &Value) -> String {
+    let mut text = one_line_description(schema);
+    if field_rows(schema).next().is_some() {
+        text += &one_required_field_note(schema_alternatives(schema));
+    } else if value_rows(schema).next().is_none() {
+        text += &format!(" Type: {}.", describe_type(schema));
     }
     let examples: Vec<String> = array_elements(&schema["examples"]).iter().map(inline_code).collect();
-    match examples.is_empty() {
-        true => text,
-        false => text + &format!("\nExamples: {}.\n", examples.join(", ")),
-    }
+    if examples.is_empty() { text } else { format!("{text} Examples: {}.", examples.join(", ")) }
+}
+
+fn field_rows(schema: &Value) -> impl Iterator<Item = [String; 3]> {
+    schema["properties"].as_object().into_iter().flatten().map(|(name, field)| field_row(schema, name, field))
+}
+
+/// Returns the type and description of each alternative, unless none has a description.
+fn value_rows(schema: &Value) -> impl Iterator<Item = [String; 2]> {
+    let values = schema_alternatives(schema);
+    let is_described = values.iter().any(|value| !description(value).is_empty());
+    values
+        .iter()
+        .filter(move |_| is_described)
+        .map(|value| [describe_type(value), one_line_description(value)])
+}
+
+fn anchor(title: &str) -> String {
+    title.to_lowercase().replace(' ', "-")
 }
 
 /// Returns the table cells for one field of an object schema: name, type and description.
@@ -120,11 +147,21 @@ fn field_row(schema: &Value, name: &str, field: &Value) -> [String; 3] {
 
 /// Formats the note that exactly one of several fields is required. Empty if there is no such rule.
 fn one_required_field_note(alternatives: &[Value]) -> String {
-    let fields: Vec<String> =
-        alternatives.iter().flat_map(required_fields).map(|name| format!("`{name}`")).collect();
+    let quoted = |name: &str| format!("`{name}`");
+    let fields: Vec<String> = alternatives.iter().flat_map(required_fields).map(quoted).collect();
+    // One alternative can itself be a choice of fields, which may be combined.
+    let combinable: Vec<String> =
+        alternatives.iter().flat_map(schema_alternatives).flat_map(required_fields).map(quoted).collect();
+    if !combinable.is_empty() {
+        return format!(
+            " Give either {}, or at least one of {}.",
+            join_with_or(&fields),
+            combinable.join(" and ")
+        );
+    }
     match fields.is_empty() {
         true => String::new(),
-        false => format!("\nExactly one of {} is required.\n", join_with_or(&fields)),
+        false => format!(" Exactly one of {} is required.", join_with_or(&fields)),
     }
 }
 
@@ -136,7 +173,7 @@ fn markdown_table_of<const N: usize>(headings: [&str; N], rows: impl Iterator<It
 /// Describes the values that a schema allows.
 fn describe_type(schema: &Value) -> String {
     if let Some(name) = schema["$ref"].as_str().and_then(definition_name) {
-        return format!("[{name}](#{})", name.to_lowercase().replace(' ', "-"));
+        return format!("[{name}](#{})", anchor(name));
     }
     if let Some(constant) = schema.get("const") {
         return inline_code(constant);

@@ -28,9 +28,10 @@ pub(super) fn link_targets(text: &str) -> Vec<String> {
 }
 
 /// Returns the anchors that GitHub generates for the headings in `text`. The anchor of a repeated
-/// heading gets a numeric suffix.
+/// heading gets a numeric suffix. Explicit `<a id>` anchors count too.
 fn heading_anchors(text: &str) -> BTreeSet<String> {
-    let mut anchors = BTreeSet::new();
+    let ids = text.split("<a id=\"").skip(1).filter_map(|rest| rest.split('"').next());
+    let mut anchors = BTreeSet::from_iter(ids.map(str::to_owned));
     for heading in
         prose_lines(text).filter_map(|line| line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' '))
     {
