@@ -1,8 +1,8 @@
 //! Wraps `--help` between words. Unlike clap's own wrapping, it keeps examples on one line so they can be copied.
 
-use anstream::adapter::strip_str;
 use console::Term;
-use unicode_width::UnicodeWidthStr;
+use textwrap::WordSplitter;
+use textwrap::core::display_width;
 
 /// The width of help text when the output is not a terminal and `COLUMNS` is not set.
 const DEFAULT_HELP_WIDTH: usize = 80;
@@ -34,23 +34,18 @@ fn wrap_line(line: &str, width: usize) -> String {
         return line.to_owned();
     }
     let (label, text) = line.split_at(description_start(line));
-    let (mut wrapped_line, mut indent) = (label.to_owned(), display_width(label));
+    let indent = display_width(label);
     if indent + MIN_DESCRIPTION_WIDTH > width && indent > HANGING_INDENT {
-        (wrapped_line, indent) = (format!("{}\n{:HANGING_INDENT$}", label.trim_end(), ""), HANGING_INDENT);
+        return format!("{}\n{}", label.trim_end(), wrap_after(&" ".repeat(HANGING_INDENT), text, width));
     }
-    let mut column = indent;
-    for (word_index, word) in text.split_whitespace().enumerate() {
-        if word_index > 0 && column + 1 + display_width(word) > width {
-            wrapped_line += &format!("\n{:indent$}", "");
-            column = indent;
-        } else if word_index > 0 {
-            wrapped_line.push(' ');
-            column += 1;
-        }
-        wrapped_line += word;
-        column += display_width(word);
-    }
-    wrapped_line
+    wrap_after(label, text, width)
+}
+
+/// Wraps text between words. The first line starts with `prefix`, and the others are indented by as much.
+pub(crate) fn wrap_after(prefix: &str, text: &str, width: usize) -> String {
+    let indent = " ".repeat(display_width(prefix));
+    let options = textwrap::Options::new(width).break_words(false).word_splitter(WordSplitter::NoHyphenation);
+    textwrap::fill(text, options.initial_indent(prefix).subsequent_indent(&indent))
 }
 
 /// Returns the byte offset of the description in a help line, after the indentation and the label
@@ -59,8 +54,4 @@ fn description_start(line: &str) -> usize {
     let text = line.trim_start();
     let separator = if text.starts_with("- ") { ": " } else { "  " };
     line.len() - text.split_once(separator).map_or(text, |(_, rest)| rest.trim_start()).len()
-}
-
-fn display_width(styled_text: &str) -> usize {
-    strip_str(styled_text).map(UnicodeWidthStr::width).sum()
 }

@@ -3,7 +3,7 @@
 //!
 //! Implement [`Store`], or describe an existing store to an adapter such as [`Service`]. Then pass it to
 //! [`assert_store`] in a test, or to [`serve`] in a program that `whitewater.toml` names. The guide
-//! is `log-stores.md` in the manual.
+//! is `state-machines.md` in the manual.
 //!
 //! `whitewater new my-store --kit store --language rust` writes a complete project, and this crate's example `wal`
 //! is a write-ahead log in which you can plant bugs.

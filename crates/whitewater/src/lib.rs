@@ -1,6 +1,4 @@
-#![doc = include_str!("../docs/testing-your-raft.md")]
-#![doc = ""]
-#![doc = include_str!("../docs/reference/adapters.md")]
+#![doc = include_str!("../docs/kits/rust.md")]
 
 #[cfg(feature = "command")]
 mod compat;

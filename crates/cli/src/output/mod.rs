@@ -82,6 +82,11 @@ impl Output {
         }
     }
 
+    /// Returns true if the text may have colours.
+    pub(crate) fn uses_color(&self) -> bool {
+        self.use_color
+    }
+
     /// Returns true if this is standard output.
     pub(crate) fn is_stdout(&self) -> bool {
         self.is_stdout

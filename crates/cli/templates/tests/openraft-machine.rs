@@ -1,5 +1,5 @@
 //! Checks that replicas of the state machine stay equal through batches, snapshots and restarts.
-//! See `whitewater manual state-machines`.
+//! See `whitewater manual openraft`.
 
 use std::fmt::Debug;
 use whitewater_machine::openraft_0_10::{Openraft, OpenraftCommand, OpenraftSpec};

@@ -1,5 +1,5 @@
 //! Checks that the log store keeps its vote and entries through kills, power failures and full disks.
-//! See `whitewater manual log-stores`.
+//! See `whitewater manual openraft`.
 
 use std::path::Path;
 use whitewater_store::BoxError;

@@ -23,6 +23,8 @@ mod linearizability;
 #[cfg(test)]
 mod machine;
 #[cfg(test)]
+mod manual;
+#[cfg(test)]
 mod measures;
 mod memory;
 mod output_documentation;

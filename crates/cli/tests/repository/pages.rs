@@ -1,6 +1,7 @@
 //! Tests that the documentation is accurate: its links resolve, and its sample commands print the
 //! output that it shows.
 
+mod generated;
 mod links;
 mod samples;
 mod structure;
@@ -106,7 +107,7 @@ fn external_program_protocol_documentation_is_up_to_date() {
 
 #[test]
 fn the_source_paths_in_the_architecture_page_exist() {
-    let text = read_page(&format!("{MANUAL_DIR}/reference/architecture.md"));
+    let text = read_page("crates/CONTRIBUTING.md");
     let crates_dir = Path::new(REPO_ROOT).join("crates");
     let is_crate_path = |code_span: &&str| {
         code_span.split_once('/').is_some_and(|(name, _)| crates_dir.join(name).join("Cargo.toml").is_file())

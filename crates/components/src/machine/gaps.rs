@@ -10,7 +10,7 @@ const LARGE_COLLECTION_ITEMS: u64 = 100;
 
 const PERMANENT_GAPS: [&str; 2] = [
     "what apply does only on the node that proposed a command, because no replica proposes",
-    "caches and side effects outside the compared state, and dependence on the host's name or speed; see \"Limits\" in state-machines.md",
+    "caches and side effects outside the compared state, and dependence on the host's name or speed; see \"Limits\" in machine-checks.md",
 ];
 
 pub(super) fn coverage_gaps(
@@ -39,7 +39,7 @@ pub(super) fn coverage_gaps(
         ),
         (
             declared.closes && declared.durable && !declared.interruptible && declared.is_current(),
-            "shutdowns inside a call; if yours cancels running calls, see \"Shutdowns\" in state-machines.md",
+            "shutdowns inside a call; if yours cancels running calls, see \"Shutdowns\" in machine-checks.md",
         ),
         (
             declared.is_current() && evidence.largest_command < LARGE_COMMAND_BYTES,

@@ -12,7 +12,7 @@ use whitewater_store::internal::{Declarations, Evidence, Scenario, Warning, unte
 
 const PERMANENT_GAPS: [&str; 2] = [
     "overlapping requests, timers, files that disappear, and whether the store still works after an error",
-    "compacted entries that stay or return, and leftover files of a crash; see \"Limits\" in log-stores.md",
+    "compacted entries that stay or return, and leftover files of a crash; see \"Limits\" in store-checks.md",
 ];
 
 const CLEANUP_GAP: &str =

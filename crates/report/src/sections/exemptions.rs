@@ -12,7 +12,7 @@ use whitewater_check::property::{Property, PropertyClass};
 const MAX_LISTED_KNOWN_FAILURES: usize = 3;
 
 /// The protocol invariants that some correct Raft implementations violate by design. See "Designs
-/// that need a waiver" in variations.md.
+/// that need a waiver" in waivers.md.
 const DESIGN_DEPENDENT_INVARIANTS: [Property; 9] = [
     Property::TermsGoUp,
     Property::PersistBeforeSend,

@@ -1,4 +1,4 @@
-//! Presets: the defaults that make the built-in Raft behave like a product. `docs/deployments.md` gives the source of each.
+//! Presets: the defaults that make the built-in Raft behave like a product. `docs/reference/deployments.md` gives the source of each.
 
 use schemars::JsonSchema;
 use serde::Deserialize;

@@ -134,14 +134,6 @@ fn broken_manifest_changes_nothing() {
 }
 
 #[test]
-fn manual_lists_and_prints_pages() {
-    let project = repository("manual", &[]);
-    assert_contains(&project.run(&["manual"], 0), "state-machines");
-    assert!(project.run(&["manual", "../limits.md#a"], 0).starts_with("# Limits"));
-    assert_contains(&project.run(&["manual", "nothing"], 2), "no page `nothing`");
-}
-
-#[test]
 fn second_machine_of_a_package_gets_a_second_test() {
     let project = repository("second", &[("a.go", FSM), ("b.go", &FSM.replace("fsm", "locks"))]);
     assert_contains(&project.run(&["new", "."], 0), "whitewater new b.go --kit machine");

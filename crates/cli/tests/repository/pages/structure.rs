@@ -14,7 +14,7 @@ fn guide_pages() -> impl Iterator<Item = String> {
 }
 
 fn index_page() -> String {
-    format!("{MANUAL_DIR}/reference/README.md")
+    format!("{MANUAL_DIR}/README.md")
 }
 
 /// Returns the pages among `targets` that the page `source` does not link to.
@@ -34,10 +34,8 @@ fn readme_links_to_every_guide_and_the_manual_index() {
 }
 
 #[test]
-fn manual_index_links_to_every_page_that_is_not_a_guide() {
-    let linked_from_readme: Vec<String> = guide_pages().chain([index_page()]).collect();
-    let missing_links =
-        unlinked_pages(&index_page(), manual_pages().filter(|name| !linked_from_readme.contains(name)));
+fn manual_index_links_to_every_page() {
+    let missing_links = unlinked_pages(&index_page(), manual_pages().filter(|name| *name != index_page()));
     assert!(missing_links.is_empty(), "the index does not link to {missing_links:?}");
 }
 

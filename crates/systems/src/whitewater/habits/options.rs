@@ -5,7 +5,7 @@ use whitewater_raft::features::Habits;
 use whitewater_scenario::draws::mix;
 use whitewater_sim::replica::{StartState, Unsupported};
 
-/// The names of the options. `docs/deployments.md` describes them, with their sources.
+/// The names of the options. `docs/reference/deployments.md` describes them, with their sources.
 pub(in crate::whitewater) const HABIT_NAMES: [&str; 15] = [
     "pipeline",
     "group_commit",
