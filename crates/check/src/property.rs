@@ -226,7 +226,7 @@ impl Property {
             Self::PersistBeforeSend => "message sent before state was persisted",
             Self::Monotonicity => "index went backwards or out of bounds",
             Self::LogOrder => "client result contradicts the log order",
-            Self::Audit => "reported log differs from the actual log",
+            Self::Audit => "log or snapshot differs from what was written",
             Self::PreVoteChangesNothing => "PreVote request changed a node's state",
             Self::FreshReads => "read was stale or unconfirmed",
             Self::StepsDownInTime => "leader without a quorum did not step down",
@@ -314,7 +314,9 @@ impl Property {
             Self::LogOrder => {
                 "An operation takes effect in log order, after all that completed before it began."
             }
-            Self::Audit => "A node's log matches the changes it reported and, at startup, its durable log.",
+            Self::Audit => {
+                "A node's log matches the changes it reported and, at startup, its durable log. Its snapshot ends at a real entry."
+            }
             Self::PreVoteChangesNothing => {
                 "A PreVote request does not change the receiver's term, vote, role, log or election timer."
             }

@@ -194,7 +194,7 @@ pub const COMMANDS: [CommandSpec; 34] = [
     define_command(&["drop"], "MESSAGE", "drop a message, by its number in `net`", |args| {
         args.parse_message_edit(MessageEdit::Drop)
     }),
-    define_command(&["hold"], "MESSAGE", "hold a message until the settle phase", |args| {
+    define_command(&["hold"], "MESSAGE", "hold a message until the recovery check", |args| {
         args.parse_message_edit(MessageEdit::Hold)
     }),
     define_command(&["deliver"], "MESSAGE", "deliver a message now", |args| {
