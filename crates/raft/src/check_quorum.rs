@@ -65,7 +65,7 @@ impl<C: Clone> Node<C> {
         matches!(message.body, Body::RequestVote { .. })
             && (self.rules.ignores_candidate)(
                 &self.rule_view(from, message),
-                self.has_active_leader() || self.sticks_to_leader(from),
+                self.has_active_leader() && !self.is_released_by(from) || self.sticks_to_leader(from),
             )
     }
 }

@@ -45,6 +45,11 @@ impl<C: Clone> Node<C> {
         self.features.habits.sticky_leader && self.state.leader.is_some_and(|leader| leader != candidate)
     }
 
+    /// Returns true if `candidate` is the very leader that this node stays with. Its candidacy shows that it leads no more.
+    pub(crate) fn is_released_by(&self, candidate: NodeId) -> bool {
+        self.features.habits.sticky_leader && self.state.leader == Some(candidate)
+    }
+
     /// With group commit, writes a follower's new entries and acknowledges what is durable. The rest is acknowledged
     /// later. The request has changed the log from `changed_from` on, which ended at `old_last_index`.
     #[inline(never)]

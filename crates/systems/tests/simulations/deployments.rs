@@ -76,6 +76,13 @@ fn failover_takes_longer_with_a_polled_timer_and_a_sticky_leader() {
 }
 
 #[test]
+fn resumed_followers_reelect_their_leader_at_once_only_in_consul() {
+    let freeze = [r#"do: { pause: { node: ["n2", "n3"] } }, for: "3s""#];
+    assert_median_outage(3_900..=4_600, ETCD, r#"timeout: "300ms""#, &freeze);
+    assert_median_outage(2_900..=3_500, CONSUL, r#"timeout: "300ms""#, &freeze);
+}
+
+#[test]
 fn graceful_stop_is_brief_only_with_a_transfer() {
     let stop = [r#"do: { stop: { node: "leader" } }, for: "8s""#];
     assert_median_outage(0..=100, ETCD, "", &stop);
