@@ -32,7 +32,7 @@ jobs:
             target: x86_64-pc-windows-msvc
             program: whitewater.exe
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 60
+    timeout-minutes: 90
     env:
       TARGET: ${{ matrix.target }}
       PROGRAM: ${{ matrix.program }}
@@ -49,6 +49,9 @@ jobs:
         run: |
           export WHITEWATER_REPOSITORY="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
           rustup target add "$TARGET"
+          # Every runner can run the command that it builds, so every build is profile-guided.
+          .ci/train "$RUNNER_TEMP/training" --profile dist --target "$TARGET"
+          export CARGO_ENCODED_RUSTFLAGS="-Cprofile-use=$RUNNER_TEMP/training/whitewater.profdata"
           pip install 'maturin[zig]>=1.17,<2'
           export MATURIN_PEP517_ARGS="--locked --target $TARGET ${{ matrix.options }}"
           pip wheel --no-deps --no-build-isolation --wheel-dir wheel .
