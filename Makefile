@@ -14,6 +14,7 @@ ALL_LIBRARIES := $(CARGO_TEST) $(WITH_LIBRARIES) --test published --test openraf
 TWO_LIBRARIES := cargo test --package whitewater-systems --no-fail-fast --profile quick --features raftbare,raft-rs
 CLIPPY := cargo clippy --workspace --keep-going $(WITH_LIBRARIES) $(if $(wildcard /usr/include/raft/fixture.h),--features installed)
 API_CHECK := --manifest-path .ci/api/Cargo.toml --target-dir $(TARGET)/api
+MADSIM := --locked --manifest-path crates/bench/madsim/Cargo.toml --target-dir $(TARGET)/madsim
 # $(STEP) NAME COMMAND times a command. $(call with,TOOL,GROUP) before the command skips it if the tool is missing.
 STEP := @.ci/step
 with = $(if $(shell command -v $(1)),,sh -c 'echo "skipped: $(2): $(1) is not installed"' --)
@@ -56,7 +57,9 @@ lint: lint-javascript ## clippy on all code, feature-gated adapters included, an
 	$(STEP) 'clippy on named targets' $(CLIPPY) $(addprefix --test ,$(SLOW_TARGETS) browser) --bench page -- -D warnings
 	$(STEP) 'format of the API check' cargo fmt --manifest-path .ci/api/Cargo.toml --check
 	$(STEP) 'clippy on the API check' cargo clippy $(API_CHECK) --all-targets -- -D warnings
-	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/run .ci/step .ci/summary .ci/wheel .ci/runners .ci/api/rustdoc-json \
+	$(STEP) 'format of the madsim cluster' cargo fmt --manifest-path crates/bench/madsim/Cargo.toml --check
+	$(STEP) 'clippy on the madsim cluster' env RUSTFLAGS='--cfg madsim' cargo clippy $(MADSIM) -- -D warnings
+	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/run .ci/step .ci/summary .ci/train .ci/wheel .ci/runners .ci/api/rustdoc-json \
 		crates/playground/build $(addprefix crates/clients/,*/machine/test */store/test java/test go/lab/test go/netrpc/test go/machine/starter/build.sh)
 doc: ## build the API documentation
 	RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps
@@ -64,12 +67,9 @@ fuzz: ## five minutes of the campaigns
 	$(WHITEWATER) fuzz scenarios/campaign --for 5m
 
 ##@ Builds
-fast: ## a profile-guided build in target/fast/dist, about an eighth faster
-	rustup component add llvm-tools
-	CARGO_ENCODED_RUSTFLAGS="-Cprofile-generate=$(FAST)" cargo build --profile dist --package whitewater-cli --target-dir "$(FAST)"
-	LLVM_PROFILE_FILE="$(FAST)/seen.profraw" "$(FAST)/dist/whitewater" fuzz scenarios/campaign --seeds 100 --report-dir "$(FAST)"
-	"$$(rustc --print target-libdir)/../bin/llvm-profdata" merge "$(FAST)/seen.profraw" -o "$(FAST)/seen.profdata"
-	CARGO_ENCODED_RUSTFLAGS="-Cprofile-use=$(FAST)/seen.profdata" cargo build --profile dist --package whitewater-cli --target-dir "$(FAST)"
+fast: ## a profile-guided build in target/fast/dist, as in a release
+	.ci/train "$(FAST)" --profile dist
+	CARGO_ENCODED_RUSTFLAGS="-Cprofile-use=$(FAST)/whitewater.profdata" cargo build --profile dist --package whitewater-cli --target-dir "$(FAST)"
 wheel: ## a Python wheel with the command, the Python clients and the manual, in target/wheels
 	python3 -m pip wheel --no-deps --wheel-dir $(TARGET)/wheels .
 playground: ## the static site in target/playground; needs the Rust target wasm32-unknown-unknown

@@ -23,7 +23,9 @@ paper: ## reproduce figure 16 of the Raft paper, and write the report
 	cargo run --profile dist --package whitewater-bench --features paper --example paper
 bench: ## measure speed, time per bug and scaling, and write the report
 	cargo build --profile dist --package whitewater-cli
+	RUSTFLAGS='--cfg madsim' cargo build --release $(MADSIM)
 	cargo bench --package whitewater-bench --features raft-rs,bench-turmoil --bench speed -- --report-dir $(CURDIR)/reports \
+		--madsim $(abspath $(TARGET))/madsim/release/madsim-cluster \
 		--command $(abspath $(TARGET))/dist/whitewater "$$(date +%F)" "$$(rustc --version)" "$$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)"
 bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go, Java and cc
 	cargo build --profile dist --package whitewater-cli

@@ -12,6 +12,8 @@ use whitewater_systems::bugs::BUGS;
 /// The first seed of each attempt. The campaigns were tuned on low seeds, which would bias the measurement.
 pub(crate) const FIRST_SEEDS: [u64; 3] = [1_000_000_001, 2_000_000_001, 3_000_000_001];
 
+const LISTED_BUG_COUNT: usize = 5;
+
 /// For each planted bug, the seconds of each attempt. An attempt that missed the bug took forever.
 pub(crate) struct DetectionTimes(Vec<(&'static str, [f64; FIRST_SEEDS.len()])>);
 
@@ -43,14 +45,17 @@ impl DetectionTimes {
             "Elapsed time of `whitewater test --bug BUG --fail-fast --no-shrink -j 1` in an empty folder, with the default profile. \
              It includes starting the command, and saving and explaining the failure. Each bug has one attempt with each \
              `--first-seed` of {FIRST_SEEDS:?}, away from the seeds used to design the campaigns. An attempt that passes counts as \
-             infinitely long, so no bug is left out of the median. [The zoo](zoo.md) runs more seeds."
+             infinitely long, so no bug is left out of the median. The table has the {LISTED_BUG_COUNT} slowest, and \
+             [the zoo](zoo.md) lists every bug."
         );
         let mut table = Table::new(
             "Time to find a planted bug",
             &description,
             &["bug", "median s", "attempts that found it"],
         );
-        for (bug, attempts) in &self.0 {
+        let mut bugs = self.0.clone();
+        bugs.sort_by(|(_, a), (_, b)| percentile(b, 50).total_cmp(&percentile(a, 50)));
+        for (bug, attempts) in bugs.iter().take(LISTED_BUG_COUNT) {
             table.add_row([
                 (*bug).to_owned(),
                 format_seconds(percentile(attempts, 50)),

@@ -7,7 +7,7 @@
 //! | seeds per second | `campaign` |
 //! | simulator overhead, and third-party Raft libraries | `overhead` |
 //! | the node without the simulator, compared with raft-rs | `node` |
-//! | the same Raft library on another simulator | `turmoil_cluster` |
+//! | the same Raft library on other simulators | `simulators`, `turmoil_cluster`, `bare_node` |
 //! | cost per event as one parameter grows | `scaling` |
 //! | heap size and allocations | `memory` |
 //! | the workloads | `plans` |
@@ -17,6 +17,8 @@
 //!
 //! `make bench` runs this benchmark and writes `reports/performance.md`.
 
+#[cfg(feature = "bench-turmoil")]
+mod bare_node;
 mod campaign;
 mod detection;
 mod figure_8;
@@ -28,6 +30,8 @@ mod plans;
 mod plot;
 mod report;
 mod scaling;
+#[cfg(feature = "bench-turmoil")]
+mod simulators;
 mod table;
 mod timing;
 #[cfg(feature = "bench-turmoil")]
@@ -59,7 +63,7 @@ fn main() {
     #[cfg(feature = "raft-rs")]
     add_table(node::commit_throughput_table());
     #[cfg(feature = "bench-turmoil")]
-    add_table(overhead::compare_simulators());
+    add_table(simulators::comparison_table(arguments.madsim.as_deref()));
     let sweeps = [
         scaling::sweep_cluster_size(),
         scaling::sweep_log_length(),
@@ -97,6 +101,8 @@ struct BenchArguments {
     report_dir: Option<PathBuf>,
     /// The absolute path of the `whitewater` executable. By default, it is looked up in `PATH`.
     command: Option<PathBuf>,
+    /// The absolute path of the program in `crates/bench/madsim`.
+    madsim: Option<PathBuf>,
     /// Descriptions of the date and the machine, which are printed in the performance report.
     environment_notes: Vec<String>,
 }
@@ -109,6 +115,7 @@ impl BenchArguments {
             match arg.as_str() {
                 "--report-dir" => arguments.report_dir = args.next().map(PathBuf::from),
                 "--command" => arguments.command = args.next().map(PathBuf::from),
+                "--madsim" => arguments.madsim = args.next().map(PathBuf::from),
                 _ => arguments.environment_notes.push(arg),
             }
         }

@@ -117,11 +117,25 @@ fn thread_cpu_time() -> Option<Duration> {
 
 /// Runs the cases round-robin for `rounds` rounds, and returns the fastest measurement of each.
 pub(crate) fn measure_interleaved(bench_cases: &mut [BenchCase], rounds: usize) -> Vec<Measurement> {
+    measure_with(CpuTimer::start, bench_cases, rounds)
+}
+
+/// The same in wall-clock time, for cases that start a process.
+#[cfg(feature = "bench-turmoil")]
+pub(crate) fn measure_elapsed(bench_cases: &mut [BenchCase], rounds: usize) -> Vec<Measurement> {
+    measure_with(|| CpuTimer { start_cpu_time: None, ..CpuTimer::start() }, bench_cases, rounds)
+}
+
+fn measure_with(
+    start_timer: fn() -> CpuTimer,
+    bench_cases: &mut [BenchCase],
+    rounds: usize,
+) -> Vec<Measurement> {
     let mut fastest_per_case =
         vec![Measurement { event_count: 0, elapsed: Duration::MAX }; bench_cases.len()];
     for _ in 0..rounds {
         for (bench_case, fastest) in bench_cases.iter_mut().zip(&mut fastest_per_case) {
-            let timer = CpuTimer::start();
+            let timer = start_timer();
             let event_count = (bench_case.run_once)();
             let elapsed = timer.elapsed();
             if elapsed < fastest.elapsed {
