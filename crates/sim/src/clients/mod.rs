@@ -476,6 +476,7 @@ impl Clients {
         let session = &mut self.sessions[session_id as usize];
         self.clients[session.client as usize].presumed_leader = to;
         (session.target, session.attempt_count) = (to, session.attempt_count + 1);
+        session.is_relayed = false;
         session.deadline = session.timeout.map_or(Nanos::MAX, |timeout| now.saturating_add(timeout));
         let read_only = session.operation.is_some_and(Operation::is_read);
         Request { command: Command::new(session_id, session.last_serial), to, read_only }

@@ -128,6 +128,18 @@ impl Clients {
         self.next_node_in_turn(command.client()).map(|_| session.attempt_count)
     }
 
+    /// Notes that `node` passes the answer to `command` back, if the client waits there.
+    pub(crate) fn set_relay(&mut self, command: Command, node: NodeId) {
+        if let Some(session) = self.sessions.get_mut(command.client() as usize) {
+            session.is_relayed |= session.is_waiting_for(command) && session.target == node;
+        }
+    }
+
+    pub(crate) fn relay_of(&self, command: Command) -> Option<NodeId> {
+        let session = self.sessions.get(command.client() as usize)?;
+        (session.is_relayed && session.is_waiting_for(command)).then_some(session.target)
+    }
+
     fn continue_search(
         &mut self,
         session_id: u32,

@@ -29,6 +29,8 @@ pub(super) struct Session {
     pub redirect_count: u8,
     /// The node that the operation was last sent to.
     pub target: NodeId,
+    /// Whether that node has forwarded the operation, and passes the answer back.
+    pub is_relayed: bool,
     /// The last node tried in round-robin order. Retries use this order if the run changes membership.
     pub round_robin_node: u8,
     /// When the operation was first sent.

@@ -83,7 +83,13 @@ impl Environment {
             return self.checks.on_response(at, command, 0, None);
         }
         self.clients.record_response(from, command, response);
-        let Some(delay) = self.client_latency(command, from, true) else {
+        let (mut sender, mut first_hop) = (from, Some(0));
+        if let Response::Succeeded { read_at_index: Some(_), .. } = response
+            && let Some(relay) = self.clients.relay_of(command).filter(|relay| *relay != from)
+        {
+            (sender, first_hop) = (relay, self.delay_to_relay(command, from, relay));
+        }
+        let Some((first_hop, delay)) = first_hop.zip(self.client_latency(command, sender, true)) else {
             return self.trace_node_event(
                 from,
                 RecordKind::AnswerLost,
@@ -91,8 +97,8 @@ impl Environment {
             );
         };
         let response_slot = self.responses.allocate();
-        self.responses[response_slot] = Some(ResponseInFlight { command, from, response });
-        self.schedule(delay, ScheduledEvent::DeliverResponse(response_slot));
+        self.responses[response_slot] = Some(ResponseInFlight { command, from: sender, response });
+        self.schedule(delay.saturating_add(first_hop), ScheduledEvent::DeliverResponse(response_slot));
     }
 
     /// Records a client's new operation. Needed even with checks disabled, because the state machines

@@ -4,6 +4,7 @@ use crate::environment::Environment;
 use crate::net::network::SendOutcome;
 use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::draws::mix;
 use whitewater_scenario::internal::Geography;
 use whitewater_scenario::text::nodes_in_mask;
 
@@ -54,6 +55,30 @@ impl Environment {
         }
         let links = if is_response { (node.bit(), *local_nodes) } else { (*local_nodes, node.bit()) };
         let outcome = SendOutcome::Arrives { delay, duplicate_delay: None };
+        self.delay_with_slowdowns(links, outcome, random_bits)
+    }
+
+    /// The delay of an answer to the node that has forwarded its request; `None` if it gets no further.
+    #[cold]
+    pub(super) fn delay_to_relay(&self, command: Command, from: NodeId, relay: NodeId) -> Option<Nanos> {
+        let process = &self.processes[relay.slot()];
+        if !process.is_up || process.is_paused || self.interceptor.blocks_all_messages(from, relay) {
+            return None;
+        }
+        let random_bits = mix(self.clients.draw_network_bits(command, true), from.bit());
+        self.delay_with_slowdowns(
+            (from.bit(), relay.bit()),
+            self.network.carry(from, relay, random_bits),
+            random_bits,
+        )
+    }
+
+    fn delay_with_slowdowns(
+        &self,
+        links: (u64, u64),
+        outcome: SendOutcome,
+        random_bits: u64,
+    ) -> Option<Nanos> {
         match self.slowdowns.degrade(links, outcome, (self.now, self.connections.are_enabled()), random_bits)
         {
             SendOutcome::Arrives { delay, .. } => Some(delay),

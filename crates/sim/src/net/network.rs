@@ -148,6 +148,17 @@ impl Network {
         (outcome, link.last_sent_sequence)
     }
 
+    /// The delay on a link of something that is no message of its own, and is not lost at random.
+    pub(crate) fn carry(&self, from: NodeId, to: NodeId, random_bits: u64) -> SendOutcome {
+        let link = &self.links[from.slot() * self.node_count + to.slot()];
+        let plan = &self.link_plans[usize::from(link.plan_index)];
+        if self.is_cut(from, to) {
+            SendOutcome::Cut
+        } else {
+            draw_send_outcome(random_bits, plan, link.latency_scale_ppm, true)
+        }
+    }
+
     /// Random bits for the latest message of this kind on a link, independent of those that `send` has used.
     pub(crate) fn extra_random_bits(&self, from: NodeId, to: NodeId, kind: Kind) -> u64 {
         let link = &self.links[from.slot() * self.node_count + to.slot()];

@@ -83,6 +83,16 @@ fn resumed_followers_reelect_their_leader_at_once_only_in_consul() {
 }
 
 #[test]
+fn forwarded_read_returns_through_the_follower() {
+    for preset in [ETCD, CONSUL] {
+        // Three round trips of 80 ms: to the follower, from there to the leader, and from there to a quorum.
+        let reader = r#"count: 1, think: "50ms", reads: 1, timeout: "2s", region: "a", node: "n2""#;
+        let waits = measure("longest_outage", &format!("{preset}, {REGIONS}"), reader, &[r#"do: "heal""#]);
+        assert!((240..=260).contains(&waits[7]), "{waits:?}");
+    }
+}
+
+#[test]
 fn graceful_stop_is_brief_only_with_a_transfer() {
     let stop = [r#"do: { stop: { node: "leader" } }, for: "8s""#];
     assert_median_outage(0..=100, ETCD, "", &stop);

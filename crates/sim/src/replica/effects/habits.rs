@@ -31,6 +31,12 @@ impl<R: Replica> Effects<'_, R> {
         self.environment.clients.cancellable_attempt(command)
     }
 
+    /// Makes another node's answer to this read reach the client through this node, which forwards the read.
+    #[doc(hidden)]
+    pub fn relay_answer(&mut self, command: Command) {
+        self.environment.clients.set_relay(command, self.node);
+    }
+
     /// Returns true if a call to `peer` fails at once, because its machine answers but its process has exited.
     #[doc(hidden)]
     #[must_use]

@@ -1,5 +1,5 @@
 //! `forward`: any node accepts a request. It holds the request until it knows a leader, passes it on, and replies when it
-//! applies the entry. The leader itself answers a read that needs no entry.
+//! applies the entry. The leader answers a read that needs no entry, and the answer returns the same way.
 //!
 //! A product recognises its entry by a request ID in it. Entries here have no room for one, so the leader reports the index.
 
@@ -299,6 +299,7 @@ impl Server {
                 None
             } else {
                 self.relay(leader, Relayed::Request { command, read_only }, effects);
+                effects.relay_answer(command);
                 (!(read_only && self.uses_read_index)).then_some(Stage::Submitted)
             };
             if let Some(stage) = stage {
