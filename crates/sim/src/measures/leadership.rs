@@ -27,7 +27,10 @@ pub(crate) struct Delivery {
 pub(super) enum Stop {
     Crash,
     Pause,
+    /// It has learned of a higher term.
     StepDown,
+    /// It gives up within its own term.
+    Resignation,
 }
 
 /// The winner of the latest election.
@@ -93,7 +96,8 @@ impl LeadershipTracker {
 
     /// Records that a node's role or term has changed.
     pub(super) fn on_role_change(&mut self, at: At, old_role: Role, role: Role, term: Term) {
-        self.on_stop(at.node, at.time, Stop::StepDown);
+        let is_same_term = self.leader.is_some_and(|leader| leader.term == term);
+        self.on_stop(at.node, at.time, if is_same_term { Stop::Resignation } else { Stop::StepDown });
         match role {
             Role::Follower => {}
             Role::Candidate => {
@@ -247,13 +251,12 @@ impl LeadershipTracker {
     /// When the cluster lost its leader, given that it has. `None` before the first election.
     fn leader_lost_at(&self, now: Nanos) -> Option<Nanos> {
         let last_contact = self.last_contact(now)?;
-        let was_still_leading = |&(time, stop): &(Nanos, Stop)| {
-            if stop != Stop::StepDown {
-                self.first_new_candidate.is_none_or(|start| start >= time)
-            } else {
-                // After so long, stepping down is the result of having been lost, as with CheckQuorum.
-                time - last_contact < self.timeouts.0
-            }
+        let was_still_leading = |&(time, stop): &(Nanos, Stop)| match stop {
+            Stop::Crash | Stop::Pause => self.first_new_candidate.is_none_or(|start| start >= time),
+            // After so long, the higher term is the result of having been lost.
+            Stop::StepDown => time - last_contact < self.timeouts.0,
+            // So is CheckQuorum, however short its timeout. A leader that leaves for another reason was just in contact.
+            Stop::Resignation => false,
         };
         Some(
             self.stop_since_last_contact(now)

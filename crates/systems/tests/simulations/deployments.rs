@@ -93,6 +93,14 @@ fn forwarded_read_returns_through_the_follower() {
 }
 
 #[test]
+fn failover_starts_at_the_cut_although_the_leader_resigns_early() {
+    let [cut, crash] = ["isolate", "crash"].map(|action| {
+        measure("failover_time", CONSUL, WRITER, &[&format!(r#"do: {{ {action}: {{ node: "n1" }} }}"#)])[7]
+    });
+    assert!(cut.abs_diff(crash) < 150, "{cut} {crash}");
+}
+
+#[test]
 fn graceful_stop_is_brief_only_with_a_transfer() {
     let stop = [r#"do: { stop: { node: "leader" } }, for: "8s""#];
     assert_median_outage(0..=100, ETCD, "", &stop);

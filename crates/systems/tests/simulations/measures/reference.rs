@@ -141,6 +141,7 @@ impl Trace<'_> {
             elections
                 .extend(start.map(|start| winner.map_or(self.plan.run_for, |winner| winner.time) - start));
             let lost_at = stop.filter(|stop| match stop.what {
+                RecordKind::Became(_) if stop.term == self.records[reign.elected].term => false,
                 RecordKind::Became(_) => stop.time - last_contact < self.plan.timing.election_timeout_min,
                 _ => self.new_candidate(since_contact..reign.end).is_none_or(|time| time >= stop.time),
             });
