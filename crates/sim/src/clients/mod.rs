@@ -130,7 +130,6 @@ pub(crate) struct Clients {
     first_active_client: u32,
     pub request_tracker: RequestTracker,
     scripted_writer: Option<u32>,
-    completed_operation_count: u64,
     pending_operation_count: u32,
 }
 
@@ -150,8 +149,7 @@ impl Clients {
         self.sessions.clear();
         self.request_tracker.reset(node_count);
         (self.node_count, self.scripted_writer) = (node_count, None);
-        (self.completed_operation_count, self.pending_operation_count, self.retries_round_robin) =
-            (0, 0, false);
+        (self.pending_operation_count, self.retries_round_robin) = (0, false);
         self.start_workload_clients(keys);
     }
 
@@ -201,11 +199,6 @@ impl Clients {
     /// How many clients there are.
     pub(crate) fn count(&self) -> u32 {
         self.clients.len() as u32
-    }
-
-    /// The number of operations, over all clients, that have received their result.
-    pub(crate) fn completed_operation_count(&self) -> u64 {
-        self.completed_operation_count
     }
 
     /// The number of operations that are still waiting for a response.
@@ -365,7 +358,6 @@ impl Clients {
             return None;
         }
         self.end_operation(command.client());
-        self.completed_operation_count += 1;
         let client = &mut self.clients[client_id as usize];
         client.presumed_leader = if stays { target } else { responder };
         if backs_off {

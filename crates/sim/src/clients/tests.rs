@@ -27,7 +27,7 @@ fn open_loop_client_opens_new_session_only_when_all_sessions_are_busy() {
     clients.complete_operation(first.request.command, NodeId(0), 0, 0).expect("it waits");
     let third_command = start_operation(&mut clients, 0, 20 * MS).request.command;
     assert_eq!((third_command.client(), third_command.serial()), (first.request.command.client(), 2));
-    assert_eq!((clients.completed_operation_count(), clients.pending_operation_count()), (1, 2));
+    assert_eq!(clients.pending_operation_count(), 2);
 }
 
 #[test]

@@ -278,7 +278,7 @@ impl Environment {
 
     /// Ends the measures, at the end of `run_for` or of a run that did not get there.
     pub(crate) fn stop_measuring(&mut self) {
-        self.metrics.stop(self.now, self.clients.completed_operation_count());
+        self.metrics.stop(self.now);
     }
 
     /// The current time, and the current step of `node`.

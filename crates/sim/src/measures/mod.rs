@@ -140,13 +140,12 @@ impl RunMetrics {
         }
     }
 
-    /// Stops measuring, unless that has happened. `response_count` is the number of responses so far.
-    pub(crate) fn stop(&mut self, now: Nanos, response_count: u64) {
+    /// Stops measuring, unless that has happened.
+    pub(crate) fn stop(&mut self, now: Nanos) {
         if std::mem::take(&mut self.is_collecting) {
             self.leadership.finish(now, self.outages.has_waiting_clients());
             self.outages.finish(now);
-            let per_second = (u128::from(response_count) * 1_000_000_000).checked_div(u128::from(now));
-            self.throughput.add(per_second.unwrap_or(0) as u64);
+            self.throughput.add(self.outages.answers_per_second(now));
         }
     }
 

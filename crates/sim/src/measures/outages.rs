@@ -56,6 +56,8 @@ pub(crate) struct OutageTracker {
     /// When faults first left no quorum during the start-up.
     pub blocked_at: Option<Nanos>,
     pub had_requests: bool,
+    /// How many requests that were first sent after the start-up have been answered.
+    answer_count: u64,
     /// Whether an outage above the threshold was cut off by the end of the run.
     pub ends_in_outage: bool,
     threshold: Nanos,
@@ -153,6 +155,10 @@ impl OutageTracker {
     }
 
     pub(super) fn on_answer(&mut self, session: u32, is_read: bool, now: Nanos) {
+        // The backlog of the start-up would raise the throughput above what the clients offer.
+        let wait = self.waits.get(session as usize).copied().flatten();
+        self.answer_count +=
+            u64::from(wait.is_some_and(|wait| wait.sent_at >= self.measured_from.unwrap_or(0)));
         let group = self.group_of(session);
         if let Some(start) = self.end_wait(session) {
             self.latencies.add(start..now);
@@ -213,6 +219,11 @@ impl OutageTracker {
             }
         }
         self.outage_start = self.has_waiting_clients().then_some(now);
+    }
+
+    pub(super) fn answers_per_second(&self, now: Nanos) -> u64 {
+        let measured_time = now - self.measured_from.unwrap_or(0);
+        (u128::from(self.answer_count) * 1_000_000_000).checked_div(measured_time.into()).unwrap_or(0) as u64
     }
 
     /// Counts whatever is unfinished with the time that it has taken.

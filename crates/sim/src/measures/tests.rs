@@ -88,7 +88,7 @@ fn isolated_candidate_is_not_an_election() {
     script.becomes(0, Role::Candidate, 4, 200);
     script.heartbeat(4, &[1, 2], 950);
     script.becomes(0, Role::Candidate, 5, 990);
-    script.metrics.stop(1_000 * MS, 0);
+    script.metrics.stop(1_000 * MS);
     assert_eq!([script.result("election_time"), script.result("failover_time")], [(0, None); 2]);
 }
 
@@ -171,7 +171,7 @@ fn unfinished_election_and_failover_count_until_the_end() {
     let mut script = Script::with_leader();
     script.metrics.on_crash(NodeId(4), 100 * MS);
     script.becomes(0, Role::Candidate, 4, 300);
-    script.metrics.stop(1_000 * MS, 0);
+    script.metrics.stop(1_000 * MS);
     let results = ["election_time", "failover_time", "replacement_time"].map(|name| script.result(name));
     assert_eq!(results, [(1, Some(700)), (1, Some(900)), (1, Some(900))]);
 }
@@ -197,7 +197,7 @@ fn answered_read_ends_an_outage_only_if_no_write_is_waiting() {
         script.asks(0, other_is_read, 0);
         script.asks(1, true, 0);
         script.metrics.on_answer(1, true, 400 * MS);
-        script.metrics.stop(700 * MS, 1);
+        script.metrics.stop(700 * MS);
         script.result("longest_outage").1
     };
     assert_eq!([longest_outage(false), longest_outage(true)], [Some(700), Some(400)]);
@@ -209,7 +209,7 @@ fn start_up_is_left_out_unless_faults_delay_it_or_it_never_ends() {
         let mut script = Script::new();
         script.asks(0, false, 50);
         event(&mut script);
-        script.metrics.stop(1_000 * MS, 0);
+        script.metrics.stop(1_000 * MS);
         script.result("downtime").1
     };
     assert_eq!(downtime(|_| {}), Some(950));
@@ -230,11 +230,15 @@ fn start_up_is_left_out_unless_faults_delay_it_or_it_never_ends() {
 #[test]
 fn metrics_record_no_samples_after_the_fault_phase_ends() {
     let mut script = Script::with_leader();
+    for time in 1..=7 {
+        script.asks(0, false, time);
+        script.metrics.on_answer(0, false, time * MS);
+    }
     script.asks(0, false, 500);
-    script.metrics.stop(2_000 * MS, 7);
+    script.metrics.stop(2_000 * MS);
     script.metrics.on_answer(0, false, 3_000 * MS);
     let results = ["unavailability", "commit_latency", "throughput"].map(|name| script.result(name));
-    assert_eq!(results, [(1, Some(1_500)), (1, Some(1_500)), (1, Some(3))]);
+    assert_eq!(results, [(1, Some(1_500)), (8, Some(1_500)), (1, Some(3))]);
 }
 
 #[test]

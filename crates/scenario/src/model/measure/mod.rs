@@ -81,7 +81,9 @@ impl Measure {
             }
             Self::CommitLatency => "Time from a client request to its response, including retries.",
             Self::Unavailability => "The length of each outage that is longer than `outage_threshold`.",
-            Self::Throughput => "Client responses per second before recovery begins; one value per run.",
+            Self::Throughput => {
+                "Answered requests per second after the start-up, rounded down; one value per run."
+            }
         }
     }
 

@@ -11,6 +11,7 @@ struct Request {
     is_read: bool,
     /// Its first attempt after the first election.
     counts_from: Option<Nanos>,
+    is_from_start_up: bool,
     answered_at: Option<Nanos>,
     /// When it was answered or abandoned, or the end of `run_for`.
     waits_until: Nanos,
@@ -27,7 +28,9 @@ pub(super) fn samples(plan: &Plan, verdict: &Verdict, threshold: Nanos) -> BTree
         let end_of_outage = || outages.iter().map(|(_, end)| *end).find(|end| *end >= request.waits_until);
         Some(request.answered_at.or_else(end_of_outage)? - request.counts_from?)
     };
-    let answer_count = requests.iter().filter(|request| request.answered_at.is_some()).count() as u64;
+    let answer_count =
+        requests.iter().filter(|request| request.answered_at.is_some() && !request.is_from_start_up).count()
+            as u64;
     let is_waiting_at_end = requests.iter().any(|request| request.waits_until == plan.run_for);
     let mut samples = Trace { plan, records: &records }.leadership_samples(is_waiting_at_end);
     samples.extend([
@@ -35,14 +38,21 @@ pub(super) fn samples(plan: &Plan, verdict: &Verdict, threshold: Nanos) -> BTree
         ("downtime", vec![long_outages.iter().sum()]),
         ("unavailability", long_outages),
         ("commit_latency", requests.iter().filter_map(latency).collect()),
-        ("throughput", vec![answer_count * 1_000_000_000 / plan.run_for]),
+        ("throughput", vec![answer_count * 1_000_000_000 / (plan.run_for - first_election(&records))]),
     ]);
     samples
 }
 
+fn first_election(records: &[Record]) -> Nanos {
+    records
+        .iter()
+        .find(|record| record.what == RecordKind::Became(Role::Leader))
+        .expect("a leader is elected")
+        .time
+}
+
 fn requests(plan: &Plan, verdict: &Verdict, records: &[Record]) -> Vec<Request> {
-    let first_election = records.iter().find(|record| record.what == RecordKind::Became(Role::Leader));
-    let start = first_election.expect("a leader is elected").time;
+    let start = first_election(records);
     let mut by_request = BTreeMap::<_, Vec<&Record>>::new();
     let is_of_client = |record: &&Record| {
         matches!(record.what, RecordKind::Asked | RecordKind::AskedAgain | RecordKind::Answered)
@@ -65,6 +75,7 @@ fn requests(plan: &Plan, verdict: &Verdict, records: &[Record]) -> Vec<Request> 
         Request {
             is_read: operation.operation.is_read(),
             counts_from: attempts.find(|time| *time >= start),
+            is_from_start_up: events[0].time < start,
             answered_at,
             waits_until: answered_at.or(abandoned_at).unwrap_or(plan.run_for),
         }
