@@ -104,6 +104,12 @@ fn missed_bound_names_the_worst_seed_and_its_command_reproduces_the_value() {
 }
 
 #[test]
+fn run_that_misses_a_bound_prints_its_trace() {
+    let (code, text, _) = run_in(&folder_with("measures-trace", CRASH), "run a.json --trace full");
+    assert!(code == 3 && text.contains("RequestVote"), "{text}");
+}
+
+#[test]
 fn page_and_explanation_of_a_missed_bound_give_the_measured_outage() {
     let folder = folder_with("measures-explained", CRASH);
     let json: Value = serde_json::from_str(&run_in(&folder, "run a.json --format json").1).unwrap();

@@ -231,14 +231,19 @@ fn compare_column(rows: &[Row<'_>], column: Column) -> Vec<Cell> {
         .iter()
         .min_by(|a, b| a.0.total_cmp(&b.0))
         .filter(|_| contenders.len() > 1 && column.has_noise());
+    let differences = |row: &Row<'_>, other: &Row<'_>| {
+        let pairs = row.group_values(column).zip(other.group_values(column));
+        Vec::from_iter(pairs.filter_map(|(value, other_value)| Some(sign * (value? - other_value?))))
+    };
     let is_best = |row: &Row<'_>| {
-        let (cost, &(best_cost, best_row)) = cost(row).zip(best)?;
-        let pairs = row.group_values(column).zip(best_row.group_values(column));
-        let differences =
-            Vec::from_iter(pairs.filter_map(|(value, best_value)| Some(sign * (value? - best_value?))));
+        let (cost, &(_, best_row)) = cost(row).zip(best)?;
         let resolution = if column.percent.is_some() { PERCENTILE_RESOLUTION * cost.abs() } else { 0.0 };
-        let is_worse = cost - best_cost > resolution && noise::is_above_noise(&differences, contenders.len());
-        (differences.len() >= noise::MIN_GROUPS).then_some(!is_worse)
+        // The best row may be so noisy that only another one shows this row to be worse.
+        let is_worse = contenders.iter().any(|(other_cost, other)| {
+            cost - other_cost > resolution
+                && noise::is_above_noise(&differences(row, other), contenders.len())
+        });
+        (differences(row, best_row).len() >= noise::MIN_GROUPS).then_some(!is_worse)
     };
     let cell = |row: &Row<'_>| Cell {
         value: row.value(column),

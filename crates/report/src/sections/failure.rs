@@ -278,7 +278,13 @@ pub(crate) fn missed_bounds(subject: &Subject, summary: &Summary) -> Vec<MissedB
         MissedBound {
             result,
             worst_run: run.map(|run| {
-                format!("worst is seed {}, with {}", run.seed, bound.measure.format_value(run.value))
+                let percentile =
+                    if bound.percent < 100 { format!("a p{} of ", bound.percent) } else { String::new() };
+                format!(
+                    "worst is seed {}, with {percentile}{}",
+                    run.seed,
+                    bound.measure.format_value(run.value)
+                )
             }),
             command: run
                 .map_or_else(|| subject.rerun_all_command(), |run| subject.rerun_command(run.seed, "")),

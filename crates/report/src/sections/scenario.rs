@@ -86,9 +86,8 @@ pub fn scenario_result_with_logs(
     log_source: LogSource<'_>,
 ) -> StyledText {
     let mut output = StyledText::new();
-    if let (ScenarioStatus::Held, Some(verdict)) =
-        (summary.evaluate(&subject.scenario).status(), &summary.only)
-    {
+    // A failed run's trace is in its failure section. A missed bound fails the scenario, but not the run.
+    if let Some(verdict) = summary.only.as_ref().filter(|verdict| verdict.outcome() == Outcome::Held) {
         output.append(passed_run_trace(subject, verdict, trace_mode, log_source));
     }
     let shows_result_line = match verbosity {
