@@ -36,6 +36,11 @@ class Shifted(Raft):
             super().restore(snapshot)
 
 
+class FailsAfterWrite(Raft):
+    def count_votes(self) -> None:
+        raise RuntimeError("the new term is written")
+
+
 class Wrapped(Raft):
     """Applies only commands, ends its snapshots at a command, and retains their last entry."""
 
@@ -149,6 +154,7 @@ def main() -> None:
         "run election/first-leader --seed 1 --trace full --set expect=[] --set settle=false "
         '--set timeline=[{"at":"1ms","do":{"timeout":{"node":"n2"}}}]'
     )
+    check("fails", forced, 1, "the new term is written")
     check("own", forced, 0, "election timeout")
     check("unforceable", forced, 2, "`timeout` has no effect")
     check("unforceable", "explore", 2, "`timeout` has no effect")
@@ -165,6 +171,8 @@ if __name__ == "__main__":
         play(Shifted, options=["snapshot_every"], index_offset=OFFSET)
     elif VARIANT == "helped":
         play(Helped, options=["snapshot_every"], message_references=True, time_scale=TIME_SCALE, interleave_runs=True)
+    elif VARIANT == "fails":
+        play(FailsAfterWrite)
     elif VARIANT == "own":
         play(Passive, election_timer="own")
     elif VARIANT == "unforceable":

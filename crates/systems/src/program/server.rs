@@ -212,10 +212,13 @@ impl ProgramNode {
             self.apply_no_ops(None, response.state.as_ref(), effects);
             match (response.state, self.written_term.take()) {
                 (Some(state), _) => self.update_state(state),
-                (None, Some(term)) if term != self.observation.term => fail_step(format!(
-                    "the response writes term {term} but the node last reported term {}; include `state`",
-                    self.observation.term
-                )),
+                // A step that has failed reports no state, and its own message says more.
+                (None, Some(term)) if term != self.observation.term && response.panic.is_none() => {
+                    fail_step(format!(
+                        "the response writes term {term} but the node last reported term {}; include `state`",
+                        self.observation.term
+                    ))
+                }
                 (None, _) => {}
             }
             if let Some(progress) = response.progress {
