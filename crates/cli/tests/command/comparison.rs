@@ -39,6 +39,20 @@ fn each_row_has_the_numbers_of_its_variant_run_alone() {
 }
 
 #[test]
+fn variant_that_another_clearly_beats_is_not_among_the_best() {
+    // The first variant has the lowest median, but is too noisy to be told from the others.
+    let variants =
+        r#"settle: false, clients: [{ count: 1, think: "200ms", reads: 0 }], disk: { sync: "1ms" }"#;
+    let latencies = r#"--vary 'network.latency={"uniform":["1ms",{"between":["1ms","40ms"]}]},"9ms","10ms"'"#;
+    let document =
+        json(&folder_with("compare-beaten", variants), &format!("run a.json --seeds 5 {latencies}"));
+    let is_best = |row: usize| {
+        document["comparison"]["variants"][row]["columns"]["commit_latency_p50"]["best"].as_bool()
+    };
+    assert_eq!([0, 1, 2].map(is_best), [true, true, false].map(Some));
+}
+
+#[test]
 fn table_tells_a_difference_from_noise() {
     let folder = folder_with("compare-noise", CRASH);
     for (options, expected) in [

@@ -15,7 +15,7 @@ use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_scenario::internal::ScenarioExt;
 use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::trace::NodeLog;
-use whitewater_sim::verdict::{ExpectationResult, Verdict};
+use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
 #[doc(hidden)]
 pub use crate::compat::scenario::*;

@@ -42,7 +42,7 @@ pub(crate) fn manual(args: &ManualArgs, global_args: &GlobalArgs, program: &str)
     } else {
         let contents = help::wrap(&manual.contents(), width);
         format!(
-            "Read a page with `{program} manual NAME`.\n{contents}\nThe files are in {}\n",
+            "Read a page with `{program} manual NAME`, or a linked report by its path.\n{contents}\nThe files are in {}\n",
             root.display()
         )
     };

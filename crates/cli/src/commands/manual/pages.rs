@@ -66,7 +66,7 @@ impl Manual {
     pub(super) fn find(&self, name: &str) -> Option<PathBuf> {
         let path = name.split('#').next()?.trim_start_matches("../");
         // The path comes first, because a report can have the same file name as a page.
-        self.linked_file(path).or_else(|| {
+        self.linked_file(path).or_else(|| self.linked_file(&format!("{path}.md"))).or_else(|| {
             let name = path.rsplit('/').next()?.trim_end_matches(".md");
             let name = ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |(_, page)| page);
             let mut entries = self.index.lines().filter_map(IndexEntry::parse);
@@ -88,8 +88,8 @@ impl Manual {
     pub(super) fn name_of_link(&self, page: &Path, link: &str) -> String {
         let path = link.split('#').next().unwrap_or(link);
         let Ok(target) = page.with_file_name(path).canonicalize() else { return link.to_owned() };
-        let name = target.file_stem().unwrap_or_default().to_string_lossy();
-        if self.find(&name).as_ref() == Some(&target) {
+        let mut names = self.index.lines().filter_map(IndexEntry::parse).map(|entry| entry.name);
+        if let Some(name) = names.find(|name| self.find(name).as_ref() == Some(&target)) {
             return format!("manual {name}");
         }
         target.strip_prefix(&self.root).unwrap_or(&target).to_string_lossy().replace('\\', "/")
