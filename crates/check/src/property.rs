@@ -314,9 +314,7 @@ impl Property {
             Self::LogOrder => {
                 "An operation takes effect in log order, after all that completed before it began."
             }
-            Self::Audit => {
-                "A node's log matches the changes it reported and, at startup, its durable log. Its snapshot ends at a real entry."
-            }
+            Self::Audit => "A node's log and snapshot match its reported changes and, at startup, its disk.",
             Self::PreVoteChangesNothing => {
                 "A PreVote request does not change the receiver's term, vote, role, log or election timer."
             }

@@ -11,6 +11,7 @@ use crate::checks::Checks;
 use crate::finding::statement::{Evidence, Statement};
 use crate::internal::exercised::OptionalCheck;
 use crate::markers::RareEvent;
+use crate::membership::Membership;
 use crate::observe::Observe;
 use crate::property::Property;
 use crate::state::logs::LogChange;
@@ -138,7 +139,7 @@ impl Checks {
             }
             let previous_last_index = memory_log.last_index();
             self.logs[at.node.slot()].recover_from_disk((index, term));
-            self.record_compacted_entries(at, index, term);
+            self.record_compacted_entries(at, index, term, replica.membership());
             return Some(LogChange { from_index: previous_last_index + 1, previous_last_index });
         };
         // The node compacted its own log, which changes no entry.
@@ -157,8 +158,14 @@ impl Checks {
     /// Passes to the Log Matching checker the entries up to `last_index` that a node appended and compacted
     /// in one step, so that other nodes can install the snapshot and later entries are still checked.
     /// Only a leader creates entries, so they all have one term. Their commands are known because they
-    /// were applied.
-    fn record_compacted_entries(&mut self, at: At, last_index: Index, term: Term) {
+    /// were applied, or are the node's new configuration, `members`.
+    fn record_compacted_entries(
+        &mut self,
+        at: At,
+        last_index: Index,
+        term: Term,
+        members: Option<Membership>,
+    ) {
         let memory_log = &self.logs[at.node.slot()].in_memory;
         let prefix_hashes =
             (1..=last_index).rev().map_while(|index| Some((index, memory_log.hash_at(index)?)));
@@ -166,7 +173,12 @@ impl Checks {
             .take_while(|&(index, prefix_hash)| self.log_matching.entry(index, prefix_hash).is_none())
             .collect();
         for (index, prefix_hash) in unobserved_entries.into_iter().rev() {
-            let command = self.first_applied(index).and_then(|first_apply| first_apply.command);
+            // A configuration is applied without its command, so only the hash tells it from a no-op.
+            let config = members.and_then(Membership::to_command).filter(|config| {
+                memory_log.hash_with_next_entry(index - 1, Entry { term, command: Some(*config) })
+                    == prefix_hash
+            });
+            let command = config.or_else(|| self.first_applied(index)?.command);
             self.log_matching.on_entry(at, index, Entry { term, command }, prefix_hash);
         }
     }

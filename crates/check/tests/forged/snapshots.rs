@@ -2,6 +2,7 @@
 
 use crate::harness::{Harness, append_ack, entries, entry, violation_lines};
 use whitewater_check::markers::Marker;
+use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::operation::Operation;
 use whitewater_check::property::Property;
@@ -378,6 +379,21 @@ fn single_node_may_append_commit_and_compact_in_one_step() {
             harness.assert_no_violation();
         }
     }
+}
+
+#[test]
+fn configuration_that_is_compacted_in_its_own_step_is_not_taken_for_a_no_op() {
+    let members = Membership::with_first_voters(1);
+    let log = [None, members.to_command()].map(|command| Entry { term: 1, command });
+    let mut harness = Harness::new(1);
+    harness.elect(1, 1, &[]);
+    harness.persist_log(1, 1, &log);
+    harness.persist_snapshot(1, (2, 1), &[]);
+    let node = harness.node(1);
+    (node.log, node.first_changed_index, node.last_included) = (log.to_vec(), Some(3), (2, 1));
+    node.members = Some(members);
+    harness.finish_step(1);
+    assert_eq!([1, 2].map(|index| harness.checks.entry_in_memory(NodeId(0), index)), log.map(Some));
 }
 
 #[test]

@@ -109,8 +109,10 @@ impl Explainer<'_> {
         time_point: Moment,
     ) -> String {
         let snapshot_index = self.recording.state(node, time_point).covered;
+        // A snapshot holds only the last of the configurations that it covers.
+        let in_snapshot = self.latest_config(node, snapshot_index, time_point);
         match self.config_source_index(node, members, time_point) {
-            Some(index) if index <= snapshot_index => {
+            Some(index) if in_snapshot == Some((index, members)) => {
                 format!("{members} from its snapshot at index {snapshot_index}")
             }
             Some(index) => format!("{members} from entry {index}"),
