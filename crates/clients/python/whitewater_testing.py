@@ -147,7 +147,7 @@ def _run_command(kind: str, subject: str, args: Sequence[str]) -> None:
     installed = tuple(os.path.join(prefix, "lib").lower() for prefix in (sys.prefix, sys.base_prefix))
     path = [os.path.abspath(folder) for folder in sys.path if not folder.lower().startswith(installed)]
     env = {"WHITEWATER_PYTHON": sys.executable, "WHITEWATER_SUBJECT": f"{test_id} {subject}"}
-    settings = _pytest_settings(file, root)
+    settings = {**_interpreter_settings(), **_pytest_settings(file, root)}
     env.update({"PYTEST_ADDOPTS": "", **settings})
     if settings:
         env["WHITEWATER_SETTING"] = " ".join(f"{name}={shlex.quote(value)}" for name, value in settings.items())
@@ -174,12 +174,19 @@ def _run_command(kind: str, subject: str, args: Sequence[str]) -> None:
         print(output, end="")
     if "pytest" in sys.modules:
         print("not tested: checks that fail without raising, as those of pytest-check and `subtests` do")
+    if _pytest_option("markexpr") or _pytest_option("keyword"):
+        print("not tested: setup that reads the value of -k or -m; the child processes get neither")
 
 
 def _shows_output() -> bool:
     """Whether pytest passes output on while a test runs, as with `-s`."""
+    return _pytest_option("capture", "no") in ("no", "tee-sys")
+
+
+def _pytest_option(name: str, default: str = "") -> object:
+    """None outside pytest."""
     frames = _runner_frames("_pytest.runner", "item")
-    return bool(frames) and frames[0].f_locals["item"].config.getoption("capture", "no") in ("no", "tee-sys")
+    return frames[0].f_locals["item"].config.getoption(name, default) if frames else None
 
 
 def _read_output(process: Popen[str], is_live: bool) -> str:
@@ -231,6 +238,16 @@ def _current_test() -> tuple[Path, str]:
         _fail(f"{name} calls Whitewater twice; give each call a test of its own, or parametrize the test")
     _last_test[:] = frames[:1]
     return Path(file).resolve(), name
+
+
+def _interpreter_settings() -> dict[str, str]:
+    """The environment variables that stand for the interpreter's options -O, -W and -X dev."""
+    values = {
+        "PYTHONOPTIMIZE": sys.flags.optimize,
+        "PYTHONWARNINGS": ",".join(sys.warnoptions),
+        "PYTHONDEVMODE": int(sys.flags.dev_mode),
+    }
+    return {name: str(value) for name, value in values.items() if value}
 
 
 def _pytest_settings(file: Path, root: Path) -> dict[str, str]:

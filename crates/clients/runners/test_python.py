@@ -107,6 +107,12 @@ def test_options_reach_the_children_and_the_replay(bank):
     bank.run(f"env {bank.replay_command(report)}", 1)
 
 
+def test_interpreter_options_reach_the_children(bank):
+    bank.edit(TEST, "():", "():\n    if not __debug__: Bank.restore = lambda self, data: None")
+    assert "PYTHONOPTIMIZE=1" in bank.run("python -O -m pytest", 1)
+    assert "not tested: setup that reads the value of -k" in bank.run("pytest -s -k machine")
+
+
 def test_known_failure_belongs_to_one_test(bank):
     bank.write("whitewater.toml", "profile.default = { machine_runs = 20, skip = ['machine/long-log', 'machine/clock'] }")
     bank.edit(TEST, "def test_machine():", "def test_other(): test_machine()\ndef test_machine():")

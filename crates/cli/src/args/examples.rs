@@ -140,7 +140,7 @@ Limits: 256 MiB, 50 million values, 64 levels of nesting.
 Exit codes:
   0  linearizable
   1  not linearizable
-  2  the file cannot be read
+  2  the file cannot be read, or the initial value is in doubt
   3  undecided within the budget
   4  nothing to check (no operations, or all failed)"#;
 

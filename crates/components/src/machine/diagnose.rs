@@ -109,7 +109,7 @@ fn from_symptom(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
         (Symptom::Retry { .. }, _) => RETRY,
         (Symptom::StaleIndex { .. }, _) => (
             "restore does not update the applied index in memory",
-            "Update it there. If it lags on purpose, report the one read at the start.",
+            "Update it there. If only a start needs it, have your test report the index that was loaded then.",
         ),
         (Symptom::AppliedIndex { .. }, _) => ("the stored index is not that of the last applied entry", ""),
         (Symptom::Invariant(_), CallKind::Start) if is_reference => {

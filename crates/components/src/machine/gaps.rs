@@ -65,7 +65,7 @@ pub(super) fn coverage_gaps(
             "retried commands; if they must take effect once, declare `deduplicates` in your test",
         ),
         // Under a test runner, the project key `old_machine` is ignored.
-        (!has_old_build, "upgrades of the state machine; pass --old-machine (to a test, in WHITEWATER_ARGS)"),
+        (!has_old_build, "upgrades of the state machine; pass --old-machine, or put it in WHITEWATER_ARGS"),
         (
             has_old_build && !declared.has_version_gate(),
             "rolling upgrades; declare `rolling_upgrades` in your test, and draw no new command while `upgrading`",

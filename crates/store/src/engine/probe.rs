@@ -136,8 +136,8 @@ pub fn untested_lines(declared: &Declarations) -> Vec<String> {
     // Such a compaction would repair a store whose log ends before its snapshot.
     if has_log && declared.revision >= REVISION && declared.compacts_after_open.is_none() {
         lines.push(
-            "a start that does not repeat an interrupted compaction, so that the log can end before the snapshot; \
-             if your node repeats none, declare `compacts_after_open` as false"
+            "a log that still ends before the snapshot after a restart; if your node does not compact the log at \
+             each start, declare `compacts_after_open` as false"
                 .to_owned(),
         );
     }

@@ -27,5 +27,5 @@ fn store_that_refuses_intact_files_has_no_cause() {
 #[ignore = "slow"]
 fn pass_names_the_compaction_that_it_repeats_at_startup() {
     let output = Project::new("evidence-gap", "segmented", 1).run(&["test", "--only", "store/crash"], 0);
-    assert_contains(&output, "not tested: a start that does not repeat an interrupted compaction");
+    assert_contains(&output, "not tested: a log that still ends before the snapshot");
 }

@@ -175,7 +175,7 @@ func (p *replica[M]) restore(r *request, out *response) error {
 	// A snapshot is sent again only if it is newer than the applied index.
 	if r.Again && p.calls.RequiresSnapshotIndex {
 		return fmt.Errorf("the stored applied index is below %d, that of the latest snapshot\n"+
-			"  the library cannot start; store and sync the index with every update and restore", r.Index)
+			"  the library cannot start; the index must be in each snapshot, and durable after a sync or a restore", r.Index)
 	}
 	data := newSnapshotReader(r)
 	restored := false

@@ -67,16 +67,7 @@ pub(super) fn find_subjects(files: &[SourceFile]) -> Vec<Subject<'_>> {
 }
 
 pub(super) fn addition(subject: &Subject<'_>, program: &str) -> Result<Addition, CliError> {
-    let template = match (subject.kind, subject.library) {
-        (Kind::Machine, Some(HASHICORP)) => template!("hashicorp-machine.go.txt"),
-        (Kind::Machine, Some(_)) => template!("dragonboat-machine.go.txt"),
-        (Kind::Machine, None) => template!("machine.go.txt"),
-        (Kind::Store, Some(_)) => template!("hashicorp-store.go.txt"),
-        (Kind::Store, None) => template!("store.go.txt"),
-        (Kind::Raft, Some(LAB)) => GO_LAB[0].1,
-        (Kind::Raft, Some(NET_RPC)) => template!("net-rpc-raft.go.txt"),
-        (Kind::Raft, _) => template!("raft.go.txt"),
-    };
+    let template = template_for(subject);
     let (text, folder) = (&subject.file.text, subject.file.folder());
     let package = package_name(text);
     let type_name = subject.type_name.unwrap_or("YourType");
@@ -95,12 +86,11 @@ pub(super) fn addition(subject: &Subject<'_>, program: &str) -> Result<Addition,
     let own = built.iter().filter(|file| package_name(&file.text) == package);
     let taken = BTreeSet::from_iter(own.flat_map(|file| declared_names(&file.text)));
     let mut support = Vec::new();
+    let launcher = built
+        .iter()
+        .find(|file| file.text.contains(LAUNCHER_PATTERN) && file.text.contains("func TestWhitewater"));
     // A launcher would add a campaign to every run of the course's own tests.
-    if subject.library != Some(LAB)
-        && !built
-            .iter()
-            .any(|file| file.text.contains(LAUNCHER_PATTERN) && file.text.contains("func TestWhitewater"))
-    {
+    if subject.library != Some(LAB) && launcher.is_none() {
         let path = |name: &str| folder.join(format!("{name}_test.go"));
         let name = unused_name("whitewater", |name| path(name).symlink_metadata().is_ok());
         support.push((path(&name), avoid_clashes(GO_LAUNCHER, &taken).replacen("launcher", package, 1)));
@@ -125,8 +115,11 @@ pub(super) fn addition(subject: &Subject<'_>, program: &str) -> Result<Addition,
     let package_path = shell_quote(&[&["."], &path_segments(folder, root)[..]].concat().join("/"));
     let test_path = test_path(&subject.test_label(test_path, is_own));
     // `go test` cannot build the labs that have no module, and stops a long campaign after ten minutes.
-    let command = if matches!(subject.library, Some(LAB | NET_RPC)) {
-        format!("{program} test --program {}", path_argument(&path_segments(&test_path, root).join("/")))
+    let command = if matches!(subject.library, Some(LAB | NET_RPC))
+        || launcher.is_some_and(|file| has_build_tag(file))
+    {
+        let option = if subject.kind == Kind::Raft { "program" } else { subject.kind.key() };
+        format!("{program} test --{option} {}", path_argument(&path_segments(&test_path, root).join("/")))
     } else {
         format!("go test {package_path} -run TestWhitewater -v")
     };
@@ -139,6 +132,24 @@ pub(super) fn addition(subject: &Subject<'_>, program: &str) -> Result<Addition,
         command: (root.to_owned(), command),
         ..Addition::default()
     })
+}
+
+fn template_for(subject: &Subject<'_>) -> &'static str {
+    match (subject.kind, subject.library) {
+        (Kind::Machine, Some(HASHICORP)) => template!("hashicorp-machine.go.txt"),
+        (Kind::Machine, Some(_)) => template!("dragonboat-machine.go.txt"),
+        (Kind::Machine, None) => template!("machine.go.txt"),
+        (Kind::Store, Some(_)) => template!("hashicorp-store.go.txt"),
+        (Kind::Store, None) => template!("store.go.txt"),
+        (Kind::Raft, Some(LAB)) => GO_LAB[0].1,
+        (Kind::Raft, Some(NET_RPC)) => template!("net-rpc-raft.go.txt"),
+        (Kind::Raft, _) => template!("raft.go.txt"),
+    }
+}
+
+/// A plain `go test` may pass without running such a file.
+fn has_build_tag(file: &SourceFile) -> bool {
+    file.text.lines().any(|line| line.starts_with("//go:build ") || line.starts_with("// +build "))
 }
 
 /// The launcher would take one of the user's own tests for Whitewater's, and fail.
