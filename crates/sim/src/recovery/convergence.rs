@@ -71,7 +71,13 @@ impl Recovery {
         // A leader that appends no no-op cannot commit entries from earlier terms until a client writes
         // (§5.4.2). The follower then needs only the entries that are already committed.
         if self.stage == RecoveryStage::Idle && self.allows(view, Allowance::NoInitialEntry(leader)) {
-            return observation.last_applied >= leader_observation.commit_index;
+            // After a restart, its commitIndex may be 0 (figure 2), although it reports that of its snapshot.
+            let may_announce_none = view
+                .replica(leader)
+                .is_some_and(|replica| replica.snapshot().0 >= leader_observation.commit_index);
+            let reached_index =
+                if may_announce_none { observation.last_index } else { observation.last_applied };
+            return reached_index >= leader_observation.commit_index;
         }
         observation.last_index == observation.last_applied
             && view.environment.state_machines.have_same_state(node, leader)

@@ -12,6 +12,7 @@ use crate::view::members::MembershipTracker;
 use crate::view::{Declarations, RecoveryPhase, Replicas};
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::{Observation, Observe, Role};
+use whitewater_check::types::Entry;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 
@@ -25,6 +26,7 @@ struct FakeCluster {
     observed_design: ObservedDesign,
     phase: Option<RecoveryPhase>,
     hibernates: bool,
+    leader_log: Option<OldLog>,
     timer: Nanos,
     write_count: u32,
 }
@@ -49,6 +51,7 @@ impl FakeCluster {
             observed_design: ObservedDesign::default(),
             phase: Some(RecoveryPhase::default()),
             hibernates: false,
+            leader_log: None,
             timer: 0,
             write_count: 0,
             plan,
@@ -75,9 +78,27 @@ impl FakeCluster {
 }
 
 impl Replicas for FakeCluster {
-    fn of_node(&self, _: NodeId) -> Option<&dyn Observe> {
-        None
+    fn of_node(&self, node: NodeId) -> Option<&dyn Observe> {
+        Some(self.leader_log.as_ref().filter(|_| node == NodeId(0))?)
     }
+}
+
+/// A log whose only entry is from before the current term.
+struct OldLog {
+    snapshot_index: u64,
+}
+
+impl Observe for OldLog {
+    fn look(&self) -> Observation {
+        Observation { last_index: 1, ..Observation::default() }
+    }
+    fn entry(&self, _: u64) -> Entry {
+        Entry { term: 0, command: None }
+    }
+    fn snapshot(&self) -> (u64, Term) {
+        (self.snapshot_index, 0)
+    }
+    fn seen(&mut self) {}
 }
 
 impl Declarations for FakeCluster {
@@ -186,4 +207,15 @@ fn declared_hibernation_ends_the_stage_with_a_note() {
     let recovery = cluster.run_idle_stage(Nanos::MAX);
     assert_eq!((recovery.stage, recovery.outcome), (RecoveryStage::FirstWrite, None));
     assert_eq!(recovery.passive_stages.inconclusive_reason, Some(allowances::SILENT_LEADER_REASON));
+}
+
+#[test]
+fn leader_without_an_entry_of_its_term_need_not_announce_the_commit_of_its_snapshot() {
+    for (snapshot_index, stage) in [(1, RecoveryStage::FirstWrite), (0, RecoveryStage::Idle)] {
+        let mut cluster = FakeCluster {
+            leader_log: Some(OldLog { snapshot_index }),
+            ..FakeCluster::with_lagging_follower()
+        };
+        assert_eq!(cluster.run_idle_stage(Nanos::MAX).stage, stage);
+    }
 }
