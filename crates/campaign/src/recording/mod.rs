@@ -40,7 +40,7 @@ use whitewater_scenario::plan::{CrashMode, Plan};
 use whitewater_sim::contents::RecordContent;
 use whitewater_sim::internal::StandardOption;
 use whitewater_sim::internal::{CapacitySample, ExpectationKind, Periods};
-use whitewater_sim::replica::Unsupported;
+use whitewater_sim::replica::{Limitation, Unsupported};
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::LeaseStatus;
 use whitewater_sim::trace::{NodeLog, Record, TraceRetention};
@@ -216,7 +216,9 @@ fn run_and_record(
 ) -> Result<(Verdict, Recording), Unsupported> {
     let election_timeout_min = plan.timing.election_timeout_min;
     let election_timeout_max = plan.timing.election_timeout_max;
-    let unsynced_writes_survive = plan.disk.crash_leaves == CrashMode::All;
+    // A Raft without persistence has no fsync to omit.
+    let unsynced_writes_survive =
+        plan.disk.crash_leaves == CrashMode::All || runner.limitations().contains(&Limitation::NoPersistence);
     let crash_keeps_write_order = plan.disk.crash_leaves != CrashMode::Any;
     let wipe_recovery_node_mask = (0..plan.nodes)
         .map(NodeId)

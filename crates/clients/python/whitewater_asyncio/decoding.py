@@ -29,7 +29,8 @@ _MEANINGS: dict[str, tuple[str, tuple[type, ...]]] = {
     "commit_index": (r"(leader)?commit(index|idx|length)?", (int,)),
 }
 _SCALARS = (str, bytes, int, float, type(None), Enum)
-_HEADER_SIZES = (0, 4, 8, 2, 1, 5)
+# The longer headers are lengths in padded digits.
+_HEADER_SIZES = (0, 4, 8, 2, 1, 5, 6, *range(9, 21))
 _MAX_DEPTH = 3
 _JSON_START = re.compile(r'(\["\w+", ?)?\{\s*"')
 _parse_json = json.JSONDecoder().raw_decode

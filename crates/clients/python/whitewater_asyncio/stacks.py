@@ -41,7 +41,7 @@ def blocked_tasks(tasks: Iterable[asyncio.Task[Any]]) -> list[str]:
         if place:
             places[next((wait for wait, names in _WAITS.items() if awaited in names), "a future"), place] += 1
     ranked = sorted(places.items(), key=lambda item: (list(_WAITS).index(item[0][0]), item))
-    return [f"{count} wait{'s' if count == 1 else ''} for {wait} in {place}" for (wait, place), count in ranked]
+    return [f"{n} {'task waits' if n == 1 else 'tasks wait'} for {wait} in {place}" for (wait, place), n in ranked]
 
 
 def describe_error(error: BaseException | str) -> str:

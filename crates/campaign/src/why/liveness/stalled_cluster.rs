@@ -382,7 +382,7 @@ impl Explainer<'_> {
                 && !is_heartbeat_timer_blamed
             {
                 let text = format!(
-                    "{leader} becomes leader of term {term} with its next heartbeat due in {} (min \
+                    "{leader} becomes leader of term {term} with no heartbeat due for {} (min \
                      election timeout {})",
                     format_millis(heartbeat_delay),
                     format_millis(recording.election_timeout_min())

@@ -84,6 +84,14 @@ fn any_python_file_is_imported() {
 }
 
 #[test]
+fn folder_with_relative_imports_is_a_package() {
+    let project =
+        repository("python-namespace", &[("shop/kv.py", &format!("from .keys import KEYS\n{MACHINE_PY}"))]);
+    project.run(&["new", "."], 0);
+    assert_contains(&project.read("test_whitewater_machine.py"), "from shop.kv import Kv");
+}
+
+#[test]
 fn python_test_goes_where_pytest_looks() {
     let config =
         "[tool.pytest.ini_options]\ntestpaths = [\n  \"checks\",\n]\npython_files = \"*_check.py\"\n";

@@ -3,6 +3,7 @@
 package netrpc
 
 import (
+	"fmt"
 	"time"
 
 	ww "whitewater"
@@ -46,6 +47,8 @@ type Node struct {
 	Peers []int
 	// Addresses has a host and port for each node.
 	Addresses []string
+	// Hosts has another host for each node, for a Raft that uses one port on all of them.
+	Hosts []string
 	// Storage survives a crash. So do files with relative paths, because each node has its own working directory.
 	Storage *Storage
 
@@ -119,6 +122,7 @@ func newNode(s *kit.Server) *Node {
 	n := &Node{Index: s.Start.Node - 1, server: s, folder: folders[s.Start.Node]}
 	for i := 0; i < s.Start.Voters; i++ {
 		n.Addresses = append(n.Addresses, addressOf(i+1))
+		n.Hosts = append(n.Hosts, fmt.Sprint(hostPrefix, i+1))
 		listeners[portOf(n.Addresses[i])] = i + 1
 		if i != n.Index {
 			n.Peers = append(n.Peers, i)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/rpc"
 	"os"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -28,6 +29,19 @@ func addressOf(node int) string { return fmt.Sprint("127.0.0.1:", basePort+node)
 
 // portOf returns the whole path of a Unix socket.
 func portOf(address string) string { return address[strings.LastIndex(address, ":")+1:] }
+
+// hostPrefix and the number of a node make its entry of Node.Hosts.
+const hostPrefix = "127.0.73."
+
+// listenerAt returns 0 if no node listens there yet.
+func listenerAt(address string, nodeCount int) int {
+	if host, _, _ := strings.Cut(address, ":"); strings.HasPrefix(host, hostPrefix) {
+		if node, err := strconv.Atoi(host[len(hostPrefix):]); err == nil && node <= nodeCount {
+			return node
+		}
+	}
+	return listeners[portOf(address)]
+}
 
 type network struct{}
 
@@ -100,7 +114,7 @@ func (c *connection) peer() (int, error) {
 		panic("the Raft uses an rpc.Client of another node or of an earlier start; all nodes run in one process, " +
 			"so keep clients out of package variables")
 	}
-	switch to := listeners[portOf(c.address)]; {
+	switch to := listenerAt(c.address, c.server.Start.Voters); {
 	case c.isClosed:
 		return 0, rpc.ErrShutdown
 	case to > 0:
@@ -110,7 +124,8 @@ func (c *connection) peer() (int, error) {
 		time.Sleep(time.Millisecond)
 		return 0, syscall.ECONNREFUSED
 	}
-	panic(fmt.Sprintf("the Raft calls %q, whose port does not belong to one node; pass it Node.Addresses", c.address))
+	panic(fmt.Sprintf("the Raft calls %q, whose port does not belong to one node; pass it Node.Addresses, "+
+		"or Node.Hosts if it adds the port itself", c.address))
 }
 
 func (c *connection) wait(pending kit.Pending) error {

@@ -122,8 +122,10 @@ impl<'a> Package<'a> {
         if !is_lab {
             values.push(("ID", find(&fields, ID).map(Field::value)));
         } else if self.takes_snapshots() {
-            values.push(("SnapshotIndex", self.snapshot_value(&fields, log, "index")));
-            values.push(("SnapshotTerm", self.snapshot_value(&fields, log, "term")));
+            let index = self.snapshot_value(&fields, log, "index");
+            // Without the index, nothing suggests that the first entry stands for the snapshot.
+            let term = self.snapshot_value(&fields, log.filter(|_| index.is_some()), "term");
+            values.extend([("SnapshotIndex", index), ("SnapshotTerm", term)]);
         }
         let lines = values.into_iter().map(|(name, value)| match value {
             // Some logs are empty until their first snapshot.

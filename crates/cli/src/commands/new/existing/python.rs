@@ -107,6 +107,7 @@ struct Layout<'a> {
 impl<'a> Layout<'a> {
     fn of(file: &'a SourceFile) -> Self {
         let project = file.root(&ROOT_MARKERS);
+        let has_relative_import = file.text.lines().any(|line| line.starts_with("from ."));
         // A project's own folder is often no valid name. pytest then does not take it for a package either.
         let is_package = |folder: &Path| {
             let is_valid = folder.file_name().is_some_and(|name| is_identifier(&name.to_string_lossy()));
@@ -116,6 +117,7 @@ impl<'a> Layout<'a> {
                 |outer: &&Path| project.is_some_and(|root| outer.starts_with(root) && *outer != root);
             has_init(folder) && (is_valid || Some(folder) != project)
                 || folder.ancestors().take_while(is_below_root).any(has_init)
+                || folder == file.folder() && is_valid && has_relative_import
         };
         let import_root =
             file.folder().ancestors().find(|folder| !is_package(folder)).unwrap_or(file.folder());
