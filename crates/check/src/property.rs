@@ -226,7 +226,7 @@ impl Property {
             Self::PersistBeforeSend => "message sent before state was persisted",
             Self::Monotonicity => "index went backwards or out of bounds",
             Self::LogOrder => "client result contradicts the log order",
-            Self::Audit => "log or snapshot differs from what was written",
+            Self::Audit => "log or snapshot is not what was written",
             Self::PreVoteChangesNothing => "PreVote request changed a node's state",
             Self::FreshReads => "read was stale or unconfirmed",
             Self::StepsDownInTime => "leader without a quorum did not step down",

@@ -2,14 +2,13 @@
 
 pub use crate::capacity::series::CapacitySample;
 pub use crate::measures::bounds::{bound_key, check_measure_bound};
-pub use crate::monitors::message_storm::MESSAGE_STORM;
+pub use crate::options::StandardOption;
 pub use crate::record::node_log::StagedValue;
 pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages, Periods};
 pub use crate::recovery::allowances::DESIGN_REASONS;
-pub use crate::replica::options::StandardOption;
 pub use crate::run::details::RunDetails;
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind, SIMULATOR_LIMIT};
-pub use crate::verdict::measured::{EarlyEnd, is_known_failure};
+pub use crate::verdict::measured::{EarlyEnd, MESSAGE_STORM, is_known_failure};
 
 /// Functions that report whether a run ran out of memory, and whether there is enough memory to
 /// render a trace as text.

@@ -44,6 +44,7 @@ mod memory;
 mod monitors;
 mod net;
 mod node;
+mod options;
 mod queue;
 mod ratio;
 mod record;

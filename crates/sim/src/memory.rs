@@ -7,7 +7,7 @@
 use crate::environment::Environment;
 use crate::verdict::Verdict;
 use crate::verdict::kind::SIMULATOR_LIMIT;
-use crate::verdict::measured::EarlyEnd;
+use crate::verdict::measured::{EarlyEnd, OUT_OF_MEMORY};
 use crate::world::scene::RunObserver;
 use std::hint::black_box;
 
@@ -24,9 +24,6 @@ const BYTES_PER_INDEXED_RECORD: u64 = 128;
 
 /// The estimated memory use of one trace record when the trace is rendered as text.
 const BYTES_PER_RENDERED_RECORD: u64 = 448;
-
-/// What identifies the message that [`out_of_memory_message`] returns.
-pub(crate) const OUT_OF_MEMORY: &str = "out of memory";
 
 /// Estimates the memory use of one run, and detects when the run must end for lack of memory.
 pub(crate) struct MemoryGuard {

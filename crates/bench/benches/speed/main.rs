@@ -7,7 +7,7 @@
 //! | seeds per second | `campaign` |
 //! | simulator overhead, and third-party Raft libraries | `overhead` |
 //! | the node without the simulator, compared with raft-rs | `node` |
-//! | the same Raft library on other simulators | `simulators`, `turmoil_cluster`, `bare_node` |
+//! | the same Raft library on other simulators | `simulators`, `turmoil_cluster`, `plain_node` |
 //! | cost per event as one parameter grows | `scaling` |
 //! | heap size and allocations | `memory` |
 //! | the workloads | `plans` |
@@ -17,8 +17,6 @@
 //!
 //! `make bench` runs this benchmark and writes `reports/performance.md`.
 
-#[cfg(feature = "bench-turmoil")]
-mod bare_node;
 mod campaign;
 mod detection;
 mod figure_8;
@@ -26,6 +24,8 @@ mod memory;
 #[cfg(feature = "raft-rs")]
 mod node;
 mod overhead;
+#[cfg(feature = "bench-turmoil")]
+mod plain_node;
 mod plans;
 mod plot;
 mod report;

@@ -1,7 +1,7 @@
 //! Runs the noraft library under the benchmark workload on the turmoil simulator, for comparison with
 //! Whitewater. The turmoil setup has no disks, state machine or checks.
 
-use crate::bare_node::{BareNode, NODE_COUNT, SharedState};
+use crate::plain_node::{NODE_COUNT, PlainNode, SharedState};
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
@@ -43,7 +43,7 @@ fn host_addresses() -> Vec<(std::net::IpAddr, u16)> {
 
 async fn run_node(id: u64, shared: Rc<RefCell<SharedState>>) -> turmoil::Result {
     let (socket, host_addresses) = (UdpSocket::bind(("0.0.0.0", UDP_PORT)).await?, host_addresses());
-    let (mut node, mut deadline, mut datagram) = (BareNode::new(id), Instant::now(), [0; 8]);
+    let (mut node, mut deadline, mut datagram) = (PlainNode::new(id), Instant::now(), [0; 8]);
     loop {
         if let Some(timeout) = node.take_actions(&mut shared.borrow_mut()) {
             deadline = Instant::now() + timeout;

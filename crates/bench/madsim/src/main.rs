@@ -1,10 +1,10 @@
 //! Runs the benchmark's cluster on madsim. Takes the simulated seconds and the requests per second, and prints the number
 //! of committed entries.
 
-#[path = "../../benches/speed/bare_node.rs"]
-mod bare_node;
+#[path = "../../benches/speed/plain_node.rs"]
+mod plain_node;
 
-use crate::bare_node::{BareNode, HEARTBEAT_INTERVAL, NODE_COUNT, SharedState};
+use crate::plain_node::{PlainNode, HEARTBEAT_INTERVAL, NODE_COUNT, SharedState};
 use madsim::net::UdpSocket;
 use madsim::runtime::Runtime;
 use madsim::time::{Instant, interval, sleep_until};
@@ -53,12 +53,12 @@ async fn run_client(seconds: u32, request_rate: u32) -> io::Result<()> {
 struct Host {
     socket: UdpSocket,
     /// The node, and when its timer fires.
-    state: Mutex<(BareNode, Instant)>,
+    state: Mutex<(PlainNode, Instant)>,
 }
 
 impl Host {
     /// Passes an event to the node, and sends its messages. Returns when its timer fires.
-    async fn step(&self, event: impl FnOnce(&mut BareNode, Instant, &SharedState)) -> Instant {
+    async fn step(&self, event: impl FnOnce(&mut PlainNode, Instant, &SharedState)) -> Instant {
         let (outbox, deadline) = SHARED.with_borrow_mut(|shared| {
             let (node, deadline) = &mut *self.state.lock().expect("no task panics");
             event(node, *deadline, shared);
@@ -76,7 +76,7 @@ impl Host {
 
 async fn run_node(id: u64) -> io::Result<()> {
     let socket = UdpSocket::bind(address(id)).await?;
-    let host = Arc::new(Host { socket, state: Mutex::new((BareNode::new(id), Instant::now())) });
+    let host = Arc::new(Host { socket, state: Mutex::new((PlainNode::new(id), Instant::now())) });
     // A timeout around each receive would leave stale timers in madsim's queue, which cost time.
     madsim::task::spawn(run_timer(Arc::clone(&host)));
     let mut datagram = [0; 8];
@@ -91,7 +91,7 @@ async fn run_timer(host: Arc<Host>) {
     loop {
         // Winning an election brings the deadline forward.
         sleep_until(deadline.min(Instant::now() + HEARTBEAT_INTERVAL)).await;
-        let fire_if_due = |node: &mut BareNode, deadline, _: &SharedState| {
+        let fire_if_due = |node: &mut PlainNode, deadline, _: &SharedState| {
             if Instant::now() >= deadline {
                 node.on_timeout();
             }

@@ -153,6 +153,6 @@ fn missing_arguments_print_an_example_command() {
     for args in [&[][..], &["run"], &["fuzz"], &["check"]] {
         let output = whitewater(args);
         assert_eq!(output.status.code(), Some(2));
-        assert!(stderr(&output).contains("whitewater run campaign/small"), "{args:?}: {}", stderr(&output));
+        assert!(stderr(&output).contains("whitewater run split-brain"), "{args:?}: {}", stderr(&output));
     }
 }

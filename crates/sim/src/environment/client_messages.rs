@@ -5,9 +5,9 @@
 use crate::clients::{NewOperation, Request, Response, TimeoutAction};
 use crate::contract_types::{LeaseStatus, raise_contract_violation};
 use crate::environment::{Environment, ResponseInFlight, command_trace_detail};
+use crate::options::StandardOption;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::RecordKind;
-use crate::replica::options::StandardOption;
 use whitewater_check::markers::Marker;
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
 use whitewater_scenario::draws::mix;

@@ -3,13 +3,11 @@
 use crate::environment::Environment;
 use crate::environment::node_messages::Envelope;
 use crate::verdict::kind::SIMULATOR_LIMIT;
+use crate::verdict::measured::MESSAGE_STORM;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use whitewater_check::observe::Kind;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Plan};
-
-/// How the reason for ending a run begins if it is a message storm.
-pub const MESSAGE_STORM: &str = "message storm";
 
 const STEPS_PER_WINDOW: u32 = 5_000;
 

@@ -3,8 +3,8 @@
 //!
 //! The reason for skipping must name a fault that is still active and that explains the stall.
 
+use crate::options::StandardOption;
 use crate::recovery::Recovery;
-use crate::replica::options::StandardOption;
 use crate::view::ClusterView;
 use crate::view::health::format_node_set;
 use whitewater_check::membership::Membership;

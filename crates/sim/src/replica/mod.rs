@@ -32,7 +32,6 @@
 
 pub mod effects;
 pub(crate) mod limitations;
-pub(crate) mod options;
 
 pub use limitations::Limitation;
 

@@ -2,10 +2,14 @@
 //!
 //! Capsules and campaign results store only that text, and a custom runner may write it. No other module parses it.
 
-use crate::memory::OUT_OF_MEMORY;
-use crate::monitors::message_storm::MESSAGE_STORM;
 use crate::verdict::kind::{ExpectationKind, HasExpectationKind, SIMULATOR_LIMIT};
 use crate::verdict::{ExpectationResult, Verdict};
+
+/// What the reason for ending a run contains if memory ran out.
+pub(crate) const OUT_OF_MEMORY: &str = "out of memory";
+
+/// How the reason for ending a run begins if it is a message storm.
+pub const MESSAGE_STORM: &str = "message storm";
 
 pub(crate) const KNOWN_FAILURE_SUFFIX: &str = " (known failure)";
 

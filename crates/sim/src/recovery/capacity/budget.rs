@@ -6,9 +6,9 @@
 use super::Lag;
 use crate::capacity::HEADER_BYTES;
 use crate::capacity::pipe::{Pipe, UNLIMITED};
+use crate::options::StandardOption;
 use crate::recovery::Recovery;
 use crate::recovery::time_limits::default_stage_timeout;
-use crate::replica::options::StandardOption;
 use crate::view::ClusterView;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::text::nodes_in_mask;

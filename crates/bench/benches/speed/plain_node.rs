@@ -14,13 +14,13 @@ pub(crate) struct SharedState {
     pub(crate) commit_index: u64,
 }
 
-pub(crate) struct BareNode {
+pub(crate) struct PlainNode {
     node: Node,
     /// The datagrams to send, each with the ID of its receiver.
     pub(crate) outbox: Vec<(u64, [u8; 8])>,
 }
 
-impl BareNode {
+impl PlainNode {
     pub(crate) fn new(id: u64) -> Self {
         let mut config = ClusterConfig::new();
         config.voters.extend((0..NODE_COUNT).map(NodeId::new));
