@@ -41,4 +41,4 @@ if __name__ == "__main__":
     check("self.term_at(index) == self.term and self.is_majority", "self.is_majority", "small", 1, "older term")
     check('options=["', 'options=["cache_size", "', "reads", 0, "not tested: other values of cache_size;")
     check("play(Raft", DROPS_READS, "reads", 3, "read did not complete")
-    check("play(Raft", DROPS_READS, "reads", 3, "no run passed the liveness check", "--waive", "progress")
+    check("play(Raft", DROPS_READS, "reads", 3, "no run passed the recovery check", "--waive", "progress")
