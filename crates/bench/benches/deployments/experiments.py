@@ -107,5 +107,10 @@ EXPERIMENTS = (
                steady=CONSUL),
     Experiment("kill-two", "leader and a follower killed, 5 nodes, 2 s election timeout, 1 s writer timeout",
                Fault("kill", (1, 2)), node_count=5, election_timeout=2, timeout=1),
+    Experiment("stall-quorum", "disks of the leader and two followers stall for 2.5 s, 5 nodes",
+               Fault("stall_disk", (1, 2, 3), 2.5), node_count=5, steady=CONSUL),
+    Experiment("kill-regions", "leader killed, regions 60 to 140 ms apart, 1 s writer timeout", Fault("kill", LEADER),
+               round_trips={(1, 2): 0.06, (1, 3): 0.09, (2, 3): 0.14}, attached_to=2, writer_region=2, timeout=1),
+    Experiment("freeze-followers", "both followers frozen for 3 s", Fault("pause", (2, 3), 3)),
 )
 # fmt: on
