@@ -38,6 +38,10 @@ class Unfinished(Raft):
         if kind == "append_entries_reply" and "commits-alone" in TRAITS:
             fields.update(granted=True, acknowledged=self.last_index())
         super().message(sender, kind, term, fields)
+        if kind == "append_entries" and "truncates" in TRAITS and term == self.term:
+            last_new = fields["prev_log_index"] + len(fields["entries"])
+            if self.commit_index <= last_new < self.last_index():
+                self.replace_from(last_new + 1, [])
 
 
 def whitewater(arguments: str, traits: str, status: int = 0) -> str:
@@ -68,6 +72,8 @@ def test_declaration_hides_no_other_bug() -> None:
     assert "voted twice" in whitewater("fuzz suite/small --seeds 20", "volatile no_persistence votes-twice", 1)
     text = whitewater("fuzz suite/small --seeds 10 --no-shrink", "volatile no_persistence commits-alone", 1)
     assert "fsync" not in text, text
+    text = whitewater("fuzz suite/fading-leader --seeds 6 --no-shrink", "volatile no_persistence truncates", 1)
+    assert "nothing conflicts" in text and "persisting" not in text, text
 
 
 def test_minimum_size_holds_in_every_scenario() -> None:

@@ -87,6 +87,8 @@ pub struct Recording {
     pub(crate) election_timeout_max: Nanos,
     /// Whether the simulated disk keeps all unsynced writes in a crash.
     pub(crate) unsynced_writes_survive: bool,
+    /// False if the system declares that it saves nothing, and so has no fsync to omit.
+    pub(crate) has_persistence: bool,
     /// Whether the unsynced writes that survive a crash are always a prefix of the writes issued.
     pub(crate) crash_keeps_write_order: bool,
     /// A bitmask of the nodes with the option `recover_wiped`. As leader, such a node must resend its
@@ -216,9 +218,8 @@ fn run_and_record(
 ) -> Result<(Verdict, Recording), Unsupported> {
     let election_timeout_min = plan.timing.election_timeout_min;
     let election_timeout_max = plan.timing.election_timeout_max;
-    // A Raft without persistence has no fsync to omit.
-    let unsynced_writes_survive =
-        plan.disk.crash_leaves == CrashMode::All || runner.limitations().contains(&Limitation::NoPersistence);
+    let unsynced_writes_survive = plan.disk.crash_leaves == CrashMode::All;
+    let has_persistence = !runner.limitations().contains(&Limitation::NoPersistence);
     let crash_keeps_write_order = plan.disk.crash_leaves != CrashMode::Any;
     let wipe_recovery_node_mask = (0..plan.nodes)
         .map(NodeId)
@@ -239,6 +240,7 @@ fn run_and_record(
             election_timeout_min,
             election_timeout_max,
             unsynced_writes_survive,
+            has_persistence,
             crash_keeps_write_order,
             wipe_recovery_node_mask,
             ..recording

@@ -206,6 +206,7 @@ impl Recorder {
             election_timeout_min: 0,
             election_timeout_max: 0,
             unsynced_writes_survive: false,
+            has_persistence: true,
             crash_keeps_write_order: true,
             wipe_recovery_node_mask: 0,
             final_faults: self.final_faults,

@@ -401,8 +401,9 @@ impl Explainer<'_> {
     /// writes, or the checker found a durability violation.
     fn is_fsync_required(&self) -> bool {
         let durability_properties = [Property::PersistBeforeSend, Property::CommitDurability];
-        !self.recording.unsynced_writes_survive
-            || self.verdict.violations().any(|violation| durability_properties.contains(&violation.property))
+        let has_violation =
+            self.verdict.violations().any(|violation| durability_properties.contains(&violation.property));
+        self.recording.has_persistence && (!self.recording.unsynced_writes_survive || has_violation)
     }
 
     /// Returns true if a leader may commit an entry from an earlier term (§5.4.2): either every voter

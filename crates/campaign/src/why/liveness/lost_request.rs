@@ -50,7 +50,7 @@ impl Explainer<'_> {
         let apply = requests_of(RecordKind::Applied, since_pos).find(|(_, request)| *request == write);
         if let Some((pos, _)) = apply.filter(|_| self.answer_to(write, 0).is_none()) {
             self.add_line(
-                Priority::STALLED_REPLICATION,
+                Priority::STUCK_REQUEST_CAUSE,
                 pos,
                 "§8",
                 format!("{leader} applies {write}, but never answers it"),
