@@ -467,7 +467,7 @@ def check_blame() -> None:
         assert output.count(" breaks ") == output.count(blamed), output
     assert " breaks " not in check("HidesLastTerm", "run restarted.json", 3, "log_position")
     assert " breaks " not in check("NeverReplies", "run dwindles.json", 3, "but never answers it", hello=MEMBERS)
-    check("FollowersNeverCommit", "run behind.json", 3, "has all of n1's log, but its commitIndex is 0")
+    check("FollowersNeverCommit", "run behind.json", 3, "commitIndex 0 and lastApplied 0; its log ends at entry 4")
 
 
 def check_suite() -> None:
