@@ -4,7 +4,7 @@
 #[path = "../../benches/speed/plain_node.rs"]
 mod plain_node;
 
-use crate::plain_node::{PlainNode, HEARTBEAT_INTERVAL, NODE_COUNT, SharedState};
+use crate::plain_node::{HEARTBEAT_INTERVAL, NODE_COUNT, PlainNode, SharedState};
 use madsim::net::UdpSocket;
 use madsim::runtime::Runtime;
 use madsim::time::{Instant, interval, sleep_until};
