@@ -24,23 +24,20 @@ pub struct Difference {
     pub digests: (u64, u64),
 }
 
-/// Runs `plan` on `runner`, and again on `fresh_runner`, which has not run anything before.
-pub(crate) fn run_twice(
+/// Runs `plan` again on `fresh_runner`, which has not run anything before. `settings` are those of `first_run`.
+pub(crate) fn repeat_run(
+    first_run: &Verdict,
     plan: Plan,
     settings: &Settings,
-    runner: &mut dyn Runner,
     fresh_runner: &mut dyn Runner,
-) -> Result<(Verdict, Option<Difference>), Unsupported> {
-    // Both runs record a digest per step, so that the step at which they diverge can be found.
-    let first_run = runner.run(plan.clone(), &Settings { ladder: true, ..*settings })?;
-    // The first runner keeps its buffers, so a second run could fail to allocate before it checks its memory.
-    if memory::ran_out_of_memory(&first_run) {
-        return Ok((first_run, None));
+) -> Result<Option<Difference>, Unsupported> {
+    assert!(settings.ladder, "finding the step at which two runs diverge needs a digest per step");
+    // The allocator may keep the first run's memory, so a second run could fail before it checks its own.
+    if memory::ran_out_of_memory(first_run) {
+        return Ok(None);
     }
-    let untraced_settings = Settings { ladder: true, keep: TraceRetention::Nothing, ..*settings };
-    let second_run = fresh_runner.run(plan, &untraced_settings)?;
-    let difference = find_difference(&first_run, &second_run);
-    Ok((first_run, difference))
+    let second_run = fresh_runner.run(plan, &Settings { keep: TraceRetention::Nothing, ..*settings })?;
+    Ok(find_difference(first_run, &second_run))
 }
 
 fn find_difference(first_run: &Verdict, second_run: &Verdict) -> Option<Difference> {

@@ -5,7 +5,7 @@
 //! `run` returns. The threads of `fuzz` own their data, so the campaign can end even if a run hangs.
 
 use crate::jobs::batch::Batch;
-use crate::runner::determinism::run_twice;
+use crate::runner::determinism::repeat_run;
 use crate::runner::finished::FinishedRun;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -48,28 +48,30 @@ impl<'a> Worker<'a> {
     ) -> FinishedRun {
         let plan = batch.plan(seed);
         let make_runner = || new_runner(batch, &self.monitor);
-        let runner =
-            self.runners_by_system.entry(plan.system.name.clone()).or_insert_with(make_runner).as_mut();
+        let runner = self.runners_by_system.entry(plan.system.name.clone()).or_insert_with(make_runner);
         // The cached runner is reused across scenarios, so set this scenario's exemptions for every run.
         runner.exempt(batch.scenario.exemptions());
         self.outline.iter().for_each(|_| runner.keep_outlines());
-        let result = match check_determinism {
-            true => run_twice(plan, &self.settings, runner, make_runner().as_mut()),
-            false => runner.run(plan, &self.settings).map(|verdict| (verdict, None)),
-        };
-        match result {
-            Ok((mut verdict, difference)) => {
-                // The per-step digests are only needed to compare the two runs.
-                verdict.ladder = Vec::new();
-                let run = FinishedRun::new(job_index, seed, Ok((verdict, difference)), runner);
-                if let Some(outline) = self.outline {
-                    _ = outline.set(runner.take_details());
-                }
-                run
-            }
+        let settings = Settings { ladder: check_determinism, ..self.settings };
+        let mut run = match runner.run(plan, &settings) {
+            Ok(verdict) => FinishedRun::new(job_index, seed, Ok((verdict, None)), runner.as_ref()),
             // Do not read statistics from the runner here: they may be left over from its previous run.
-            Err(reason) => FinishedRun::rejected(job_index, seed, reason),
+            Err(reason) => return FinishedRun::rejected(job_index, seed, reason),
+        };
+        if let Some(outline) = self.outline {
+            _ = outline.set(runner.take_details());
         }
+        if check_determinism && let Ok((verdict, difference)) = &mut run.result {
+            // The new runner replaces the old one, because the buffers of both would double the memory of a long run.
+            *runner = make_runner();
+            match repeat_run(verdict, batch.plan(seed), &settings, runner.as_mut()) {
+                Ok(found_difference) => *difference = found_difference,
+                Err(reason) => return FinishedRun::rejected(job_index, seed, reason),
+            }
+            // The per-step digests are only needed to compare the two runs.
+            verdict.ladder = Vec::new();
+        }
+        run
     }
 
     /// Returns true if another thread has cancelled the current run, whose result is then invalid.
