@@ -69,10 +69,12 @@ impl Json {
     }
 
     fn write_wrapped(&self, output: &mut String, indent: usize, column: usize) {
-        let inline_text = self.to_single_line();
-        match column + inline_text.len() <= MAX_LINE_WIDTH || self.is_always_inline() {
-            true => output.push_str(&inline_text),
-            false => self.write_multiline(output, indent),
+        let start = output.len();
+        let max_len =
+            if self.is_always_inline() { usize::MAX } else { start + MAX_LINE_WIDTH.saturating_sub(column) };
+        if self.write_inline(output, max_len).is_none() {
+            output.truncate(start);
+            self.write_multiline(output, indent);
         }
     }
 
@@ -112,21 +114,28 @@ impl Json {
         write!(output, "\n{:indent$}{}", "", brackets[1]).expect("a string takes everything");
     }
 
-    fn to_single_line(&self) -> String {
+    /// Writes the value on one line. Gives up, and returns `None`, once `output` is longer than `max_len`.
+    fn write_inline(&self, output: &mut String, max_len: usize) -> Option<()> {
         match self {
-            Self::Scalar(scalar_text) => scalar_text.clone(),
+            Self::Scalar(scalar_text) => output.push_str(scalar_text),
             Self::List(elements) => {
-                let element_texts: Vec<String> = elements.iter().map(Self::to_single_line).collect();
-                format!("[{}]", element_texts.join(", "))
+                output.push('[');
+                for (index, element) in elements.iter().enumerate() {
+                    output.push_str(if index == 0 { "" } else { ", " });
+                    element.write_inline(output, max_len)?;
+                }
+                output.push(']');
             }
-            Self::Object(fields) if fields.is_empty() => "{}".to_owned(),
+            Self::Object(fields) if fields.is_empty() => output.push_str("{}"),
             Self::Object(fields) => {
-                let format_field = |(name, value): &(String, Self)| {
-                    format!("{}: {}", quote_json_string(name), value.to_single_line())
-                };
-                format!("{{ {} }}", fields.iter().map(format_field).collect::<Vec<_>>().join(", "))
+                for (index, (name, value)) in fields.iter().enumerate() {
+                    output.extend([if index == 0 { "{ " } else { ", " }, &quote_json_string(name), ": "]);
+                    value.write_inline(output, max_len)?;
+                }
+                output.push_str(" }");
             }
         }
+        (output.len() <= max_len).then_some(())
     }
 }
 
@@ -177,6 +186,8 @@ mod tests {
         json.set_field("x", Json::string("x"), "c");
         json.set_field("y", Json::string("y"), "nobody");
         json.remove_field("a");
-        assert_eq!(json.to_single_line(), r#"{ "y": "y", "b": "new", "x": "x", "c": "c" }"#);
+        let mut line = String::new();
+        json.write_wrapped(&mut line, 0, 0);
+        assert_eq!(line, r#"{ "y": "y", "b": "new", "x": "x", "c": "c" }"#);
     }
 }
