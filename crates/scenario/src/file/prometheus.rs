@@ -60,7 +60,7 @@ pub(crate) fn parse(text: &str) -> Result<Buckets, String> {
             let limit = limit.ok_or_else(|| at_line(&format!("`{bound}` is not a bucket's bound")))?;
             if all_series.entry(labels).or_default().insert(limit, (count()?, number)).is_some() {
                 return Err(at_line(&format!(
-                    "the bucket `{bound}` appears twice; paste one scrape, or label each"
+                    "the bucket `{bound}` appears twice, to nine decimals; paste one scrape, or label each"
                 )));
             }
         } else if suffix == "count" {
