@@ -80,7 +80,7 @@ impl Explorer<'_> {
     fn report_pile_up(&mut self, session: &Arc<Session>, facts: Vec<String>) -> Result<(), Stop> {
         let crash = session.kill_at_end();
         let (image, expectation) = (session.image(&crash), session.expectation(crash.point));
-        let violation = Violation { symptom: Symptom::FilesPileUp, facts, error: None };
+        let violation = Violation::new(Symptom::FilesPileUp, facts);
         self.add_failure(session, CrashState { crash, image, flip: None, expectation }, violation, false)
     }
 }

@@ -145,9 +145,7 @@ pub fn diagnose(host: &mut dyn Host, failure: &Failure, is_shrunk: bool) -> Opti
         None
     } else if failure.error_kind() == Some(ErrorKind::Hang) {
         // Each experiment would cost a timeout.
-        let hangs_in_second_open = symptom == Symptom::RejectsWrites
-            && violation.facts.first().is_some_and(|fact| fact.contains("open hangs"));
-        (failure.needs_no_fault() && hangs_in_second_open).then_some(HELD_LOCK)
+        (failure.needs_no_fault() && violation.is_in_second_open).then_some(HELD_LOCK)
     } else if failure.needs_no_fault() {
         after_close(experiments)
     } else if symptom == Symptom::RequestFails {

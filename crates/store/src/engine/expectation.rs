@@ -181,7 +181,7 @@ impl Expectation<'_> {
                 snapshot_text(loaded),
                 log_text(loaded.log_after(floor))
             )];
-            return Err(Violation { symptom: Symptom::DeletedEntriesReturn, facts, error: None });
+            return Err(Violation::new(Symptom::DeletedEntriesReturn, facts));
         }
         // A leader may still send compacted entries to a follower, so they must be intact too.
         let compacted_entries = &loaded.log[..loaded.log.len() - loaded.log_after(floor).len()];
@@ -263,7 +263,7 @@ impl Expectation<'_> {
         let mut facts = vec![format!("synced   {synced}")];
         facts.extend(written.map(|written| format!("written  {written}")));
         facts.push(format!("loaded   {}", text(loaded)));
-        Violation { symptom, facts, error: None }
+        Violation::new(symptom, facts)
     }
 
     /// The state from which a node continues after it has loaded an allowed one.

@@ -170,7 +170,9 @@ fn write_again(
                 0 => format!("it recovers, but {}", request_text(&requests[0])),
                 _ => format!("{} {}", preamble(&requests[..position]), request_text(&requests[position])),
             };
-            return Ok(Some(Violation::from_error(Symptom::RejectsWrites, &call, &error)));
+            let violation = Violation::from_error(Symptom::RejectsWrites, &call, &error);
+            let is_in_second_open = matches!(requests[position], Request::Open { .. });
+            return Ok(Some(Violation { is_in_second_open, ..violation }));
         }
     };
     // A store may show compacted entries again that it had hidden, and only the full history knows those.
@@ -182,10 +184,6 @@ fn write_again(
     });
     Ok(verdict.err().map(|violation| {
         let caption = format!("{} open gives:", preamble(&history.requests[1..]));
-        Violation {
-            symptom: Symptom::WrongAfterWrites,
-            facts: [vec![caption], violation.facts].concat(),
-            error: None,
-        }
+        Violation::new(Symptom::WrongAfterWrites, [vec![caption], violation.facts].concat())
     }))
 }

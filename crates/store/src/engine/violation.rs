@@ -76,9 +76,15 @@ pub(crate) struct Violation {
     /// What was expected and what was loaded, or the store's message.
     pub(crate) facts: Vec<String>,
     pub(crate) error: Option<StoreError>,
+    /// Whether the error came from opening a recovered store again, in the process that had closed it.
+    pub(crate) is_in_second_open: bool,
 }
 
 impl Violation {
+    pub(crate) fn new(symptom: Symptom, facts: Vec<String>) -> Self {
+        Self { symptom, facts, error: None, is_in_second_open: false }
+    }
+
     pub(crate) fn from_error(symptom: Symptom, call: &str, error: &StoreError) -> Self {
         let verb = match error.kind {
             ErrorKind::WrongRead | ErrorKind::Reported | ErrorKind::Exit => "fails",
@@ -87,7 +93,7 @@ impl Violation {
         };
         let facts =
             format!("{call} {verb}: {}", error.message).lines().map(|line| line.trim().to_owned()).collect();
-        Self { symptom, facts, error: Some(error.clone()) }
+        Self { error: Some(error.clone()), ..Self::new(symptom, facts) }
     }
 
     /// The first words of the error, without numbers and paths.
