@@ -7,6 +7,7 @@
 
 use crate::record::admin_requests::AdminCounts;
 use crate::recovery::Recovery;
+use crate::recovery::allowances::STANDING_FAULT_REASON;
 use crate::recovery::stage::RecoveryStage;
 use crate::recovery::stall::Stall;
 use crate::verdict::RecoveryOutcome;
@@ -68,7 +69,11 @@ impl Recovery {
             } else {
                 None
             },
-            skipped_check: self.probes.first_skipped_check,
+            // An excuse names the fault that this note only suspects.
+            skipped_check: self
+                .probes
+                .first_skipped_check
+                .filter(|note| outcome != RecoveryOutcome::Impossible || *note != STANDING_FAULT_REASON),
             started_at: Some(self.started_at),
             admin_counts: self.probes.saved_admin_counts,
         }
@@ -116,11 +121,11 @@ impl Recovery {
 
     /// Describes what the stalled cluster failed to do: elect a leader, commit, or catch up.
     pub(crate) fn describe_stall(&self, view: &ClusterView<'_>) -> String {
-        let stage = self.stage;
+        let (stage, elected_at) = (self.stage, view.environment.counters.last_election_at);
         let Some(leader) = view.leader() else {
             let client_load_text =
                 if stage == RecoveryStage::UnderLoad { " while clients keep writing" } else { "" };
-            let was_elected = view.environment.counters.last_election_at > self.stage_start.time;
+            let was_elected = elected_at > self.stage_start.time;
             let symptom = if was_elected { "no elected leader lasts" } else { "there is no leader" };
             return format!("{symptom}{client_load_text}");
         };
@@ -156,6 +161,10 @@ impl Recovery {
                 format!("leader {leader} still sends snapshots but {lag_text}")
             }
             (RecoveryStage::Idle, true) => format!("leader {leader} is idle but {lag_text}"),
+            (_, false) if elected_at > self.diagnosis_window_start(view) => format!(
+                "no leader completes new requests, and {leader} was elected only {} before the limit",
+                format_duration(view.environment.now - elected_at)
+            ),
             (_, false) => format!("leader {leader} does not complete new requests"),
             (_, true) => format!("leader {leader} completes new requests but {lag_text}"),
         }

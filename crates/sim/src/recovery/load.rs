@@ -74,7 +74,8 @@ impl Recovery {
         let (now, state) = (view.environment.now, view.environment.observations[request.to.slot()]);
         // A client may keep retrying at a follower. Such requests give the leader nothing to commit.
         let counts_as_load = !request.read_only && (state.role == Role::Leader || view.leader().is_none());
-        if counts_as_load {
+        // Nor do those of a patient client at a deposed leader, which a standing fault keeps from learning the new term.
+        if counts_as_load && view.leader().is_none_or(|leader| leader == request.to) {
             self.passive_stages.load.last_write_at = Some(now);
         }
         if !self.allows(view, Allowance::Overload) {

@@ -132,13 +132,7 @@ impl Recovery {
                 )
             });
         };
-        // A system that enables `recover_wiped` must bring wiped followers up to date.
-        if StandardOption::RecoverWiped.is_on(&view.plan.system, leader) {
-            return None;
-        }
-        // A leader never decreases matchIndex (figure 2), so it need not resend entries to a follower that
-        // was wiped during its term. Earlier wipes do not count, because matchIndex starts at 0 each term.
-        let wiped_nodes = view.nodes_wiped_since_term(term);
+        let wiped_nodes = view.followers_lost_to_wipes(leader, term);
         // Require the wipe to explain the whole stall, so that the wipe cannot hide a bug on another node.
         let wipe_explains_stall = match self.has_met_commit_requirement(view) {
             true => {

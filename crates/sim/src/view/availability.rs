@@ -1,5 +1,6 @@
 //! Which nodes a leader can rely on, and how busy they are.
 
+use crate::options::StandardOption;
 use crate::replica::Ability;
 use crate::view::ClusterView;
 use crate::view::faults::DiskWipe;
@@ -47,6 +48,16 @@ impl ClusterView<'_> {
         };
         self.disk_wipes.iter().filter(still_lacks_entries).fold(0, |mask, wipe| mask | wipe.node.bit())
             & self.healthy_nodes()
+    }
+
+    /// Returns a bitmask of the wiped nodes that the leader of `term` need not bring up to date.
+    pub(crate) fn followers_lost_to_wipes(&self, leader: NodeId, term: Term) -> u64 {
+        if StandardOption::RecoverWiped.is_on(&self.plan.system, leader) {
+            return 0;
+        }
+        // A leader never decreases matchIndex (figure 2), so it need not resend entries to a follower that
+        // was wiped during its term. Earlier wipes do not count, because matchIndex starts at 0 each term.
+        self.nodes_wiped_since_term(term)
     }
 
     /// Returns a bitmask of the nodes that must catch up: the healthy members connected to the leader,

@@ -152,3 +152,34 @@ fn pre_recovery_expectation_is_evaluated_before_liveness_check_crashes_leader() 
             .contains("before the recovery check, but it was false")
     );
 }
+
+#[test]
+fn writes_to_a_deposed_leader_are_no_load_for_its_successor() {
+    for fault in ["isolate", "pause", "clog"] {
+        let verdict = run_with_fields(&format!(
+            r#"clients: [{{ count: 1, every: "50ms", timeout: "20s" }}],
+               timeline: [{{ at: "4s", do: {{ {fault}: {{ node: "leader" }} }}, standing: true }}]"#
+        ));
+        assert_eq!(verdict.settling, RecoveryOutcome::Settled, "{fault}: {:?}", verdict.stalled);
+    }
+}
+
+#[test]
+fn excuses_apply_in_a_scenario_with_capacity() {
+    for (action, excuse) in [
+        (r#"{ wipe: { node: "follower" } }"#, "a wipe erased"),
+        (r#"{ crash: { node: ["n1", "n2"] } }, standing: true"#, "no quorum"),
+        (r#"{ pause: { node: ["n1", "n2"] } }, standing: true"#, "no quorum"),
+    ] {
+        let verdict = run_with_fields(&format!(
+            r#"beyond_raft: true, capacity: {{ link_rate: "100MB/s" }}, clients: [{{ count: 1, every: "50ms" }}],
+               timeline: [{{ at: "1s", do: {action} }}]"#
+        ));
+        assert!(
+            verdict.liveness_skip_reason().is_some_and(|reason| reason.contains(excuse)),
+            "{:?}",
+            verdict.expected
+        );
+        assert_eq!(verdict.omitted_probe(), None, "{action}");
+    }
+}

@@ -110,7 +110,11 @@ impl Recovery {
             return self.end_capacity_check(cluster, Some(TOO_LONG_REASON));
         }
         let is_past_base_limit = view.environment.now - check.started_at > base_time_limit(view);
-        let Some((leader, _)) = self.capacity_check.leader else {
+        // Without a quorum, no queue drains, and capacity is not what the cluster lacks.
+        if is_past_base_limit && self.allows(view, Allowance::InjectedFault) {
+            return self.end_capacity_check(cluster, Some(STANDING_FAULT_REASON));
+        }
+        let Some((leader, term)) = self.capacity_check.leader else {
             if is_past_base_limit
                 && view.nodes().all(|node| queued_time(view, node) < view.plan.timing.heartbeat)
             {
@@ -118,7 +122,8 @@ impl Recovery {
             }
             return;
         };
-        let members = view.required_followers(leader);
+        // The later stages excuse a wiped follower, and say so.
+        let members = view.required_followers(leader) & !view.followers_lost_to_wipes(leader, term);
         let idle_nodes =
             view.nodes_where(|node| queued_time(view, node) < view.plan.timing.election_timeout_min);
         self.capacity_check.has_lacked_quorum |=
