@@ -1,5 +1,9 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
+use crate::verdict::Verdict;
+use whitewater_check::finding::Finding;
+use whitewater_check::property::Property;
+
 pub use crate::capacity::series::CapacitySample;
 pub use crate::measures::bounds::{bound_key, check_measure_bound};
 pub use crate::options::StandardOption;
@@ -7,8 +11,8 @@ pub use crate::record::node_log::StagedValue;
 pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages, Periods};
 pub use crate::recovery::allowances::DESIGN_REASONS;
 pub use crate::run::details::RunDetails;
-pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind, SIMULATOR_LIMIT};
-pub use crate::verdict::measured::{EarlyEnd, MESSAGE_STORM, is_known_failure};
+pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
+pub use crate::verdict::measured::{EarlyEnd, is_known_failure};
 
 /// Functions that report whether a run ran out of memory, and whether there is enough memory to
 /// render a trace as text.
@@ -20,4 +24,11 @@ pub mod memory {
 #[must_use]
 pub fn capacity_heading(text: &str) -> Option<&'static str> {
     crate::stall::CAPACITY_STALLS.iter().map(|stall| stall.title()).find(|title| text.starts_with(title))
+}
+
+/// The run's stall, unless the scenario expects it.
+#[must_use]
+pub fn unexpected_stall(verdict: &Verdict) -> Option<&Finding> {
+    let expected_stall = ExpectationKind::Violation(Property::Progress.name());
+    verdict.stalled.as_ref().filter(|_| verdict.expected.iter().all(|result| result.kind() != expected_stall))
 }

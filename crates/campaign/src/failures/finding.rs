@@ -9,6 +9,7 @@ use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
+use whitewater_sim::internal::unexpected_stall;
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
 #[doc(hidden)]
@@ -24,9 +25,12 @@ pub(crate) fn failure_to_report(verdict: &Verdict) -> Option<Cow<'_, Finding>> {
     }
 }
 
-/// Returns the first unmet expectation of a run, unless the run also has a violation or a stall.
+/// Returns the first unmet expectation of a run, unless the run also has a violation or an unexpected stall.
 pub(crate) fn unmet_expectation(verdict: &Verdict) -> Option<&ExpectationResult> {
-    verdict.unmet().next().filter(|_| verdict.outcome() == Outcome::Unmet && verdict.stalled.is_none())
+    verdict
+        .unmet()
+        .next()
+        .filter(|_| verdict.outcome() == Outcome::Unmet && unexpected_stall(verdict).is_none())
 }
 
 /// Returns the failure in `verdict` that corresponds to the one recorded in a capsule (saved failing

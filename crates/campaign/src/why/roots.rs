@@ -12,6 +12,7 @@ use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::statement::{Effect, Evidence, Statement};
 use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
+use whitewater_sim::internal::unexpected_stall;
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::{Outcome, RecoveryOutcome};
 
@@ -29,6 +30,13 @@ impl Explainer<'_> {
         let verdict = self.verdict;
         match verdict.violations().next() {
             Some(violation) => self.explain_violation(violation),
+            // The scenario or the user has accepted the stall, so it is not what fails the run.
+            None if verdict.settling == RecoveryOutcome::Stalled
+                && verdict.outcome() == Outcome::Unmet
+                && unexpected_stall(verdict).is_none() =>
+            {
+                self.explain_unmet_expectations();
+            }
             None if verdict.stalled.is_some() => self.explain_stall(),
             None if verdict.outcome() == Outcome::Unmet => {
                 if verdict.settling != RecoveryOutcome::Settled {

@@ -15,6 +15,7 @@ use whitewater_campaign::why::{Explanation, Line};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId};
+use whitewater_sim::internal::unexpected_stall;
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
 #[doc(hidden)]
@@ -180,7 +181,7 @@ fn run_passed(verdict: &Verdict) -> bool {
 
 /// Formats a failure heading followed by one line for each unmet expectation.
 fn unmet_expectations_section(verdict: &Verdict) -> StyledText {
-    let title = verdict.stalled.as_ref().map_or_else(
+    let title = unexpected_stall(verdict).map_or_else(
         || unmet_heading(verdict.unmet().map(ExpectationResult::sentence)),
         |stall| property_heading(stall.property),
     );

@@ -20,6 +20,7 @@ use whitewater_campaign::why::Explanation;
 use whitewater_check::finding::InvariantViolation;
 use whitewater_check::property::Property;
 use whitewater_scenario::internal::Measurements;
+use whitewater_sim::internal::unexpected_stall;
 use whitewater_sim::trace::NodeLog;
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
@@ -184,12 +185,13 @@ impl ScenarioFailures<'_> {
     ) -> (Severity, StyledText) {
         let empty_explanation = Explanation::default();
         let explanation = self.summary.stories.get(&verdict.seed).unwrap_or(&empty_explanation);
-        let (severity, title) = match &verdict.stalled {
+        let stall = unexpected_stall(verdict);
+        let (severity, title) = match stall {
             Some(stall) => (Severity::Liveness, property_heading(stall.property)),
             None => (Severity::Expectation, unmet_heading(verdict.unmet().map(ExpectationResult::sentence))),
         };
         let stalled_runs = self.summary.totals.stalled.min(self.summary.unmet);
-        let runs = if verdict.stalled.is_some() { stalled_runs } else { self.summary.unmet };
+        let runs = if stall.is_some() { stalled_runs } else { self.summary.unmet };
         let mut output = fail_line(&title, &self.run_count_suffix(runs));
         output.append(unmet_expectation_lines(verdict));
         output
@@ -201,7 +203,7 @@ impl ScenarioFailures<'_> {
         if matches!(trace_mode, TraceMode::All(_)) {
             output.append(trace_text(self.subject, verdict, trace_mode, log_source));
         }
-        output.append(hint_line(verdict.stalled.as_ref().and_then(|_| slow_recovery_hint(explanation))));
+        output.append(hint_line(stall.and_then(|_| slow_recovery_hint(explanation))));
         output.append(replay_line(&self.subject.reproduce_command(verdict.seed)));
         (severity, output)
     }

@@ -14,7 +14,7 @@ const TIMELINE_RUNS_KEY: &str = "every act of the timeline comes due";
 const TERMINATION_KEY: &str = "comes to an end";
 
 /// How the reason for ending a run begins if the run has outgrown the simulator, which is no fault of the system.
-pub const SIMULATOR_LIMIT: &str = "simulator limit reached";
+pub(crate) const SIMULATOR_LIMIT: &str = "simulator limit reached";
 
 const VIOLATES_PREFIX: &str = "violates ";
 const LEADER_WITHIN_PREFIX: &str = "leader within ";

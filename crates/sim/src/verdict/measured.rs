@@ -9,7 +9,7 @@ use crate::verdict::{ExpectationResult, Verdict};
 pub(crate) const OUT_OF_MEMORY: &str = "out of memory";
 
 /// How the reason for ending a run begins if it is a message storm.
-pub const MESSAGE_STORM: &str = "message storm";
+pub(crate) const MESSAGE_STORM: &str = "message storm";
 
 pub(crate) const KNOWN_FAILURE_SUFFIX: &str = " (known failure)";
 

@@ -24,7 +24,11 @@ impl Explainer<'_> {
         let last_pos = |node, kind| self.last_record_pos(node, kind, 0, end_pos);
         let running_nodes = self
             .node_ids()
-            .filter(|node| last_pos(*node, RecordKind::Started) > last_pos(*node, RecordKind::Crashed));
+            .filter(|node| last_pos(*node, RecordKind::Started) > last_pos(*node, RecordKind::Crashed))
+            .filter(|node| {
+                last_pos(*node, RecordKind::Paused)
+                    < last_pos(*node, RecordKind::Resumed).max(last_pos(*node, RecordKind::Started))
+            });
         self.add_line(
             Priority::FAULT_INJECTION_END,
             start_pos,

@@ -181,6 +181,14 @@ impl TestReport {
 
     pub(super) fn exemption_notes(&self) -> Vec<String> {
         let mut notes: Vec<String> = self.waivers().iter().map(waiver_note).collect();
+        let accepts_stalls = self.waivers().iter().any(|waiver| waiver.property == Property::Progress)
+            || self.known_failures().iter().any(|known| known.cause.property() == Property::Progress);
+        if accepts_stalls && self.executed_scenarios().any(|(_, summary)| summary.totals.stalled > 0) {
+            notes.push(
+                "a run that stalls need not meet all expectations, such as `finally` and `eventually`"
+                    .to_owned(),
+            );
+        }
         // With `--record-known-failures`, the known-failure list is being rewritten and the CLI prints
         // the differences, so no note is needed for each known failure.
         if self.exemptions.accepts_all_causes() {

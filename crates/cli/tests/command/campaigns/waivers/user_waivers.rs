@@ -155,3 +155,20 @@ fn external_program_can_waive_invariants_but_not_safety_properties() {
     assert_contains(&run_with_waiver(0, "monotonicity"), "the system): monotonicity; reason: by design");
     assert_contains(&run_with_waiver(2, "election_safety"), "can waive only protocol invariants");
 }
+
+#[test]
+fn accepted_stall_names_what_it_skips_and_explains_no_other_failure() {
+    let scenario =
+        r#"{ version: 1, name: "a", nodes: 3, run_for: "2s", clients: [{ count: 1, every: "50ms" }] }"#;
+    let folder = temp_dir_with("waiver-stall", &[("a.json", scenario)]);
+    let run =
+        |code, args| assert_exit(code, &folder, &format!("run a.json --bug waits-for-everybody {args}"));
+    assert_contains(&run(0, r#"--waive progress --set expect=[{"eventually":"term>500"}]"#), "need not meet");
+    for args in [
+        r#"--waive progress --set expect=[{"never":"term>0"}]"#,
+        r#"--set expect=[{"violates":"progress"},{"never":"term>0"}]"#,
+    ] {
+        let text = run(3, args);
+        assert!(text.contains("FAIL expectation not met") && !text.contains("uncommitted"), "{text}");
+    }
+}
