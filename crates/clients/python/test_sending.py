@@ -3,13 +3,26 @@
 from __future__ import annotations
 
 import json
+import os
+import subprocess
+import sys
+import tempfile
 import unittest
+from pathlib import Path
 from typing import Any
 
 import whitewater
 from whitewater import Entry, Node
 
 START = {"node": 1, "voters": 2, "heartbeat": 1, "election_timeout": [2, 3], "options": {}, "luck": 0, "term": 1, "log": []}
+RULES = """import enum
+Role, FULL = enum.Enum("Role", "LEADER"), "full"
+def is_full(value): return """
+PROGRAM = """import rules, whitewater
+class Sender(whitewater.Node):
+    def started(self): self.send(2, "Test", size=rules.FULL)
+whitewater.play(Sender, interleave_runs=True)
+"""
 
 
 def destroy(value: Any) -> None:
@@ -56,6 +69,26 @@ class Sending(unittest.TestCase):
         expected, handles = exchange(False)
         self.assertEqual(handles, 0)
         self.assertEqual(exchange(True), (expected, 3))
+
+    def test_code_that_compares_identities_gets_json(self) -> None:
+        events = [{"run": {"slot": 0}}, {"start": {**START, "slot": 0, "now": 0}}]
+        for condition, gets_json in {
+            "value is None or value is not Role.LEADER": False,
+            "value is FULL": True,
+            "0 < value is not FULL": True,
+            "id(value) == id(FULL)": True,
+        }.items():
+            with self.subTest(condition), tempfile.TemporaryDirectory() as folder:
+                Path(folder, "rules.py").write_text(RULES + condition)
+                Path(folder, "node.py").write_text(PROGRAM)
+                output = subprocess.check_output(
+                    [sys.executable, Path(folder, "node.py")],
+                    input="".join(json.dumps(event) + "\n" for event in events),
+                    env={**os.environ, "PYTHONPATH": str(Path(whitewater.__file__).parent)},
+                    text=True,
+                )
+                self.assertIn('"send"', output)
+                self.assertEqual('"full"' in output, gets_json, output)
 
 
 if __name__ == "__main__":
