@@ -48,6 +48,8 @@ pub(crate) struct CampaignState<'a> {
     /// One job for each scenario that the system can run.
     jobs: &'a [Job],
     options: FuzzOptions,
+    /// Whether the report is meant for `merge`, even if it is the only shard.
+    is_shard: bool,
     stop_flag: &'a AtomicBool,
     record_template: Record,
     file_checksums: Identity,
@@ -106,6 +108,7 @@ impl<'a> CampaignState<'a> {
         Self {
             jobs,
             options,
+            is_shard: args.shard.is_some(),
             stop_flag,
             record_template,
             file_checksums,
@@ -306,7 +309,7 @@ impl<'a> CampaignState<'a> {
         }
         // Keep the fingerprint of the system under test only in a shard's report, where `merge` needs it.
         // An unsharded report is then identical for every build.
-        report.identity = report.identity.filter(|_| self.options.shard != Shard::WHOLE);
+        report.identity = report.identity.filter(|_| self.is_shard);
         report.interrupted = interrupted;
         report
     }

@@ -495,7 +495,10 @@ fn merge_rejects_shards_if_the_program_has_since_been_edited() {
         );
     }
     assert_exit(&folder, "merge shards", 1);
+    assert_exit(&folder, "fuzz brief --seeds 1 --no-shrink --shard 1/1 --report-dir only", 1);
+    assert_exit(&folder, "merge only", 1);
     fs::write(folder.join("raft.sh"), format!("{NODE_SCRIPT} # edited")).unwrap();
+    assert_contains_all(&assert_exit(&folder, "merge only", 2), &["raft.sh has changed"]);
     assert_contains_all(&assert_exit(&folder.join("sub"), "merge ../shards", 2), &["raft.sh has changed"]);
     assert_exit(&folder, "merge shards --no-project", 1);
 }
