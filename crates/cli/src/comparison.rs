@@ -4,6 +4,7 @@ use crate::args::{Axis, GlobalArgs, OverrideArgs};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::batches::{PreparedScenario, load_variant, prepare_scenarios};
+use crate::input::limitations::declared_gaps;
 use crate::input::load::LoadedScenario;
 use crate::input::variants::{VariantChoice, axes, combinations};
 use crate::output::eprint;
@@ -17,7 +18,7 @@ use whitewater_campaign::run::{RunEvent, RunOptions};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_report::failure::{TraceMode, all_failure_sections};
 use whitewater_report::format::pluralize;
-use whitewater_report::internal::{COMPARED_MEASURES, Comparison, SeedGroups, Variant};
+use whitewater_report::internal::{COMPARED_MEASURES, Comparison, SeedGroups, TestReportExt, Variant};
 use whitewater_report::subject::CommandOptions;
 use whitewater_report::test_report::TestReport;
 use whitewater_scenario::internal::ScenarioExt;
@@ -91,9 +92,11 @@ impl ComparisonRequest<'_> {
         let on_wait = &mut |time, run_for| progress.borrow_mut().update_simulated_time(time, run_for);
         let (summaries, causes) =
             run_with_outline(&batches, &self.options, stop_flag, &mut on_event, on_verdict, on_wait, None);
+        let gaps = declared_gaps(&rows);
         let mut report =
             TestReport::of_scenarios(rows.into_iter().map(|row| row.scenario_info).collect(), summaries);
         report.causes = causes;
+        gaps.iter().for_each(|(what, remedy)| report.add_untested_part(what, remedy));
         report.interrupted = stop_flag.load(Ordering::Relaxed);
         let paths = axes.into_iter().map(|axis| axis.path).collect();
         Ok(ComparedRuns { name: self.base.name.clone(), paths, choices, groups, report })

@@ -256,6 +256,11 @@ impl SuiteScenario {
             .text
     }
 
+    /// Describes what the scenario needs, and the system declares that it lacks.
+    pub(crate) fn declared_lack(&self, probe: &FeatureProbe) -> Option<&'static str> {
+        probe.limitations().iter().find_map(|limitation| self.conflict_with(*limitation))
+    }
+
     /// Describes what the scenario cannot do without, if a system with this limitation lacks it.
     fn conflict_with(&self, limitation: Limitation) -> Option<&'static str> {
         let plan = Scenario::parse(self.source_name, self.text()).expect("it is built in").plan(1);
@@ -275,9 +280,7 @@ impl SuiteScenario {
         if self.forces_timeout && probe.rejects_forced_timeouts() {
             return Some("the action `timeout`".to_owned());
         }
-        if let Some(feature) =
-            probe.limitations().iter().find_map(|limitation| self.conflict_with(*limitation))
-        {
+        if let Some(feature) = self.declared_lack(probe) {
             return Some(feature.to_owned());
         }
         match self.requirement {

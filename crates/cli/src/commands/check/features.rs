@@ -56,9 +56,13 @@ impl ProgramCheck<'_> {
         }
         let mut probe = FeatureProbe::new(self.system);
         let (mut passed_features, mut failures, mut warnings) = (Vec::new(), Vec::new(), String::new());
-        for check in
-            FEATURE_CHECKS.into_iter().filter(|check| check.scenario.missing_feature(&mut probe).is_none())
-        {
+        for check in FEATURE_CHECKS {
+            if check.scenario.missing_feature(&mut probe).is_some() {
+                if let Some(lack) = check.scenario.declared_lack(&probe) {
+                    _ = writeln!(warnings, "  not tested: {}, whose test needs {lack}", check.feature);
+                }
+                continue;
+            }
             let is_preloaded = std::ptr::eq(check, &PRELOADED_DISK_CHECK);
             if self.skips(check.scenario.name()) || is_preloaded && self.skips(PRELOADED_SUITE_SCENARIO) {
                 _ = writeln!(warnings, "  not tested: {}, which the default profile skips", check.feature);
