@@ -51,12 +51,21 @@ fn lab_is_preferred_to_its_service_and_needs_no_edits() {
             "v.VotedFor = rf.voteFor",
             "v.CommitIndex = int(rf.commitIdx.Load())",
             "v.SnapshotIndex = rf.log.entries[0].Index",
+            "v.SnapshotTerm = rf.log.entries[0].Term",
             "CondInstallSnapshot: true",
         ] {
             assert_contains(&project.read(TEST), line);
         }
         assert!(!project.read(TEST).contains("TODO"));
     }
+}
+
+#[test]
+fn snapshot_term_is_not_guessed_without_its_index() {
+    let lab = LAB.replace("Index, Term int", "Term int");
+    let project = repository("lab-no-index", &[CLERK, ("raft/raft.go", &lab)]);
+    project.run(&["new", "."], 0);
+    assert_contains(&project.read(TEST), "TODO: set v.SnapshotTerm");
 }
 
 #[test]
