@@ -163,10 +163,13 @@ fn accepted_stall_names_what_it_skips_and_explains_no_other_failure() {
     let folder = temp_dir_with("waiver-stall", &[("a.json", scenario)]);
     let run =
         |code, args| assert_exit(code, &folder, &format!("run a.json --bug waits-for-everybody {args}"));
-    assert_contains(&run(0, r#"--waive progress --set expect=[{"eventually":"term>500"}]"#), "need not meet");
+    assert_contains(
+        &run(0, r#"--waive progress --set 'expect=[{"eventually":"term>500"}]'"#),
+        "need not meet",
+    );
     for args in [
-        r#"--waive progress --set expect=[{"never":"term>0"}]"#,
-        r#"--set expect=[{"violates":"progress"},{"never":"term>0"}]"#,
+        r#"--waive progress --set 'expect=[{"never":"term>0"}]'"#,
+        r#"--set 'expect=[{"violates":"progress"},{"never":"term>0"}]'"#,
     ] {
         let text = run(3, args);
         assert!(text.contains("FAIL expectation not met") && !text.contains("uncommitted"), "{text}");
