@@ -66,7 +66,7 @@ def test_nodes_without_persistence_never_restart() -> None:
     for command in ("run stop.json", "fuzz campaign/default --seeds 10", "test -k corners -k snapshots --budget 60000"):
         assert "not tested: restarts" in whitewater(command, "volatile no_persistence")
     assert "not tested: restarts" in whitewater("run stop.json --vary nodes=3,5 --seeds 1", "volatile no_persistence")
-    assert "whose test needs persistence" in whitewater("check", "volatile no_persistence")
+    assert "whose test needs persistence" in whitewater("check", "volatile no_persistence no_preloading")
     assert "declares no persistence" in whitewater("run bounce.json", "volatile no_persistence", 2)
 
 
