@@ -27,7 +27,7 @@ env:
   # Used if RELEASE is empty. OWNER/whitewater is Whitewater's repository; `git ls-remote URL HEAD` shows its COMMIT.
   INSTALL: cargo install --locked --profile dist --git https://github.com/OWNER/whitewater --rev COMMIT whitewater-cli
   COMMAND: whitewater
-  # To test your own Raft with the crate from `whitewater init`, leave RELEASE empty and use these two:
+  # To test your own Raft with the crate from `whitewater new --language rust`, leave RELEASE empty and use these two:
   #   INSTALL: cargo install --locked --path path/to/its/crate
   #   COMMAND: its-name
   # The path from the repository's root. Without --project, a missing file would test the built-in Raft, and pass.
