@@ -106,6 +106,13 @@ fn raft_rs_passes_all_scenarios_not_tied_to_another_implementation() {
         if is_system_specific || has_leases || is_excluded {
             continue;
         }
+        // This seed draws PreVote alone. raft-rs then grants pre-votes despite an active leader, which needs a waiver.
+        if original_plan.name == "degraded" {
+            let verdict = run::<RaftRs>(Plan { system: system_config.clone(), ..original_plan.clone() });
+            let violated = Vec::from_iter(verdict.violations().map(|violation| violation.property));
+            assert_eq!(violated, [Property::PreVoteByTheRule]);
+            assert_eq!(system_config.options.insert("check_quorum".to_owned(), 1), None);
+        }
         let verdict = run::<RaftRs>(Plan { system: system_config, ..original_plan });
         // This campaign elects a single voter that has a learner.
         if verdict.scenario == "corners" {
