@@ -31,7 +31,9 @@ impl<const BUG: u8> FileStore<BUG> {
     }
 
     fn save(&self) {
-        tokio::task::block_in_place(|| self.contents().write(&self.dir)).expect("the folder is writable");
+        let write = || self.contents().write(&self.dir).expect("the folder is writable");
+        // A real node may run this variant in a local task, where tokio forbids `block_in_place`.
+        if BUG == RECORDS_CALLS { write() } else { tokio::task::block_in_place(write) }
     }
 
     pub(super) fn record(call: &'static str) {

@@ -154,7 +154,9 @@ fn assert_same_order(library: &Phases, adapter: &Phases) {
 #[test]
 fn adapters_make_the_calls_of_a_node_in_their_order() -> Result<(), BoxError> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let (log_calls, machine_calls) = runtime.block_on(library_calls(tempfile::tempdir()?.path()))?;
+    // The cluster adapter turns on openraft's feature `singlethreaded`, with which it spawns local tasks.
+    let (log_calls, machine_calls) =
+        tokio::task::LocalSet::new().block_on(&runtime, library_calls(tempfile::tempdir()?.path()))?;
     drop(runtime);
     assert!(log_calls[2].contains(&"limited_get_log_entries"), "{log_calls:?}");
     assert_same_order(&log_calls, &store_adapter_calls(tempfile::tempdir()?.path())?);
