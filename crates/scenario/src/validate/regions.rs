@@ -113,8 +113,9 @@ impl Validator<'_> {
     pub(super) fn warn_about_deployment(&mut self, file: &ScenarioFile, root_path: &JsonPath<'_>) {
         let system = file.system.name();
         if file.preset.is_some() && system != DEFAULT_SYSTEM {
-            let message =
-                format!("only the built-in Raft has a preset's habits; `{system}` gets just its timeouts");
+            let message = format!(
+                "only the built-in Raft has a preset's habits; `{system}` gets just its timeouts, and any standard features that carry over"
+            );
             self.report_problem(&root_path.field("preset"), message);
         }
         let forwards = file.system.options().any(|(name, _)| name.ends_with("forward"));
