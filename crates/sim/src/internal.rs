@@ -10,20 +10,15 @@ pub use crate::options::StandardOption;
 pub use crate::record::node_log::StagedValue;
 pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages, Periods};
 pub use crate::recovery::allowances::DESIGN_REASONS;
+pub use crate::recovery::stall_text::{capacity_heading, is_stalled_request};
 pub use crate::run::details::RunDetails;
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
-pub use crate::verdict::measured::{EarlyEnd, is_known_failure};
+pub use crate::verdict::measured::{EarlyEnd, is_known_failure, is_unmet_cause, read_unmet_fact, unmet_fact};
 
 /// Functions that report whether a run ran out of memory, and whether there is enough memory to
 /// render a trace as text.
 pub mod memory {
     pub use crate::memory::{has_memory_to_render_trace, ran_out_of_memory};
-}
-
-/// The heading of a failed capacity check, if `text` describes one.
-#[must_use]
-pub fn capacity_heading(text: &str) -> Option<&'static str> {
-    crate::stall::CAPACITY_STALLS.iter().map(|stall| stall.title()).find(|title| text.starts_with(title))
 }
 
 /// The run's stall, unless the scenario expects it.

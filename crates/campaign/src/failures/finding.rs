@@ -9,7 +9,7 @@ use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
-use whitewater_sim::internal::unexpected_stall;
+use whitewater_sim::internal::{unexpected_stall, unmet_fact};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
 #[doc(hidden)]
@@ -46,17 +46,9 @@ pub fn matching_finding<'a>(
     }
 }
 
-/// Returns the start of the message that reports an unmet expectation. The caller appends the
-/// measured value.
-pub(crate) fn unmet_expectation_prefix(expectation_text: &str) -> String {
-    format!("{}{expectation_text}, measured ", RecordedFailure::EXPECTATION_PREFIX)
-}
-
 fn unmet_expectation_as_finding(verdict: &Verdict) -> Option<Finding> {
     let end_of_run = At { time: verdict.time, step: verdict.steps, node: NodeId(0) };
-    let describe_unmet = |unmet_result: &ExpectationResult| {
-        Fact::new(end_of_run, unmet_expectation_prefix(&unmet_result.what) + &unmet_result.measured)
-    };
+    let describe_unmet = |unmet_result: &ExpectationResult| Fact::new(end_of_run, unmet_fact(unmet_result));
     let descriptions: Vec<Fact> = verdict.unmet_except_stall().map(describe_unmet).collect();
     (!descriptions.is_empty()).then_some(Finding {
         property: Property::Progress,

@@ -6,12 +6,13 @@
 
 use crate::causes::trail::{UNMET_EXPECTATION_LABEL, expectation_labels, trail};
 use crate::failures::capsule::violation_messages;
-use crate::failures::finding::{failure_to_report, unmet_expectation, unmet_expectation_prefix};
+use crate::failures::finding::{failure_to_report, unmet_expectation};
 use crate::shrink::FailingRunSize;
 use crate::why::Explanation;
 use std::collections::BTreeMap;
 use whitewater_check::property::Property;
 use whitewater_scenario::draws::mix;
+use whitewater_sim::internal::read_unmet_fact;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::verdict::Verdict;
 
@@ -116,10 +117,9 @@ impl FailureGroup {
     #[must_use]
     pub fn reports_unmet_expectation(&self, expectation_text: &str) -> bool {
         match self.is_unmet_expectation() {
-            true => self
-                .facts
-                .iter()
-                .any(|message| message.starts_with(&unmet_expectation_prefix(expectation_text))),
+            true => self.facts.iter().any(|message| {
+                read_unmet_fact(message).is_some_and(|result| result.what == expectation_text)
+            }),
             false => {
                 self.property == Property::Progress
                     && ExpectationKind::from_key(expectation_text) == ExpectationKind::Recovery

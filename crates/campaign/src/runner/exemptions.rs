@@ -8,6 +8,7 @@ use whitewater_check::exemptions::{Cause, ExemptionSource, Exemptions, Waiver};
 use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::internal::is_unmet_cause;
 use whitewater_sim::run::Runner;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
@@ -130,8 +131,7 @@ impl CauseCounts {
     fn map_legacy_stall_causes(&mut self, scenario: &Scenario, causes: &[Cause]) {
         // An unmet scenario expectation is also reported under the `progress` property, but is not a
         // liveness failure.
-        let is_stall =
-            |cause: &&Cause| cause.property() == Property::Progress && !cause.text().starts_with("unmet `");
+        let is_stall = |cause: &&Cause| cause.property() == Property::Progress && !is_unmet_cause(cause);
         let scenario_suffix = format!(" in {}", scenario.name());
         let (legacy_causes, current_causes): (Vec<_>, Vec<_>) =
             causes.iter().filter(is_stall).partition(|cause| cause.text().ends_with(&scenario_suffix));

@@ -288,14 +288,15 @@ impl Explainer<'_> {
                 "§5.2",
                 (LineTopic::Vote, text),
             );
+            let decision = format!("{voter} votes for {node}");
             let text = (
                 LineTopic::Vote,
                 format!(
-                    "{voter} votes for {node}, although its own log is more up-to-date: it {}{compaction_clause}",
+                    "{decision}, although its own log is more up-to-date: it {}{compaction_clause}",
                     format_log_end((voter_last_index, voter_last_term))
                 ),
             );
-            self.blame_response(request_pos, "§5.4.1", text);
+            self.blame_response(request_pos, "§5.4.1", &decision, text);
         }
     }
 

@@ -52,7 +52,10 @@ impl Explainer<'_> {
             .or_else(|| self.describe_membership_violation(evidence, location));
         if let Some(text) = single_node_violation_text {
             match evidence.last().map(|evidence_item| evidence_item.says) {
-                Some(Statement::PreVotedWithLog { .. }) => self.blame_response(pos, paper_section, text),
+                Some(Statement::PreVotedWithLog { candidate, .. }) => {
+                    let decision = format!("{} grants {candidate} a pre-vote", location.node);
+                    self.blame_response(pos, paper_section, &decision, text);
+                }
                 _ => self.blame_record(pos, paper_section, text),
             }
         } else if is_step_mentioned

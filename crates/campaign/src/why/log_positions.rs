@@ -11,10 +11,12 @@ use crate::why::priority::Priority;
 
 impl Explainer<'_> {
     /// Explains a response that is wrong for the sender's real log, in the step that began at `request_pos`.
+    /// `decision` says what the receiver did, and `text` also says why that is wrong.
     pub(super) fn blame_response(
         &mut self,
         request_pos: usize,
         paper_section: &'static str,
+        decision: &str,
         (topic, text): (LineTopic, impl Into<Sentence>),
     ) {
         let text: Sentence = text.into();
@@ -35,12 +37,6 @@ impl Explainer<'_> {
             self.add_line(Priority::UNATTRIBUTED_VIOLATION, request_pos, paper_section, (topic, text));
         } else if let Some((send_pos, paper_section, misstatement)) = self.find_misstatement(request_pos) {
             self.blame_record(send_pos, paper_section, misstatement);
-            let decision = text
-                .text
-                .split(';')
-                .next()
-                .and_then(|text| text.split(", although").next())
-                .unwrap_or_default();
             let text = format!("{decision}, misled by that request");
             self.add_line(Priority::VIOLATION_SYMPTOM, request_pos, paper_section, (topic, text));
         } else {

@@ -295,3 +295,11 @@ fn passing_campaign_states_its_totals_without_a_warning_in_this_repository() {
     assert!(!stderr(&output).contains("warning"), "{output:?}");
     assert_eq!(stdout(&fuzz(&["-q"])).lines().count(), 1);
 }
+
+#[test]
+fn words_in_a_note_do_not_change_the_listed_fault() {
+    let timeline =
+        r#"timeline=[{"at": "1s", "do": {"crash": {"node": "n2"}}, "for": "1s", "note": "Wait for it."}]"#;
+    let text = run(&["leader-in-minority", "--set", timeline]);
+    assert!(text.contains("crash n2 for 1") && !text.contains("Wait for 1"), "{text}");
+}

@@ -5,6 +5,7 @@ use crate::overview::states::NodeState;
 use crate::sections::measures::format_short_time;
 use crate::text::format::{format_time, pluralize};
 use crate::text::styled::{Style, StyledText};
+use crate::timeline::actions::{describe_effect, entry_of};
 use crate::timeline::describe::{describe_event, format_entry_count};
 use crate::timeline::faults::fault_label;
 use crate::timeline::highlights::select_key_events;
@@ -190,10 +191,6 @@ pub(super) fn random_fault_events<'a>(
     events
 }
 
-fn entry_of<'a>(record: &Record, timeline: &'a [TimelineEntry]) -> Option<&'a TimelineEntry> {
-    timeline.get((record.a as usize).checked_sub(1)?).filter(|_| record.what == RecordKind::Act)
-}
-
 /// The faults, repairs and requests, by position in `records`.
 fn fault_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize, Event> {
     let mut events = BTreeMap::new();
@@ -202,11 +199,10 @@ fn fault_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usiz
         let record = &records[position];
         let rank = match (entry_of(record, timeline), record.what) {
             (Some(entry), _) => {
-                let action = text
-                    .rsplit_once(" for ")
-                    .filter(|_| entry.lasts.is_some())
-                    .map_or(&*text, |(action, _)| action);
-                text = sides_of_partition(&records[..position], entry).unwrap_or_else(|| action.to_owned());
+                if entry.lasts.is_some() {
+                    text = describe_effect(records, position, timeline);
+                }
+                text = sides_of_partition(&records[..position], entry).unwrap_or(text);
                 text.extend(entry.lasts.map(|duration| format!(" for {}", format_time(duration))));
                 text.extend(entry.standing.then_some(", for good"));
                 let steers_messages = matches!(entry.act, Action::Timeout(_) | Action::Release)

@@ -9,10 +9,10 @@ use whitewater_campaign::why::Explanation;
 use whitewater_check::finding::Finding;
 use whitewater_check::finding::specific_heading;
 use whitewater_check::property::{Property, PropertyClass};
-use whitewater_scenario::scenario::capsule::RecordedFailure;
-use whitewater_sim::internal::capacity_heading;
-use whitewater_sim::internal::{EarlyEnd, ExpectationKind, HasExpectationKind};
-use whitewater_sim::verdict::{ExpectationResult, Verdict};
+use whitewater_sim::internal::{
+    EarlyEnd, ExpectationKind, HasExpectationKind, capacity_heading, read_unmet_fact,
+};
+use whitewater_sim::verdict::Verdict;
 
 /// The failure heading for a run that did not meet one of the scenario's `expect` assertions.
 pub(crate) const UNMET_EXPECTATION_HEADING: &str = "expectation not met";
@@ -68,8 +68,8 @@ pub(crate) fn violation_heading(violation: &Finding) -> String {
 /// The name of a failure, given its property and details. Every output calls the failure by this name.
 #[must_use]
 pub fn failure_name(property: Property, details: &[String]) -> String {
-    let is_unmet_expectation = property == Property::Progress
-        && details.iter().any(|detail| detail.starts_with(RecordedFailure::EXPECTATION_PREFIX));
+    let is_unmet_expectation =
+        property == Property::Progress && details.iter().any(|detail| read_unmet_fact(detail).is_some());
     if is_unmet_expectation {
         return unmet_heading(details);
     }
@@ -170,15 +170,7 @@ pub(crate) fn unmet_expectation_lines(verdict: &Verdict) -> StyledText {
 /// and measured value, so it is converted to a sentence here.
 pub(crate) fn failure_group_details(group: &FailureGroup) -> Vec<String> {
     let as_unmet_expectation = |detail: &str| {
-        let (expectation, measured_value) =
-            detail.strip_prefix(RecordedFailure::EXPECTATION_PREFIX)?.split_once(", measured ")?;
-        let unmet_result = ExpectationResult {
-            what: expectation.into(),
-            measured: measured_value.into(),
-            held: false,
-            over_seeds: false,
-        };
-        group.is_unmet_expectation().then(|| unmet_result.sentence())
+        read_unmet_fact(detail).filter(|_| group.is_unmet_expectation()).map(|result| result.sentence())
     };
     group.facts.iter().map(|detail| as_unmet_expectation(detail).unwrap_or_else(|| detail.clone())).collect()
 }

@@ -30,6 +30,18 @@ pub(crate) fn describe_action(action_number: u32, timeline: &[TimelineEntry], ta
     text
 }
 
+/// Describes the timeline action at `record_index` without its number, duration and note.
+pub(crate) fn describe_effect(records: &[Record], record_index: usize, timeline: &[TimelineEntry]) -> String {
+    timeline_action(&records[record_index], timeline)
+        .filter(|action| **action != Action::Nothing)
+        .map_or_else(String::new, |action| action.describe(target_node_mask(records, record_index, timeline)))
+}
+
+/// Returns the timeline entry that a trace record refers to.
+pub(crate) fn entry_of<'a>(record: &Record, timeline: &'a [TimelineEntry]) -> Option<&'a TimelineEntry> {
+    timeline.get((record.a as usize).checked_sub(1)?).filter(|_| record.what == RecordKind::Act)
+}
+
 /// Returns the bitmask of the nodes affected by the scripted action at trace index `record_index`.
 /// The simulator traces an action's effects, such as a crash, just before the action itself and
 /// with the same timestamp.
@@ -46,8 +58,7 @@ pub(crate) fn target_node_mask(records: &[Record], record_index: usize, timeline
 
 /// Returns the timeline action that a trace record refers to.
 fn timeline_action<'a>(record: &Record, timeline: &'a [TimelineEntry]) -> Option<&'a Action> {
-    let TraceEvent::Act { number: action_number } = record.event() else { return None };
-    timeline.get((action_number as usize).checked_sub(1)?).map(|timeline_entry| &timeline_entry.act)
+    entry_of(record, timeline).map(|entry| &entry.act)
 }
 
 /// Returns true if the trace record at `record_index` is an effect, such as a partition, of the

@@ -1,6 +1,8 @@
 //! Selects the key events that summarise a run when there is no failure explanation: faults,
 //! elections, and the results of leadership transfers and membership changes, in time order.
 
+use crate::text::format::printable;
+use crate::timeline::actions::{describe_effect, entry_of};
 use crate::timeline::trace::{RecordDescriber, is_cluster_wide};
 use std::borrow::Cow;
 use whitewater_campaign::why::{Explanation, Line};
@@ -10,6 +12,7 @@ use whitewater_scenario::plan::TimelineEntry;
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
+use whitewater_sim::expectations::format_duration;
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// A notable event: a fault, a timeline action, an election, or the outcome of an admin request.
@@ -37,7 +40,10 @@ pub(crate) fn select_key_events(records: &[Record], timeline: &[TimelineEntry]) 
         let mut event = KeyEvent {
             record_index: index,
             node: affected_node(record),
-            text: describe_key_event(records, index, &mut describer),
+            text: match record.what {
+                RecordKind::Act => describe_scripted_event(records, index, timeline),
+                _ => describe_key_event(records, index, &mut describer),
+            },
         };
         let is_effect_of_action = |event: &&KeyEvent| {
             let Record { what: kind, time, .. } = records[event.record_index];
@@ -101,14 +107,18 @@ fn affected_node(record: &Record) -> NodeId {
     nodes_in_mask(partition.nodes).next().unwrap_or(record.node)
 }
 
+fn describe_scripted_event(records: &[Record], index: usize, timeline: &[TimelineEntry]) -> String {
+    let Some(entry) = entry_of(&records[index], timeline) else { return String::new() };
+    let mut text = describe_effect(records, index, timeline);
+    text.extend(entry.lasts.map(|duration| format!(" for {}", format_duration(duration))));
+    let separator = if text.is_empty() { "" } else { ". " };
+    text.extend(entry.note.as_ref().map(|note| format!("{separator}{}", printable(note))));
+    text
+}
+
 fn describe_key_event(records: &[Record], index: usize, describer: &mut RecordDescriber<'_>) -> String {
     let record = &records[index];
     let Record { node, term, .. } = *record;
-    if let TraceEvent::Act { number: action_number } = record.event() {
-        let line = describer.describe(index);
-        let text = line.trim_start_matches(&format!("action {action_number}")).trim_start_matches([':', ' ']);
-        return text.replacen("   ", ". ", 1);
-    }
     if record.what == RecordKind::Became(Role::Leader) {
         return format!("{node} becomes leader of term {term}");
     }

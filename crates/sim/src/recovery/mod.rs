@@ -36,6 +36,7 @@ mod probes;
 mod skip_reasons;
 mod stage;
 pub mod stall;
+pub(crate) mod stall_text;
 #[cfg(test)]
 mod tests;
 mod time_limits;

@@ -1,11 +1,9 @@
 //! The kinds of liveness violation, which are reported under the `progress` property.
 
-use whitewater_check::finding::Finding;
-
 /// The kind of a liveness violation, named after what the stalled cluster failed to do.
 ///
-/// For every kind except `Recovery`, [`Finding::at`] gives the affected node and the start of the
-/// liveness probe that failed.
+/// For every kind except `Recovery`, [`Finding::at`](whitewater_check::finding::Finding::at) gives
+/// the affected node and the start of the liveness probe that failed.
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stall {
@@ -37,30 +35,7 @@ pub enum Stall {
     BlockedBySlowNode,
 }
 
-/// The failures of the capacity check.
-pub(crate) const CAPACITY_STALLS: [Stall; 4] =
-    [Stall::Capacity, Stall::RepeatedData, Stall::EndlessSnapshots, Stall::BlockedBySlowNode];
-
 impl Stall {
-    /// Determines the kind of a liveness violation from the start of its text.
-    #[must_use]
-    pub fn from_finding(finding: &Finding) -> Self {
-        let text = finding.facts.first().map_or("", |detail| &detail.text);
-        let mut stall_kinds = [
-            Self::Joint,
-            Self::Change,
-            Self::Transfer,
-            Self::Read,
-            Self::CatchUp,
-            Self::LostRequest,
-            Self::UnstableLeader,
-            Self::StarvedRead,
-        ]
-        .into_iter()
-        .chain(CAPACITY_STALLS);
-        stall_kinds.find(|kind| text.starts_with(kind.title())).unwrap_or(Self::Recovery)
-    }
-
     /// The heading for this kind of liveness violation. The violation's text starts with the heading.
     #[must_use]
     pub fn title(self) -> &'static str {

@@ -1,9 +1,11 @@
-//! Reads the meaning of [`ExpectationResult::measured`].
+//! Reads the meaning of [`ExpectationResult::measured`], and of the facts and causes that are made from a result.
 //!
 //! Capsules and campaign results store only that text, and a custom runner may write it. No other module parses it.
 
 use crate::verdict::kind::{ExpectationKind, HasExpectationKind, SIMULATOR_LIMIT};
 use crate::verdict::{ExpectationResult, Verdict};
+use whitewater_check::exemptions::Cause;
+use whitewater_scenario::scenario::capsule::RecordedFailure;
 
 /// What the reason for ending a run contains if memory ran out.
 pub(crate) const OUT_OF_MEMORY: &str = "out of memory";
@@ -12,6 +14,11 @@ pub(crate) const OUT_OF_MEMORY: &str = "out of memory";
 pub(crate) const MESSAGE_STORM: &str = "message storm";
 
 pub(crate) const KNOWN_FAILURE_SUFFIX: &str = " (known failure)";
+
+/// How the cause of an unmet expectation begins.
+pub(crate) const UNMET_CAUSE_PREFIX: &str = "unmet `";
+
+const MEASURED_SEPARATOR: &str = ", measured ";
 
 /// Why a run was ended before its time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,6 +73,26 @@ impl EarlyEnd {
 #[must_use]
 pub fn is_known_failure(result: &ExpectationResult) -> bool {
     result.held && result.measured.ends_with(KNOWN_FAILURE_SUFFIX)
+}
+
+/// Returns true if a cause under `progress` is an unmet expectation rather than a stall.
+#[must_use]
+pub fn is_unmet_cause(cause: &Cause) -> bool {
+    cause.text().starts_with(UNMET_CAUSE_PREFIX)
+}
+
+/// An unmet expectation as capsules and failure groups store it.
+#[must_use]
+pub fn unmet_fact(result: &ExpectationResult) -> String {
+    format!("{}{}{MEASURED_SEPARATOR}{}", RecordedFailure::EXPECTATION_PREFIX, result.what, result.measured)
+}
+
+/// The inverse of [`unmet_fact`]. Returns `None` for any other fact.
+#[must_use]
+pub fn read_unmet_fact(fact: &str) -> Option<ExpectationResult> {
+    let (what, measured) =
+        fact.strip_prefix(RecordedFailure::EXPECTATION_PREFIX)?.split_once(MEASURED_SEPARATOR)?;
+    Some(ExpectationResult { what: what.into(), measured: measured.into(), held: false, over_seeds: false })
 }
 
 /// The values that made a condition false.

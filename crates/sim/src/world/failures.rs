@@ -7,7 +7,7 @@ use crate::recovery::diagnosis::{RecoveryReport, StallReport};
 use crate::replica::System;
 use crate::verdict::ExpectationResult;
 use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
-use crate::verdict::measured::KNOWN_FAILURE_SUFFIX;
+use crate::verdict::measured::{KNOWN_FAILURE_SUFFIX, UNMET_CAUSE_PREFIX};
 use crate::world::World;
 use std::ops::BitOr;
 use whitewater_check::exemptions::{Cause, Exemptions};
@@ -87,7 +87,9 @@ impl<S: System> World<S> {
                 );
                 result.held = match stopped_by_failure && !is_invariant {
                     true => violation.is_none() && reported_stall.is_none(),
-                    false => !record_cause(self.scenario_specific_cause(&format!("unmet `{}`", result.what))),
+                    false => !record_cause(
+                        self.scenario_specific_cause(&format!("{UNMET_CAUSE_PREFIX}{}`", result.what)),
+                    ),
                 };
                 result.measured += if result.held { KNOWN_FAILURE_SUFFIX } else { "" };
             }

@@ -4,20 +4,22 @@
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_trigger, message_name};
 use crate::why::priority::Priority;
+use whitewater_check::finding::Finding;
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_sim::decoded::RequestId;
+use whitewater_sim::internal::is_stalled_request;
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
-    /// Adds a line for the arrival of the request that `message`, the text of the violation, names.
-    fn add_probe_request_line(&mut self, message: &str, since_pos: usize) -> Option<(usize, RequestId)> {
+    /// Adds a line for the arrival of the request that `stall` names.
+    fn add_probe_request_line(&mut self, stall: &Finding, since_pos: usize) -> Option<(usize, RequestId)> {
         let (pos, request) = self
             .records(since_pos, usize::MAX)
             .rev()
             .filter(|(_, record)| record.what == RecordKind::Requested)
             .filter_map(|(pos, record)| Some((pos, record.event().request()?)))
-            .find(|(_, request)| message.contains(&format!(" {request},")))?;
+            .find(|(_, request)| is_stalled_request(stall, *request))?;
         let text = format!(
             "{} receives request {request}, which the recovery check sends only once",
             self.record_at(pos).node
@@ -27,8 +29,8 @@ impl Explainer<'_> {
     }
 
     /// Explains a read that was answered only after the clients had stopped.
-    pub(super) fn explain_starved_read(&mut self, message: &str, since_pos: usize) {
-        let Some((pos, read)) = self.add_probe_request_line(message, since_pos) else { return };
+    pub(super) fn explain_starved_read(&mut self, stall: &Finding, since_pos: usize) {
+        let Some((pos, read)) = self.add_probe_request_line(stall, since_pos) else { return };
         let Some((answer_pos, &Record { node, .. })) = self.answer_to(read, pos) else { return };
         let [applied_before, applied_after] = [pos, answer_pos]
             .map(|pos| self.recording.state(node, self.recording.moment_before(pos)).last_applied);
@@ -65,8 +67,8 @@ impl Explainer<'_> {
     }
 
     /// Explains a request of a burst that got no response.
-    pub(super) fn explain_lost_request(&mut self, message: &str, since_pos: usize) {
-        let Some((pos, request)) = self.add_probe_request_line(message, since_pos) else { return };
+    pub(super) fn explain_lost_request(&mut self, stall: &Finding, since_pos: usize) {
+        let Some((pos, request)) = self.add_probe_request_line(stall, since_pos) else { return };
         let Record { node, step, .. } = *self.record_at(pos);
         let is_leader = self.recording.state(node, self.recording.moment_before(pos)).role == Role::Leader;
         let forwarded = self

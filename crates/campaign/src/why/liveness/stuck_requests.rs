@@ -29,11 +29,11 @@ impl Explainer<'_> {
             Stall::Transfer => self.check_stuck_transfer(since_pos),
             Stall::Read => self.check_stuck_read(violation.at.node, since_pos),
             Stall::LostRequest => {
-                violation.facts.iter().for_each(|fact| self.explain_lost_request(&fact.text, since_pos));
+                self.explain_lost_request(violation, since_pos);
                 return true;
             }
             Stall::StarvedRead => {
-                violation.facts.iter().for_each(|fact| self.explain_starved_read(&fact.text, since_pos));
+                self.explain_starved_read(violation, since_pos);
                 return true;
             }
             Stall::Capacity | Stall::RepeatedData | Stall::EndlessSnapshots | Stall::BlockedBySlowNode => {

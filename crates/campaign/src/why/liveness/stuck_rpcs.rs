@@ -112,15 +112,15 @@ impl Explainer<'_> {
             positions.retain(|pos| !syncs_in_background || self.are_writes_synced(node, *pos));
             if let Some(first_pos) = self.first_of_sustained_failures(&positions) {
                 let request = self.record_at(first_pos);
-                let text = format!(
-                    "{node} replies neither to {}'s {} nor to later ones; it uses {}",
+                let decision = format!(
+                    "{node} replies neither to {}'s {} nor to later ones",
                     request.peer,
-                    format_message(request),
-                    self.describe_config_at(node, first_pos)
+                    format_message(request)
                 );
+                let text = format!("{decision}; it uses {}", self.describe_config_at(node, first_pos));
                 // A voter may deny a request by ignoring it.
                 return match rpc_name.ends_with("Vote") {
-                    true => self.blame_response(first_pos, "figure 2", (LineTopic::Other, text)),
+                    true => self.blame_response(first_pos, "figure 2", &decision, (LineTopic::Other, text)),
                     false if rpc_name == "InstallSnapshot" => self.blame_record(first_pos, "figure 13", text),
                     false => self.blame_record(first_pos, "figure 2", text),
                 };
@@ -163,14 +163,14 @@ impl Explainer<'_> {
         let mut timeouts_without_send: Vec<usize> =
             timeouts.take_while(|(_, record)| sends_nothing(record.step)).map(|(pos, _)| pos).collect();
         timeouts_without_send.reverse();
-        for (positions, request_name) in [
-            (send_positions_of("PreVote"), "PreVote"),
-            (send_positions_of("RequestVote"), "RequestVote"),
-            (timeouts_without_send, "PreVote or RequestVote"),
+        for (positions, rpc_names) in [
+            (send_positions_of("PreVote"), &["PreVote"][..]),
+            (send_positions_of("RequestVote"), &["RequestVote"]),
+            (timeouts_without_send, &["PreVote", "RequestVote"]),
         ] {
             let Some(first_pos) = self.first_of_sustained_failures(&positions) else { continue };
             let sent_requests = node_records().filter(|(pos, record)| {
-                *pos >= first_pos && request_name.split(" or ").any(|rpc_name| is_send_of(record, rpc_name))
+                *pos >= first_pos && rpc_names.iter().any(|rpc_name| is_send_of(record, rpc_name))
             });
             let contacted_voter_mask =
                 sent_requests.fold(node.bit(), |node_mask, (_, record)| node_mask | record.peer.bit());
@@ -179,7 +179,8 @@ impl Explainer<'_> {
                 && self.is_leaderless(recording.moment_before(first_pos))
             {
                 let text = format!(
-                    "{node} sends no {request_name} to {}{}, or later, so it cannot reach a quorum of {}",
+                    "{node} sends no {} to {}{}, or later, so it cannot reach a quorum of {}",
+                    rpc_names.join(" or "),
                     format_nodes(live_voter_mask & !contacted_voter_mask),
                     self.describe_trigger(node, recording.step_end(self.record_at(first_pos).step, node)),
                     self.describe_config_at(node, first_pos)
@@ -337,13 +338,13 @@ impl Explainer<'_> {
         positions.reverse();
         let Some(pos) = self.first_of_sustained_failures(&positions) else { return };
         let (candidate, time_point) = (self.record_at(pos).peer, self.recording.moment_before(pos));
+        let decision = format!("{node} does not grant {candidate} a pre-vote");
         let text = format!(
-            "{node} does not grant {candidate} a pre-vote, although there is no leader; its log {}, \
-             {candidate}'s {}",
+            "{decision}, although there is no leader; its log {}, {candidate}'s {}",
             format_log_end(self.recording.last_log_id(node, time_point)),
             format_log_end(self.recording.last_log_id(candidate, time_point))
         );
-        self.blame_response(pos, "thesis §9.6", (LineTopic::Vote, text));
+        self.blame_response(pos, "thesis §9.6", &decision, (LineTopic::Vote, text));
     }
 
     /// Blames a node that repeatedly collects a quorum and ignores it. A quorum of pre-votes must start

@@ -91,12 +91,13 @@ impl Explainer<'_> {
     ) {
         let Record { node, peer: candidate, step, .. } = *self.record_at(pos);
         let nth = Nth { nodes: node.bit(), act: Act::DeniesVote(candidate), since: since_pos, count };
-        let mut text = say!(
-            "{node} denies {candidate} its vote ({} time since {}){}",
+        let denial = say!(
+            "{node} denies {candidate} its vote ({} time since {})",
             nth,
-            self.describe_period_start(since_pos),
-            clause
+            self.describe_period_start(since_pos)
         );
+        let decision = denial.text.clone();
+        let mut text = say!("{}{}", denial, clause);
         if voters != 0 {
             text = say!("{}; {} deny it for the same reason", text, format_nodes(voters & !node.bit()));
         }
@@ -106,7 +107,7 @@ impl Explainer<'_> {
                 let [(voter_index, voter_term), (index, term)] = self.compared_logs(request_pos);
                 let paper_section =
                     if (term, index) > (voter_term, voter_index) { "§5.4.1" } else { "§5.2" };
-                self.blame_response(request_pos, paper_section, (LineTopic::Other, text));
+                self.blame_response(request_pos, paper_section, &decision, (LineTopic::Other, text));
             }
             Reason::VoterLogNewer => self.add_line(Priority::REFUSED_VOTE, pos, "§5.4.1", text),
             // These happen once in many a healthy election.

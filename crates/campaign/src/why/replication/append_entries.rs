@@ -56,7 +56,9 @@ enum FaultyParty {
     /// Either the sender or the receiver broke the rule, but the trace does not show which.
     SenderOrReceiver,
     /// The receiver broke the rule, provided that the message had the right prevLogTerm.
-    ReceiverUnlessMisled,
+    ReceiverUnlessMisled {
+        decision: String,
+    },
 }
 
 impl RuleViolation {
@@ -64,9 +66,9 @@ impl RuleViolation {
         Self { faulty_party: FaultyParty::Receiver, paper_section, description: text }
     }
 
-    fn unless_misled(self, depends_on_prev_term: bool) -> Self {
+    fn unless_misled(self, depends_on_prev_term: bool, decision: String) -> Self {
         if depends_on_prev_term {
-            Self { faulty_party: FaultyParty::ReceiverUnlessMisled, ..self }
+            Self { faulty_party: FaultyParty::ReceiverUnlessMisled { decision }, ..self }
         } else {
             self
         }
@@ -121,8 +123,8 @@ impl Explainer<'_> {
                 paper_section,
                 (LineTopic::Log, text),
             ),
-            FaultyParty::ReceiverUnlessMisled => {
-                self.blame_response(append.arrival_pos, paper_section, (LineTopic::Log, text))
+            FaultyParty::ReceiverUnlessMisled { decision } => {
+                self.blame_response(append.arrival_pos, paper_section, &decision, (LineTopic::Log, text))
             }
             FaultyParty::SenderOrReceiver => self.add_step_line(
                 Priority::UNATTRIBUTED_VIOLATION,
@@ -167,9 +169,13 @@ impl Explainer<'_> {
         else {
             return false;
         };
-        match matches!(faulty_party, FaultyParty::ReceiverUnlessMisled) {
-            true => self.blame_response(append.arrival_pos, paper_section, (LineTopic::Log, text)),
-            false => self.blame_record(append.arrival_pos, paper_section, (LineTopic::Log, text)),
+        match faulty_party {
+            FaultyParty::ReceiverUnlessMisled { decision } => {
+                self.blame_response(append.arrival_pos, paper_section, &decision, (LineTopic::Log, text))
+            }
+            FaultyParty::Sender | FaultyParty::Receiver | FaultyParty::SenderOrReceiver => {
+                self.blame_record(append.arrival_pos, paper_section, (LineTopic::Log, text))
+            }
         }
         true
     }
@@ -241,21 +247,17 @@ impl Explainer<'_> {
             self.recording.entry(leader, prev_index, send_time_point).map(|log_entry| log_entry.term);
         let log_matches = prev_index == 0 || local_term.is_some() && local_term == leader_term;
         let role = self.recording.state(node, time_point).role;
+        let decision = format!("{node} rejects {}", self.describe_append(append));
         let text = match role {
-            Role::Candidate => {
-                format!(
-                    "{node} rejects {} and remains a candidate in the same term",
-                    self.describe_append(append)
-                )
+            Role::Candidate => format!("{decision} and remains a candidate in the same term"),
+            Role::Follower | Role::Leader => {
+                format!("{decision}, although its log matches at index {prev_index}")
             }
-            Role::Follower | Role::Leader => format!(
-                "{node} rejects {}, although its log matches at index {prev_index}",
-                self.describe_append(append)
-            ),
         };
         let paper_section = if role == Role::Candidate { "§5.2" } else { "§5.3" };
-        (log_matches && self.recording.state(node, time_point).term == term)
-            .then(|| RuleViolation::by_receiver(paper_section, text).unless_misled(role != Role::Candidate))
+        (log_matches && self.recording.state(node, time_point).term == term).then(|| {
+            RuleViolation::by_receiver(paper_section, text).unless_misled(role != Role::Candidate, decision)
+        })
     }
 
     /// Returns a violation if the node accepted entries although its entry at prevLogIndex differs from
@@ -268,16 +270,14 @@ impl Explainer<'_> {
         let in_snapshot = prev_index <= self.recording.state(node, time_point_before_arrival).covered;
         let prev_entry_matches =
             in_snapshot || local_entry.is_some_and(|local_entry| local_entry.term == leader_entry.term);
-        let describe_violation = || {
-            format!(
-                "{node} accepts {}, although it has {} where {leader} has {}",
-                self.describe_append(append),
+        (prev_index > 0 && !prev_entry_matches).then(|| {
+            let decision = format!("{node} accepts {}", self.describe_append(append));
+            let text = format!(
+                "{decision}, although it has {} where {leader} has {}",
                 format_optional_entry(prev_index, local_entry),
                 format_entry(prev_index, leader_entry)
-            )
-        };
-        (prev_index > 0 && !prev_entry_matches).then(|| {
-            RuleViolation::by_receiver("§5.3", describe_violation()).unless_misled(local_entry.is_some())
+            );
+            RuleViolation::by_receiver("§5.3", text).unless_misled(local_entry.is_some(), decision)
         })
     }
 

@@ -1,0 +1,44 @@
+//! Reads the text of a stall.
+//!
+//! A [`Finding`] and the files that store it have only that text. No other module parses it.
+
+use crate::record::decoded::RequestId;
+use crate::recovery::stall::Stall;
+use whitewater_check::finding::Finding;
+
+/// The failures of the capacity check.
+const CAPACITY_STALLS: [Stall; 4] =
+    [Stall::Capacity, Stall::RepeatedData, Stall::EndlessSnapshots, Stall::BlockedBySlowNode];
+
+/// The heading of a failed capacity check, if `text` describes one.
+#[must_use]
+pub fn capacity_heading(text: &str) -> Option<&'static str> {
+    CAPACITY_STALLS.iter().map(|stall| stall.title()).find(|title| text.starts_with(title))
+}
+
+/// Returns true if `request` is the subject of a [`Stall::LostRequest`] or [`Stall::StarvedRead`].
+#[must_use]
+pub fn is_stalled_request(finding: &Finding, request: RequestId) -> bool {
+    finding.facts.iter().any(|fact| fact.text.contains(&format!(" {request},")))
+}
+
+impl Stall {
+    /// Determines the kind of a liveness violation from the start of its text.
+    #[must_use]
+    pub fn from_finding(finding: &Finding) -> Self {
+        let text = finding.facts.first().map_or("", |detail| &detail.text);
+        let mut stall_kinds = [
+            Self::Joint,
+            Self::Change,
+            Self::Transfer,
+            Self::Read,
+            Self::CatchUp,
+            Self::LostRequest,
+            Self::UnstableLeader,
+            Self::StarvedRead,
+        ]
+        .into_iter()
+        .chain(CAPACITY_STALLS);
+        stall_kinds.find(|kind| text.starts_with(kind.title())).unwrap_or(Self::Recovery)
+    }
+}
