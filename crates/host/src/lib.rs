@@ -2,6 +2,7 @@
 //!
 //! | module | job |
 //! |---|---|
+//! | `allocator` | returning the memory of finished runs to the system |
 //! | `process` | starting a program, exchanging lines with it, and cleaning up after it |
 //! | `recorder` | observing the file operations of a child process |
 
@@ -11,12 +12,14 @@
     reason = "these lints guard a public API, and this crate has none"
 )]
 
+mod allocator;
 mod process;
 mod recorder;
 
 /// Items that only the other crates of the workspace use. They are not part of the stable API.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::allocator::limit_retained_memory;
     pub use crate::process::command_line;
     pub use crate::process::connection::{Connection, Launcher};
     pub use crate::process::external::{ExternalProcess, LaunchOptions};

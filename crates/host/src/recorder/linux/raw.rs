@@ -1,4 +1,4 @@
-//! The system calls that nix does not wrap, or not for real-time signals. All unsafe code of this crate is here.
+//! The system calls that nix does not wrap, or not for real-time signals. All unsafe code of the recorder is here.
 
 #![expect(unsafe_code, reason = "these calls have no safe wrapper")]
 
