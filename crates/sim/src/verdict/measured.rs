@@ -13,6 +13,9 @@ pub(crate) const OUT_OF_MEMORY: &str = "out of memory";
 /// How the reason for ending a run begins if it is a message storm.
 pub(crate) const MESSAGE_STORM: &str = "message storm";
 
+/// How the reason for ending a run begins if it is a livelock.
+pub(crate) const LIVELOCK: &str = "livelock: virtual time";
+
 pub(crate) const KNOWN_FAILURE_SUFFIX: &str = " (known failure)";
 
 /// How the cause of an unmet expectation begins.
@@ -29,7 +32,9 @@ pub enum EarlyEnd {
     SimulatorLimit,
     /// The run needs more memory than the machine has.
     OutOfMemory,
-    /// Virtual time hardly advances, or a custom runner has its own reason.
+    /// Virtual time does not advance.
+    Livelock,
+    /// A custom runner has its own reason.
     Other,
 }
 
@@ -48,6 +53,7 @@ impl EarlyEnd {
             (true, _) => Self::MessageStorm,
             (false, true) if text.contains(OUT_OF_MEMORY) => Self::OutOfMemory,
             (false, true) => Self::SimulatorLimit,
+            (false, false) if text.contains(LIVELOCK) => Self::Livelock,
             (false, false) => Self::Other,
         }
     }
@@ -64,6 +70,7 @@ impl EarlyEnd {
         match self {
             Self::MessageStorm => Some(MESSAGE_STORM),
             Self::SimulatorLimit | Self::OutOfMemory => Some(SIMULATOR_LIMIT),
+            Self::Livelock => Some("livelock"),
             Self::Other => None,
         }
     }

@@ -11,6 +11,7 @@ use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::plan::{Action, Direction, Expect, LinkPlan, Plan, Target};
 use whitewater_sim::contract_types::Timer;
 use whitewater_sim::effects::Effects;
+use whitewater_sim::internal::EarlyEnd;
 use whitewater_sim::replica::Event;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::{DiskState, RecordKind, TraceRetention};
@@ -345,6 +346,7 @@ fn message_storm_and_livelock_abort_the_run() {
     let expected_reason = "livelock: virtual time stayed at 0.0ms for more than 100000 steps; in 500 of the last 1000 \
          steps, n2 receives a message from n1";
     assert_eq!(abort_reason, expected_reason);
+    assert_eq!(EarlyEnd::from_text(&abort_reason).heading(), Some("livelock"));
 }
 
 /// n1 sends 60,000 messages, and n2 replies to each.
