@@ -12,7 +12,7 @@ use whitewater_check::types::{Command, Entry, Index};
 use whitewater_scenario::plan::{Expect, Plan, Quantifier};
 use whitewater_scenario::predicate::Condition;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, unexpected_stall};
 use whitewater_sim::verdict::Verdict;
 
 /// Returns the level of detail needed to explain this run. The result includes any log output and
@@ -24,12 +24,14 @@ pub(super) fn detail_to_explain_run(
     recording: &Recording,
 ) -> OptionalDetail {
     let has_failure = verdict.failures().next().is_some();
+    // A stall that the scenario expects is not what fails the run.
+    let explains_expectations = verdict.violations().next().is_none() && unexpected_stall(verdict).is_none();
     OptionalDetail {
         include_node_log: recorded_detail.include_node_log
             || has_failure && may_have_lost_metadata(recording),
         include_record_contents: recorded_detail.include_record_contents
             || has_failure && (has_corrupted_entry(recording) || has_lowered_stored_term(recording)),
-        tracked_conditions: if has_failure { Vec::new() } else { unmet_conditions(plan, verdict) },
+        tracked_conditions: if explains_expectations { unmet_conditions(plan, verdict) } else { Vec::new() },
     }
 }
 

@@ -173,5 +173,6 @@ fn accepted_stall_names_what_it_skips_and_explains_no_other_failure() {
     ] {
         let text = run(3, args);
         assert!(text.contains("FAIL expectation not met") && !text.contains("uncommitted"), "{text}");
+        assert_contains(&text, "becomes true");
     }
 }
