@@ -64,6 +64,23 @@ class Sized(Raft):
         super().timer(timer)
 
 
+class RepairsWiped(Raft):
+    """Resends acknowledged entries to a follower that has lost them, which Raft does not require."""
+
+    def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        if self.role == "leader" and fields.get("try_from") == 1:
+            self.match_index[sender] = 0
+        super().message(sender, kind, term, fields)
+
+
+def check_wiped_follower() -> None:
+    wipe = [{"at": "10ms", "do": {"timeout": {"node": "n1"}}}, {"at": "1900ms", "do": {"wipe": {"node": "n3"}}}]
+    settings = [f"timeline={json.dumps(wipe)}", "beyond_raft=true", "snapshot_every=0", "expect=[]", "network.latency=10ms"]
+    flags = [f"--set={setting}" for setting in settings]
+    check("repairs-wiped", 0, "a wiped follower was still behind", *flags, "--set=entries_per_append=1")
+    assert "partly checked" not in check("repairs-wiped", 0, "PASSED", *flags)
+
+
 def check(variant: str, status: int, expected: str, *flags: str) -> str:
     program = f"{sys.executable} {Path(__file__).resolve()} --play {variant}"
     command = [sys.argv[1], "run", "slow-link.json", *flags, "--program", program]
@@ -77,10 +94,12 @@ def check(variant: str, status: int, expected: str, *flags: str) -> str:
 
 if __name__ == "__main__":
     if VARIANT:
-        play(Sized, options=["snapshot_every"], flow_control=VARIANT != "undeclared")
+        node_class = RepairsWiped if VARIANT == "repairs-wiped" else Sized
+        play(node_class, options=["snapshot_every", "entries_per_append"], flow_control=VARIANT != "undeclared")
     else:
         check("undeclared", 0, "flow control")
         check("declared", 3, "sent one snapshot")
         assert "partly checked" not in check("compresses", 0, "applied entries during a snapshot", "--trace", "full")
         check("wraps", 1, "`set_payload_size` is 18446744073709551615")
+        check_wiped_follower()
         print("capacity: passed")

@@ -34,6 +34,8 @@ pub(super) const TOO_LONG_REASON: &str =
 pub(super) const NO_QUORUM_REASON: &str =
     "the cluster did not catch up, and kept no leader while its quorum was slow or behind";
 pub(super) const MANY_SNAPSHOTS_REASON: &str = "a node caught up, but installed one snapshot after another with no new fault; keep more entries after a snapshot";
+pub(super) const WIPED_FOLLOWER_REASON: &str =
+    "a wiped follower was still behind when the capacity check ended";
 pub(super) const STANDING_FAULT_REASON: &str =
     "the cluster did not catch up, but a `standing` fault may explain that";
 /// The notes that come from the system's behaviour, and so show a bug unless that is its design.

@@ -7,7 +7,7 @@
 
 use crate::record::admin_requests::AdminCounts;
 use crate::recovery::Recovery;
-use crate::recovery::allowances::STANDING_FAULT_REASON;
+use crate::recovery::allowances::{STANDING_FAULT_REASON, WIPED_FOLLOWER_REASON};
 use crate::recovery::stage::RecoveryStage;
 use crate::recovery::stall::Stall;
 use crate::verdict::RecoveryOutcome;
@@ -69,11 +69,11 @@ impl Recovery {
             } else {
                 None
             },
-            // An excuse names the fault that this note only suspects.
-            skipped_check: self
-                .probes
-                .first_skipped_check
-                .filter(|note| outcome != RecoveryOutcome::Impossible || *note != STANDING_FAULT_REASON),
+            // An excuse names the fault behind these notes.
+            skipped_check: self.probes.first_skipped_check.filter(|note| {
+                outcome != RecoveryOutcome::Impossible
+                    || ![STANDING_FAULT_REASON, WIPED_FOLLOWER_REASON].contains(note)
+            }),
             started_at: Some(self.started_at),
             admin_counts: self.probes.saved_admin_counts,
         }

@@ -12,7 +12,7 @@ use crate::monitors::capacity::{LagSample, SAMPLES_PER_TIMEOUT};
 use crate::recovery::Recovery;
 use crate::recovery::allowances::{
     Allowance, MANY_SNAPSHOTS_REASON, NARROW_MARGIN_REASON, NO_FLOW_CONTROL_REASON, NO_QUORUM_REASON,
-    STANDING_FAULT_REASON, TOO_LONG_REASON,
+    STANDING_FAULT_REASON, TOO_LONG_REASON, WIPED_FOLLOWER_REASON,
 };
 use crate::recovery::capacity::budget::{base_time_limit, operation_count, queued_time};
 use crate::recovery::controls::Controls;
@@ -122,8 +122,8 @@ impl Recovery {
             }
             return;
         };
-        // The later stages excuse a wiped follower, and say so.
-        let members = view.required_followers(leader) & !view.followers_lost_to_wipes(leader, term);
+        let wiped_nodes = view.required_followers(leader) & view.followers_lost_to_wipes(leader, term);
+        let members = view.required_followers(leader) & !wiped_nodes;
         let idle_nodes =
             view.nodes_where(|node| queued_time(view, node) < view.plan.timing.election_timeout_min);
         self.capacity_check.has_lacked_quorum |=
@@ -132,9 +132,11 @@ impl Recovery {
         if lagging_nodes == 0 && self.capacity_check.commit_lag.is_none() {
             let hosts = &view.environment.capacity.hosts;
             let has_loop = hosts.iter().any(|host| host.install_streak.count >= MIN_INSTALLS_IN_LOOP);
-            // Unlike the other notes, this one leaves no full buffers to discard.
+            // Unlike the other notes, these leave no full buffers to discard.
             if has_loop {
                 self.probes.first_skipped_check = Some(MANY_SNAPSHOTS_REASON);
+            } else if wiped_nodes != 0 {
+                self.probes.first_skipped_check = Some(WIPED_FOLLOWER_REASON);
             }
             self.end_capacity_check(cluster, None);
         } else if let Some(failure) =
