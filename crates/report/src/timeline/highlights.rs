@@ -40,9 +40,9 @@ pub(crate) fn select_key_events(records: &[Record], timeline: &[TimelineEntry]) 
         let mut event = KeyEvent {
             record_index: index,
             node: affected_node(record),
-            text: match record.what {
-                RecordKind::Act => describe_scripted_event(records, index, timeline),
-                _ => describe_key_event(records, index, &mut describer),
+            text: match record.what == RecordKind::Act {
+                true => describe_scripted_event(records, index, timeline),
+                false => describe_key_event(records, index, &mut describer),
             },
         };
         let is_effect_of_action = |event: &&KeyEvent| {
