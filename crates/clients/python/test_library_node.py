@@ -125,6 +125,10 @@ class Tests(unittest.TestCase):
         self.assertEqual([name for name in added if hasattr(node, name) and not name.startswith("__")], [])
         self.assertNotIn("change_steps", hello("class Own(Node): change_step = 1\nplay(Own)"))
 
+    def test_the_step_alarm_does_not_kill_a_program_that_is_exiting(self) -> None:
+        exits_slowly = "import time\nclass Slow:\n    def __del__(self, sleep=time.sleep): sleep(0.7)\nslow = Slow()\n"
+        self.assertEqual(hello(exits_slowly + "play(Node)")["name"], "Node")
+
     def test_hello_declares_only_what_is_set(self) -> None:
         plain = hello("play(LibraryNode)")
         self.assertEqual(list(plain), ["name", "version", "options", "transfer", "leases"])
