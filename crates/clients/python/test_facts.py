@@ -45,6 +45,13 @@ class LeadsWithoutElection(Raft):
         return self.count_votes()
 
 
+class SendsNegativeTerm(Raft):
+    def send(self, to: int, kind: str, **fields: Any) -> None:
+        if kind == "request_vote":
+            fields["last_log_term"] -= 1
+        super().send(to, kind, **fields)
+
+
 class EmptiesStateFile(Raft):
     def stand_for_election(self) -> None:
         self.write(term=0)
@@ -207,6 +214,7 @@ CASES: dict[type[Raft], tuple[list[dict[str, object]], str, str]] = {
         "on n1's AppendEntries (term 1, entry 2), although nothing conflicts breaks",
         "heartbeat",
     ),
+    SendsNegativeTerm: ([], "sent a wrong last log entry", "breaks"),
 }
 
 

@@ -21,12 +21,9 @@ impl Explainer<'_> {
     ) {
         let text: Sentence = text.into();
         let request = self.record_at(request_pos);
-        // No candidate can be behind an empty log, so then the request cannot have misled the voter.
         let is_log_empty =
             self.recording.state(request.node, self.recording.moment_before(request_pos)).last_index == 0;
-        if is_log_empty && !is_receipt_of(request, "AppendEntries") {
-            self.blame_record(request_pos, paper_section, (topic, text));
-        } else if self.recording.log_position(request.step).is_none() {
+        if self.recording.log_position(request.step).is_none() {
             let fields =
                 if is_receipt_of(request, "AppendEntries") { "prevLogTerm" } else { "last log entry" };
             let text = say!(
@@ -35,9 +32,12 @@ impl Explainer<'_> {
                 request.peer.to_string()
             );
             self.add_line(Priority::UNATTRIBUTED_VIOLATION, request_pos, paper_section, (topic, text));
+        } else if is_log_empty && !is_receipt_of(request, "AppendEntries") {
+            // No reported position is behind an empty log. An unreported one can be: a program may send -1.
+            self.blame_record(request_pos, paper_section, (topic, text));
         } else if let Some((send_pos, paper_section, misstatement)) = self.find_misstatement(request_pos) {
             self.blame_record(send_pos, paper_section, misstatement);
-            let text = format!("{decision}, misled by that request");
+            let text = format!("{decision}, misled by the wrong log position");
             self.add_line(Priority::VIOLATION_SYMPTOM, request_pos, paper_section, (topic, text));
         } else {
             self.blame_record(request_pos, paper_section, (topic, text));
