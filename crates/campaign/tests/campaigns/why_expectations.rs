@@ -118,5 +118,9 @@ fn explanation_reports_follower_that_falls_behind_under_load() {
         explain_single_run((SYSTEMS[0].runner)().as_mut(), scenario.plan(1), &Settings::default(), false)
             .expect("it runs");
     let text = render_lines(&explanation).join("\n");
-    assert!(text.contains("entries behind n1 and falling back") && !text.contains(" breaks"), "{text}");
+    assert!(
+        text.contains("entries behind n1 and falling further behind") && !text.contains(" breaks"),
+        "{text}"
+    );
+    assert!(!text.contains("a partition dropped"), "{text}");
 }

@@ -144,7 +144,7 @@ impl Explainer<'_> {
             return;
         }
         // Once the leader stops appending, even a slow follower catches up, so the follower is no longer
-        // "falling back".
+        // "falling further behind".
         let leader_idle_since = recording
             .history(leader)
             .state_matches_since(end, |state| state.last_index == last_index(leader, end))
@@ -154,17 +154,28 @@ impl Explainer<'_> {
         {
             ""
         } else {
-            " and falling back"
+            " and falling further behind"
         };
+        let cut_clause = self.describe_cuts(leader, follower, start, end);
         let text = format!(
             "{follower} is {} behind {leader}{trend_clause}: in {} it gained {} from {batch_count} AppendEntries \
-             of at most {}, while {leader} appended {}",
+             of at most {}, while {leader} appended {}{cut_clause}",
             pluralize(entries_behind, "entry", "entries"),
             format_millis(self.time_between(start, end)),
-            log_growth(follower),
+            pluralize(log_growth(follower), "entry", "entries"),
             pluralize(max_batch_size, "entry", "entries"),
             log_growth(leader)
         );
         self.add_step_line(Priority::SLOW_NODE, follower, end, "", text);
+    }
+
+    /// A follower that was cut off lags without being slow.
+    fn describe_cuts(&self, leader: NodeId, follower: NodeId, start: Moment, end: Moment) -> &'static str {
+        let mut records = self.records(self.recording.trace_len(start), self.recording.trace_len(end));
+        let was_cut = records.any(|(_, record)| {
+            matches!(record.what, RecordKind::Cut(_))
+                && [(leader, follower), (follower, leader)].contains(&(record.node, record.peer))
+        });
+        if was_cut { "; a partition dropped messages between them" } else { "" }
     }
 }
