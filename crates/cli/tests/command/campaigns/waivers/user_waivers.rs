@@ -161,12 +161,17 @@ fn accepted_stall_names_what_it_skips_and_explains_no_other_failure() {
     let scenario =
         r#"{ version: 1, name: "a", nodes: 3, run_for: "2s", clients: [{ count: 1, every: "50ms" }] }"#;
     let folder = temp_dir_with("waiver-stall", &[("a.json", scenario)]);
-    let run =
-        |code, args| assert_exit(code, &folder, &format!("run a.json --bug waits-for-everybody {args}"));
+    let run = |code, args: &str| {
+        assert_exit(code, &folder, &format!("run a.json --bug waits-for-everybody {args}"))
+    };
     assert_contains(
         &run(0, r#"--waive progress --set 'expect=[{"eventually":"term>500"}]'"#),
         "need not meet",
     );
+    for (quantifier, is_skipped) in [("finally", true), ("eventually", true), ("never", false)] {
+        let args = format!(r#"--set 'expect=[{{"violates":"progress"}},{{"{quantifier}":"term>500"}}]'"#);
+        assert_eq!(run(0, &args).contains("need not meet"), is_skipped, "{quantifier}");
+    }
     for args in [
         r#"--waive progress --set 'expect=[{"never":"term>0"}]'"#,
         r#"--set 'expect=[{"violates":"progress"},{"never":"term>0"}]'"#,
