@@ -64,7 +64,7 @@ class Extended(Raft):
         self.set_election_timer()
         for peer in self.peers:
             if not bug("pre-vote-not-sent"):
-                self.send(peer, "PreVote")
+                self.send(peer, "PreVote", log_position=(self.last_index(), self.term_at(self.last_index())))
 
     def send_entries(self, peer: int) -> None:
         super().send_entries(peer)
