@@ -132,7 +132,7 @@ impl Recovery {
         if lagging_nodes == 0 && self.capacity_check.commit_lag.is_none() {
             let hosts = &view.environment.capacity.hosts;
             let has_loop = hosts.iter().any(|host| host.install_streak.count >= MIN_INSTALLS_IN_LOOP);
-            // Unlike the other notes, these leave no full buffers to discard.
+            // The other members are up to date, so these notes do not discard what the links hold.
             if has_loop {
                 self.probes.first_skipped_check = Some(MANY_SNAPSHOTS_REASON);
             } else if wiped_nodes != 0 {
