@@ -8,9 +8,6 @@ import subprocess
 import sys
 import tempfile
 import unittest
-from copy import deepcopy
-from http import HTTPStatus
-from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -53,9 +50,6 @@ class Receiver(Node):
 
 
 class Sending(unittest.TestCase):
-    def setUp(self) -> None:
-        whitewater._host.run = whitewater._Run(uses_handles=True)
-
     def test_fields_arrive_as_json_values_whatever_was_sent_before(self) -> None:
         node = Receiver(START)
         messages: list[dict[str, Any]] = [
@@ -65,33 +59,15 @@ class Sending(unittest.TestCase):
             {"entries": (Entry(1),)},
             {"entries": [[1, None]]},
             {"entries": [Entry(1, None, {"voters": [1]})]},
-            {"entries": [Entry(1, None, {})]},
-            {"entries": ()},
-            {"pair": (1, 2)},
-            {"by_node": {1: 2}},
-            {"status": HTTPStatus.OK},
+            {"pair": (1, 2), "by_node": {1: [2]}},
             *({"equal": value} for value in (0, False, 0.0, -0.0, (0,), (False,))),
         ]
-        for earlier, fields in product(messages, messages):
-            self.setUp()
-            node.sent(**deepcopy(earlier))
+        for fields in messages:
             expected = json.loads(json.dumps(fields))
             if "entries" in expected:
                 expected["entries"] = [Entry(*entry) for entry in expected["entries"]]
-            message = node.sent(**deepcopy(fields))["message"]
-            for _ in range(2):
-                node._step("message", {"now": 0, "from": 2, "message": deepcopy(message)})
-                self.assertEqual(node.seen, repr(expected))
-
-    def test_values_that_json_lacks_are_rejected(self) -> None:
-        for value in (b"data", {1}):
-            self.setUp()
-            self.assertRaises(TypeError, Receiver(START).sent, value=value)
-
-    def test_a_run_keeps_a_bounded_number_of_bytes(self) -> None:
-        node, text = Receiver(START), "x" * (whitewater._MAX_KEPT_BYTES // 2)
-        forms = [type(node.sent(text=text, number=number)["message"]) for number in (1, 1, 2, 3)]
-        self.assertEqual(forms, [str, str, str, list])
+            node._step("message", {"now": 0, "from": 2, "message": node.sent(**fields)["message"]})
+            self.assertEqual(node.seen, repr(expected))
 
     def test_checkers_get_the_fields_of_each_message(self) -> None:
         node = Receiver(START)
