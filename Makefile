@@ -60,7 +60,7 @@ lint: lint-javascript ## clippy on all code, feature-gated adapters included, an
 	$(STEP) 'format of the madsim cluster' cargo fmt --manifest-path crates/bench/madsim/Cargo.toml --check
 	$(STEP) 'clippy on the madsim cluster' env RUSTFLAGS='--cfg madsim' cargo clippy $(MADSIM) -- -D warnings
 	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/run .ci/step .ci/summary .ci/train .ci/wheel .ci/runners .ci/api/rustdoc-json \
-		crates/playground/build $(addprefix crates/clients/,*/machine/test */store/test java/test go/lab/test go/netrpc/test go/machine/starter/build.sh)
+		.ci/api/no-default-features crates/playground/build $(addprefix crates/clients/,*/machine/test */store/test java/test go/lab/test go/netrpc/test go/machine/starter/build.sh)
 doc: ## build the API documentation
 	RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps
 fuzz: ## five minutes of the campaigns
@@ -93,6 +93,7 @@ api: ## documentation warnings, and the public API against each released one; AP
 		cargo doc --workspace $(WITH_LIBRARIES) --lib --example my_store --no-deps --features 'whitewater/command whitewater-raft/serde'
 	$(STEP) 'tests of the API check' cargo test $(API_CHECK)
 	$(STEP) API $(call with,protoc,api) cargo run $(API_CHECK) -- $(API) .ci/api/released $(TARGET)/doc
+	$(STEP) 'API without default features' .ci/api/no-default-features $(TARGET)/no-default-features
 # The zoo finds most bugs with the first seed, so a second thread would run seeds in vain.
 test-campaigns: build-tests ## every planted bug, and many seeds of every scenario
 	$(STEP) zoo $(TESTED) zoo --campaigns 1 --first-only --no-shrink --stories 3 -j 1

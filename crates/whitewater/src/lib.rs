@@ -18,14 +18,12 @@ pub use whitewater_check as check;
 #[doc(inline)]
 pub use whitewater_cli::{assert_machine, assert_store, assert_suite, main_with};
 /// The trait and the adapters for testing a state machine.
-#[cfg(feature = "machine")]
 #[doc(no_inline)]
 pub use whitewater_machine as machine;
 /// The simulator. [`prelude`] lists the items that adapters commonly need.
 #[doc(no_inline)]
 pub use whitewater_sim as sim;
 /// The trait and the adapters for testing a log store.
-#[cfg(feature = "store")]
 #[doc(no_inline)]
 pub use whitewater_store as store;
 #[cfg(feature = "command")]
