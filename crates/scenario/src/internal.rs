@@ -4,9 +4,9 @@ pub use crate::bytes::format_bytes;
 pub use crate::file::condition::ALWAYS_TRUE;
 pub use crate::model::action::degradation::{LinkEffect, LinkFault, Slowdown};
 pub use crate::model::annotations::{
-    DecodedAction, DecodedEntry, capacity_of, chaos_actions, client_settings_of, has_partial_writes,
-    restart_options_mut, set_capacity, set_client_settings, set_partial_writes, timeline_actions,
-    timeline_entries,
+    DecodedAction, DecodedEntry, capacity_of, chaos_actions, client_settings_of, composes_faults,
+    has_partial_writes, restart_options_mut, set_capacity, set_client_settings, set_compose_faults,
+    set_partial_writes, timeline_actions, timeline_entries,
 };
 pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
 pub use crate::model::client_settings::{ClientRetries, ClientSettings};

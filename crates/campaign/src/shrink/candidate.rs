@@ -16,7 +16,7 @@ use whitewater_check::property::{Property, PropertyClass};
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::internal::{
-    CapacityPlan, ClientSettings, set_capacity, set_client_settings, set_partial_writes,
+    CapacityPlan, ClientSettings, set_capacity, set_client_settings, set_compose_faults, set_partial_writes,
 };
 use whitewater_scenario::plan::{Action, ClockPlan, CrashMode, InitialState, Plan, TimelineEntry};
 use whitewater_sim::run::{Runner, Settings};
@@ -55,6 +55,7 @@ pub(super) struct TargetFailure {
     /// Whether candidates run with `disk.partial_writes`. A plan stores that setting in its timeline,
     /// which the passes rebuild, so candidates do not carry it themselves.
     pub has_partial_writes: bool,
+    pub composes_faults: bool,
     /// The sizes and rates, which are stored in the same way.
     pub capacity: Option<CapacityPlan>,
     /// How the clients look for the leader, likewise.
@@ -189,6 +190,7 @@ impl TargetFailure {
         set_client_settings(&mut plan, self.client_settings.clone());
         set_capacity(&mut plan, self.capacity.clone());
         set_partial_writes(&mut plan, self.has_partial_writes);
+        set_compose_faults(&mut plan, self.composes_faults);
         plan
     }
 

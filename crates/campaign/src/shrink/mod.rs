@@ -44,8 +44,8 @@ use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::internal::{
-    CapacityPlan, ClientSettings, capacity_of, client_settings_of, set_capacity, set_client_settings,
-    set_partial_writes,
+    CapacityPlan, ClientSettings, capacity_of, client_settings_of, composes_faults, set_capacity,
+    set_client_settings, set_compose_faults, set_partial_writes,
 };
 use whitewater_scenario::plan::{Action, Plan};
 use whitewater_sim::decoded::TraceEvent;
@@ -165,6 +165,7 @@ pub fn shrink_with(
         // A run without a partial record is the same without the mode, and must not shrink into a
         // failure that needs one.
         has_partial_writes: verdict.trace.iter().any(is_partial_write),
+        composes_faults: composes_faults(failing_plan),
     };
     let failure_point = FailurePoint::new(violation, &verdict);
     let fault_count = count_injected_faults(&verdict, failure_point.time);
@@ -230,6 +231,7 @@ fn workload_settings(plan: &Plan) -> ClientSettings {
 fn first_candidate_plan(failing_plan: &Plan) -> Plan {
     let mut plan = failing_plan.clone().without_expectations();
     set_partial_writes(&mut plan, false);
+    set_compose_faults(&mut plan, true);
     set_capacity(&mut plan, None);
     set_client_settings(&mut plan, ClientSettings::default());
     Plan { measures: Vec::new(), free: false, drawn: Vec::new(), ..plan }
@@ -422,6 +424,7 @@ impl TargetFailure {
             capacity: None,
             client_settings: ClientSettings::default(),
             has_partial_writes: false,
+            composes_faults: true,
         }
         .run_settings(Settings::default().max_events)
     }

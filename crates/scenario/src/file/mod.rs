@@ -159,6 +159,9 @@ pub(crate) struct ScenarioFile {
     /// Failures that are reported but do not fail this scenario.
     #[serde(default)]
     pub(crate) known_failures: Vec<KnownFailure>,
+    /// Whether overlapping faults of a node each last for their whole time. If false, the first to end also ends the
+    /// others. Default: `true`, but `false` in a capsule, so that one from an earlier release keeps its run.
+    pub(crate) compose_faults: Option<bool>,
     /// A recorded failure. A scenario with this field is a capsule (a saved failing run).
     pub(crate) found: Option<RecordedFailure>,
 }
@@ -177,6 +180,10 @@ impl ScenarioFile {
         } else {
             ClientRetries::Backoff
         })
+    }
+
+    pub(crate) fn composes_faults(&self) -> bool {
+        self.compose_faults.unwrap_or(self.found.is_none())
     }
 
     /// Iterates over the scripted actions in the timeline, followed by the random faults in `chaos`.

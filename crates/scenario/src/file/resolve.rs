@@ -15,7 +15,7 @@ use crate::file::{
     ChaosSpec, ClockSpec, CrashMode, FaultChoice, InitialStateSpec, LinkOverride, NetworkSpec, ScenarioFile,
     SeedMode, TimelineEntrySpec,
 };
-use crate::model::annotations::{set_capacity, set_client_settings, set_partial_writes};
+use crate::model::annotations::{set_capacity, set_client_settings, set_compose_faults, set_partial_writes};
 use crate::model::capacity::CapacityPlan;
 use crate::model::client_settings::{ClientSettings, DEFAULT_OUTAGE_THRESHOLD};
 use crate::model::geography::Geography;
@@ -115,6 +115,7 @@ impl ScenarioFile {
         set_capacity(&mut plan, self.resolve_capacity(sampler, root_path));
         plan.drawn = std::mem::replace(sampler, Sampler::new(seed)).into_sampled_values();
         set_partial_writes(&mut plan, self.disk.partial_writes);
+        set_compose_faults(&mut plan, self.composes_faults());
         plan
     }
 

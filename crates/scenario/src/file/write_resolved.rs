@@ -4,7 +4,7 @@
 
 use crate::file::capsule::RecordedFailure;
 use crate::file::exemptions::write_exemptions;
-use crate::model::annotations::client_settings_of;
+use crate::model::annotations::{client_settings_of, composes_faults, has_node_faults};
 use crate::model::client_settings::ClientRetries;
 use crate::model::disruption::{DISRUPTION_OPTION, value_to_state};
 use crate::model::per_node::{join_bugs, split_node_prefix, with_node_prefix};
@@ -38,6 +38,9 @@ pub(crate) fn text_with_sampled_values(
     if let Some(retries) = retries_to_json(plan, true) {
         json.set_field("client_retries", retries, "clients");
     }
+    if let Some(composes) = compose_faults_to_json(plan, failure.is_some()) {
+        json.set_field("compose_faults", composes, "run_for");
+    }
     write_exemptions(&mut json, exemptions);
     json.remove_field("variants");
     // The text states all that the preset has set, so the run stays the same if a release changes the preset.
@@ -53,6 +56,12 @@ pub(crate) fn retries_to_json(plan: &Plan, is_one_run: bool) -> Option<Json> {
     let retries = client_settings_of(plan).retries;
     let is_needed = is_one_run || retries != ClientRetries::default();
     (is_needed && !plan.clients.is_empty()).then(|| Json::string(retries.name()))
+}
+
+/// The `compose_faults` to write for `plan`, if any. A capsule states it wherever it matters.
+pub(crate) fn compose_faults_to_json(plan: &Plan, is_capsule: bool) -> Option<Json> {
+    let composes = composes_faults(plan);
+    (!composes || is_capsule && has_node_faults(plan)).then(|| Json::Scalar(composes.to_string()))
 }
 
 /// Parses `text` as JSON, keeping each scalar verbatim.

@@ -1,6 +1,7 @@
 //! Reads and edits a plan's annotations: the trigger conditions, IDs, expectations and settings that
 //! are attached to actions because the plan's own fields cannot represent them.
 
+use crate::family::Family;
 use crate::model::capacity::CapacityPlan;
 use crate::model::client_settings::ClientSettings;
 use crate::model::geography::Geography;
@@ -153,10 +154,42 @@ pub fn set_client_settings(plan: &mut Plan, mut settings: ClientSettings) {
     }
 }
 
+/// Returns false if the end of a fault also ends the similar faults of its nodes (`compose_faults`).
+#[must_use]
+pub fn composes_faults(plan: &Plan) -> bool {
+    !plan.timeline.iter().any(TimelineEntry::ends_faults_together)
+}
+
+/// Sets `compose_faults`. Code that replaces a plan's timeline must set it again.
+pub fn set_compose_faults(plan: &mut Plan, composes: bool) {
+    plan.timeline.retain(|timeline_entry| !timeline_entry.ends_faults_together());
+    if !composes && has_node_faults(plan) {
+        push_setting(
+            plan,
+            AnnotatedAction { ends_faults_together: true, ..AnnotatedAction::new(Action::Nothing) },
+        );
+    }
+}
+
+/// Returns true if the plan has a fault to which `compose_faults` applies.
+pub(crate) fn has_node_faults(plan: &Plan) -> bool {
+    use Family::{Crash, CrashMidStep, Drift, FailDisk, FillDisk, Pause, StallDisk, Wipe};
+    let scripted_actions = timeline_actions(plan).map(|entry| entry.action);
+    scripted_actions.chain(chaos_actions(plan).map(|(_, action)| action)).any(|action| {
+        matches!(
+            action.fault_kind(),
+            Some(Crash | CrashMidStep | Drift | FailDisk | FillDisk | Pause | StallDisk | Wipe)
+        ) || *action == Action::Traffic(TrafficAction::ElectAfterRareEvent)
+    })
+}
+
 fn push_setting(plan: &mut Plan, setting: AnnotatedAction) {
     // The entry goes last, so that the actions keep their positions.
     let (due, act) = (Trigger::At(0), setting.into_action());
-    plan.timeline.push(TimelineEntry { due, act, lasts: None, standing: false, note: None });
+    // Only `compose_faults` follows it, so that the order of the calls does not matter.
+    let position = plan.timeline.len()
+        - usize::from(plan.timeline.last().is_some_and(TimelineEntry::ends_faults_together));
+    plan.timeline.insert(position, TimelineEntry { due, act, lasts: None, standing: false, note: None });
 }
 
 impl Plan {
@@ -293,6 +326,10 @@ impl TimelineEntry {
 
     fn enables_partial_writes(&self) -> bool {
         self.act.as_annotated_action().is_some_and(|annotated_action| annotated_action.enables_partial_writes)
+    }
+
+    fn ends_faults_together(&self) -> bool {
+        self.act.as_annotated_action().is_some_and(|annotated_action| annotated_action.ends_faults_together)
     }
 
     fn expectation(&self) -> Option<&(Quantifier, Condition)> {

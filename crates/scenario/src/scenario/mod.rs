@@ -226,8 +226,9 @@ impl Scenario {
     /// are kept instead. A scenario that is not a capsule is unchanged.
     #[must_use]
     pub fn expect_recorded_failure(mut self) -> Self {
-        // The default depends on the fields that change here.
+        // The defaults depend on the fields that change here.
         self.file.client_retries = Some(self.file.retries());
+        self.file.compose_faults = Some(self.file.composes_faults());
         if let Some(failure) = self.file.found.take().filter(|failure| !failure.is_unmet_expectation()) {
             self.file.expect = vec![Expectation::Violates(PropertyName(failure.property))];
         }

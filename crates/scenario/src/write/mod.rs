@@ -12,7 +12,7 @@ use crate::file::exemptions::write_exemptions;
 use crate::file::regions::regions_to_json;
 use crate::file::system::DEFAULT_SYSTEM;
 use crate::file::to_json::{duration_to_json, json_list, json_object, nodes_to_json, number_to_json};
-use crate::file::write_resolved::{retries_to_json, system_to_json};
+use crate::file::write_resolved::{compose_faults_to_json, retries_to_json, system_to_json};
 use crate::model::annotations::{capacity_of, client_settings_of, has_partial_writes, timeline_actions};
 use crate::model::client_settings::DEFAULT_OUTAGE_THRESHOLD;
 use crate::model::measure::catalog::{MeasureName, Quantity};
@@ -81,6 +81,9 @@ pub(crate) fn format_plan(
     }
     if let Some(retries) = retries_to_json(plan, failure.is_some() || !plan.free) {
         file_json.push_field("client_retries", retries);
+    }
+    if let Some(composes) = compose_faults_to_json(plan, failure.is_some()) {
+        file_json.push_field("compose_faults", composes);
     }
     add_measures_and_expectations(&mut file_json, plan);
     write_exemptions(&mut file_json, exemptions);

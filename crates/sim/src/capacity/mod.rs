@@ -62,7 +62,6 @@ pub(crate) struct ActiveThrottle {
     pub id: u32,
     pub nodes: u64,
     pub peers: u64,
-    pub has_duration: bool,
     pub limits: Throttle,
 }
 

@@ -3,7 +3,6 @@
 use crate::environment::Environment;
 use crate::record::periods::{FaultEffect, FaultKey, FaultedLinks, FaultedMessages, Periods};
 use crate::record::trace::PartitionShape;
-use std::collections::BTreeSet;
 use whitewater_check::observe::MessageInfo;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::{Direction, Endpoint, Interference, MessageFilter, Nth};
@@ -16,6 +15,7 @@ impl Environment {
             outages: self.metrics.outage_periods().to_vec(),
             longest: self.metrics.longest_periods(),
             faults: fault_log.periods(self.now),
+            actions: self.action_reports.clone(),
         }
     }
 
@@ -106,21 +106,6 @@ impl Environment {
             for id in self.interceptor.faults_affecting_last_message(from, to, info) {
                 fault_log.on_match(self.now, id, from, to);
             }
-        }
-    }
-
-    /// Notes the end of each partition, clog, interception, throttle and slowdown that is no longer in force.
-    pub(crate) fn note_ended_link_faults(&mut self) {
-        if let Some(fault_log) = &mut self.trace.fault_log {
-            let throttle_ids = self.capacity.throttles.iter().map(|throttle| throttle.id);
-            let active_ids: BTreeSet<u32> = self
-                .network
-                .partition_ids()
-                .chain(self.interceptor.fault_ids())
-                .chain(throttle_ids)
-                .chain(self.slowdowns.ids())
-                .collect();
-            fault_log.end_all_except(self.now, |id| active_ids.contains(&id));
         }
     }
 

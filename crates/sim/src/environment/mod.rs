@@ -35,6 +35,7 @@ use crate::node::state_machines::{ApplyOutcome, StateMachines};
 use crate::queue::EventQueue;
 use crate::queue::event::ScheduledEvent;
 use crate::queue::slab::Slab;
+use crate::record::action_reports::ActionReports;
 use crate::record::actions::ActionLog;
 use crate::record::admin_requests::AdminCounts;
 use crate::record::contents::{RecordContent, TraceAttachments};
@@ -51,7 +52,6 @@ use whitewater_check::observe::{MessageInfo, Observation};
 use whitewater_check::types::{At, Command, Entry, Index, Nanos, NodeId};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{KeyGenerator, KeyPurpose};
-use whitewater_scenario::family::Family;
 use whitewater_scenario::internal::{client_settings_of, has_partial_writes};
 use whitewater_scenario::plan::{CrashMode, Plan, Timing};
 use whitewater_scenario::predicate::StateDependencies;
@@ -75,9 +75,6 @@ pub(crate) struct RunCounters {
     pub event_count: u64,
     /// Scenario actions executed.
     pub action_count: u32,
-    /// Actions that injected a fault.
-    pub fault_count: u32,
-    pub faults_by_kind: [u32; Family::COUNT],
     /// Client commands that at least one node has applied.
     pub commits: u64,
     /// The highest log index that any node has applied.
@@ -145,6 +142,7 @@ pub(crate) struct Environment {
     pub breakpoint: (u32, fn(At)),
     pub digest: Digest,
     pub counters: RunCounters,
+    pub action_reports: ActionReports,
     pub metrics: RunMetrics,
     /// The total number of log entries in all nodes' logs, compacted or not, and all stored messages.
     pub stored_entry_count: u64,
@@ -199,6 +197,7 @@ impl Environment {
             breakpoint: (0, drop),
             digest: Digest::default(),
             counters: RunCounters::default(),
+            action_reports: ActionReports::default(),
             metrics: RunMetrics::default(),
             stored_entry_count: 0,
             action_log: None,

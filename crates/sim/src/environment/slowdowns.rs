@@ -38,10 +38,6 @@ pub(crate) struct SlowDisks {
 }
 
 impl Slowdowns {
-    pub(crate) fn ids(&self) -> impl Iterator<Item = u32> {
-        self.links.iter().map(|fault| fault.id).chain(self.disks.iter().map(|fault| fault.id))
-    }
-
     pub(crate) fn end(&mut self, has_ended: impl Fn(u32) -> bool) {
         self.links.retain(|fault| !has_ended(fault.id));
         self.disks.retain(|fault| !has_ended(fault.id));

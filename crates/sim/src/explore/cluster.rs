@@ -262,9 +262,9 @@ impl<S: System> ReplayCluster<S> {
             match (event, message_slot) {
                 (_, Some(slot)) => world.deliver_ignoring_clog(slot),
                 (ExploreEvent::Timeout(_), _) => world.force_election_timeout(node),
-                (ExploreEvent::Heartbeat(_), _) => world.force_heartbeat(node),
+                (ExploreEvent::Heartbeat(_), _) => _ = world.force_heartbeat(node),
                 (ExploreEvent::Request(_), _) => {
-                    world.send_scripted_request(node, model::SCRIPTED_CLIENT_ID, model::SCRIPTED_WRITE)
+                    world.send_scripted_request(node, model::SCRIPTED_CLIENT_ID, model::SCRIPTED_WRITE);
                 }
                 (ExploreEvent::Crash(_), _) => world.crash(node),
                 (ExploreEvent::Restart(_), _) => world.restart(node.bit()),

@@ -13,6 +13,7 @@
 //! independent random draw.
 
 use crate::net::late_messages::LateMessageFaults;
+use crate::net::tally::Tally;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{Interference, MessageFilter};
@@ -25,8 +26,7 @@ struct Interception {
     interference: Interference,
     /// Whether the interception also applies to every match after the filter's n-th match.
     includes_later_matches: bool,
-    /// How many messages have matched so far.
-    match_count: u32,
+    tally: Tally,
     /// For each sender, a bitmask of the receivers to which at least one message has been intercepted.
     intercepted_links: [u64; NodeId::MAX],
 }
@@ -52,7 +52,7 @@ impl Interception {
             filter,
             interference,
             includes_later_matches,
-            match_count: 0,
+            tally: Tally::default(),
             intercepted_links: [0; NodeId::MAX],
         }
     }
@@ -93,7 +93,7 @@ impl Interception {
     /// filter's `nth` setting.
     fn applies_to_last_match(&self) -> bool {
         self.filter.nth.is_none_or(|nth| {
-            self.match_count == nth || self.includes_later_matches && self.match_count > nth
+            self.tally.matched == nth || self.includes_later_matches && self.tally.matched > nth
         })
     }
 
@@ -101,7 +101,7 @@ impl Interception {
     fn applies_to_all_future(&self) -> bool {
         self.filter
             .nth
-            .is_none_or(|nth| self.includes_later_matches && nth <= self.match_count.saturating_add(1))
+            .is_none_or(|nth| self.includes_later_matches && nth <= self.tally.matched.saturating_add(1))
     }
 }
 
@@ -207,13 +207,10 @@ impl Interceptor {
     pub(crate) fn intercept(&mut self, from: NodeId, to: NodeId, info: &MessageInfo) -> InterceptionResult {
         let mut effect =
             InterceptionResult { held: self.is_link_stalled(from, to), ..InterceptionResult::default() };
-        for interception in self
-            .active_interceptions
-            .iter_mut()
-            .filter(|interception| interception.filter.matches(from, to, info))
-        {
-            interception.match_count += 1;
-            if !interception.applies_to_last_match() {
+        for interception in &mut self.active_interceptions {
+            if !interception.tally.count(&interception.filter, from, to, info)
+                || !interception.applies_to_last_match()
+            {
                 continue;
             }
             self.has_new_intercepted_link |= interception.intercepted_links[from.slot()] & to.bit() == 0;
@@ -224,10 +221,17 @@ impl Interceptor {
                     effect.held = true;
                     self.last_holding_fault_ids.push(interception.id);
                 }
+                Interference::Delay(delay) if effect.delay.is_none() => effect.delay = Some(delay),
+                Interference::Duplicate(delay) if effect.duplicate_delay.is_none() => {
+                    effect.duplicate_delay = Some(delay)
+                }
                 // If several interceptions set a delay, the oldest one wins.
-                Interference::Delay(delay) => _ = effect.delay.get_or_insert(delay),
-                Interference::Duplicate(delay) => _ = effect.duplicate_delay.get_or_insert(delay),
+                Interference::Delay(_) | Interference::Duplicate(_) => {
+                    interception.tally.is_overruled = true;
+                    continue;
+                }
             }
+            interception.tally.affected += 1;
         }
         self.late_message_faults.record_sent_kind(info.kind);
         for interference in self
@@ -261,11 +265,25 @@ impl Interceptor {
         interceptions.map(|interception| interception.id).chain(late_message_faults.map(|fault| fault.id))
     }
 
-    /// The IDs of all active faults.
-    pub(crate) fn fault_ids(&self) -> impl Iterator<Item = u32> {
-        let interceptions = self.active_interceptions.iter().map(|interception| interception.id);
-        let late_message_faults = self.late_message_faults.active_faults.iter().map(|fault| fault.id);
-        interceptions.chain(late_message_faults).chain(self.link_stalls.iter().map(|stall| stall.id))
+    /// What the active interception or late-message fault `id` has seen.
+    pub(crate) fn tally(&self, id: u32) -> &Tally {
+        let interceptions = self.active_interceptions.iter().map(|fault| (fault.id, &fault.tally));
+        let late_message_faults =
+            self.late_message_faults.active_faults.iter().map(|fault| (fault.id, &fault.tally));
+        interceptions
+            .chain(late_message_faults)
+            .find(|(other, _)| *other == id)
+            .expect("the fault is active")
+            .1
+    }
+
+    /// Returns true if the interception `id` selects one message, and has had it.
+    pub(crate) fn is_spent(&self, id: u32) -> bool {
+        self.active_interceptions.iter().any(|fault| {
+            fault.id == id
+                && !fault.includes_later_matches
+                && fault.filter.nth.is_some_and(|nth| fault.tally.matched >= nth)
+        })
     }
 
     /// Holds back the arriving message in `slot` if its link is stalled. Returns true if it was held.
@@ -399,17 +417,8 @@ impl Interceptor {
         self.held_messages.iter()
     }
 
-    /// Ends the interception `id`. Returns the messages that are released, in the order in which they were held.
-    pub(crate) fn end_interception(&mut self, id: u32) -> Vec<HeldMessage> {
-        self.end_matching_interceptions(|other_id| other_id == id)
-    }
-
-    /// Ends all interceptions except those in `permanent_ids`. Returns the released messages.
-    pub(crate) fn end_interceptions_except(&mut self, permanent_ids: &[u32]) -> Vec<HeldMessage> {
-        self.end_matching_interceptions(|id| !permanent_ids.contains(&id))
-    }
-
-    fn end_matching_interceptions(&mut self, should_end: impl Fn(u32) -> bool) -> Vec<HeldMessage> {
+    /// Ends the faults with the selected IDs. Returns the released messages, in the order in which they were held.
+    pub(crate) fn end_interceptions(&mut self, should_end: impl Fn(u32) -> bool) -> Vec<HeldMessage> {
         self.active_interceptions.retain(|interception| !should_end(interception.id));
         self.late_message_faults
             .active_faults
@@ -424,14 +433,6 @@ impl Interceptor {
             .partition(|held_message| held_message.holding_fault_ids.is_empty());
         self.held_messages = still_held;
         released
-    }
-
-    /// Ends all hold faults and link stalls, and returns the released messages. Drop, delay and
-    /// duplicate faults stay active.
-    pub(crate) fn release_all_held(&mut self) -> Vec<HeldMessage> {
-        self.active_interceptions.retain(|interception| interception.interference != Interference::Hold);
-        self.link_stalls.clear();
-        std::mem::take(&mut self.held_messages)
     }
 }
 
@@ -559,8 +560,8 @@ mod tests {
             InterceptionResult { held: true, delay: Some(7), ..InterceptionResult::default() }
         );
         interceptor.hold(10, 7);
-        assert_eq!(interceptor.end_interception(2), [], "the other still holds it");
-        assert_eq!(released_slots(interceptor.end_interception(3)), [10]);
+        assert_eq!(interceptor.end_interceptions(|id| id == 2), [], "the other still holds it");
+        assert_eq!(released_slots(interceptor.end_interceptions(|id| id == 3)), [10]);
         interceptor.begin_interception(4, ANY_MESSAGE, Interference::Drop);
         assert!(intercept(&mut interceptor, 0, 1, Kind::Other, 0).dropped, "and it was delayed, too");
     }
@@ -572,7 +573,7 @@ mod tests {
         interceptor.begin_link_stall(2, u64::MAX, 0b10);
         let mut is_held = |from, to, slot| interceptor.hold_if_stalled(NodeId(from), NodeId(to), slot);
         assert_eq!((is_held(1, 0, 10), is_held(0, 1, 11)), (false, true));
-        assert_eq!(released_slots(interceptor.end_interception(2)), [11]);
+        assert_eq!(released_slots(interceptor.end_interceptions(|id| id == 2)), [11]);
     }
 
     #[test]
@@ -587,11 +588,11 @@ mod tests {
             assert!(intercept(&mut interceptor, 0, 1, Kind::Other, id.into()).held);
             interceptor.hold(slot, 5);
         }
-        assert_eq!(released_slots(interceptor.end_interception(1)), [10]);
-        assert_eq!(released_slots(interceptor.release_all_held()), [11]);
+        assert_eq!(released_slots(interceptor.end_interceptions(|id| id == 1)), [10]);
+        assert_eq!(released_slots(interceptor.end_interceptions(|_| true)), [11]);
         interceptor.begin_interception(2, ANY_MESSAGE, Interference::Drop);
-        assert_eq!(interceptor.release_all_held(), []);
+        assert_eq!(interceptor.end_interceptions(|id| id != 2), []);
         assert!(intercept(&mut interceptor, 0, 1, Kind::Other, 0).dropped, "drops stay in force");
-        assert!(interceptor.end_interceptions_except(&[]).is_empty() && interceptor.is_idle());
+        assert!(interceptor.end_interceptions(|_| true).is_empty() && interceptor.is_idle());
     }
 }

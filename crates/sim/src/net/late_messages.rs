@@ -1,6 +1,7 @@
 //! Late-message faults (the scenario action `straggle`), which delay one message and drop its
 //! retransmissions. Also tracks the message kinds that such a fault can target.
 
+use crate::net::tally::Tally;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{Endpoint, Interference, MessageFilter};
@@ -10,6 +11,7 @@ use whitewater_scenario::plan::{Endpoint, Interference, MessageFilter};
 #[derive(Debug)]
 pub(crate) struct LateMessageFault {
     pub id: u32,
+    pub tally: Tally,
     filter: MessageFilter,
     delay: Nanos,
     endpoint_to_isolate: Option<Endpoint>,
@@ -33,6 +35,7 @@ impl LateMessageFault {
             delay,
             endpoint_to_isolate,
             isolated_node_mask: 0,
+            tally: Tally::default(),
             delayed_links: [0; NodeId::MAX],
         }
     }
@@ -52,7 +55,7 @@ impl LateMessageFault {
 
     /// Returns how this fault affects an outgoing message, or `None` if the message is unaffected.
     pub(crate) fn intercept(&mut self, from: NodeId, to: NodeId, info: &MessageInfo) -> Option<Interference> {
-        if !self.selects(from, to, info) {
+        if !self.tally.count(&self.filter, from, to, info) {
             return (self.isolated_node_mask & (from.bit() | to.bit()) != 0).then_some(Interference::Drop);
         }
         // The first matching message decides which node is isolated. Narrow the filter, so that only that
@@ -62,6 +65,7 @@ impl LateMessageFault {
         } else if self.endpoint_to_isolate == Some(Endpoint::Receiver) {
             (self.isolated_node_mask, self.filter.to) = (to.bit(), to.bit());
         }
+        self.tally.affected += 1;
         let is_retransmission = self.delayed_links[from.slot()] & to.bit() != 0;
         self.delayed_links[from.slot()] |= to.bit();
         // Retransmissions are dropped, or they would overtake the delayed message and hide its effect.

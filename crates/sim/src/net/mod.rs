@@ -4,3 +4,4 @@ pub(crate) mod intercept;
 pub(crate) mod late_messages;
 pub(crate) mod network;
 pub(crate) mod payloads;
+pub(crate) mod tally;

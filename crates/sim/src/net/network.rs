@@ -227,10 +227,16 @@ impl Network {
         self.partitions.len() < old_len
     }
 
-    /// Ends every partition except those in `permanent_ids`.
-    pub(crate) fn heal(&mut self, permanent_ids: &[u32]) {
-        self.partitions.retain(|partition| permanent_ids.contains(&partition.id));
-        self.rebuild_blocked_links();
+    /// Returns true if the partition `id` cuts a link that no older partition cuts.
+    pub(crate) fn adds_cut(&self, id: u32) -> bool {
+        let position = self.partition_ids().position(|other| other == id).expect("the partition is active");
+        (0..self.node_count).any(|from| {
+            let own = self.partitions[position].blocked_receivers[from];
+            self.partitions[..position]
+                .iter()
+                .fold(own, |links, older| links & !older.blocked_receivers[from])
+                != 0
+        })
     }
 
     /// Returns true if two nodes can send messages to each other.
@@ -491,19 +497,19 @@ mod tests {
         let mut net = new_network(5, lossy_link_plan(0));
         net.add_partition(1, isolation_reachability(0b00001, Direction::Both));
         assert_eq!(reachability_matrix(&net), ["10000", "01111", "01111", "01111", "01111"]);
-        net.heal(&[]);
+        net.remove_partition(1);
         net.add_partition(2, isolation_reachability(0b00001, Direction::In));
         assert_eq!(reachability_matrix(&net), ["11111", "01111", "01111", "01111", "01111"]);
-        net.heal(&[]);
+        net.remove_partition(2);
         net.add_partition(3, isolation_reachability(0b00001, Direction::Out));
         assert_eq!(reachability_matrix(&net), ["10000", "11111", "11111", "11111", "11111"]);
-        net.heal(&[]);
+        net.remove_partition(3);
         net.add_partition(4, partition_reachability(&[0b00011]));
         assert_eq!(reachability_matrix(&net), ["11000", "11000", "00111", "00111", "00111"]);
-        net.heal(&[]);
+        net.remove_partition(4);
         net.add_partition(5, bridge_reachability(NodeId(2), 5));
         assert_eq!(reachability_matrix(&net), ["11100", "11100", "11111", "00111", "00111"]);
-        net.heal(&[]);
+        net.remove_partition(5);
         net.add_partition(6, ring_reachability(5));
         assert_eq!(reachability_matrix(&net), ["11001", "11100", "01110", "00111", "10011"]);
     }
@@ -531,7 +537,7 @@ mod tests {
         assert!(net.remove_partition(1));
         assert_eq!(reachability_matrix(&net), ["101", "010", "101"]);
         assert!(!net.remove_partition(1) && net.is_partitioned());
-        net.heal(&[]);
+        net.remove_partition(2);
         assert!(!net.is_partitioned());
     }
 

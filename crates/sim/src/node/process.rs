@@ -215,8 +215,6 @@ pub(crate) struct Process {
     /// Whether the process stops by itself at the end of the step.
     pub is_halting: bool,
     pub shutdown: Shutdown,
-    /// Until when a `stop` or a `kill` keeps the process down, even if an earlier fault ends meanwhile.
-    pub down_until: Nanos,
     /// The duration of the election timer, if the system has chosen one itself.
     pub chosen_election_timeout: Option<Nanos>,
     pub clock: Clock,
@@ -254,7 +252,6 @@ impl Process {
             is_handling_disk_failure: false,
             is_halting: false,
             shutdown: Shutdown::None,
-            down_until: 0,
             chosen_election_timeout: None,
             clock: Clock::default(),
             disk: Disk::default(),

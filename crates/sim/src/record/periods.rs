@@ -3,6 +3,7 @@
 //! A fault is noted where it takes effect, so scripted and random faults look the same, and roles are already
 //! resolved to nodes. `flap` and `swizzle` appear as the isolations and clogs that they cause.
 
+use crate::record::action_reports::ActionReports;
 use crate::record::trace::{DiskState, PartitionShape};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -21,6 +22,8 @@ pub struct Periods {
     pub longest: BTreeMap<Measure, Range<Nanos>>,
     /// The faults, ordered by their start. The crashes of the recovery check are not among them.
     pub faults: Vec<FaultPeriod>,
+    /// What each action did. Every run has these, even one that keeps no other periods.
+    pub actions: ActionReports,
 }
 
 /// One fault, from when it took effect until it was undone or the run ended.
@@ -227,15 +230,12 @@ impl FaultLog {
         }
     }
 
-    /// Ends each fault that has an ID, unless `is_active` accepts the ID.
-    pub(crate) fn end_all_except(&mut self, now: Nanos, is_active: impl Fn(u32) -> bool) {
-        self.active.retain(|key, position| {
-            let has_ended = matches!(key, FaultKey::Id(id) if !is_active(*id));
-            if has_ended {
-                self.periods[*position].end = now;
-            }
-            !has_ended
-        });
+    /// Withdraws an active fault that has had no effect.
+    pub(crate) fn discard(&mut self, key: FaultKey) {
+        if let Some(position) = self.active.remove(&key) {
+            self.periods.remove(position);
+            self.active.values_mut().filter(|later| **later > position).for_each(|later| *later -= 1);
+        }
     }
 
     /// The faults so far, of which the active ones end at `now`.

@@ -41,6 +41,7 @@ pub(crate) mod stall_text;
 mod tests;
 mod time_limits;
 
+use crate::active_faults::NodeFault;
 use crate::environment::Environment;
 use crate::monitors::lag::Suspects;
 use crate::node::selection::pick_random_nodes;
@@ -375,8 +376,8 @@ fn pick_recovery_nodes(view: &ClusterView<'_>, preferred_nodes: u64) -> u64 {
             quorum_size - chosen_preferred_nodes.count_ones() as u8,
             key.subkey(1),
         );
-    let permanent_faults = view.permanent_faults;
-    let working_nodes = quorum
-        & !(permanent_faults.paused_nodes | permanent_faults.stalled_disks | permanent_faults.broken_disks);
+    let working_nodes = [NodeFault::Pause, NodeFault::DiskStall, NodeFault::DISK_ERRORS]
+        .iter()
+        .fold(quorum, |nodes, condition| nodes & !view.faults.standing(*condition));
     if view.has_quorum_despite_interceptions(working_nodes) { quorum } else { recoverable_nodes }
 }

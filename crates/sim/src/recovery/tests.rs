@@ -1,13 +1,13 @@
 //! Tests the idle stage on a cluster that exists only as observations.
 
 use super::*;
+use crate::active_faults::ActiveFaults;
 use crate::clients::Request;
 use crate::monitors::step_down::Resignations;
 use crate::record::request_outcomes::AdminRequestLog;
 use crate::replica::{Ability, UnsupportedChange};
 use crate::view::delivery_times::DeliveryTimes;
 use crate::view::design::ObservedDesign;
-use crate::view::faults::PermanentFaults;
 use crate::view::members::MembershipTracker;
 use crate::view::{Declarations, RecoveryPhase, Replicas};
 use whitewater_check::membership::{Membership, QuorumSizes};
@@ -21,7 +21,7 @@ struct FakeCluster {
     environment: Environment,
     membership: MembershipTracker,
     admin_requests: AdminRequestLog,
-    permanent_faults: PermanentFaults,
+    faults: ActiveFaults,
     delivery_times: DeliveryTimes,
     observed_design: ObservedDesign,
     phase: Option<RecoveryPhase>,
@@ -46,7 +46,7 @@ impl FakeCluster {
             environment,
             membership: MembershipTracker::new(&plan, QuorumSizes::default()),
             admin_requests: AdminRequestLog::default(),
-            permanent_faults: PermanentFaults::default(),
+            faults: ActiveFaults::default(),
             delivery_times: DeliveryTimes::new_enabled(plan.nodes),
             observed_design: ObservedDesign::default(),
             phase: Some(RecoveryPhase::default()),
@@ -134,7 +134,7 @@ impl Controls for FakeCluster {
             declarations: self,
             membership: &self.membership,
             admin_requests: &self.admin_requests,
-            permanent_faults: &self.permanent_faults,
+            faults: &self.faults,
             disk_wipes: &[],
             delivery_times: &self.delivery_times,
             observed_design: &self.observed_design,

@@ -18,7 +18,7 @@ pub struct RunDetails {
     pub admin_counts: AdminCounts,
     /// The trace records of faults, elections and commits, if the runner keeps outlines.
     pub outline: Vec<Record>,
-    /// The outages and faults, if the runner keeps outlines.
+    /// What the actions did and, if the runner keeps outlines, the outages and faults.
     pub periods: Periods,
     /// The options to which the system gave another value than the scenario, each with that value.
     pub overridden_options: Vec<(String, u64)>,

@@ -460,7 +460,14 @@ impl<S: System> Simulation<S> {
             exercised_checks: Some(exercised_checks),
             admin_counts: world.environment.counters.admin_request_counts,
             outline: world.environment.trace.take_outline(),
-            periods: if self.keeps_outlines { world.environment.periods() } else { Periods::default() },
+            periods: if self.keeps_outlines {
+                world.environment.periods()
+            } else {
+                Periods {
+                    actions: std::mem::take(&mut world.environment.action_reports),
+                    ..Periods::default()
+                }
+            },
             overridden_options,
         };
         self.reusable_buffers = Some((world.environment, world.payloads));

@@ -9,6 +9,7 @@ use crate::verdict::Verdict;
 use crate::world::World;
 use crate::world::expectations::unmet_termination_expectation;
 use crate::world::failures::ReportableFailures;
+use crate::world::faults::lifetime;
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
@@ -48,6 +49,7 @@ pub(super) fn build_verdict<S: System>(
     settings: &Settings,
     exemptions: &Exemptions,
 ) -> (Verdict, Vec<Cause>) {
+    lifetime::conclude_remaining(world);
     world.monitors.livelock.stop_tracing(&mut world.environment);
     if let Some(counts) = recovery.admin_counts {
         world.environment.counters.admin_request_counts = counts;
@@ -103,8 +105,8 @@ pub(super) fn build_verdict<S: System>(
         time: environment.now,
         digest: environment.digest.value(),
         ladder: world.step_digests.take().unwrap_or_default(),
-        faults: environment.counters.fault_count,
-        families: environment.counters.faults_by_kind,
+        faults: environment.action_reports.faults_by_kind.iter().sum(),
+        families: environment.action_reports.faults_by_kind,
         commits: environment.counters.commits,
         violation,
         early: findings.invariant_violations().to_vec(),

@@ -1,5 +1,6 @@
 //! Which nodes a leader can rely on, and how busy they are.
 
+use crate::active_faults::NodeFault;
 use crate::options::StandardOption;
 use crate::replica::Ability;
 use crate::view::ClusterView;
@@ -29,7 +30,7 @@ impl ClusterView<'_> {
 
     /// Returns true if `node` as leader would have a quorum of available nodes, and no clock drifts permanently.
     pub(crate) fn can_serve_requests(&self, node: NodeId) -> bool {
-        self.permanent_faults.drifting_clocks == 0
+        self.faults.standing(NodeFault::DRIFT) == 0
             && self.can_commit_with(node, self.nodes_available_to(node))
     }
 
@@ -89,11 +90,11 @@ impl ClusterView<'_> {
 
     /// The nodes that can restart: their disks are intact and no permanent fault keeps them down.
     pub(crate) fn recoverable_nodes(&self) -> u64 {
-        let permanent_faults = self.permanent_faults;
+        let crashed_nodes = self.faults.standing(NodeFault::Down) | self.faults.gone_nodes;
         let stopped_outdated_nodes = self.environment.lost_state.started_outdated_nodes & !self.live_nodes();
         self.nodes_where(|node| {
             !self.environment.processes[node.slot()].disk.is_corrupted
-                && (permanent_faults.crashed_nodes | stopped_outdated_nodes) & node.bit() == 0
+                && (crashed_nodes | stopped_outdated_nodes) & node.bit() == 0
         })
     }
 

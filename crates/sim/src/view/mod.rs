@@ -13,13 +13,14 @@ pub(crate) mod health;
 pub(crate) mod members;
 mod quorum;
 
+use crate::active_faults::ActiveFaults;
 use crate::environment::Environment;
 use crate::node::process::{Process, running_nodes};
 use crate::record::request_outcomes::AdminRequestLog;
 use crate::replica::{Ability, UnsupportedChange};
 use crate::view::delivery_times::DeliveryTimes;
 use crate::view::design::ObservedDesign;
-use crate::view::faults::{DiskWipe, PermanentFaults};
+use crate::view::faults::DiskWipe;
 use crate::view::members::MembershipTracker;
 use whitewater_check::observe::{Observation, Observe, Role};
 use whitewater_check::types::{Nanos, NodeId, Term};
@@ -32,7 +33,7 @@ pub(crate) struct ClusterView<'a> {
     pub declarations: &'a dyn Declarations,
     pub membership: &'a MembershipTracker,
     pub admin_requests: &'a AdminRequestLog,
-    pub permanent_faults: &'a PermanentFaults,
+    pub faults: &'a ActiveFaults,
     pub disk_wipes: &'a [DiskWipe],
     pub delivery_times: &'a DeliveryTimes,
     pub observed_design: &'a ObservedDesign,

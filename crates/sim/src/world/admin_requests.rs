@@ -4,15 +4,18 @@
 //! A membership change addressed to the leader is retried until it completes, because the leader
 //! may change. Several membership changes may be pending at once.
 
-use crate::node::disk::DiskCondition;
+use crate::active_faults::{ActiveFault, FaultKind, NodeFault};
 use crate::node::process::InboxEvent;
 use crate::node::selection::pick_random_nodes;
+use crate::record::action_reports::{NoEffect, Origin};
 use crate::record::request_outcomes::{
     DiskReplacement, DiskReplacementWait, MembershipChangeRequest, PendingMembershipChange,
 };
 use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::FollowUp;
+use crate::world::faults::applied::Applied;
+use crate::world::faults::lifetime;
 use crate::world::faults::operator::is_operator_action;
 use crate::world::scene::ClusterState;
 use whitewater_check::membership::Membership;
@@ -33,12 +36,24 @@ impl<S: System> World<S> {
         recipient: Target,
         request: &AdminRequest,
         key: Key,
-    ) -> Option<FollowUp> {
+    ) -> Option<Applied> {
+        let mut applied = Applied::DONE;
+        if matches!(request, AdminRequest::Transfer(_) | AdminRequest::Members(_) | AdminRequest::Snapshot) {
+            applied = applied.unless(nodes & self.view().live_nodes() == 0, NoEffect::NodeDown);
+        }
         match request {
-            AdminRequest::Transfer(target) => self.start_transfers(nodes, *target, key)?,
+            AdminRequest::Transfer(target) => {
+                let is_to_itself =
+                    nodes.is_power_of_two() && self.matching_nodes_and_count(*target).0 == nodes;
+                applied = applied.unless(is_to_itself, NoEffect::NoTransferTarget);
+                self.start_transfers(nodes, *target, key)?;
+            }
             AdminRequest::Members(change) => {
                 let change =
                     change.map_targets(|target| self.select_nodes(target, key).map(Target::Nodes))?;
+                let is_in_effect =
+                    self.view().configs_in_use().all(|members| change.apply_to(members) == members);
+                applied = applied.unless(is_in_effect, NoEffect::SameMembers);
                 // A membership change addressed to the leader is retried across elections. One addressed
                 // to any other node is sent only once.
                 let change_id = match recipient == Target::Leader {
@@ -48,12 +63,16 @@ impl<S: System> World<S> {
                 self.for_each_node(nodes, |world, node| world.send_membership_change(node, change_id));
             }
             AdminRequest::ReplaceDisk => self.replace_disks(nodes)?,
-            AdminRequest::SwapDisk => self.for_each_node(nodes, |world, node| {
-                // Wiping a node whose vote may still count would break even a correct Raft.
-                if world.reason_to_delay_wipe(node).is_none() {
-                    world.restart_with_empty_disk(node);
-                }
-            }),
+            AdminRequest::SwapDisk => {
+                applied = self.try_on_each_node(nodes, NoEffect::UnsafeSwap, |world, node| {
+                    // Wiping a node whose vote may still count would break even a correct Raft.
+                    let is_safe = world.reason_to_delay_wipe(node).is_none();
+                    if is_safe {
+                        world.restart_with_empty_disk(node);
+                    }
+                    is_safe
+                });
+            }
             AdminRequest::Snapshot => self.for_each_node(nodes, |world, node| {
                 if world.environment.processes[node.slot()].is_up {
                     world.log_action(Action::Administer(Target::node(node), AdminRequest::Snapshot), None);
@@ -63,18 +82,12 @@ impl<S: System> World<S> {
             AdminRequest::Backup => {
                 self.for_each_node(nodes, |world, node| world.environment.take_backup(node))
             }
-            AdminRequest::Wipe(_) => {
-                self.for_each_node(nodes, Self::wipe_disk);
-                return Some(FollowUp::Restart(nodes));
-            }
-            AdminRequest::Restore(_) => {
-                self.for_each_node(nodes, Self::restore_backup);
-                return Some(FollowUp::Restart(nodes));
-            }
+            AdminRequest::Wipe(_) => applied = self.destroy_state(nodes, Self::wipe_disk),
+            AdminRequest::Restore(_) => applied = self.destroy_state(nodes, Self::restore_backup),
             AdminRequest::RestartWith(options) => self.restart_with_options(nodes, options)?,
             _ => return None,
         }
-        Some(FollowUp::Nothing)
+        Some(applied)
     }
 
     /// Asks each of `nodes` to transfer leadership to a random node matching `target_selector`.
@@ -261,6 +274,8 @@ impl<S: System> World<S> {
         if stage == DiskReplacementWait::InFlightMessages && self.environment.processes[node.slot()].is_up {
             self.log_action(Action::Crash(Target::node(node)), None);
             self.crash(node);
+            let fault = self.faults.create(FaultKind::Node(NodeFault::Down), node.bit());
+            lifetime::begin(self, ActiveFault::part(fault, None));
         }
         false
     }
@@ -272,11 +287,10 @@ impl<S: System> World<S> {
         self.log_action(Action::Administer(Target::node(node), AdminRequest::SwapDisk), None);
         self.wipe_disk(node);
         self.environment.processes[node.slot()].disk.is_corrupted = false;
-        self.set_disk_condition(node, DiskCondition::Healthy);
-        self.unstall_disk(node);
-        self.environment.counters.fault_count += 1;
-        self.environment.counters.faults_by_kind[Family::Wipe as usize] += 1;
-        self.restart(node.bit());
+        self.environment.action_reports.record_effect(Origin::OtherAction, Some(Family::Wipe));
+        for condition in [NodeFault::DISK_ERRORS, NodeFault::DiskStall, NodeFault::Down] {
+            lifetime::repair(self, condition, node.bit());
+        }
     }
 
     /// Gives a removed node an empty disk, and asks the leader to add the node back in its former role.

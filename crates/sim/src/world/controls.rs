@@ -1,9 +1,9 @@
 //! Ends the fault phase, and carries out what the recovery check asks for.
 
+use crate::active_faults::{FaultKind, NodeFault};
 use crate::clients::{BurstRequest, Request};
 use crate::monitors::lost_nodes::WipedVoters;
 use crate::monitors::step_down::Resignations;
-use crate::node::disk::DiskCondition;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::RecordKind;
 use crate::recovery::controls::{Controls, Milestone};
@@ -12,6 +12,7 @@ use crate::view::delivery_times::DeliveryTimes;
 use crate::view::{ClusterView, RecoveryPhase};
 use crate::world::World;
 use crate::world::faults::FollowUp;
+use crate::world::faults::lifetime;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::plan::{Action, MembershipChange, Target};
@@ -28,6 +29,7 @@ impl<S: System> World<S> {
     /// Takes the measures and the expectations of the fault phase, before any fault is repaired.
     pub(crate) fn end_fault_phase(&mut self) {
         self.environment.stop_measuring();
+        self.environment.action_reports.is_complete = true;
         self.evaluate_before_recovery();
         if self.environment.capacity.is_limited {
             self.monitors.capacity.results = self.monitors.capacity.evaluate_capacity_measures(&self.view());
@@ -41,18 +43,23 @@ impl<S: System> World<S> {
         assert!(self.recovery.is_none(), "the faults end only once");
         self.nemesis.stop();
         self.delivery_times = DeliveryTimes::new_enabled(self.plan.nodes);
-        let permanent_faults = self.timeline.permanent_faults.clone();
+        self.recovery = Some(RecoveryPhase::default());
         self.environment.network.stop_random_faults();
-        self.end_slowdowns(|_| true);
         // The check needs clients that can reach whichever nodes it keeps up.
         self.environment.client_routes.clear();
         self.environment.clients.attach(&[]);
-        let remaining_cuts = self.heal_partitions_except(&permanent_faults.partition_ids);
-        self.release_held_messages(|interceptor| {
-            interceptor.end_interceptions_except(&permanent_faults.interception_ids)
+        let partitions = Vec::from_iter(
+            self.faults.iter().filter(|active| active.fault.kind == FaultKind::Partition).copied(),
+        );
+        let remaining_cuts = partitions.iter().filter(|active| active.is_standing).count();
+        // The record below does not say which partitions end. If some remain, each of the others needs its own.
+        for ended in partitions.iter().filter(|active| remaining_cuts > 0 && !active.is_standing) {
+            self.heal_partition(ended.fault.id);
+        }
+        lifetime::end_where(self, |active| {
+            !active.is_standing && !matches!(active.fault.kind, FaultKind::Node(_) | FaultKind::Throttle)
         });
         self.environment.trace_cluster_event(RecordKind::Settling, remaining_cuts as u64, 0);
-        self.recovery = Some(RecoveryPhase::default());
     }
 
     /// Schedules the crash of outdated nodes that no witness stops. They hear from no other node, so
@@ -90,20 +97,27 @@ impl<S: System> Controls for World<S> {
     }
 
     fn repair_nodes(&mut self) {
-        self.for_each_node(!self.timeline.permanent_faults.stalled_disks, Self::unstall_disk);
-        self.for_each_node(!self.timeline.permanent_faults.broken_disks, |world, node| {
-            world.set_disk_condition(node, DiskCondition::Healthy)
+        let ended = lifetime::end_where(self, |active| {
+            !active.is_standing && matches!(active.fault.kind, FaultKind::Node(_))
         });
-        let drifting_clocks = self.nemesis.drifting_clocks & !self.timeline.permanent_faults.drifting_clocks;
-        self.for_each_node(drifting_clocks, |world, node| world.set_clock_rate(node, None));
+        for condition in [NodeFault::DiskStall, NodeFault::DISK_ERRORS, NodeFault::DRIFT] {
+            let faults = ended.iter().filter(|active| active.is_like(condition));
+            lifetime::update_nodes(
+                self,
+                condition,
+                faults.fold(0, |nodes, active| nodes | active.held_nodes),
+            );
+        }
     }
 
     fn run_all_except(&mut self, kept_down_nodes: u64) {
+        let standing_crashes = self.faults.held(NodeFault::Down);
         // Log the actions before applying them, because logging depends on which nodes are still down.
         self.log_recovery_start(!kept_down_nodes, kept_down_nodes);
         self.for_each_node(kept_down_nodes, Self::crash);
-        self.resume(!kept_down_nodes & !self.timeline.permanent_faults.paused_nodes);
-        self.restart(!kept_down_nodes);
+        lifetime::update_nodes(self, NodeFault::Pause, !kept_down_nodes);
+        // This also records the effect of a standing crash that an earlier fault has covered so far.
+        lifetime::update_nodes(self, NodeFault::Down, !kept_down_nodes | standing_crashes);
         self.schedule_stop_of_outdated_nodes();
     }
 
@@ -120,7 +134,7 @@ impl<S: System> Controls for World<S> {
     }
 
     fn restore_capacity(&mut self) {
-        self.end_throttles(|throttle| throttle.has_duration);
+        lifetime::end_where(self, |active| active.fault.kind == FaultKind::Throttle && active.end.is_some());
         self.environment.capacity.reset_counts();
     }
 

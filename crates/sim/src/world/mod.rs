@@ -14,7 +14,7 @@ macro_rules! view {
             declarations: &$world.systems,
             membership: &$world.membership,
             admin_requests: &$world.admin_requests,
-            permanent_faults: &$world.timeline.permanent_faults,
+            faults: &$world.faults,
             disk_wipes: &$world.nemesis.disk_wipes,
             delivery_times: &$world.delivery_times,
             observed_design: &$world.observed_design,
@@ -39,6 +39,7 @@ pub(crate) mod start;
 pub(crate) mod systems;
 pub(crate) mod watch;
 
+use crate::active_faults::ActiveFaults;
 use crate::clients::{Request, Response};
 use crate::contract_types::{Timer, TimerId};
 use crate::environment::Environment;
@@ -49,6 +50,7 @@ use crate::node::disk::DiskCondition;
 use crate::node::process::{InboxEvent, Shutdown, TimerStatus};
 use crate::queue::EventQueue;
 use crate::queue::event::ScheduledEvent;
+use crate::record::action_reports::ActionReports;
 use crate::record::request_outcomes::AdminRequestLog;
 use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::effects::Effects;
@@ -66,6 +68,7 @@ use crate::world::watch::ExpectationWatcher;
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{At, NodeId};
+use whitewater_scenario::internal::composes_faults;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::predicate::StateDependencies;
 
@@ -79,6 +82,7 @@ pub(crate) struct World<S: System> {
     /// The payloads of the messages in flight.
     pub payloads: Payloads<Message<S>>,
     pub timeline: Timeline,
+    pub faults: ActiveFaults,
     /// The state of the random fault injector.
     pub nemesis: Nemesis,
     pub expectation_watcher: ExpectationWatcher,
@@ -125,6 +129,7 @@ impl<S: System> World<S> {
             (environment, Payloads::default())
         });
         environment.reset(&plan);
+        environment.action_reports = ActionReports::new(&plan);
         // All nodes declare the same sizes, which `NodeSystems::configure` has verified.
         let quorum_sizes = systems.for_node(NodeId(0)).quorum_sizes();
         environment.checks.use_quorum_sizes(&quorum_sizes);
@@ -139,6 +144,7 @@ impl<S: System> World<S> {
             systems,
             replicas,
             timeline: Timeline::new(&plan, &environment.keys),
+            faults: ActiveFaults::new(!composes_faults(&plan)),
             nemesis: Nemesis::new(&plan, &environment.keys),
             expectation_watcher: ExpectationWatcher::new(&plan),
             monitors: Monitors::new(&plan),

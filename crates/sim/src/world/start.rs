@@ -71,7 +71,6 @@ impl<S: System> World<S> {
         lost_state.nodes_with_disk_errors &= !node.bit();
         (process.is_up, process.is_starting) = (true, true);
         process.shutdown = Shutdown::None;
-        process.down_until = 0;
         process.incarnation += 1;
         // Give each incarnation its own random disk behaviour, so that the number of syncs before a crash
         // does not change the random numbers after the restart.

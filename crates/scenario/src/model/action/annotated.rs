@@ -30,13 +30,23 @@ pub struct AnnotatedAction {
     pub(crate) capacity: Option<CapacityPlan>,
     /// The settings of the clients, which have such an entry unless all are the defaults.
     pub(crate) clients: Option<ClientSettings>,
+    /// The setting `"compose_faults": false`, which has such an entry too.
+    pub(crate) ends_faults_together: bool,
 }
 
 // An `explore` checkpoint identifies its plan by this text, so the setting appears only if it is on.
 impl fmt::Debug for AnnotatedAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { action, id, trigger_condition, expectation, enables_partial_writes, capacity, clients } =
-            self;
+        let Self {
+            action,
+            id,
+            trigger_condition,
+            expectation,
+            enables_partial_writes,
+            capacity,
+            clients,
+            ends_faults_together,
+        } = self;
         let mut fields = f.debug_struct("AnnotatedAction");
         fields.field("action", action).field("id", id);
         fields.field("trigger_condition", trigger_condition).field("expectation", expectation);
@@ -48,6 +58,9 @@ impl fmt::Debug for AnnotatedAction {
         }
         if let Some(clients) = clients {
             fields.field("clients", clients);
+        }
+        if *ends_faults_together {
+            fields.field("ends_faults_together", ends_faults_together);
         }
         fields.finish()
     }
@@ -98,6 +111,7 @@ impl AnnotatedAction {
             enables_partial_writes: false,
             capacity: None,
             clients: None,
+            ends_faults_together: false,
         }
     }
 
@@ -107,6 +121,7 @@ impl AnnotatedAction {
             || self.enables_partial_writes
             || self.capacity.is_some()
             || self.clients.is_some()
+            || self.ends_faults_together
     }
 
     /// Wraps this value in an `Action`. Returns the inner action unwrapped if it has no annotations.

@@ -8,6 +8,7 @@
 mod budget;
 mod diagnosis;
 
+use crate::active_faults::NodeFault;
 use crate::monitors::capacity::{LagSample, SAMPLES_PER_TIMEOUT};
 use crate::recovery::Recovery;
 use crate::recovery::allowances::{
@@ -248,11 +249,9 @@ impl Recovery {
 
     fn fail_capacity_check(&mut self, cluster: &mut dyn Controls, failure: ProbeFailure) {
         let view = &cluster.view();
-        let faults = view.permanent_faults;
         // Such faults can slow a node down, or depose leaders, without cutting either off.
-        let has_lasting_fault = !faults.partition_ids.is_empty()
-            || !faults.interception_ids.is_empty()
-            || faults.drifting_clocks != 0;
+        let has_lasting_fault =
+            view.faults.has_standing_link_fault() || view.faults.standing(NodeFault::DRIFT) != 0;
         let is_asleep = view.leader().is_some_and(|leader| self.allows(view, Allowance::Hibernation(leader)));
         if has_lasting_fault || self.allows(view, Allowance::InjectedFault) {
             self.end_capacity_check(cluster, Some(STANDING_FAULT_REASON));

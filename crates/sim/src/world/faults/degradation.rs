@@ -1,10 +1,13 @@
 //! Faults of chosen links, and slow disks.
 
+use crate::active_faults::{Fault, FaultKind};
 use crate::environment::slowdowns::{SlowDisks, SlowLinks};
 use crate::record::periods::{FaultEffect, FaultKey};
 use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::FollowUp;
+use crate::world::faults::applied::Applied;
+use crate::world::faults::lifetime;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::Key;
@@ -46,7 +49,7 @@ impl<S: System> World<S> {
         nodes: u64,
         duration: Option<Nanos>,
         key: Key,
-    ) -> Option<FollowUp> {
+    ) -> Option<Applied> {
         let links =
             Links { nodes, peers: self.choose_peers(fault.peer, nodes, key)?, direction: fault.direction };
         match &fault.effect {
@@ -55,11 +58,12 @@ impl<S: System> World<S> {
                 let end_time = self.environment.now.saturating_add(duration.unwrap_or(0));
                 // A period of 0 would flap forever without time advancing.
                 self.flap_links(links, (*period).max(1), end_time);
-                Some(FollowUp::Nothing)
+                Some(self.if_linked())
             }
             LinkEffect::Slow(slowdown) => {
                 self.log_action(links.action(fault.effect.clone()), duration);
-                let (id, until) = (self.nemesis.next_fault_id(), self.end_of_slowdown(duration));
+                let fault @ Fault { id, .. } = self.faults.create(FaultKind::SlowLinks, nodes);
+                let until = self.end_of_slowdown(duration);
                 let slow_links =
                     SlowLinks { id, directions: links.directions(), until, slowdown: slowdown.clone() };
                 self.environment.slowdowns.links.push(slow_links);
@@ -69,7 +73,7 @@ impl<S: System> World<S> {
                     (nodes, links.peers, links.direction),
                     FaultEffect::SlowLinks,
                 );
-                Some(FollowUp::EndSlowdown(id))
+                Some(Applied { fault: Some(fault), ..self.if_linked() })
             }
         }
     }
@@ -79,14 +83,15 @@ impl<S: System> World<S> {
         let time_left = end_time.saturating_sub(self.environment.now);
         if time_left > 0
             && self.recovery.is_none()
-            && let Some(repair) = self.cut_chosen_links(links, Some(period.min(time_left)))
+            && let Some(Applied { fault: Some(fault), .. }) =
+                self.cut_chosen_links(links, Some(period.min(time_left)))
         {
-            self.schedule_follow_up(period.min(time_left), repair);
+            lifetime::begin_part(self, fault, period.min(time_left));
             self.schedule_follow_up(period.saturating_mul(2), FollowUp::FlapLinks(links, period, end_time));
         }
     }
 
-    fn cut_chosen_links(&mut self, links: Links, duration: Option<Nanos>) -> Option<FollowUp> {
+    fn cut_chosen_links(&mut self, links: Links, duration: Option<Nanos>) -> Option<Applied> {
         // A region that is cut off is a partition, which traces and explanations can show as one.
         if links.direction == Direction::Both
             && links.peers == self.view().nodes_where(|_| true) & !links.nodes
@@ -94,18 +99,17 @@ impl<S: System> World<S> {
             return self.partition_from_rest(&[links.nodes], duration);
         }
         self.log_action(links.action(LinkEffect::Cut), duration);
-        let id = self.nemesis.next_fault_id();
+        let fault @ Fault { id, .. } = self.faults.create(FaultKind::LinkCut, 0);
         for (from, to) in links.directions().into_iter().filter(|(from, _)| *from != 0) {
             let filter = MessageFilter { kind: None, from, to, term: None, nth: None };
             self.environment.interceptor.begin_interception(id, filter, Interference::Drop);
         }
-        self.nemesis.link_cut_ids.push(id);
         self.environment.note_link_fault(
             id,
             (links.nodes, links.peers, links.direction),
             FaultEffect::CutLinks,
         );
-        Some(FollowUp::EndInterception(id))
+        Some(Applied { fault: Some(fault), ..self.if_linked() })
     }
 
     pub(super) fn slow_down_disks(
@@ -113,13 +117,13 @@ impl<S: System> World<S> {
         nodes: u64,
         latency: &Distribution,
         duration: Option<Nanos>,
-    ) -> FollowUp {
+    ) -> Applied {
         self.log_action(
             Action::Traffic(TrafficAction::SlowDisk(Target::Nodes(nodes), latency.clone())),
             duration,
         );
-        let (id, since, until) =
-            (self.nemesis.next_fault_id(), self.environment.now, self.end_of_slowdown(duration));
+        let fault @ Fault { id, .. } = self.faults.create(FaultKind::SlowDisk, nodes);
+        let (since, until) = (self.environment.now, self.end_of_slowdown(duration));
         self.environment.slowdowns.disks.push(SlowDisks {
             id,
             nodes,
@@ -128,7 +132,7 @@ impl<S: System> World<S> {
             latency: latency.clone(),
         });
         self.environment.note_fault(FaultKey::Id(id), nodes, FaultEffect::SlowDisk);
-        FollowUp::EndSlowdown(id)
+        fault.into()
     }
 
     /// A slowdown ends with `run_for` at the latest, unless it begins after that.
@@ -136,10 +140,5 @@ impl<S: System> World<S> {
         let (now, run_for) = (self.environment.now, self.plan.run_for);
         let end = duration.map_or(run_for, |duration| now.saturating_add(duration));
         if self.recovery.is_none() { end.min(run_for) } else { end }
-    }
-
-    pub(crate) fn end_slowdowns(&mut self, has_ended: impl Fn(u32) -> bool) {
-        self.environment.slowdowns.end(has_ended);
-        self.environment.note_ended_link_faults();
     }
 }

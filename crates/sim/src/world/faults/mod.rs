@@ -1,11 +1,13 @@
 //! Fault injection: what each scenario action does to the cluster, and how the action ends.
 //!
 //! Faults are plain data. A scenario lists them or the nemesis (the random fault injector) picks
-//! them, and only the simulator applies them, in `apply_action`. An action that has a duration or
-//! several stages returns a [`FollowUp`], which is scheduled to end or continue the action.
+//! them, and only the simulator applies them, in `apply_action`. A fault that lasts then enters the
+//! list of active faults, until `lifetime` ends it.
 
+pub(crate) mod applied;
 mod degradation;
 mod groups;
+pub(crate) mod lifetime;
 pub(crate) mod nemesis;
 pub(crate) mod node;
 pub(crate) mod operator;
@@ -15,45 +17,32 @@ pub(crate) mod targets;
 pub(crate) mod timeline;
 pub(crate) mod traffic;
 
-use crate::net::intercept::{HeldMessage, Interceptor};
+use crate::active_faults::{ActiveFault, Fault, FaultKind, NodeFault};
 use crate::net::network::{
     bridge_reachability, isolation_reachability, partition_reachability, ring_reachability,
 };
 use crate::node::disk::DiskCondition;
 use crate::queue::event::ScheduledEvent;
+use crate::record::action_reports::{NoEffect, Origin};
 use crate::record::decoded::Partition;
 use crate::record::periods::{FaultEffect, FaultKey};
 use crate::record::trace::{PartitionShape, RecordDetail, RecordKind};
 use crate::replica::System;
-use crate::view::faults::PermanentFaults;
 use crate::world::World;
+use crate::world::faults::applied::Applied;
 use crate::world::faults::degradation::Links;
 use crate::world::faults::operator::is_operator_action;
 use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, uniform_between};
-use whitewater_scenario::plan::{Action, Direction, Interference, MessageFilter, Nth, Target};
+use whitewater_scenario::plan::{Action, Direction, Interference, MessageFilter, Nth, Target, TrafficAction};
 use whitewater_scenario::predicate::StateDependencies;
 
 /// A scheduled operation that ends a fault or runs the next stage of an action. Sets of nodes are
 /// bitmasks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FollowUp {
-    /// Restart each node in the bitmask that is down.
-    Restart(u64),
-    /// Resume the paused nodes in the bitmask.
-    Resume(u64),
-    /// End the network partition with this ID.
-    HealPartition(u32),
-    /// End the message interception rule with this ID, and release the messages that the rule holds.
-    EndInterception(u32),
-    /// End a link stall, given its nodes and fault ID, and release the messages that it held back.
-    EndLinkStall(u64, u32),
-    /// End the disk stall on the nodes in the bitmask, so that their pending syncs complete.
-    UnstallDisks(u64),
-    /// Repair the disks of the nodes in the bitmask, and restart each of those nodes that has stopped.
-    RepairDisks(u64),
-    /// Restore the original clock rate of the nodes in the bitmask.
-    ResetClockRate(u64),
+    /// End a fault whose time is over.
+    End(Fault),
     /// Start to hold back the node's messages for the given duration.
     StallLinks(NodeId, Nanos),
     /// Continue a flapping partition. The fields are the nodes to isolate, the length of each isolated
@@ -65,100 +54,86 @@ pub(crate) enum FollowUp {
     DeliverMessage(u32),
     /// Crash the nodes that still run with outdated disks.
     StopOutdatedNodes,
-    /// End the throttle with this ID.
-    EndThrottle(u32),
-    /// End the slow links or the slow disks with this ID.
-    EndSlowdown(u32),
     /// Cut the links again. The other fields are as for `ContinueFlapping`.
     FlapLinks(Links, Nanos, Nanos),
     /// See whether this incarnation of a stopping leader may exit, as it does at the given time anyway.
     PollTransfer(NodeId, u32, Nanos),
-    Nothing,
-}
-
-impl FollowUp {
-    /// Encodes the follow-up as a tag and an argument, to be hashed into the run's digest.
-    fn to_digest_words(self) -> (u64, u64) {
-        match self {
-            Self::Restart(nodes) => (1, nodes),
-            Self::Resume(nodes) => (2, nodes),
-            Self::HealPartition(id) => (3, u64::from(id)),
-            Self::Nothing => (4, 0),
-            Self::EndInterception(id) => (5, u64::from(id)),
-            Self::EndLinkStall(nodes, _) => (6, nodes),
-            Self::UnstallDisks(nodes) => (7, nodes),
-            Self::RepairDisks(nodes) => (8, nodes),
-            Self::ResetClockRate(nodes) => (9, nodes),
-            Self::StallLinks(node, duration) => (10, duration << 6 | u64::from(node.0)),
-            Self::ContinueFlapping(nodes, ..) => (11, nodes),
-            Self::RetryMembershipChange(change_id) => (12, u64::from(change_id)),
-            Self::DeliverMessage(message_slot) => (13, u64::from(message_slot)),
-            Self::StopOutdatedNodes => (14, 0),
-            // The tag has four bits, and fault IDs are unique.
-            Self::EndThrottle(id) | Self::EndSlowdown(id) => (15, u64::from(id)),
-            Self::FlapLinks(links, ..) => (11, links.nodes),
-            Self::PollTransfer(node, ..) => (0, u64::from(node.0)),
-        }
-    }
-
-    /// Records that the fault which this would end is permanent.
-    pub(crate) fn make_permanent(self, faults: &mut PermanentFaults) {
-        match self {
-            FollowUp::Restart(nodes) => faults.crashed_nodes |= nodes,
-            FollowUp::Resume(nodes) => faults.paused_nodes |= nodes,
-            FollowUp::UnstallDisks(nodes) => faults.stalled_disks |= nodes,
-            FollowUp::RepairDisks(nodes) => faults.broken_disks |= nodes,
-            FollowUp::ResetClockRate(nodes) => faults.drifting_clocks |= nodes,
-            FollowUp::HealPartition(id) => faults.partition_ids.push(id),
-            FollowUp::EndInterception(id) | FollowUp::EndLinkStall(_, id) => faults.interception_ids.push(id),
-            FollowUp::StallLinks(..)
-            | FollowUp::ContinueFlapping(..)
-            | FollowUp::RetryMembershipChange(_)
-            | FollowUp::DeliverMessage(_)
-            | FollowUp::StopOutdatedNodes
-            | FollowUp::EndThrottle(_)
-            | FollowUp::EndSlowdown(_)
-            | FollowUp::FlapLinks(..)
-            | FollowUp::PollTransfer(..)
-            | FollowUp::Nothing => {}
-        }
-    }
 }
 
 impl<S: System> World<S> {
-    /// Executes `action` and schedules its end after `duration`. Returns the operation that ends or
-    /// continues the action. Does nothing and returns `None` if no node matches the action's target.
+    /// Executes `action`, reports what it did, and schedules its end after `duration`. Does nothing and returns
+    /// `None` if no node matches the action's target.
     pub(crate) fn perform_action(
         &mut self,
         action: &Action,
         duration: Option<Nanos>,
         key: Key,
-    ) -> Option<FollowUp> {
+        origin: Origin,
+    ) -> Option<()> {
         let nodes = self.resolve_target(action, key)?;
         let resolved_action = self.action_to_log(action, nodes);
-        let follow_up = self.apply_action(action, nodes, duration, key)?;
+        let applied = self.apply_action(action, nodes, duration, key)?;
         resolved_action.into_iter().for_each(|action| self.log_action(action, duration));
         self.environment.counters.action_count += 1;
-        if let Some(fault_kind) = action.fault_kind() {
-            self.environment.counters.fault_count += 1;
-            self.environment.counters.faults_by_kind[fault_kind as usize] += 1;
-            // Whether a slowdown blocks the first election shows only in how late that comes.
-            let is_slowdown = matches!(follow_up, FollowUp::EndSlowdown(_));
-            if self.environment.metrics.is_starting_up()
-                && (is_slowdown || !self.view().has_quorum_despite_faults())
-            {
-                self.environment.metrics.on_start_up_blocked(self.environment.now);
-            }
+        let (now, family) = (self.environment.now, action.fault_kind());
+        match applied.no_effect {
+            None => self.environment.action_reports.record_effect(origin, family),
+            Some(reason) => self.environment.action_reports.record_no_effect(origin, reason),
         }
-        let (follow_up_tag, follow_up_argument) = follow_up.to_digest_words();
-        self.environment.digest.add_words(self.environment.now << 4 | follow_up_tag, follow_up_argument);
-        // Without a duration, the fault lasts until another action or the recovery phase ends it.
-        if let Some(duration) = duration.filter(|_| follow_up != FollowUp::Nothing) {
-            self.schedule_follow_up(duration, follow_up);
+        if let Origin::Timeline(index) = origin {
+            let continuing = if *action == Action::Heal { self.network_disturbances() } else { Vec::new() };
+            let report = &mut self.environment.action_reports.timeline[index];
+            report.nodes = nodes;
+            report.message_count = applied.message_count;
+            report.continuing = continuing;
+        }
+        let (tag, argument) = applied.to_digest_words();
+        self.environment.digest.add_words(now << 4 | tag, argument);
+        if let Some(fault) = applied.fault {
+            let active = ActiveFault {
+                is_standing: matches!(origin, Origin::Timeline(index) if self.plan.timeline[index].standing),
+                is_exit: matches!(action, Action::Traffic(TrafficAction::Kill(_) | TrafficAction::Stop(_))),
+                origin,
+                uncounted_as: applied.no_effect.and(family),
+                ..ActiveFault::part(fault, duration.map(|duration| now.saturating_add(duration)))
+            };
+            lifetime::begin(self, active);
+        }
+        // Whether a slowdown blocks the first election shows only in how late that comes.
+        let is_slowdown =
+            matches!(applied.fault, Some(Fault { kind: FaultKind::SlowLinks | FaultKind::SlowDisk, .. }));
+        if family.is_some()
+            && self.environment.metrics.is_starting_up()
+            && (is_slowdown || !self.view().has_quorum_despite_faults())
+        {
+            self.environment.metrics.on_start_up_blocked(now);
         }
         // An action can make a watched condition true without any node taking a step, so check again.
         self.after_event();
-        Some(follow_up)
+        Some(())
+    }
+
+    /// The names of the actions that disturb the network without a partition, and so outlast a `heal`.
+    fn network_disturbances(&self) -> Vec<&'static str> {
+        let now = self.environment.now;
+        let faults = self.faults.iter().filter(|active| active.outlasts(now));
+        let mut names = Vec::from_iter(faults.filter_map(|active| match active.fault.kind {
+            FaultKind::Filter(Interference::Hold) => Some("hold"),
+            FaultKind::Filter(_) if self.environment.interceptor.is_spent(active.fault.id) => None,
+            FaultKind::Filter(Interference::Drop) => Some("drop"),
+            FaultKind::Filter(Interference::Delay(_)) => Some("delay"),
+            FaultKind::Filter(Interference::Duplicate(_)) => Some("duplicate"),
+            FaultKind::Clog => Some("clog"),
+            FaultKind::Straggle => Some("straggle"),
+            FaultKind::SlowLinks => Some("slow_link"),
+            FaultKind::Throttle => Some("throttle"),
+            FaultKind::Node(_) | FaultKind::Partition | FaultKind::LinkCut | FaultKind::SlowDisk => None,
+        }));
+        let is_flapping = |follow_up: &FollowUp| matches!(*follow_up, FollowUp::ContinueFlapping(.., end) | FollowUp::FlapLinks(.., end) if end > now);
+        names.extend(self.nemesis.follow_ups.iter().any(is_flapping).then_some("flap"));
+        names.sort_unstable();
+        names.dedup();
+        names
     }
 
     /// Schedules `follow_up`, which ends or continues an earlier action, to run after `delay`.
@@ -171,27 +146,7 @@ impl<S: System> World<S> {
     /// Runs a scheduled operation that ends or continues an earlier action.
     pub(crate) fn run_follow_up(&mut self, follow_up_index: u32) {
         match self.nemesis.follow_ups[follow_up_index as usize] {
-            FollowUp::Restart(nodes) => {
-                let is_due =
-                    |node: NodeId| self.environment.processes[node.slot()].down_until <= self.environment.now;
-                self.restart(nodes & self.view().nodes_where(is_due))
-            }
-            FollowUp::Resume(nodes) => self.resume(nodes),
-            FollowUp::HealPartition(id) => self.heal_partition(id),
-            FollowUp::EndInterception(id) => {
-                self.release_held_messages(|interceptor| interceptor.end_interception(id))
-            }
-            FollowUp::EndLinkStall(nodes, id) => {
-                self.for_each_node(nodes, |world, node| {
-                    world.environment.trace_node_event(node, RecordKind::Unclogged, RecordDetail::default());
-                });
-                self.release_held_messages(|interceptor| interceptor.end_interception(id));
-            }
-            FollowUp::UnstallDisks(nodes) => self.for_each_node(nodes, Self::unstall_disk),
-            FollowUp::RepairDisks(nodes) => self.repair_disks(nodes),
-            FollowUp::ResetClockRate(nodes) => {
-                self.for_each_node(nodes, |world, node| world.set_clock_rate(node, None))
-            }
+            FollowUp::End(fault) => lifetime::expire(self, fault),
             FollowUp::StallLinks(node, duration) => self.stall_node_links(node, duration),
             FollowUp::ContinueFlapping(nodes, period, end_time) => {
                 self.isolate_periodically(nodes, period, end_time)
@@ -199,13 +154,10 @@ impl<S: System> World<S> {
             FollowUp::RetryMembershipChange(change_id) => self.retry_membership_change(change_id),
             FollowUp::DeliverMessage(message_slot) => self.deliver_ignoring_clog(message_slot),
             FollowUp::StopOutdatedNodes => self.stop_outdated_nodes(),
-            FollowUp::EndThrottle(id) => self.end_throttles(|throttle| throttle.id == id),
-            FollowUp::EndSlowdown(id) => self.end_slowdowns(|other| other == id),
             FollowUp::FlapLinks(links, period, end_time) => self.flap_links(links, period, end_time),
             FollowUp::PollTransfer(node, incarnation, deadline) => {
                 self.poll_transfer(node, incarnation, deadline)
             }
-            FollowUp::Nothing => {}
         }
         // A follow-up can change any cluster state, so re-evaluate all watched conditions.
         self.environment.changed_condition_inputs = StateDependencies::ALL;
@@ -215,9 +167,9 @@ impl<S: System> World<S> {
     /// Returns a bitmask of the nodes that `action` affects: 0 if the action takes no target, and
     /// `None` if no node matches its target.
     pub(crate) fn resolve_target(&self, action: &Action, key: Key) -> Option<u64> {
-        // Crashing or pausing a node that is already down has no effect, and must not count as a fault.
-        let needs_live_node =
-            matches!(action, Action::Crash(_) | Action::CrashAfterEffects(..) | Action::Pause(_));
+        // Unless faults compose, these cannot add to a fault that keeps the node down, and wait for its end.
+        let needs_live_node = self.faults.ends_together
+            && matches!(action, Action::Crash(_) | Action::CrashAfterEffects(..) | Action::Pause(_));
         match action.target() {
             None => Some(0),
             Some(target) if needs_live_node => self.select_live_nodes(target, key),
@@ -255,91 +207,137 @@ impl<S: System> World<S> {
         nodes: u64,
         duration: Option<Nanos>,
         key: Key,
-    ) -> Option<FollowUp> {
-        let mut follow_up = FollowUp::Nothing;
-        match action {
-            Action::Crash(_) => {
-                follow_up = self.inject_on_each_node(nodes, FollowUp::Restart(nodes), Self::crash)
-            }
-            Action::CrashAfterEffects(_, effect_count) => {
-                follow_up = self.inject_on_each_node(nodes, FollowUp::Restart(nodes), |world, node| {
-                    // Only plan the crash here. The node crashes during a later step, after that many effects.
-                    world.environment.processes[node.slot()].effects_until_crash = Some(*effect_count);
-                });
-            }
-            Action::Restart(_) => self.restart(nodes),
+    ) -> Option<Applied> {
+        let if_running = Applied::DONE.unless(nodes & self.view().live_nodes() == 0, NoEffect::NodeDown);
+        Some(match action {
+            Action::Crash(_) => self.bring_down(nodes, Self::crash),
+            Action::CrashAfterEffects(_, effect_count) => self.plan_crash(nodes, *effect_count),
+            Action::Restart(_) => self.restart_on_request(nodes),
             Action::Pause(_) => {
-                follow_up = self.inject_on_each_node(nodes, FollowUp::Resume(nodes), Self::pause)
+                let pause = self.impose(NodeFault::Pause, nodes);
+                Applied { no_effect: if_running.no_effect.or(pause.no_effect), ..pause }
             }
-            Action::Resume(_) => self.resume(nodes),
-            Action::Isolate(_, direction) => follow_up = self.isolate(nodes, *direction)?,
-            Action::Partition(groups) => follow_up = self.partition_into(groups)?,
-            Action::Bridge(_) => {
-                follow_up = self.partition_around_bridge(NodeId(nodes.trailing_zeros() as u8))?
+            Action::Resume(_) => {
+                Applied::DONE.unless(!lifetime::repair(self, NodeFault::Pause, nodes), NoEffect::NotPaused)
             }
-            Action::Ring => follow_up = self.partition_as_ring()?,
-            Action::Heal => {
-                self.environment.network.heal(&[]);
-                for id in std::mem::take(&mut self.nemesis.link_cut_ids) {
-                    self.release_held_messages(|interceptor| interceptor.end_interception(id));
-                }
-                self.environment.note_ended_link_faults();
-                self.environment.trace_cluster_event(RecordKind::Healed, 0, 0);
+            Action::Isolate(_, direction) => self.isolate(nodes, *direction)?,
+            Action::Partition(groups) => self.partition_into(groups)?,
+            Action::Bridge(_) => self.partition_around_bridge(NodeId(nodes.trailing_zeros() as u8))?,
+            Action::Ring => self.partition_as_ring()?,
+            Action::Heal => self.heal(),
+            Action::Clog(_, direction) => {
+                Applied { fault: Some(self.stall_links(nodes, *direction)), ..self.if_linked() }
             }
-            Action::Clog(_, direction) => follow_up = self.stall_links(nodes, *direction),
-            Action::Swizzle(_) => self.clog_random_subset(nodes, duration.unwrap_or(0), key),
+            Action::Swizzle(_) => {
+                self.clog_random_subset(nodes, duration.unwrap_or(0), key);
+                self.if_linked()
+            }
             Action::Flap(_, period) => {
                 let end_time = self.environment.now.saturating_add(duration.unwrap_or(0));
                 // A period of 0 would flap forever without time advancing.
                 self.isolate_periodically(nodes, (*period).max(1), end_time);
+                self.if_linked()
             }
-            Action::StallDisk(_) => {
-                follow_up = self.inject_on_each_node(nodes, FollowUp::UnstallDisks(nodes), Self::stall_disk)
-            }
-            Action::FailDisk(_) => follow_up = self.break_disks(nodes, DiskCondition::Failing),
-            Action::FillDisk(_) => follow_up = self.break_disks(nodes, DiskCondition::Full),
-            Action::Damage(_) => self.for_each_node(nodes, Self::corrupt_disk),
-            Action::Wipe(_) => {
-                follow_up = self.inject_on_each_node(nodes, FollowUp::Restart(nodes), Self::wipe_disk)
-            }
-            Action::Drift(_, rate) => {
-                // Remember the nodes, so that the recovery phase can restore their clock rates.
-                self.nemesis.drifting_clocks |= nodes;
-                follow_up =
-                    self.inject_on_each_node(nodes, FollowUp::ResetClockRate(nodes), |world, node| {
-                        world.set_clock_rate(node, Some(*rate));
-                    });
-            }
+            Action::StallDisk(_) => self.impose(NodeFault::DiskStall, nodes),
+            Action::FailDisk(_) => self.impose(NodeFault::DiskErrors(DiskCondition::Failing), nodes),
+            Action::FillDisk(_) => self.impose(NodeFault::DiskErrors(DiskCondition::Full), nodes),
+            Action::Damage(_) => self.try_on_each_node(nodes, NoEffect::AlreadyInEffect, Self::corrupt_disk),
+            Action::Wipe(_) => self.destroy_state(nodes, Self::wipe_disk),
+            Action::Drift(_, rate) => self.impose(NodeFault::Drift(*rate), nodes),
             Action::Jump(_, offset) => {
-                self.for_each_node(nodes, |world, node| world.jump_clock_forward(node, *offset))
+                self.for_each_node(nodes, |world, node| world.jump_clock_forward(node, *offset));
+                Applied::DONE
             }
-            Action::Timeout(_) => self.for_each_node(nodes, Self::inject_election_timeout),
-            Action::Intercept(filter, interference) => follow_up = self.intercept(*filter, *interference),
-            Action::Release => self.release_held_messages(Interceptor::release_all_held),
+            Action::Timeout(_) => {
+                let reason = if_running.no_effect.unwrap_or(NoEffect::NoTimer);
+                self.try_on_each_node(nodes, reason, Self::inject_election_timeout)
+            }
+            Action::Intercept(filter, interference) => self.intercept(*filter, *interference),
+            Action::Release => self.release(),
             Action::Request(_, count) => {
-                (0..*count).for_each(|_| self.for_each_node(nodes, Self::send_scripted_write))
+                (0..*count).for_each(|_| self.for_each_node(nodes, Self::send_scripted_write));
+                if_running
             }
             Action::Ask(_, client, request) => {
-                self.for_each_node(nodes, |world, node| world.send_scripted_request(node, *client, *request));
+                let send = |world: &mut Self, node| world.send_scripted_request(node, *client, *request);
+                self.try_on_each_node(nodes, NoEffect::NoEarlierRequest, send)
+                    .unless(if_running.no_effect.is_some(), NoEffect::NodeDown)
             }
             Action::Administer(recipient, request) => {
-                follow_up = self.perform_admin_request(nodes, *recipient, request, key)?
+                self.perform_admin_request(nodes, *recipient, request, key)?
             }
-            Action::Traffic(fault) => follow_up = self.apply_traffic_action(fault, nodes, duration, key)?,
-            Action::Nothing => {}
-        }
-        Some(follow_up)
+            Action::Traffic(fault) => self.apply_traffic_action(fault, nodes, duration, key)?,
+            Action::Nothing => Applied::DONE,
+        })
     }
 
-    fn inject_election_timeout(&mut self, node: NodeId) {
-        if self.can_force_election_timeout(node) {
+    /// Creates a fault that takes effect through the list of active faults.
+    fn impose(&mut self, condition: NodeFault, nodes: u64) -> Applied {
+        Applied::pending(self.faults.create(FaultKind::Node(condition), nodes), NoEffect::AlreadyInEffect)
+    }
+
+    /// Ends the processes of `nodes` with `end_process`, and keeps down those that are down already.
+    fn bring_down(&mut self, nodes: u64, end_process: impl FnMut(&mut Self, NodeId)) -> Applied {
+        let running_nodes = nodes & self.view().live_nodes();
+        self.for_each_node(running_nodes, end_process);
+        Applied::from(self.faults.create(FaultKind::Node(NodeFault::Down), nodes))
+            .unless(running_nodes == 0, NoEffect::NodeDown)
+    }
+
+    /// Makes each of `nodes` crash in its next step, after that many effects.
+    fn plan_crash(&mut self, nodes: u64, effect_count: u32) -> Applied {
+        let applied = self.bring_down(nodes, |world, node| {
+            world.environment.processes[node.slot()].effects_until_crash = Some(effect_count);
+        });
+        applied.unless(true, NoEffect::NoStep)
+    }
+
+    /// Like `bring_down`, for an action that also changes the disk of a node that is down.
+    pub(crate) fn destroy_state(&mut self, nodes: u64, destroy: fn(&mut Self, NodeId)) -> Applied {
+        self.for_each_node(nodes, destroy);
+        self.faults.create(FaultKind::Node(NodeFault::Down), nodes).into()
+    }
+
+    fn restart_on_request(&mut self, nodes: u64) -> Applied {
+        let (down_nodes, steps) = (nodes & !self.view().live_nodes(), self.environment.step_count);
+        // A running node is affected too if it was about to crash or to exit.
+        let has_freed = lifetime::repair(self, NodeFault::Down, nodes);
+        Applied::DONE
+            .unless(down_nodes == 0 && !has_freed, NoEffect::NotDown)
+            .unless(down_nodes != 0 && self.environment.step_count == steps, NoEffect::CannotStart)
+    }
+
+    fn heal(&mut self) -> Applied {
+        let is_cut =
+            |active: &ActiveFault| matches!(active.fault.kind, FaultKind::Partition | FaultKind::LinkCut);
+        let ended = lifetime::end_where(self, is_cut);
+        self.environment.trace_cluster_event(RecordKind::Healed, 0, 0);
+        Applied::DONE.unless(ended.is_empty(), NoEffect::NoPartition)
+    }
+
+    fn release(&mut self) -> Applied {
+        let holds = |active: &ActiveFault| {
+            matches!(active.fault.kind, FaultKind::Clog | FaultKind::Filter(Interference::Hold))
+        };
+        Applied::DONE.unless(lifetime::end_where(self, holds).is_empty(), NoEffect::NothingHeld)
+    }
+
+    /// The result of a fault of a node's links.
+    fn if_linked(&self) -> Applied {
+        Applied::DONE.unless(self.plan.nodes == 1, NoEffect::NoLink)
+    }
+
+    fn inject_election_timeout(&mut self, node: NodeId) -> bool {
+        let has_timer = self.can_force_election_timeout(node);
+        if has_timer {
             self.environment.note_instant_fault(node.bit(), FaultEffect::Timeout);
         }
         self.force_election_timeout(node);
+        has_timer
     }
 
-    fn intercept(&mut self, filter: MessageFilter, interference: Interference) -> FollowUp {
-        let id = self.nemesis.next_fault_id();
+    fn intercept(&mut self, filter: MessageFilter, interference: Interference) -> Applied {
+        let fault @ Fault { id, .. } = self.faults.create(FaultKind::Filter(interference), 0);
         self.environment.interceptor.begin_interception(id, filter, interference);
         self.environment.note_interception(
             id,
@@ -347,37 +345,23 @@ impl<S: System> World<S> {
             filter.nth.map_or(Nth::Every, Nth::Only),
             interference,
         );
-        FollowUp::EndInterception(id)
+        Applied::pending(fault, NoEffect::NoMessage)
     }
 
-    fn partition_into(&mut self, groups: &[u64]) -> Option<FollowUp> {
+    fn partition_into(&mut self, groups: &[u64]) -> Option<Applied> {
         self.cut_links(PartitionShape::Groups, groups, partition_reachability(groups))
     }
 
-    fn partition_around_bridge(&mut self, bridge: NodeId) -> Option<FollowUp> {
+    fn partition_around_bridge(&mut self, bridge: NodeId) -> Option<Applied> {
         let reachable_from = bridge_reachability(bridge, usize::from(self.plan.nodes));
         self.cut_links(PartitionShape::Bridge, &[bridge.bit()], reachable_from)
     }
 
-    fn partition_as_ring(&mut self) -> Option<FollowUp> {
+    fn partition_as_ring(&mut self) -> Option<Applied> {
         self.cut_links(PartitionShape::Ring, &[], ring_reachability(usize::from(self.plan.nodes)))
     }
 
-    /// Schedules delivery of the held messages that `take_messages` takes from the interceptor.
-    pub(crate) fn release_held_messages(
-        &mut self,
-        take_messages: impl FnOnce(&mut Interceptor) -> Vec<HeldMessage>,
-    ) {
-        let released_messages = take_messages(&mut self.environment.interceptor);
-        self.environment.note_ended_link_faults();
-        if released_messages.is_empty() {
-            return;
-        }
-        self.environment.trace_cluster_event(RecordKind::Released, released_messages.len() as u64, 0);
-        self.environment.schedule_released_messages(released_messages);
-    }
-
-    fn isolate(&mut self, nodes: u64, direction: Direction) -> Option<FollowUp> {
+    fn isolate(&mut self, nodes: u64, direction: Direction) -> Option<Applied> {
         let partition_shape = match direction {
             Direction::Both => PartitionShape::Isolated,
             Direction::In => PartitionShape::Deaf,
@@ -394,8 +378,8 @@ impl<S: System> World<S> {
         partition_shape: PartitionShape,
         groups: &[u64],
         reachable_from: impl Fn(NodeId) -> u64,
-    ) -> Option<FollowUp> {
-        let id = self.nemesis.next_fault_id();
+    ) -> Option<Applied> {
+        let fault @ Fault { id, .. } = self.faults.create(FaultKind::Partition, 0);
         if !self.environment.network.add_partition(id, reachable_from) {
             return None;
         }
@@ -406,17 +390,17 @@ impl<S: System> World<S> {
                 self.environment.trace.record(at, RecordKind::Partitioned(partition_shape), detail);
             }
         }
-        Some(FollowUp::HealPartition(id))
+        Some(Applied::from(fault).unless(!self.environment.network.adds_cut(id), NoEffect::AlreadyInEffect))
     }
 
-    fn heal_partition(&mut self, id: u32) {
+    pub(crate) fn heal_partition(&mut self, id: u32) {
         let network = &mut self.environment.network;
         // The trace identifies a partition by its position among the active ones, so look up the position
         // before ending the partition.
         let partition_position = network.partition_ids().take_while(|cut_id| *cut_id != id).count();
         if network.remove_partition(id) {
             let remaining_partitions = network.partition_ids().len();
-            self.environment.note_fault_end(FaultKey::Id(id));
+
             self.environment.trace_cluster_event(
                 RecordKind::Healed,
                 remaining_partitions as u64,
@@ -425,24 +409,9 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Ends all partitions except the permanent ones, when the recovery phase begins. Returns the number
-    /// of partitions that remain.
-    pub(crate) fn heal_partitions_except(&mut self, permanent_ids: &[u32]) -> usize {
-        // The trace record for the start of recovery does not list the ended partitions. If some remain, end
-        // the others one by one, so that each gets its own record.
-        if self.environment.trace.is_enabled() && !permanent_ids.is_empty() {
-            let partitions_to_heal: Vec<u32> =
-                self.environment.network.partition_ids().filter(|id| !permanent_ids.contains(id)).collect();
-            partitions_to_heal.into_iter().for_each(|id| self.heal_partition(id));
-        }
-        self.environment.network.heal(permanent_ids);
-        self.environment.note_ended_link_faults();
-        self.environment.network.partition_ids().len()
-    }
-
     /// Holds the messages that `nodes` send, receive or both, including those already in flight.
-    fn stall_links(&mut self, nodes: u64, direction: Direction) -> FollowUp {
-        let id = self.nemesis.next_fault_id();
+    fn stall_links(&mut self, nodes: u64, direction: Direction) -> Fault {
+        let fault @ Fault { id, .. } = self.faults.create(FaultKind::Clog, nodes);
         if direction != Direction::In {
             self.environment.interceptor.begin_link_stall(id, nodes, u64::MAX);
         }
@@ -450,17 +419,18 @@ impl<S: System> World<S> {
             self.environment.interceptor.begin_link_stall(id, u64::MAX, nodes);
         }
         self.environment.note_fault(FaultKey::Id(id), nodes, FaultEffect::Clog(direction));
-        self.inject_on_each_node(nodes, FollowUp::EndLinkStall(nodes, id), |world, node| {
+        self.for_each_node(nodes, |world, node| {
             world.environment.trace_node_event(node, RecordKind::Clogged(direction), RecordDetail::default());
-        })
+        });
+        fault
     }
 
     fn stall_node_links(&mut self, node: NodeId, duration: Nanos) {
         // Random link stalls are scheduled in advance. Skip any that is due after recovery has begun.
         if self.recovery.is_none() {
-            let follow_up = self.stall_links(node.bit(), Direction::Both);
+            let fault = self.stall_links(node.bit(), Direction::Both);
             self.log_action(Action::Clog(Target::node(node), Direction::Both), Some(duration));
-            self.schedule_follow_up(duration, follow_up);
+            lifetime::begin_part(self, fault, duration);
         }
     }
 
@@ -491,17 +461,12 @@ impl<S: System> World<S> {
         if now >= end_time || self.recovery.is_some() {
             return;
         }
-        let cut_follow_up = self.cut_links(
-            PartitionShape::Isolated,
-            &[nodes],
-            isolation_reachability(nodes, Direction::Both),
-        );
-        if let Some(heal_follow_up) = cut_follow_up {
+        if let Some(Applied { fault: Some(fault), .. }) = self.isolate(nodes, Direction::Both) {
             self.log_action(
                 Action::Isolate(Target::Nodes(nodes), Direction::Both),
                 Some(period.min(end_time - now)),
             );
-            self.schedule_follow_up(period.min(end_time - now), heal_follow_up);
+            lifetime::begin_part(self, fault, period.min(end_time - now));
             self.schedule_follow_up(
                 period.saturating_mul(2),
                 FollowUp::ContinueFlapping(nodes, period, end_time),
@@ -509,26 +474,16 @@ impl<S: System> World<S> {
         }
     }
 
-    fn break_disks(&mut self, nodes: u64, condition: DiskCondition) -> FollowUp {
-        self.inject_on_each_node(nodes, FollowUp::RepairDisks(nodes), |world, node| {
-            world.set_disk_condition(node, condition)
-        })
-    }
-
-    /// Repairs the disks of `nodes`, and restarts each of those nodes that is down.
-    fn repair_disks(&mut self, nodes: u64) {
-        self.for_each_node(nodes, |world, node| world.set_disk_condition(node, DiskCondition::Healthy));
-        self.restart(nodes);
-    }
-
-    fn inject_on_each_node(
+    /// Calls `apply`, which returns whether it has changed anything, on each node. `reason` says why it never did.
+    pub(crate) fn try_on_each_node(
         &mut self,
         nodes: u64,
-        follow_up: FollowUp,
-        inject_fault: impl FnMut(&mut Self, NodeId),
-    ) -> FollowUp {
-        self.for_each_node(nodes, inject_fault);
-        follow_up
+        reason: NoEffect,
+        mut apply: impl FnMut(&mut Self, NodeId) -> bool,
+    ) -> Applied {
+        let mut has_effect = false;
+        self.for_each_node(nodes, |world, node| has_effect |= apply(world, node));
+        Applied::DONE.unless(!has_effect, reason)
     }
 
     pub(crate) fn for_each_node(&mut self, nodes: u64, mut visit: impl FnMut(&mut Self, NodeId)) {

@@ -5,6 +5,7 @@
 //! and duration of each fault come from independent random numbers.
 
 use crate::queue::event::ScheduledEvent;
+use crate::record::action_reports::{NoEffect, Origin};
 use crate::replica::limitations::{needs_disk, stops_node};
 use crate::replica::{System, lacks_persistence};
 use crate::view::faults::DiskWipe;
@@ -31,14 +32,8 @@ pub(crate) struct Nemesis {
     /// The operations that end or continue earlier actions. A scheduled follow-up event holds an index
     /// into this list.
     pub follow_ups: Vec<FollowUp>,
-    /// A bitmask of the nodes whose clock rate a fault has changed at any point in the run.
-    pub drifting_clocks: u64,
-    /// The IDs of the interceptions that have cut links since the last `heal`, which ends them.
-    pub link_cut_ids: Vec<u32>,
     /// The disk wipes of cluster members so far.
     pub disk_wipes: Vec<DiskWipe>,
-    /// The last ID assigned to a partition or a message fault.
-    last_fault_id: u32,
     /// No faults are injected before this time.
     faults_suspended_until: Nanos,
     stopped: bool,
@@ -78,10 +73,7 @@ impl Nemesis {
                 .fold(StateDependencies::NOTHING, |combined, rule_dependencies| combined | rule_dependencies),
             fault_rules: rule_states.collect(),
             follow_ups: Vec::new(),
-            drifting_clocks: 0,
-            link_cut_ids: Vec::new(),
             disk_wipes: Vec::new(),
-            last_fault_id: 0,
             faults_suspended_until: 0,
             stopped: false,
         }
@@ -97,12 +89,6 @@ impl Nemesis {
             &plan.chaos[rule_index].pace;
         // Wait at least 1 ns, or a periodic rule would fire forever without virtual time advancing.
         delay_distribution.sample(random_bits).max(1)
-    }
-
-    /// Allocates an ID for a partition or a message fault.
-    pub(crate) fn next_fault_id(&mut self) -> u32 {
-        self.last_fault_id += 1;
-        self.last_fault_id
     }
 
     /// Suspends random fault injection until at least the virtual time `until`.
@@ -183,11 +169,20 @@ impl<S: System> World<S> {
             // Without restarts, random crashes would soon leave no quorum.
             let is_unsupported =
                 lacks_persistence::<S>() && (stops_node(&choice.act) || needs_disk(&choice.act));
-            if !is_suspended
-                && !is_unsupported
-                && self.leaves_majority_of_disks_intact(&choice.act, target_key)
-            {
-                self.perform_action(&choice.act, duration, target_key);
+            let origin = Origin::Chaos(rule_index as usize);
+            let obstacle = if is_unsupported || self.is_skipped_as_undetected(&choice.act) {
+                Some(NoEffect::Disabled)
+            } else if is_suspended {
+                Some(NoEffect::Suspended)
+            } else if !self.leaves_majority_of_disks_intact(&choice.act, target_key) {
+                Some(NoEffect::TooManyDisks)
+            } else {
+                self.perform_action(&choice.act, duration, target_key, origin)
+                    .is_none()
+                    .then_some(NoEffect::NoTarget)
+            };
+            if let Some(reason) = obstacle {
+                self.environment.action_reports.record_no_effect(origin, reason);
             }
         }
         if is_periodic {

@@ -2,6 +2,7 @@
 //!
 //! Other modules decide which fault happens, when, and for how long.
 
+use crate::active_faults::NodeFault;
 use crate::contract_types::{LeaseStatus, TimerId};
 use crate::environment::Environment;
 use crate::node::disk::DiskCondition;
@@ -12,6 +13,7 @@ use crate::record::trace::{DiskState, RecordDetail, RecordKind};
 use crate::replica::{Ability, ElectionTimer, System, lacks_persistence};
 use crate::view::faults::DiskWipe;
 use crate::world::World;
+use crate::world::faults::lifetime;
 use whitewater_check::markers::{Marker, RareEvent};
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{Nanos, NodeId};
@@ -38,7 +40,12 @@ impl<S: System> World<S> {
             return;
         }
         if lacks_persistence::<S>() && !process.is_halting {
-            self.timeline.permanent_faults.crashed_nodes |= node.bit();
+            self.faults.gone_nodes |= node.bit();
+        }
+        if process.effects_until_crash.is_some()
+            && let Some(planned_crash) = self.faults.on_node(NodeFault::Down, node).next()
+        {
+            environment.action_reports.record_effect_of(planned_crash);
         }
         let unsynced_count = process.disk.unsynced_record_count();
         let is_inside_step = process.is_blocked_on_sync || process.effects_until_crash == Some(0);
@@ -48,8 +55,12 @@ impl<S: System> World<S> {
         if !has_exited {
             process.shutdown = Shutdown::None;
         }
-        if !process.is_halting && self.recovery.is_none() && !has_exited {
-            environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Crash);
+        if !process.is_halting && !has_exited {
+            if self.recovery.is_none() {
+                environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Crash);
+            } else {
+                environment.action_reports.recovery_crashes += 1;
+            }
         }
         environment.note_fault_end(FaultKey::Pause(node));
         let surviving_count = if has_exited {
@@ -81,6 +92,9 @@ impl<S: System> World<S> {
         environment.disconnect_all(node);
         environment.discard_queues_of(node);
         self.discard_volatile_state(node);
+        if self.faults.ends_together {
+            lifetime::free(self, NodeFault::Pause, node.bit());
+        }
     }
 
     /// Discards the effects that a node has queued behind a blocking sync.
@@ -133,6 +147,8 @@ impl<S: System> World<S> {
                 world.environment.discard_queues_of(node);
                 world.environment.note_fault_end(FaultKey::Crash(node));
                 world.start_node(node);
+                // A pause that outlasts the crash applies to the new process.
+                lifetime::update_nodes(world, NodeFault::Pause, node.bit());
                 world.drain_inbox(node);
             }
         });
@@ -141,7 +157,7 @@ impl<S: System> World<S> {
     /// Pauses a process.
     pub(crate) fn pause(&mut self, node: NodeId) {
         let process = &mut self.environment.processes[node.slot()];
-        if process.is_up {
+        if process.is_up && !process.is_paused {
             process.is_paused = true;
             self.environment.note_fault(FaultKey::Pause(node), node.bit(), FaultEffect::Pause);
             self.environment.metrics.on_pause(node, self.environment.now);
@@ -201,14 +217,16 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Fires a node's interval timer now, if it is set.
-    pub(crate) fn force_heartbeat(&mut self, node: NodeId) {
+    /// Fires a node's interval timer now. Returns false if it is not set.
+    pub(crate) fn force_heartbeat(&mut self, node: NodeId) -> bool {
         let now = self.environment.now;
         let [_, interval_timer] = &mut self.environment.processes[node.slot()].builtin_timers;
-        if interval_timer.is_set() {
+        let is_set = interval_timer.is_set();
+        if is_set {
             interval_timer.deadline = now;
             self.receive(node, InboxEvent::Timer(TimerId::INTERVAL, now));
         }
+        is_set
     }
 
     /// Sends a write to `node` for a scenario's `Action::Request`.
@@ -224,8 +242,14 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Sends a request to `node` from a numbered client, for a scenario's `Action::Ask`.
-    pub(crate) fn send_scripted_request(&mut self, node: NodeId, client: u32, request: ScriptedRequest) {
+    /// Sends a request to `node` from a numbered client, for a scenario's `Action::Ask`. Returns false if
+    /// there is no request to repeat.
+    pub(crate) fn send_scripted_request(
+        &mut self,
+        node: NodeId,
+        client: u32,
+        request: ScriptedRequest,
+    ) -> bool {
         let environment = &mut self.environment;
         let new_operation = environment.clients.start_scripted_request(
             client,
@@ -234,7 +258,7 @@ impl<S: System> World<S> {
             environment.now,
             &environment.keys,
         );
-        let Some(operation) = new_operation else { return };
+        let Some(operation) = new_operation else { return false };
         match request {
             ScriptedRequest::Again => {
                 // Trace the retry, but do not add it to the client history, which has the original operation.
@@ -250,6 +274,7 @@ impl<S: System> World<S> {
             self.log_client_request(node, operation.request.command);
             self.receive(node, InboxEvent::Request(operation.request));
         }
+        true
     }
 
     /// Reports a failed write or sync to a node. The remaining effects of the current step are
@@ -279,12 +304,14 @@ impl<S: System> World<S> {
             } else {
                 self.environment.note_fault(key, node.bit(), FaultEffect::Disk(disk_state));
             }
-            self.environment.trace_node_event(node, RecordKind::Disk(disk_state), RecordDetail::default());
+            self.environment.trace_disk_state(node, disk_state);
         }
     }
 
     pub(crate) fn stall_disk(&mut self, node: NodeId) {
-        self.environment.processes[node.slot()].disk.is_stalled = true;
+        if std::mem::replace(&mut self.environment.processes[node.slot()].disk.is_stalled, true) {
+            return;
+        }
         self.environment.note_fault(
             FaultKey::DiskStall(node),
             node.bit(),
@@ -306,15 +333,19 @@ impl<S: System> World<S> {
         let (stalled_syncs, incarnation) =
             (std::mem::take(&mut process.disk.stalled_sync_count), process.incarnation);
         self.environment.note_fault_end(FaultKey::DiskStall(node));
-        self.environment.trace_node_event(node, RecordKind::Disk(DiskState::Works), RecordDetail::default());
+        self.environment.trace_disk_state(node, DiskState::Works);
         for _ in 0..stalled_syncs {
             self.on_sync_done(node, incarnation);
         }
     }
 
     /// Corrupts the synced records on a node's disk. The node cannot start from that disk again.
-    pub(crate) fn corrupt_disk(&mut self, node: NodeId) {
+    /// Returns false if they were corrupt already.
+    pub(crate) fn corrupt_disk(&mut self, node: NodeId) -> bool {
         let disk = &mut self.environment.processes[node.slot()].disk;
+        if disk.is_corrupted {
+            return false;
+        }
         (disk.is_corrupted, disk.ever_lost_data) = (true, true);
         self.environment.note_instant_fault(node.bit(), FaultEffect::Disk(DiskState::Damaged));
         self.environment.trace_node_event(
@@ -322,6 +353,7 @@ impl<S: System> World<S> {
             RecordKind::Disk(DiskState::Damaged),
             RecordDetail::default(),
         );
+        true
     }
 
     /// Crashes a node and erases its disk. A node that has left the cluster restarts as a new node.
@@ -420,6 +452,20 @@ impl<S: System> World<S> {
 }
 
 impl Environment {
+    /// Traces a change of a disk. `Works` reads as the end of all its faults, so one that continues is traced again.
+    fn trace_disk_state(&mut self, node: NodeId, state: DiskState) {
+        let disk = &self.processes[node.slot()].disk;
+        let continuing = match disk.condition {
+            _ if state != DiskState::Works => None,
+            DiskCondition::Healthy => disk.is_stalled.then_some(DiskState::Stalled),
+            DiskCondition::Full => Some(DiskState::Full),
+            DiskCondition::Failing => Some(DiskState::Failing),
+        };
+        for state in [state].into_iter().chain(continuing) {
+            self.trace_node_event(node, RecordKind::Disk(state), RecordDetail::default());
+        }
+    }
+
     /// Makes durable what survives a crash of `node`. Returns the number of records that survive whole.
     fn persist_crash_survivors(&mut self, node: NodeId) -> usize {
         let process = &mut self.processes[node.slot()];

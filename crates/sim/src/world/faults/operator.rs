@@ -3,6 +3,7 @@
 //! `environment::lost_state` states what a system that detects lost state must do afterwards, and
 //! `monitors::lost_nodes` how the recovery phase treats such nodes.
 
+use crate::active_faults::NodeFault;
 use crate::node::selection::pick_random_nodes;
 use crate::record::decoded::restored_disk_detail;
 use crate::record::periods::FaultEffect;
@@ -10,6 +11,7 @@ use crate::record::trace::{DiskState, RecordKind};
 use crate::replica::{Ability, System};
 use crate::view::faults::DiskWipe;
 use crate::world::World;
+use crate::world::faults::lifetime;
 use crate::world::systems::detection_for;
 use std::collections::BTreeMap;
 use whitewater_check::membership::Membership;
@@ -201,7 +203,7 @@ impl<S: System> World<S> {
         }
         self.environment.configure_read_checks(&self.plan);
         self.environment.lost_state.detecting_nodes = self.systems.detecting_nodes();
-        self.restart(nodes);
+        lifetime::repair(self, NodeFault::Down, nodes);
         Some(())
     }
 }

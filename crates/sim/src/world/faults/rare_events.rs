@@ -4,9 +4,10 @@
 //! The election is arranged with ordinary actions, which the action log records and the shrinker can remove.
 
 use crate::node::selection::pick_random_nodes;
+use crate::record::action_reports::Origin;
 use crate::replica::{Ability, System, lacks_persistence};
 use crate::world::World;
-use crate::world::faults::FollowUp;
+use crate::world::faults::applied::Applied;
 use whitewater_check::observe::{Kind, MessageName};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::Key;
@@ -29,7 +30,7 @@ pub(super) fn electable_nodes<S: System>(world: &World<S>) -> u64 {
 }
 
 /// Returns `None` if there is no node to elect.
-pub(super) fn elect_after_rare_event<S: System>(world: &mut World<S>, key: Key) -> Option<FollowUp> {
+pub(super) fn elect_after_rare_event<S: System>(world: &mut World<S>, key: Key) -> Option<Applied> {
     let (leader, chosen) = (world.view().leader()?, pick_random_nodes(electable_nodes(world), 1, key));
     let node = NodeId((chosen != 0).then(|| chosen.trailing_zeros() as u8)?);
     world.environment.checks.forget_rare_events(node);
@@ -38,15 +39,20 @@ pub(super) fn elect_after_rare_event<S: System>(world: &mut World<S>, key: Key) 
     let can_transfer = world.systems.for_node(leader).abilities().contains(&Ability::Transfer);
     if can_transfer && key.subkey(METHOD_RNG_STREAM).draw(0) & 1 == 0 {
         let transfer = Action::Administer(Target::node(leader), AdminRequest::Transfer(Target::node(node)));
-        world.perform_action(&transfer, None, key);
-        return Some(FollowUp::Nothing);
+        world.perform_action(&transfer, None, key, Origin::OtherAction);
+        return Some(Applied::DONE);
     }
     // Voters that have just heard from the leader may deny the first attempt (thesis §4.2.3), so wait for a second.
     let duration = Some(world.plan.timing.election_timeout_max.saturating_mul(2));
     let rivals = world.view().nodes_where(|other| other != node);
     for kind in [Some(Kind::RequestVote), MessageName::new("PreVote").map(Kind::Named)] {
         let requests = MessageFilter { kind, from: rivals, to: u64::MAX, term: None, nth: None };
-        world.perform_action(&Action::Intercept(requests, Interference::Drop), duration, key);
+        world.perform_action(
+            &Action::Intercept(requests, Interference::Drop),
+            duration,
+            key,
+            Origin::OtherAction,
+        );
     }
     let leader = Target::node(leader);
     let fault = if lacks_persistence::<S>() {
@@ -54,7 +60,7 @@ pub(super) fn elect_after_rare_event<S: System>(world: &mut World<S>, key: Key) 
     } else {
         Action::Crash(leader)
     };
-    world.perform_action(&fault, duration, key);
-    world.perform_action(&Action::Timeout(Target::node(node)), None, key);
-    Some(FollowUp::Nothing)
+    world.perform_action(&fault, duration, key, Origin::OtherAction);
+    world.perform_action(&Action::Timeout(Target::node(node)), None, key, Origin::OtherAction);
+    Some(Applied::DONE)
 }

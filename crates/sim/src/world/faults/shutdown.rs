@@ -7,6 +7,7 @@ use crate::record::periods::{FaultEffect, FaultKey};
 use crate::replica::{Ability, System};
 use crate::world::World;
 use crate::world::faults::FollowUp;
+use crate::world::faults::applied::Applied;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::draws::Key;
@@ -14,55 +15,44 @@ use whitewater_scenario::plan::{Action, Target, TrafficAction};
 use whitewater_scenario::text::nodes_in_mask;
 
 impl<S: System> World<S> {
-    /// Keeps `nodes` from restarting for `duration`, also those that are down already. Returns the others.
-    fn keep_down(&mut self, nodes: u64, duration: Option<Nanos>) -> u64 {
-        let end = self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX));
-        for node in nodes_in_mask(nodes) {
-            let process = &mut self.environment.processes[node.slot()];
-            process.down_until = process.down_until.max(end);
-        }
-        nodes & self.view().live_nodes()
-    }
-
-    pub(super) fn kill(&mut self, nodes: u64, duration: Option<Nanos>) -> FollowUp {
+    pub(super) fn kill(&mut self, nodes: u64, duration: Option<Nanos>) -> Applied {
         self.log_action(Action::Traffic(TrafficAction::Kill(Target::Nodes(nodes))), duration);
-        for node in nodes_in_mask(self.keep_down(nodes, duration)) {
-            self.environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Kill);
-            self.exit(node);
-        }
-        FollowUp::Restart(nodes)
+        self.bring_down(nodes, |world, node| {
+            world.environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Kill);
+            world.exit(node);
+        })
     }
 
     /// Stops `nodes` gracefully. A leader first transfers leadership to a node that stays, if its system can.
-    pub(super) fn stop(&mut self, nodes: u64, duration: Option<Nanos>, key: Key) -> FollowUp {
+    pub(super) fn stop(&mut self, nodes: u64, duration: Option<Nanos>, key: Key) -> Applied {
         self.log_action(Action::Traffic(TrafficAction::Stop(Target::Nodes(nodes))), duration);
-        for node in nodes_in_mask(self.keep_down(nodes, duration)) {
-            self.environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Stop);
-            let system = self.systems.for_node(node);
+        self.bring_down(nodes, |world, node| {
+            world.environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Stop);
+            let system = world.systems.for_node(node);
             let transfers = system.abilities().contains(&Ability::Transfer)
                 && system.effective_option("transfer_on_stop") != Some(0)
-                && self.environment.observations[node.slot()].role == Role::Leader;
+                && world.environment.observations[node.slot()].role == Role::Leader;
             let is_connected = |peer: NodeId| {
-                self.environment.network.are_connected(node, peer)
-                    && !self.environment.interceptor.blocks_all_messages(node, peer)
+                world.environment.network.are_connected(node, peer)
+                    && !world.environment.interceptor.blocks_all_messages(node, peer)
             };
-            let candidates = self.view().current_members().voters
-                & self.view().live_nodes()
+            let candidates = world.view().current_members().voters
+                & world.view().live_nodes()
                 & !nodes
-                & self.view().nodes_where(is_connected);
+                & world.view().nodes_where(is_connected);
             match nodes_in_mask(pick_random_nodes(candidates, 1, key)).next().filter(|_| transfers) {
-                None => self.exit(node),
+                None => world.exit(node),
                 Some(target) => {
-                    let process = &mut self.environment.processes[node.slot()];
+                    let process = &mut world.environment.processes[node.slot()];
                     process.shutdown = Shutdown::Stopping;
-                    let deadline = self.environment.now.saturating_add(self.plan.timing.election_timeout_max);
+                    let deadline =
+                        world.environment.now.saturating_add(world.plan.timing.election_timeout_max);
                     let poll = FollowUp::PollTransfer(node, process.incarnation, deadline);
-                    self.schedule_follow_up(self.plan.timing.heartbeat, poll);
-                    self.receive(node, InboxEvent::TransferLeadership(target));
+                    world.schedule_follow_up(world.plan.timing.heartbeat, poll);
+                    world.receive(node, InboxEvent::TransferLeadership(target));
                 }
             }
-        }
-        FollowUp::Restart(nodes)
+        })
     }
 
     /// Ends a stopping process if another node leads or it has waited until `deadline`. Like etcd, it looks once per heartbeat.

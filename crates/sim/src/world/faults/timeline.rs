@@ -5,9 +5,9 @@
 //! for a `Whenever` trigger. An action that targets a role waits until a node has that role.
 
 use crate::queue::event::ScheduledEvent;
+use crate::record::action_reports::{NoEffect, Origin};
 use crate::record::trace::RecordKind;
 use crate::replica::System;
-use crate::view::faults::PermanentFaults;
 use crate::world::World;
 use crate::world::expectations::format_duration;
 use crate::world::faults::operator::is_operator_action;
@@ -42,7 +42,6 @@ pub(crate) struct Timeline {
     blocked_reasons: Vec<Option<&'static str>>,
     /// The number of actions that wait for a condition or a target, and so are polled after each step.
     waiting_action_count: usize,
-    pub permanent_faults: PermanentFaults,
 }
 
 impl Timeline {
@@ -51,14 +50,8 @@ impl Timeline {
         let trigger_conditions: Vec<_> = timeline_actions(plan).map(|action| action.trigger()).collect();
         let action_states = vec![ActionState::Pending; trigger_conditions.len()];
         let blocked_reasons = vec![None; trigger_conditions.len()];
-        let mut timeline = Self {
-            key,
-            action_states,
-            trigger_conditions,
-            blocked_reasons,
-            waiting_action_count: 0,
-            permanent_faults: PermanentFaults::default(),
-        };
+        let mut timeline =
+            Self { key, action_states, trigger_conditions, blocked_reasons, waiting_action_count: 0 };
         for (action_index, timeline_entry) in plan.actions().enumerate() {
             // Watch the condition from the start if the action is the first, or has a `Whenever` trigger,
             // which does not wait for the previous action.
@@ -181,26 +174,27 @@ impl<S: System> World<S> {
         }
         let action_index = action_index as usize;
         let timeline_entry = self.plan.timeline[action_index].clone();
+        let origin = Origin::Timeline(action_index);
         // The scenario allows this action to be left out, so later actions must not wait for it.
         if self.is_skipped_as_undetected(&timeline_entry.act) {
+            self.environment.action_reports.record_no_effect(origin, NoEffect::Disabled);
             self.timeline.mark_done(&self.plan, action_index);
             self.environment.changed_condition_inputs = StateDependencies::ALL;
             return self.after_event();
         }
         let key = self.timeline.key.subkey(action_index as u64);
         let request_counts_before = self.request_counts();
-        let Some(follow_up) = self.perform_action(&timeline_entry.act, timeline_entry.lasts, key) else {
+        if self.perform_action(&timeline_entry.act, timeline_entry.lasts, key, origin).is_none() {
+            self.environment.action_reports.timeline[action_index]
+                .waited_since
+                .get_or_insert(self.environment.now);
             // The action cannot run yet. Mark all state as changed, so that the next poll retries the action.
             self.environment.changed_condition_inputs = StateDependencies::ALL;
             self.timeline.blocked_reasons[action_index] =
                 self.admin_request_blocked_reason(&timeline_entry.act, key);
             return self.timeline.set_state(action_index, ActionState::AwaitingTarget);
-        };
-        self.track_completion(action_index, request_counts_before);
-        // Remember a permanent fault's undo operation, so that the recovery phase leaves the fault active.
-        if timeline_entry.standing {
-            follow_up.make_permanent(&mut self.timeline.permanent_faults);
         }
+        self.track_completion(action_index, request_counts_before);
         self.environment.trace_cluster_event(RecordKind::Act, action_index as u64 + 1, 0);
         self.timeline.mark_done(&self.plan, action_index);
         // The next action's trigger condition may already be true, so evaluate the conditions now.

@@ -1,17 +1,20 @@
 //! Scenario actions that delay, drop, deliver or partition messages between nodes. The senders and
 //! receivers are chosen by role or at random.
 
+use crate::active_faults::{Fault, FaultKind};
 use crate::capacity::ActiveThrottle;
 use crate::environment::node_messages::Envelope;
 use crate::net::late_messages::LateMessageFault;
 use crate::net::network::partition_reachability;
 use crate::net::payloads::SentSlots;
 use crate::node::selection::pick_random_nodes;
+use crate::record::action_reports::NoEffect;
 use crate::record::periods::{FaultEffect, FaultKey, FaultedMessages};
 use crate::record::trace::{PartitionShape, RecordKind};
 use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::FollowUp;
+use crate::world::faults::applied::Applied;
 use crate::world::faults::groups::assign_nodes;
 use crate::world::faults::rare_events::{elect_after_rare_event, electable_nodes};
 use whitewater_check::membership::Membership;
@@ -40,7 +43,7 @@ impl<S: System> World<S> {
         nodes: u64,
         duration: Option<Nanos>,
         key: Key,
-    ) -> Option<FollowUp> {
+    ) -> Option<Applied> {
         match action {
             TrafficAction::Halve => self.partition_in_half(duration, key),
             TrafficAction::Partition(groups) => {
@@ -61,14 +64,14 @@ impl<S: System> World<S> {
                     self.environment.trace_cluster_event(RecordKind::Released, held_count as u64, 0);
                 }
                 message_slots
-                    .into_iter()
-                    .for_each(|slot| self.schedule_follow_up(0, FollowUp::DeliverMessage(slot)));
+                    .iter()
+                    .for_each(|slot| self.schedule_follow_up(0, FollowUp::DeliverMessage(*slot)));
                 self.log_action(Action::Traffic(TrafficAction::Deliver(selector)), None);
-                Some(FollowUp::Nothing)
+                Some(Applied { message_count: Some(message_slots.len() as u64), ..Applied::DONE })
             }
             // An ordered connection never duplicates a message.
             TrafficAction::DeliverCopy(_) if self.environment.connections.are_enabled() => {
-                Some(FollowUp::Nothing)
+                Some(Applied::DONE.unless(true, NoEffect::OrderedLink))
             }
             TrafficAction::DeliverCopy(selector) => {
                 let selector = self.resolve_sender_and_receiver(selector, key)?;
@@ -80,12 +83,12 @@ impl<S: System> World<S> {
                 });
                 (!message_slots.is_empty())
                     .then(|| self.log_action(Action::Traffic(TrafficAction::DeliverCopy(selector)), None))?;
-                Some(FollowUp::Nothing)
+                Some(Applied { message_count: Some(message_slots.len() as u64), ..Applied::DONE })
             }
             TrafficAction::Heartbeat(_) => {
-                self.for_each_node(nodes, Self::force_heartbeat);
+                let applied = self.try_on_each_node(nodes, NoEffect::NoTimer, Self::force_heartbeat);
                 self.log_action(Action::Traffic(TrafficAction::Heartbeat(Target::Nodes(nodes))), None);
-                Some(FollowUp::Nothing)
+                Some(applied)
             }
             TrafficAction::Straggle(late_message_fault) => {
                 self.start_late_message_fault(*late_message_fault, duration, key)
@@ -102,7 +105,7 @@ impl<S: System> World<S> {
             TrafficAction::ElectAfterRareEvent => elect_after_rare_event(self, key),
             TrafficAction::Quiet => {
                 self.nemesis.suspend(self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX)));
-                Some(FollowUp::Nothing)
+                Some(Applied::DONE.unless(self.plan.chaos.is_empty(), NoEffect::NoChaos))
             }
             _ => None,
         }
@@ -114,19 +117,19 @@ impl<S: System> World<S> {
         nodes: u64,
         duration: Option<Nanos>,
         key: Key,
-    ) -> Option<FollowUp> {
+    ) -> Option<Applied> {
         let peers = self.choose_peers(limits.peer, nodes, key)?;
         limits.node = Target::Nodes(nodes);
         limits.peer = if limits.peer == Target::All { Target::All } else { Target::Nodes(peers) };
         self.log_action(Action::Traffic(TrafficAction::Throttle(limits)), duration);
         if !self.environment.capacity.is_limited {
-            return Some(FollowUp::Nothing);
+            return Some(Applied::DONE.unless(true, NoEffect::Disabled));
         }
-        let (id, has_duration) = (self.nemesis.next_fault_id(), duration.is_some());
-        self.environment.capacity.throttles.push(ActiveThrottle { id, nodes, peers, has_duration, limits });
+        let fault @ Fault { id, .. } = self.faults.create(FaultKind::Throttle, nodes);
+        self.environment.capacity.throttles.push(ActiveThrottle { id, nodes, peers, limits });
         self.environment.update_rates();
         self.environment.note_fault(FaultKey::Id(id), nodes, FaultEffect::Throttle(limits));
-        Some(FollowUp::EndThrottle(id))
+        Some(fault.into())
     }
 
     /// Chooses the other ends of the links of `nodes`. Returns `None` if no other node has that role.
@@ -134,12 +137,6 @@ impl<S: System> World<S> {
         let mut selector = MessageSelector::default();
         (selector.from, selector.to) = (Target::Nodes(nodes), peer);
         Some(self.resolve_sender_and_receiver(&selector, key)?.to_filter()?.to)
-    }
-
-    pub(crate) fn end_throttles(&mut self, has_ended: impl Fn(&ActiveThrottle) -> bool) {
-        self.environment.capacity.throttles.retain(|throttle| !has_ended(throttle));
-        self.environment.note_ended_link_faults();
-        self.environment.update_rates();
     }
 
     fn note_copied_message(&mut self, slot: u32, selector: &MessageSelector) {
@@ -178,20 +175,16 @@ impl<S: System> World<S> {
         message_slots.into_iter().skip((first_match as usize).saturating_sub(1)).take(count).collect()
     }
 
-    fn partition_in_half(&mut self, duration: Option<Nanos>, key: Key) -> Option<FollowUp> {
+    fn partition_in_half(&mut self, duration: Option<Nanos>, key: Key) -> Option<Applied> {
         let half_of_nodes = pick_random_nodes(self.view().nodes_where(|_| true), self.plan.nodes / 2, key);
         self.partition_from_rest(&[half_of_nodes], duration)
     }
 
     /// Partitions the nodes in each bitmask of `groups` from all other nodes.
-    pub(super) fn partition_from_rest(
-        &mut self,
-        groups: &[u64],
-        duration: Option<Nanos>,
-    ) -> Option<FollowUp> {
-        let follow_up = self.cut_links(PartitionShape::Groups, groups, partition_reachability(groups))?;
+    pub(super) fn partition_from_rest(&mut self, groups: &[u64], duration: Option<Nanos>) -> Option<Applied> {
+        let applied = self.cut_links(PartitionShape::Groups, groups, partition_reachability(groups))?;
         self.log_action(Action::Partition(groups.to_vec()), duration);
-        Some(follow_up)
+        Some(applied)
     }
 
     /// Starts a late-message fault, which delays the next message of one kind on each selected link and
@@ -202,7 +195,7 @@ impl<S: System> World<S> {
         mut late_message_fault: LateMessagePlan,
         duration: Option<Nanos>,
         key: Key,
-    ) -> Option<FollowUp> {
+    ) -> Option<Applied> {
         let selector = self.late_message_selector(&late_message_fault, key)?;
         let timing = self.plan.timing;
         // Short delays in this range end within one election, and long ones outlast the election.
@@ -211,7 +204,7 @@ impl<S: System> World<S> {
         let delay = late_message_fault
             .takes
             .unwrap_or_else(|| uniform_between(key.draw(LATENCY_RNG_STREAM), min_delay, max_delay));
-        let id = self.nemesis.next_fault_id();
+        let fault @ Fault { id, .. } = self.faults.create(FaultKind::Straggle, 0);
         let filter = selector.to_filter()?;
         let late_message_rule = LateMessageFault::new(id, filter, delay, late_message_fault.isolate);
         self.environment.note_straggle(id, filter, late_message_fault.isolate);
@@ -220,7 +213,7 @@ impl<S: System> World<S> {
         (late_message_fault.kind, late_message_fault.takes) = (selector.kind, Some(delay));
         (late_message_fault.from, late_message_fault.to) = (selector.from, selector.to);
         self.log_action(Action::Traffic(TrafficAction::Straggle(late_message_fault)), duration);
-        Some(FollowUp::EndInterception(id))
+        Some(Applied::pending(fault, NoEffect::NoMessage))
     }
 
     /// Chooses the messages that a late-message fault applies to. Returns `None` if no node has the
@@ -251,8 +244,8 @@ impl<S: System> World<S> {
         selector: MessageSelector,
         interference: Interference,
         duration: Option<Nanos>,
-    ) -> Option<FollowUp> {
-        let id = self.nemesis.next_fault_id();
+    ) -> Option<Applied> {
+        let fault @ Fault { id, .. } = self.faults.create(FaultKind::Filter(interference), 0);
         if let Nth::From(nth) = selector.nth {
             // A `MessageFilter` can match only the n-th message itself. Matching every message from the
             // n-th onward needs a separate interceptor call.
@@ -266,7 +259,7 @@ impl<S: System> World<S> {
             self.environment.note_interception(id, filter, selector.nth, interference);
             self.log_action(Action::Intercept(filter, interference), duration);
         }
-        Some(FollowUp::EndInterception(id))
+        Some(Applied::pending(fault, NoEffect::NoMessage))
     }
 
     /// Resolves the sender and receiver roles in `selector` to nodes. Returns `None` if no node has one

@@ -1,0 +1,155 @@
+//! What each entry of the timeline and each chaos rule did in a run, as opposed to what it asked for.
+
+use crate::active_faults::ActiveFault;
+use serde::{Deserialize, Serialize};
+use whitewater_check::observe::Kind;
+use whitewater_check::types::Nanos;
+use whitewater_scenario::family::Family;
+use whitewater_scenario::plan::Plan;
+
+/// Why an action changed nothing. Of several reasons, the first says most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum NoEffect {
+    /// The scenario allows the action to be left out, or the system declares that it cannot take it.
+    Disabled,
+    /// Another fault did the same for its whole time.
+    AlreadyInEffect,
+    /// The node to restart was running.
+    NotDown,
+    /// The node to restart has no disk to start from.
+    CannotStart,
+    /// The node to resume was not paused.
+    NotPaused,
+    /// There was nothing to heal.
+    NoPartition,
+    /// There was nothing to release.
+    NothingHeld,
+    /// An older filter decided about the same messages.
+    OlderFilter,
+    /// Ordered connections have no duplicates.
+    OrderedLink,
+    /// Fewer messages matched than `nth` or `from_nth` asks for.
+    TooFewMessages,
+    /// No message matched.
+    NoMessage,
+    /// The cluster has one node.
+    NoLink,
+    /// The node has no such timer that the simulator can fire.
+    NoTimer,
+    /// The node took no step in which it could crash.
+    NoStep,
+    /// A transfer named only the node that was asked.
+    NoTransferTarget,
+    /// The configuration was as requested already.
+    SameMembers,
+    /// The node was not safely removed.
+    UnsafeSwap,
+    /// The client had no request to repeat.
+    NoEarlierRequest,
+    /// There are no random faults to suspend.
+    NoChaos,
+    /// The action needs a running node.
+    NodeDown,
+    /// No node, link or message fitted a random action.
+    NoTarget,
+    /// A random fault would have destroyed too many disks.
+    TooManyDisks,
+    /// A random fault fell into a `quiet` period.
+    Suspended,
+    /// The action was never due.
+    NeverDue,
+}
+
+/// What an entry of the timeline did, or a chaos rule in all of its actions.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ActionReport {
+    /// `None` if it changed something.
+    pub no_effect: Option<NoEffect>,
+    /// A bitmask of the nodes that its target selected.
+    pub nodes: u64,
+    /// When it was due, if it had to wait for its target.
+    pub waited_since: Option<Nanos>,
+    /// When a repair or the end of `run_for` ended it before its time, and on which nodes; 0 stands for all of them.
+    pub cut_short: Vec<(Nanos, u64)>,
+    /// How many messages its filter selected.
+    pub message_count: Option<u64>,
+    /// If its filter matched nothing: the kinds that were sent on its links meanwhile.
+    pub sent_kinds: Vec<Kind>,
+    /// For a `heal`: the names of the actions that still disturb the network.
+    pub continuing: Vec<&'static str>,
+}
+
+/// The part of a scenario that an action comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    Timeline(usize),
+    Chaos(usize),
+    /// It is one step of an action, such as one cut of a `flap`.
+    OtherAction,
+}
+
+/// What the actions of one run did.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ActionReports {
+    /// One for each action of the timeline.
+    pub timeline: Vec<ActionReport>,
+    /// One for each chaos rule.
+    pub chaos: Vec<ActionReport>,
+    /// Whether the run reached the end of `run_for`. Otherwise an action may only have lacked the time.
+    pub is_complete: bool,
+    /// How many nodes the recovery check crashed.
+    pub recovery_crashes: u64,
+    /// The faults that had an effect.
+    pub(crate) faults_by_kind: [u32; Family::COUNT],
+}
+
+impl ActionReports {
+    pub(crate) fn new(plan: &Plan) -> Self {
+        let report = |reason| ActionReport { no_effect: Some(reason), ..ActionReport::default() };
+        let chaos = plan.chaos.iter().map(|rule| {
+            let is_disabled = rule.pick.iter().all(|choice| choice.weight == 0);
+            report(if is_disabled { NoEffect::Disabled } else { NoEffect::NeverDue })
+        });
+        let timeline = plan.actions().map(|_| report(NoEffect::NeverDue));
+        Self { timeline: timeline.collect(), chaos: chaos.collect(), ..Self::default() }
+    }
+
+    pub(crate) fn of(&mut self, origin: Origin) -> Option<&mut ActionReport> {
+        match origin {
+            Origin::Timeline(index) => Some(&mut self.timeline[index]),
+            Origin::Chaos(index) => Some(&mut self.chaos[index]),
+            Origin::OtherAction => None,
+        }
+    }
+
+    /// Records that an action has changed something, and counts it if it is a fault.
+    pub(crate) fn record_effect(&mut self, origin: Origin, family: Option<Family>) {
+        if let Some(family) = family {
+            self.faults_by_kind[family as usize] += 1;
+        }
+        if let Some(report) = self.of(origin) {
+            report.no_effect = None;
+        }
+    }
+
+    /// Like [`Self::record_effect`], for a fault that may have been counted already.
+    pub(crate) fn record_effect_of(&mut self, fault: &mut ActiveFault) {
+        self.record_effect(fault.origin, fault.uncounted_as.take());
+    }
+
+    pub(crate) fn record_no_effect(&mut self, origin: Origin, reason: NoEffect) {
+        if let Some(report) = self.of(origin) {
+            report.no_effect = report.no_effect.min(Some(reason));
+        }
+    }
+
+    /// Records that a fault ends on `nodes`, if the scenario has asked for more.
+    pub(crate) fn record_end(&mut self, fault: &ActiveFault, nodes: u64, now: Nanos) {
+        if let Origin::Timeline(index) = fault.origin
+            && fault.end.map_or(fault.is_standing, |end| end > now)
+        {
+            self.timeline[index].cut_short.push((now, if nodes == fault.fault.nodes { 0 } else { nodes }));
+        }
+    }
+}

@@ -1,0 +1,205 @@
+//! Begins and ends faults, and keeps the nodes and links in step with the [list](crate::active_faults) of active ones.
+
+use crate::active_faults::{ActiveFault, Fault, FaultKind, NodeFault};
+use crate::environment::Environment;
+use crate::node::disk::DiskCondition;
+use crate::record::action_reports::NoEffect;
+use crate::record::periods::FaultKey;
+use crate::record::trace::{RecordDetail, RecordKind};
+use crate::replica::System;
+use crate::world::World;
+use crate::world::faults::FollowUp;
+use whitewater_check::types::{Nanos, NodeId};
+use whitewater_scenario::plan::Interference;
+use whitewater_scenario::text::nodes_in_mask;
+
+/// Adds a fault to the list, and schedules its end.
+pub(crate) fn begin<S: System>(world: &mut World<S>, active: ActiveFault) {
+    world.faults.add(active);
+    if let Some(end) = active.end {
+        world.schedule_follow_up(end - world.environment.now, FollowUp::End(active.fault));
+    }
+    // Each action has its own way to bring a node down, and the list only keeps it down.
+    if let FaultKind::Node(condition) = active.fault.kind
+        && condition != NodeFault::Down
+    {
+        update_nodes(world, condition, active.fault.nodes);
+    }
+}
+
+/// Like [`begin`], for one step of a `flap` or a `swizzle`.
+pub(super) fn begin_part<S: System>(world: &mut World<S>, fault: Fault, duration: Nanos) {
+    begin(world, ActiveFault::part(fault, Some(world.environment.now.saturating_add(duration))));
+}
+
+/// Ends a fault whose time is over, unless a repair or the recovery check has ended it.
+pub(super) fn expire<S: System>(world: &mut World<S>, fault: Fault) {
+    let is_same = |active: &ActiveFault| active.fault == fault;
+    if let FaultKind::Node(condition) = fault.kind {
+        let mut nodes = world.faults.remove(is_same).pop().map_or(0, |active| active.held_nodes);
+        if world.faults.ends_together {
+            nodes = free_from_similar_faults(world, condition, fault.nodes);
+        }
+        update_nodes(world, condition, nodes);
+        // A node that has halted on a disk error returns once its disk works.
+        if let NodeFault::DiskErrors(_) = condition {
+            let processes = &world.environment.processes;
+            let repaired = world
+                .view()
+                .nodes_where(|node| processes[node.slot()].disk.condition == DiskCondition::Healthy);
+            update_nodes(world, NodeFault::Down, nodes & repaired);
+        }
+    } else {
+        if fault.kind == FaultKind::Partition {
+            world.heal_partition(fault.id);
+        }
+        end_where(world, is_same);
+    }
+}
+
+/// Ends a fault as `"compose_faults": false` does. Returns the nodes that it frees.
+fn free_from_similar_faults<S: System>(world: &mut World<S>, condition: NodeFault, mut nodes: u64) -> u64 {
+    if condition == NodeFault::Down {
+        for exit in world.faults.iter().filter(|other| other.is_exit && other.outlasts(world.environment.now))
+        {
+            nodes &= !exit.held_nodes;
+        }
+    } else if let NodeFault::DiskErrors(_) = condition {
+        free(world, NodeFault::Down, nodes);
+    }
+    free(world, condition, nodes);
+    nodes
+}
+
+/// Takes `nodes` out of all faults like `condition`. Returns true if there was one.
+pub(super) fn free<S: System>(world: &mut World<S>, condition: NodeFault, nodes: u64) -> bool {
+    let (environment, mut has_freed) = (&mut world.environment, false);
+    world.faults.free(condition, nodes, |fault, freed_nodes| {
+        environment.action_reports.record_end(fault, freed_nodes, environment.now);
+        has_freed = true;
+    });
+    has_freed
+}
+
+/// Ends a condition of `nodes`, however many faults cause it. Returns true if any did.
+pub(crate) fn repair<S: System>(world: &mut World<S>, condition: NodeFault, nodes: u64) -> bool {
+    let has_freed = free(world, condition, nodes);
+    update_nodes(world, condition, nodes);
+    has_freed
+}
+
+/// Gives `nodes` the condition that their active faults say.
+pub(crate) fn update_nodes<S: System>(world: &mut World<S>, condition: NodeFault, nodes: u64) {
+    world.for_each_node(nodes, |world, node| match (deciding_fault(world, condition, node), condition) {
+        (Some(NodeFault::Down), _) => {}
+        (Some(NodeFault::Pause), _) => world.pause(node),
+        (Some(NodeFault::DiskStall), _) => world.stall_disk(node),
+        (Some(NodeFault::DiskErrors(errors)), _) => world.set_disk_condition(node, errors),
+        (Some(NodeFault::Drift(rate)), _) => world.set_clock_rate(node, Some(rate)),
+        (None, NodeFault::Down) => world.restart(node.bit()),
+        (None, NodeFault::Pause) => world.resume(node.bit()),
+        (None, NodeFault::DiskStall) => world.unstall_disk(node),
+        (None, NodeFault::DiskErrors(_)) => world.set_disk_condition(node, DiskCondition::Healthy),
+        (None, NodeFault::Drift(_)) => world.set_clock_rate(node, None),
+    });
+}
+
+/// Finds the fault that decides this condition of `node`, and records that it has an effect.
+fn deciding_fault<S: System>(world: &mut World<S>, condition: NodeFault, node: NodeId) -> Option<NodeFault> {
+    let (active, environment) = (world.faults.deciding(condition, node)?, &mut world.environment);
+    // Only a running node can be paused, and one whose crash is still to come is not kept down.
+    let idle_condition =
+        if environment.processes[node.slot()].is_up { NodeFault::Down } else { NodeFault::Pause };
+    if condition != idle_condition && active.outlasts(environment.now) {
+        environment.action_reports.record_effect_of(active);
+    }
+    let FaultKind::Node(deciding) = active.fault.kind else {
+        unreachable!("only faults of nodes hold nodes")
+    };
+    Some(deciding)
+}
+
+/// Ends the selected faults, and returns them. The caller traces the end of partitions, and updates the nodes.
+pub(crate) fn end_where<S: System>(
+    world: &mut World<S>,
+    has_ended: impl Fn(&ActiveFault) -> bool,
+) -> Vec<ActiveFault> {
+    let (mut ended, environment) = (world.faults.remove(has_ended), &mut world.environment);
+    for active in &mut ended {
+        let Fault { id, kind, nodes } = active.fault;
+        conclude(environment, active);
+        environment.action_reports.record_end(active, active.held_nodes, environment.now);
+        environment.note_fault_end(FaultKey::Id(id));
+        match kind {
+            FaultKind::Partition => _ = environment.network.remove_partition(id),
+            FaultKind::SlowLinks | FaultKind::SlowDisk => environment.slowdowns.end(|other| other == id),
+            FaultKind::Throttle => environment.capacity.throttles.retain(|throttle| throttle.id != id),
+            // The start of the recovery check has one record for all that it ends.
+            FaultKind::Clog if world.recovery.is_none() => {
+                for node in nodes_in_mask(nodes) {
+                    environment.trace_node_event(node, RecordKind::Unclogged, RecordDetail::default());
+                }
+            }
+            FaultKind::Node(_)
+            | FaultKind::Clog
+            | FaultKind::LinkCut
+            | FaultKind::Filter(_)
+            | FaultKind::Straggle => {}
+        }
+    }
+    if ended.iter().any(|active| active.fault.kind == FaultKind::Throttle) {
+        environment.update_rates();
+    }
+    // A partition that has only repeated another may now cut links by itself.
+    for other in world.faults.iter_mut().filter(|other| other.fault.kind == FaultKind::Partition) {
+        if other.uncounted_as.is_some()
+            && other.outlasts(environment.now)
+            && environment.network.adds_cut(other.fault.id)
+        {
+            environment.action_reports.record_effect_of(other);
+        }
+    }
+    // These end together, so that their messages are released in the order in which they were held.
+    let released =
+        environment.interceptor.end_interceptions(|id| ended.iter().any(|active| active.fault.id == id));
+    if !released.is_empty() {
+        environment.trace_cluster_event(RecordKind::Released, released.len() as u64, 0);
+        environment.schedule_released_messages(released);
+    }
+    ended
+}
+
+/// Completes the reports of the faults that last until the end of the run.
+pub(crate) fn conclude_remaining<S: System>(world: &mut World<S>) {
+    for active in world.faults.iter_mut() {
+        conclude(&mut world.environment, active);
+    }
+}
+
+/// Records what a message filter has matched, and keeps a fault without an effect from being drawn.
+fn conclude(environment: &mut Environment, active: &mut ActiveFault) {
+    let (Fault { id, kind, .. }, reports) = (active.fault, &mut environment.action_reports);
+    if matches!(kind, FaultKind::Filter(Interference::Duplicate(_))) && environment.connections.are_enabled()
+    {
+        reports.record_no_effect(active.origin, NoEffect::OrderedLink);
+    } else if matches!(kind, FaultKind::Filter(_) | FaultKind::Straggle) {
+        let tally = environment.interceptor.tally(id);
+        match tally.no_effect() {
+            None => reports.record_effect_of(active),
+            Some(reason) => reports.record_no_effect(active.origin, reason),
+        }
+        if let Some(report) = reports.of(active.origin) {
+            *report.message_count.get_or_insert(0) += u64::from(tally.affected);
+            for kind in tally.other_kinds() {
+                if report.no_effect.is_some() && !report.sent_kinds.contains(&kind) {
+                    report.sent_kinds.push(kind);
+                }
+            }
+        }
+    }
+    if active.uncounted_as.is_some()
+        && let Some(fault_log) = &mut environment.trace.fault_log
+    {
+        fault_log.discard(FaultKey::Id(id));
+    }
+}
