@@ -20,11 +20,19 @@ pub use crate::scenario::from_plan::from_plan;
 pub use crate::scenario::overrides::VARIANT_PATH;
 pub use crate::validate::variants::MAX_VARIANTS;
 
+use crate::file::message::RaftMessageKind;
 use crate::file::preset::Preset;
 use crate::model::per_node::split_node_prefix;
 use crate::model::plan::SystemConfig;
 use crate::scenario::Scenario;
+use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;
+
+/// The name of a message as a filter's `kind` takes it.
+#[must_use]
+pub fn kind_in_scenario(kind: Kind) -> &'static str {
+    RaftMessageKind::name(kind)
+}
 
 /// An option or a bug that applies to one node only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -135,14 +135,9 @@ pub fn shrink_with(
     // for a run that expects a violation.
     let initial_plan =
         if is_panic { failing_case.plan.clone().without_expectations() } else { failing_case.plan.clone() };
-    let verdict = runner_pool.run(
-        &initial_plan,
-        &Settings {
-            story: true,
-            keep: TraceRetention::All,
-            ..TargetFailure::settings_for_property(failing_case.property)
-        },
-    )?;
+    let settings = TargetFailure::settings_for_property(failing_case.property);
+    let verdict =
+        runner_pool.run(&initial_plan, &Settings { story: true, keep: TraceRetention::All, ..settings })?;
     let capacity = capacity_of(&failing_case.plan).map(|capacity| CapacityPlan {
         measures: Vec::new(),
         bounds: Vec::new(),
@@ -165,7 +160,7 @@ pub fn shrink_with(
         // A run without a partial record is the same without the mode, and must not shrink into a
         // failure that needs one.
         has_partial_writes: verdict.trace.iter().any(is_partial_write),
-        composes_faults: composes_faults(failing_plan),
+        composes_faults: composes_faults(&failing_case.plan),
     };
     let failure_point = FailurePoint::new(violation, &verdict);
     let fault_count = count_injected_faults(&verdict, failure_point.time);

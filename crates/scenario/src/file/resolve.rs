@@ -49,8 +49,6 @@ impl ScenarioFile {
         let root_path = &JsonPath::Root;
         let sampler = &mut Sampler::new(seed);
         let node_count = sampler.sample(&root_path.field("nodes"), &self.nodes) as u8;
-        let fsync_latency = self.disk.sync.as_ref();
-        let disk_path = root_path.field("disk");
         let geography = self.resolve_geography(sampler, &root_path.field("regions"));
         let mut plan = Plan {
             name: self.name.clone(),
@@ -73,20 +71,7 @@ impl ScenarioFile {
             stored: resolve_each(&self.start, &root_path.field("start"), |initial_state, path| {
                 initial_state.resolve(sampler, path)
             }),
-            disk: DiskPlan {
-                sync: resolve_distribution(
-                    sampler,
-                    &disk_path.field("sync"),
-                    fsync_latency,
-                    DEFAULT_FSYNC_RANGE,
-                ),
-                crash_leaves: match self.disk.crash_leaves {
-                    CrashMode::Some => plan::CrashMode::Some,
-                    CrashMode::Nothing => plan::CrashMode::Nothing,
-                    CrashMode::All => plan::CrashMode::All,
-                    CrashMode::Any => plan::CrashMode::Any,
-                },
-            },
+            disk: self.resolve_disk(sampler, &root_path.field("disk")),
             clock: self.clock.resolve(sampler, &root_path.field("clock")),
             clients: resolve_each(&self.clients, &root_path.field("clients"), |client_group, path| {
                 client_group.resolve(sampler, path)
@@ -117,6 +102,23 @@ impl ScenarioFile {
         set_partial_writes(&mut plan, self.disk.partial_writes);
         set_compose_faults(&mut plan, self.composes_faults());
         plan
+    }
+
+    fn resolve_disk(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> DiskPlan {
+        DiskPlan {
+            sync: resolve_distribution(
+                sampler,
+                &path.field("sync"),
+                self.disk.sync.as_ref(),
+                DEFAULT_FSYNC_RANGE,
+            ),
+            crash_leaves: match self.disk.crash_leaves {
+                CrashMode::Some => plan::CrashMode::Some,
+                CrashMode::Nothing => plan::CrashMode::Nothing,
+                CrashMode::All => plan::CrashMode::All,
+                CrashMode::Any => plan::CrashMode::Any,
+            },
+        }
     }
 
     fn resolve_client_settings(&self, geography: Geography) -> ClientSettings {

@@ -3,6 +3,7 @@
 use crate::file::InitialStateSpec;
 use crate::file::random_value::MaybeRandom;
 use crate::file::target::highest_node_number;
+use crate::model::plan::MEMBERS_OPTION;
 use crate::syntax::path::JsonPath;
 use crate::validate::{MAX_TERM, Validator};
 use whitewater_check::types::Term;
@@ -48,16 +49,39 @@ impl Validator<'_> {
             && self.parsed_cleanly(path)
             && self.parsed_cleanly(&JsonPath::Root.field("nodes"));
         for (index, initial_state) in initial_states.iter().enumerate().filter(|_| all_valid) {
-            self.check_term_has_quorum(initial_states, initial_state, &path.item(index).field("log"));
+            self.check_term_has_quorum(
+                initial_states,
+                initial_state,
+                self.min_node_count,
+                &path.item(index).field("log"),
+            );
         }
     }
 
-    /// Checks that a majority of nodes has reached the term of the last log entry. The leader that wrote
-    /// that entry must have been elected by a majority in that term (§5.2).
+    /// Warns of an entry that the initial voters cannot have written, although all nodes together could.
+    pub(super) fn warn_term_without_voters(&mut self, path: &JsonPath<'_>) {
+        let file = self.scenario;
+        let members = file.system.options().find(|(name, _)| *name == MEMBERS_OPTION);
+        let Some((voter_count @ 1.., _)) = members.and_then(|(_, count)| count.possible_range()) else {
+            return;
+        };
+        for (index, state) in file.start.iter().enumerate() {
+            self.check_term_has_quorum(
+                &file.start,
+                state,
+                voter_count.min(self.min_node_count),
+                &path.item(index),
+            );
+        }
+    }
+
+    /// Checks that a majority of the first `cluster_size` nodes has reached the term of the last log entry. The
+    /// leader that wrote that entry must have been elected by a majority in that term (§5.2).
     fn check_term_has_quorum(
         &mut self,
         initial_states: &[InitialStateSpec],
         initial_state: &InitialStateSpec,
+        cluster_size: u64,
         path: &JsonPath<'_>,
     ) {
         let Some(&term) = longest_possible_log(initial_state).last() else { return };
@@ -65,7 +89,7 @@ impl Validator<'_> {
             .iter()
             .filter(|other_state| other_state.term >= term)
             .fold(0, |mask, other_state| mask | other_state.node.0);
-        let (nodes_at_term, cluster_size) = (u64::from(nodes_at_term_mask.count_ones()), self.min_node_count);
+        let nodes_at_term = u64::from((nodes_at_term_mask & ((1 << cluster_size.min(63)) - 1)).count_ones());
         if nodes_at_term <= cluster_size / 2 {
             let message = format!(
                 "an entry of term {term} requires a leader elected by a majority, but only {nodes_at_term} of \

@@ -24,6 +24,7 @@ impl Validator<'_> {
         self.warn_release_without_hold(file, &root_path.field("timeline"));
         self.warn_unreachable_action(file, &root_path.field("timeline"));
         self.warn_slow_disk(file, root_path);
+        self.warn_term_without_voters(&root_path.field("start"));
         self.warn_endless_split_vote(file, root_path);
         self.warn_suspicious_targets(file, root_path);
         self.warn_about_deployment(file, root_path);
