@@ -4,8 +4,8 @@
 //! The per-event path never reads the list. It reads the flags of processes, disks and links, which
 //! `world::faults::lifetime` updates whenever the list changes.
 
+use crate::action_reports::{ActionReports, Origin};
 use crate::node::disk::DiskCondition;
-use crate::record::action_reports::Origin;
 use std::mem::discriminant;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::family::Family;
@@ -65,6 +65,20 @@ pub(crate) struct ActiveFault {
 }
 
 impl ActiveFault {
+    /// Records that the fault has an effect, and counts it the first time.
+    pub(crate) fn report_effect(&mut self, reports: &mut ActionReports) {
+        reports.record_effect(self.origin, self.uncounted_as.take());
+    }
+
+    /// Records that the fault ends on `nodes`, if the scenario has asked for more.
+    pub(crate) fn report_end(&self, reports: &mut ActionReports, nodes: u64, now: Nanos) {
+        if let Origin::Timeline(index) = self.origin
+            && self.end.map_or(self.is_standing, |end| end > now)
+        {
+            reports.timeline[index].cut_short.push((now, if nodes == self.fault.nodes { 0 } else { nodes }));
+        }
+    }
+
     /// A fault that is part of an action which has been counted already.
     pub(crate) fn part(fault: Fault, end: Option<Nanos>) -> Self {
         Self {

@@ -29,6 +29,7 @@
 //!
 //! See the `whitewater` crate for a guide to testing your own Raft.
 
+mod action_reports;
 mod active_faults;
 mod capacity;
 mod clients;

@@ -24,6 +24,8 @@ pub enum StandardOption {
     EntriesPerAppend,
     /// The most entries in flight to one follower.
     MaxInFlight,
+    /// The nodes do not tell which cluster they belong to.
+    NoIdentity,
 }
 
 impl StandardOption {
@@ -37,6 +39,7 @@ impl StandardOption {
             Self::SnapshotChunks => "snapshot_pieces",
             Self::EntriesPerAppend => "entries_per_append",
             Self::MaxInFlight => "max_in_flight",
+            Self::NoIdentity => "no_identity",
         }
     }
 

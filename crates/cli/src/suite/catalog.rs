@@ -88,6 +88,12 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
         program_steps_per_run: 4_000,
         ..SuiteScenario::with_text("long-catch-up", include_str!("long-catch-up.json"))
     },
+    SuiteScenario {
+        steps_per_run: 500,
+        program_steps_per_run: 500,
+        program_share: 4,
+        ..SuiteScenario::with_text("bridged-leader", include_str!("bridged-leader.json"))
+    },
     scripted_scenario("election/first-leader", 1_200),
     scripted_scenario("election/split-vote", 950).forcing_timeout(),
     scripted_scenario("election/stale-log", 240).forcing_timeout(),

@@ -9,6 +9,9 @@ use whitewater_scenario::internal::ClientRetries;
 /// How many consecutive redirects a request follows before a client that does not back off waits for the timeout.
 const MAX_REDIRECTS: u8 = 3;
 
+/// The client of the recovery check is told which node leads after a timeout for each node, or after this many.
+const MAX_MISSES_OF_LEADER: u8 = 9;
+
 /// A request is abandoned after this many client timeouts.
 pub(super) const TIMEOUTS_BEFORE_GIVING_UP: u64 = 10;
 
@@ -75,6 +78,34 @@ impl Clients {
         } else {
             TimeoutAction::Retry(self.retry_on_next_node(session_id, now))
         }
+    }
+
+    /// Sends a retry of the recovery check to `leader` if it keeps missing that node. Hints can lead it in a circle,
+    /// as between a deposed leader and its follower, and that must not count against the cluster.
+    pub(crate) fn guide_test_write(
+        &mut self,
+        retry: Request,
+        timed_out_at: NodeId,
+        leader: Option<NodeId>,
+    ) -> Request {
+        let session = &mut self.sessions[retry.command.client() as usize];
+        let Some(leader) = leader.filter(|leader| *leader != timed_out_at) else {
+            session.missed_leader_count = 0;
+            return retry;
+        };
+        session.missed_leader_count = session.missed_leader_count.saturating_add(1);
+        if session.missed_leader_count <= self.node_count.min(MAX_MISSES_OF_LEADER) {
+            return retry;
+        }
+        session.target = leader;
+        self.clients[session.client as usize].presumed_leader = leader;
+        Request { to: leader, ..retry }
+    }
+
+    /// The node at which the session waits, if it belongs to the recovery check's writer.
+    pub(crate) fn test_write_target(&self, session_id: u32) -> Option<NodeId> {
+        matches!(self.session_owner(session_id).kind, ClientKind::LivenessWriter(_))
+            .then(|| self.sessions[session_id as usize].target)
     }
 
     /// Handles a not-leader response to `command`. Returns the request to resend at once, if any. The

@@ -33,6 +33,8 @@ pub(super) struct Session {
     pub is_relayed: bool,
     /// The last node tried in round-robin order. Retries use this order if the run changes membership.
     pub round_robin_node: u8,
+    /// How often a write of the recovery check has timed out at another node than the leader, since it was last there.
+    pub missed_leader_count: u8,
     /// When the operation was first sent.
     pub invoked_at: Nanos,
     /// When the client stops waiting for `target`, or its backoff ends.

@@ -5,6 +5,7 @@
 use crate::clients::{NewOperation, Request, Response, TimeoutAction};
 use crate::contract_types::{LeaseStatus, raise_contract_violation};
 use crate::environment::{Environment, ResponseInFlight, command_trace_detail};
+use crate::node::process::current_leader;
 use crate::options::StandardOption;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::RecordKind;
@@ -200,12 +201,22 @@ impl Environment {
     /// Handles a client session's timeout event by rescheduling the event, retrying the request, or
     /// abandoning the request.
     pub(crate) fn handle_client_timeout(&mut self, session_id: u32) {
+        let test_write_target = self.clients.test_write_target(session_id);
         match self.clients.check_timeout(session_id, self.now) {
             TimeoutAction::Idle => {}
             TimeoutAction::WaitUntil(deadline) => {
                 self.queue.push(deadline, ScheduledEvent::ClientTimeout(session_id).pack())
             }
-            TimeoutAction::Retry(request) => self.resend_request(request),
+            TimeoutAction::Retry(mut request) => {
+                if let Some(target) = test_write_target {
+                    request = self.clients.guide_test_write(
+                        request,
+                        target,
+                        current_leader(&self.observations, &self.processes),
+                    );
+                }
+                self.resend_request(request);
+            }
             TimeoutAction::GiveUp(next_request) => {
                 self.metrics.on_abandoned(session_id, self.now);
                 if let Some((client, delay)) = next_request {

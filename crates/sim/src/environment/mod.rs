@@ -17,6 +17,7 @@ pub(crate) mod step;
 pub(crate) mod storage;
 mod volatile;
 
+use crate::action_reports::ActionReports;
 use crate::capacity::Capacity;
 use crate::clients::{Clients, Request, Response};
 use crate::contract_types::{LeaseStatus, TimerId};
@@ -35,7 +36,6 @@ use crate::node::state_machines::{ApplyOutcome, StateMachines};
 use crate::queue::EventQueue;
 use crate::queue::event::ScheduledEvent;
 use crate::queue::slab::Slab;
-use crate::record::action_reports::ActionReports;
 use crate::record::actions::ActionLog;
 use crate::record::admin_requests::AdminCounts;
 use crate::record::contents::{RecordContent, TraceAttachments};
@@ -85,6 +85,8 @@ pub(crate) struct RunCounters {
     pub first_election_at: Option<Nanos>,
     /// When the last leader was elected.
     pub last_election_at: Nanos,
+    /// The winner of that election, and how many it has won in a row.
+    pub winning_streak: Option<(NodeId, u32)>,
     /// The greatest last log index that any leader had when it was elected.
     pub longest_log_at_election: Index,
     /// Counts of admin requests and their outcomes.

@@ -138,7 +138,22 @@ impl Environment {
         info: &MessageInfo,
         mut outcome: SendOutcome,
     ) -> (RecordKind, Nanos, DeliveryDecision) {
+        let interception = self.interceptor.intercept(from, to, info);
+        self.note_intercepted_message(from, to, info);
+        let InterceptionResult {
+            dropped,
+            held,
+            delay: mut forced_delay,
+            duplicate_delay: forced_duplicate,
+            ..
+        } = interception;
         if !self.slowdowns.links.is_empty() {
+            let is_slowed = interception.is_base_delay
+                && self.slowdowns.add_to_delays
+                && !matches!(outcome, SendOutcome::Cut);
+            if let Some(delay) = forced_delay.take_if(|_| is_slowed) {
+                outcome = SendOutcome::Arrives { delay, duplicate_delay: None };
+            }
             let (links, random_bits) =
                 ((from.bit(), to.bit()), self.network.extra_random_bits(from, to, info.kind));
             outcome = self.slowdowns.degrade(
@@ -148,13 +163,11 @@ impl Environment {
                 random_bits,
             );
         }
-        let interception = self.interceptor.intercept(from, to, info);
-        self.note_intercepted_message(from, to, info);
+
         if let Some(action_log) = &mut self.action_log {
             action_log.record_send(from, to, info, outcome, interception != InterceptionResult::default());
         }
-        let InterceptionResult { dropped, held, delay: forced_delay, duplicate_delay: forced_duplicate } =
-            interception;
+
         if dropped {
             return (RecordKind::Dropped(info.kind), 0, DeliveryDecision::Dropped);
         }

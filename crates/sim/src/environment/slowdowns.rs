@@ -16,6 +16,8 @@ const MIN_RETRANSMISSION_TIMEOUT: Nanos = 200_000_000;
 pub(crate) struct Slowdowns {
     pub links: Vec<SlowLinks>,
     pub disks: Vec<SlowDisks>,
+    /// Whether slow links also affect the messages of a `delay`, as they do if faults compose.
+    pub add_to_delays: bool,
 }
 
 /// Sets of nodes are bitmasks.

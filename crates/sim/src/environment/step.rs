@@ -265,6 +265,8 @@ impl Environment {
             self.metrics.on_role_change(at, old_observation.role, observation.role, observation.term);
             if observation.role == Role::Leader {
                 self.counters.first_election_at.get_or_insert(self.now);
+                let streak = self.counters.winning_streak.filter(|(winner, _)| *winner == node);
+                self.counters.winning_streak = Some((node, streak.map_or(1, |(_, wins)| wins + 1)));
                 self.counters.last_election_at = self.now;
                 self.counters.longest_log_at_election =
                     self.counters.longest_log_at_election.max(observation.last_index);

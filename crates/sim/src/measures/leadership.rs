@@ -66,6 +66,8 @@ pub(crate) struct LeadershipTracker {
     /// By node: the leader's last contact with it, and the start of its latest candidacy.
     contacts: Vec<Nanos>,
     candidacies: Vec<Option<Nanos>>,
+    /// Bitmask of the nodes that were no candidates before that candidacy.
+    new_candidates: u64,
     /// The first time since the leader's last contact with a quorum that a follower became a candidate, and
     /// that any node started an election. An isolated node starts one after another, but stays a candidate.
     first_new_candidate: Option<Nanos>,
@@ -103,10 +105,12 @@ impl LeadershipTracker {
             Role::Candidate => {
                 self.forget_outlived_candidacies(at.time);
                 self.candidacies[at.node.slot()] = Some(at.time);
+                self.new_candidates &= !at.node.bit();
                 // A removed node may go on starting elections, but they are not the cluster's.
                 if self.members.all_nodes() & at.node.bit() != 0 {
                     self.first_candidacy.get_or_insert(at.time);
                     if old_role != Role::Candidate {
+                        self.new_candidates |= at.node.bit();
                         self.first_new_candidate.get_or_insert(at.time);
                     }
                 }
@@ -239,8 +243,15 @@ impl LeadershipTracker {
 
     fn forget_outlived_candidacies(&mut self, now: Nanos) {
         let last_contact = self.last_contact(now);
-        for start in [&mut self.first_new_candidate, &mut self.first_candidacy] {
-            start.take_if(|start| Some(*start) < last_contact);
+        for (start, nodes) in [
+            (&mut self.first_new_candidate, self.new_candidates),
+            (&mut self.first_candidacy, self.members.all_nodes()),
+        ] {
+            // A late reply can complete a contact that lies between two candidacies.
+            if start.is_some() && *start < last_contact {
+                let starts = nodes_in_mask(nodes).filter_map(|node| *self.candidacies.get(node.slot())?);
+                *start = starts.filter(|start| Some(*start) >= last_contact).min();
+            }
         }
     }
 

@@ -14,7 +14,7 @@
 
 use crate::net::late_messages::LateMessageFaults;
 use crate::net::tally::Tally;
-use whitewater_check::observe::{Kind, MessageInfo};
+use whitewater_check::observe::{Kind, MessageInfo, Observation};
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{Interference, MessageFilter};
 
@@ -33,7 +33,9 @@ struct Interception {
 
 /// The criteria that decide whether the active interceptions make a link unusable for Raft.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LinkBlockingCriteria {
+pub(crate) struct LinkBlockingCriteria<'a> {
+    /// The state of each node. A filter with a term blocks a link only while its sender is stuck at that term.
+    pub states: &'a [Observation],
     /// A link counts as blocked if scripted delays add up to at least this many nanoseconds per round
     /// trip.
     pub max_round_trip: Nanos,
@@ -43,6 +45,8 @@ pub(crate) struct LinkBlockingCriteria {
     /// Whether an interception of RequestVote or AppendEntries traffic blocks a link even before the
     /// interception has matched a message.
     pub block_before_first_match: bool,
+    /// Whether the links are ordered connections, on which one held message blocks all later ones.
+    pub is_ordered: bool,
 }
 
 impl Interception {
@@ -57,22 +61,29 @@ impl Interception {
         }
     }
 
-    /// Returns true if this interception applies to all future messages of its kind that node `from`
+    /// Returns true if this interception applies to all future messages of its kind and term that node `from`
     /// sends to node `to`.
     fn covers_link(&self, from: NodeId, to: NodeId) -> bool {
         let matches_link = self.filter.from & from.bit() != 0 && self.filter.to & to.bit() != 0;
-        matches_link && self.filter.term.is_none() && self.applies_to_all_future()
+        matches_link && self.applies_to_all_future()
     }
 
     /// Returns true if this interception covers the link and selects a message kind that the system
     /// needs there. Every leader needs RequestVote and AppendEntries, so for those kinds a match on any
     /// link shows that the kind is needed on all links.
-    fn disrupts_link(&self, from: NodeId, to: NodeId, criteria: LinkBlockingCriteria) -> bool {
+    fn disrupts_link(&self, from: NodeId, to: NodeId, criteria: LinkBlockingCriteria<'_>) -> bool {
         let is_kind_in_use = || {
             criteria.block_before_first_match
                 || self.intercepted_links.iter().any(|receivers| *receivers != 0)
         };
+        // A pre-vote has the next term, and does not make its sender enter that term.
+        let is_term_in_use = |term| {
+            let own_term = criteria.states.get(from.slot()).map(|state| state.term);
+            is_kind_in_use()
+                && own_term.is_some_and(|own_term| (own_term..=own_term.saturating_add(1)).contains(&term))
+        };
         self.covers_link(from, to)
+            && self.filter.term.is_none_or(is_term_in_use)
             && match self.filter.kind {
                 None => true,
                 Some(Kind::RequestVote | Kind::RequestVoteReply) => {
@@ -127,6 +138,8 @@ pub(crate) struct InterceptionResult {
     pub held: bool,
     /// Overrides the randomly drawn delay.
     pub delay: Option<Nanos>,
+    /// Whether slow links add to that delay. They do not if it is for this message alone, as in a recorded run.
+    pub is_base_delay: bool,
     /// If set, a duplicate arrives after this delay.
     pub duplicate_delay: Option<Nanos>,
 }
@@ -221,7 +234,11 @@ impl Interceptor {
                     effect.held = true;
                     self.last_holding_fault_ids.push(interception.id);
                 }
-                Interference::Delay(delay) if effect.delay.is_none() => effect.delay = Some(delay),
+                Interference::Delay(delay) if effect.delay.is_none() => {
+                    effect.delay = Some(delay);
+                    effect.is_base_delay =
+                        interception.filter.nth.is_none() || interception.includes_later_matches;
+                }
                 Interference::Duplicate(delay) if effect.duplicate_delay.is_none() => {
                     effect.duplicate_delay = Some(delay)
                 }
@@ -312,11 +329,14 @@ impl Interceptor {
         &self,
         from: NodeId,
         to: NodeId,
-        criteria: LinkBlockingCriteria,
+        criteria: LinkBlockingCriteria<'_>,
     ) -> bool {
         self.blocks_all_messages(from, to)
             || self.active_interceptions.iter().any(|interception| {
                 interception.drops_or_holds() && interception.disrupts_link(from, to, criteria)
+                    || criteria.is_ordered
+                        && interception.interference == Interference::Hold
+                        && interception.intercepted_links[from.slot()] & to.bit() != 0
             })
             || self.late_message_faults.active_faults.iter().any(|late_message_fault| {
                 late_message_fault.makes_link_unusable(from, to, criteria.include_votes)
@@ -330,22 +350,28 @@ impl Interceptor {
         &self,
         from: NodeId,
         to: NodeId,
-        criteria: LinkBlockingCriteria,
+        criteria: LinkBlockingCriteria<'_>,
     ) -> Option<Nanos> {
-        let max_delay = |from, to| {
-            let delays =
-                self.active_interceptions.iter().filter_map(|interception| match interception.interference {
-                    Interference::Delay(delay) => {
-                        interception.disrupts_link(from, to, criteria).then_some(delay)
-                    }
-                    Interference::Drop | Interference::Hold | Interference::Duplicate(_) => None,
-                });
-            delays.max()
-        };
+        let max_delay = |from, to| self.max_delay(from, to, criteria);
         // Timeouts depend on the whole round trip, so the delay of the reply counts too.
         max_delay(from, to).filter(|outbound_delay| {
             outbound_delay.saturating_add(max_delay(to, from).unwrap_or(0)) >= criteria.max_round_trip
         })
+    }
+
+    /// The longest scripted delay of the messages from `from` to `to` that the system needs.
+    pub(crate) fn max_delay(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        criteria: LinkBlockingCriteria<'_>,
+    ) -> Option<Nanos> {
+        let delays =
+            self.active_interceptions.iter().filter_map(|interception| match interception.interference {
+                Interference::Delay(delay) => interception.disrupts_link(from, to, criteria).then_some(delay),
+                Interference::Drop | Interference::Hold | Interference::Duplicate(_) => None,
+            });
+        delays.max()
     }
 
     /// Returns true if a fault may affect any message from `from` to `to`.
@@ -365,6 +391,7 @@ impl Interceptor {
             || self.active_interceptions.iter().any(|interception| {
                 interception.drops_or_holds()
                     && interception.filter.kind.is_none()
+                    && interception.filter.term.is_none()
                     && interception.covers_link(from, to)
             })
     }
@@ -442,8 +469,13 @@ mod tests {
 
     const ANY_MESSAGE: MessageFilter =
         MessageFilter { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
-    const OBSERVED_TRAFFIC_CRITERIA: LinkBlockingCriteria =
-        LinkBlockingCriteria { max_round_trip: 100, include_votes: true, block_before_first_match: false };
+    const OBSERVED_TRAFFIC_CRITERIA: LinkBlockingCriteria = LinkBlockingCriteria {
+        is_ordered: false,
+        states: &[],
+        max_round_trip: 100,
+        include_votes: true,
+        block_before_first_match: false,
+    };
 
     fn intercept(
         interceptor: &mut Interceptor,
@@ -557,7 +589,12 @@ mod tests {
         let effects = intercept(&mut interceptor, 0, 1, Kind::Other, 0);
         assert_eq!(
             effects,
-            InterceptionResult { held: true, delay: Some(7), ..InterceptionResult::default() }
+            InterceptionResult {
+                held: true,
+                delay: Some(7),
+                is_base_delay: true,
+                ..InterceptionResult::default()
+            }
         );
         interceptor.hold(10, 7);
         assert_eq!(interceptor.end_interceptions(|id| id == 2), [], "the other still holds it");

@@ -1,6 +1,6 @@
 //! Counts what a message filter has seen, so that a report can say what it did, or why it did nothing.
 
-use crate::record::action_reports::NoEffect;
+use crate::action_reports::NoEffect;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::MessageFilter;

@@ -9,7 +9,7 @@ use crate::node::disk::metadata::MetadataUpdate;
 use crate::queue::fifo::Fifo;
 use whitewater_check::checks::ReportedTransferOutcome;
 use whitewater_check::membership::Membership;
-use whitewater_check::observe::Role;
+use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose, uniform_between};
 use whitewater_scenario::plan::Timing;
@@ -223,6 +223,20 @@ pub(crate) struct Process {
     pub disk_rng_key: Key,
     election_rng_key: Key,
     election_timeout_counter: ElectionTimeoutCounter,
+}
+
+/// The live leader of the highest term.
+#[inline]
+pub(crate) fn current_leader(observations: &[Observation], processes: &[Process]) -> Option<NodeId> {
+    let is_leader =
+        |(observation, process): &(&Observation, &Process)| process.is_up && observation.role == Role::Leader;
+    let leaders = observations
+        .iter()
+        .zip(processes)
+        .zip((0..).map(NodeId))
+        .filter(|(node_state, _)| is_leader(node_state));
+    // A deposed leader may not know of its successor yet, so several nodes can claim the role.
+    leaders.max_by_key(|((observation, _), _)| observation.term).map(|(_, node)| node)
 }
 
 /// Bitmask of the nodes whose processes are running.

@@ -1,7 +1,6 @@
 //! Everything recorded about a run: the trace, the digest, metrics, the action log and the nodes'
 //! log output.
 
-pub(crate) mod action_reports;
 pub mod actions;
 pub mod admin_requests;
 pub mod contents;

@@ -3,7 +3,7 @@
 //! A fault is noted where it takes effect, so scripted and random faults look the same, and roles are already
 //! resolved to nodes. `flap` and `swizzle` appear as the isolations and clogs that they cause.
 
-use crate::record::action_reports::ActionReports;
+use crate::action_reports::ActionReports;
 use crate::record::trace::{DiskState, PartitionShape};
 use std::collections::BTreeMap;
 use std::ops::Range;

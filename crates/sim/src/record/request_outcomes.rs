@@ -43,6 +43,8 @@ pub(crate) struct DiskReplacement {
     pub stage: DiskReplacementWait,
     /// Whether the node has rejoined in its former role, with a new disk.
     pub completed: bool,
+    /// The entry of the timeline that asked for it.
+    pub entry: Option<usize>,
 }
 
 /// What a disk replacement is waiting for.

@@ -38,6 +38,8 @@ pub(super) const WIPED_FOLLOWER_REASON: &str =
     "a wiped follower was still behind when the capacity check ended";
 pub(super) const STANDING_FAULT_REASON: &str =
     "the cluster did not catch up, but a `standing` fault may explain that";
+pub(super) const NO_FAILOVER_REASON: &str =
+    "the leader was not crashed, because a `standing` message filter may block the next election";
 /// The notes that come from the system's behaviour, and so show a bug unless that is its design.
 pub const DESIGN_REASONS: [&str; 8] = [
     SILENT_LEADER_REASON,

@@ -40,6 +40,8 @@ pub(crate) trait Controls {
     fn check_wiped_voters_halt(&mut self) -> bool;
     /// Returns true if the scenario expects something of the final state that a probe could change.
     fn has_fragile_expectations(&self) -> bool;
+    /// Returns true if the run would miss an expectation about its final state or its commits if it ended now.
+    fn has_unmet_expectation(&self) -> bool;
     fn announce(&mut self, milestone: Milestone);
 }
 

@@ -8,8 +8,10 @@
 use crate::record::admin_requests::AdminCounts;
 use crate::recovery::Recovery;
 use crate::recovery::allowances::{STANDING_FAULT_REASON, WIPED_FOLLOWER_REASON};
+use crate::recovery::skip_reasons::nodes_ignoring_candidates;
 use crate::recovery::stage::RecoveryStage;
 use crate::recovery::stall::Stall;
+use crate::recovery::stall_text::{IGNORED_VOTES, UNACKNOWLEDGED_WINNER};
 use crate::verdict::RecoveryOutcome;
 use crate::view::ClusterView;
 use crate::view::delivery_times::MessageClass;
@@ -64,11 +66,7 @@ impl Recovery {
                 causes: self.stall_causes(view),
                 legacy_symptoms: self.legacy_stall_symptoms(view),
             }),
-            skip_reason: if outcome == RecoveryOutcome::Impossible {
-                self.find_liveness_skip_reason(view)
-            } else {
-                None
-            },
+            skip_reason: self.excuse.clone().filter(|_| outcome == RecoveryOutcome::Impossible),
             // An excuse names the fault behind these notes.
             skipped_check: self.probes.first_skipped_check.filter(|note| {
                 outcome != RecoveryOutcome::Impossible
@@ -122,6 +120,12 @@ impl Recovery {
     /// Describes what the stalled cluster failed to do: elect a leader, commit, or catch up.
     pub(crate) fn describe_stall(&self, view: &ClusterView<'_>) -> String {
         let (stage, elected_at) = (self.stage, view.environment.counters.last_election_at);
+        if let Some((winner, 2..)) = view.environment.counters.winning_streak
+            && elected_at > self.diagnosis_window_start(view)
+            && !view.can_commit_with(winner, view.healthy_nodes())
+        {
+            return format!("{winner} {UNACKNOWLEDGED_WINNER}");
+        }
         let Some(leader) = view.leader() else {
             let client_load_text =
                 if stage == RecoveryStage::UnderLoad { " while clients keep writing" } else { "" };
@@ -129,6 +133,17 @@ impl Recovery {
             let symptom = if was_elected { "no elected leader lasts" } else { "there is no leader" };
             return format!("{symptom}{client_load_text}");
         };
+        if elected_at <= self.diagnosis_window_start(view)
+            && !view.can_commit_with(leader, view.healthy_nodes() | leader.bit())
+        {
+            return match nodes_ignoring_candidates(view, leader, self.stage_start.time) {
+                0 => format!("leader {leader} is not connected to a quorum, but stays leader"),
+                nodes => format!(
+                    "leader {leader} is not connected to a quorum, and {IGNORED_VOTES} {}",
+                    format_node_set(nodes)
+                ),
+            };
+        }
         let lag_text = match self.lagging_nodes(view, leader) {
             0 => "the nodes are never all idle at the same time".to_owned(),
             lagging_nodes => format!("{} did not catch up", format_node_set(lagging_nodes)),
@@ -176,7 +191,7 @@ impl Recovery {
     }
 
     /// The virtual time at which the last quarter of the current recovery stage began.
-    fn diagnosis_window_start(&self, view: &ClusterView<'_>) -> Nanos {
+    pub(super) fn diagnosis_window_start(&self, view: &ClusterView<'_>) -> Nanos {
         let (now, stage_start_time) = (view.environment.now, self.stage_start.time);
         now - (now - stage_start_time) / DIAGNOSIS_WINDOW_DIVISOR
     }

@@ -17,6 +17,8 @@
 //!
 //! After stages 3 and 5, the `probes` module retries the requests that the run left unfinished.
 //!
+//! If an injected fault explains why a stage times out, the stage is excused, and the later ones still run where they can.
+//!
 //! In half of the runs a random minority of the nodes is kept down, because a node beyond the
 //! quorum can hide quorum bugs. Nodes of that minority that are already down stay down. The others
 //! crash immediately if the scenario has random crashes anyway. Otherwise they crash after stage 2,
@@ -41,11 +43,11 @@ pub(crate) mod stall_text;
 mod tests;
 mod time_limits;
 
-use crate::active_faults::NodeFault;
+use crate::active_faults::{FaultKind, NodeFault};
 use crate::environment::Environment;
 use crate::monitors::lag::Suspects;
 use crate::node::selection::pick_random_nodes;
-use crate::recovery::allowances::Allowance;
+use crate::recovery::allowances::{Allowance, NO_FAILOVER_REASON};
 use crate::recovery::capacity::CapacityCheck;
 use crate::recovery::controls::{Controls, Milestone};
 use crate::recovery::convergence::{NoOpStreakStart, no_op_streak_start};
@@ -88,6 +90,8 @@ pub(crate) struct Recovery {
     stage: RecoveryStage,
     /// How the recovery phase ended. `None` while the phase is in progress.
     outcome: Option<RecoveryOutcome>,
+    /// Why the first excused stage could not pass.
+    excuse: Option<String>,
     /// Whether the stage has not been compared with the cluster's state yet.
     is_stage_new: bool,
     passive_stages: PassiveStageState,
@@ -128,9 +132,45 @@ impl Recovery {
             if self.stage_repeat_count < MAX_STAGE_REPEATS && self.new_leader_needs_write(view) {
                 self.stage_repeat_count += 1;
                 self.repeat_stage(cluster);
+            } else if let Some(reason) = self.find_liveness_skip_reason(view) {
+                self.excuse_stage(cluster, reason);
             } else {
-                self.fail_stage(view);
+                self.outcome = Some(RecoveryOutcome::Stalled);
             }
+        }
+    }
+
+    /// Excuses a stage that has timed out, and begins the next one that the fault does not rule out.
+    fn excuse_stage(&mut self, cluster: &mut dyn Controls, reason: String) {
+        // The scenario's conditions are about the state that its faults leave, not about what the check makes of it.
+        if self.excuse.is_none() {
+            cluster.announce(Milestone::FinalState);
+            self.excuse = Some(reason);
+            // The run fails anyway, and its explanation needs this state.
+            if cluster.has_unmet_expectation() {
+                self.outcome = Some(RecoveryOutcome::Impossible);
+                return;
+            }
+        }
+        let view = &cluster.view();
+        if self.awaits_only_wiped_followers(view) {
+            return self.begin_next_stage(cluster);
+        }
+        // After a wipe, this leader may have the last copy of a committed entry.
+        let stuck_leader = view
+            .leader()
+            .filter(|_| self.stage == RecoveryStage::FirstWrite && view.nodes_wiped_since_term(0) == 0);
+        // A node whose disk still fails would only halt again.
+        let useful_nodes =
+            view.recoverable_nodes() & !view.live_nodes() & !view.faults.standing(NodeFault::DISK_ERRORS);
+        cluster.announce(Milestone::ForcesElections);
+        if self.crash_if_quorum_remains(cluster, stuck_leader.map_or(0, NodeId::bit)) {
+            self.begin_write_stage(cluster, RecoveryStage::AfterCrash);
+        } else if self.stage == RecoveryStage::AllNodesUp
+            || useful_nodes == 0
+            || !self.restart_recoverable_nodes(cluster)
+        {
+            self.outcome = Some(RecoveryOutcome::Impossible);
         }
     }
 
@@ -146,12 +186,10 @@ impl Recovery {
     /// Ends the recovery phase, because the cluster did not recover or serve a retried request in time.
     fn fail_stage(&mut self, view: &ClusterView<'_>) {
         // A timeout is a liveness violation only if no injected fault explains it.
-        let outcome = if self.allows(view, Allowance::InjectedFault) {
-            RecoveryOutcome::Impossible
-        } else {
-            RecoveryOutcome::Stalled
-        };
-        self.outcome = Some(outcome);
+        let reason = self.find_liveness_skip_reason(view);
+        self.outcome =
+            Some(if reason.is_some() { RecoveryOutcome::Impossible } else { RecoveryOutcome::Stalled });
+        self.excuse = self.excuse.take().or(reason);
     }
 
     /// Restarts the current recovery stage: the cluster must complete a new write and catch up again.
@@ -175,7 +213,9 @@ impl Recovery {
             .any(|choice| matches!(choice.act, Action::Crash(_)));
         let excluded_nodes =
             all_nodes & !pick_recovery_nodes(view, if has_random_crashes { 0 } else { view.live_nodes() });
-        let nodes_to_crash = if has_random_crashes { 0 } else { excluded_nodes & view.live_nodes() };
+        // A standing `stop`, or a crash inside a step, may not have brought its node down yet.
+        let running_nodes = view.live_nodes() & !view.faults.held(NodeFault::Down);
+        let nodes_to_crash = if has_random_crashes { 0 } else { excluded_nodes & running_nodes };
         let kept_down_nodes = excluded_nodes & !nodes_to_crash;
         self.nodes_to_crash = nodes_to_crash;
         cluster.phase().kept_down_nodes = kept_down_nodes;
@@ -255,14 +295,14 @@ impl Recovery {
         }
         self.no_op_streak_start = no_op_streak_start(view, self.no_op_streak_start);
         if self.has_converged(view) && !cluster.check_wiped_voters_halt() {
-            self.end_stage(cluster);
+            cluster.announce(Milestone::Converged);
+            self.begin_next_stage(cluster);
         }
     }
 
-    /// Completes a recovery stage that the cluster has passed.
-    fn end_stage(&mut self, cluster: &mut dyn Controls) {
+    /// Completes a recovery stage that the cluster has passed, except perhaps for wiped followers.
+    fn begin_next_stage(&mut self, cluster: &mut dyn Controls) {
         let stage = self.stage;
-        cluster.announce(Milestone::Converged);
         let view = &cluster.view();
         if stage == RecoveryStage::Idle {
             // Crash the excluded minority now, unless it includes the leader. The leader must first show
@@ -281,12 +321,16 @@ impl Recovery {
         if has_next_stage {
             return;
         }
-        self.outcome = (!self.start_probe(cluster, true)).then_some(RecoveryOutcome::Settled);
+        let outcome =
+            if self.excuse.is_some() { RecoveryOutcome::Impossible } else { RecoveryOutcome::Settled };
+        self.outcome = (!self.start_probe(cluster, true)).then_some(outcome);
         self.stage = RecoveryStage::AllNodesUp;
         cluster.phase().expects_all_nodes = true;
         // Report an inconclusive stage only if the cluster recovered. If a fault prevents recovery, the
         // whole liveness check is reported as skipped instead.
-        if let Some(reason) = self.passive_stages.inconclusive_reason.filter(|_| self.has_ended()) {
+        if let Some(reason) =
+            self.passive_stages.inconclusive_reason.filter(|_| self.outcome == Some(RecoveryOutcome::Settled))
+        {
             self.probes.first_skipped_check.get_or_insert(reason);
         }
     }
@@ -310,10 +354,19 @@ impl Recovery {
     fn crash_minority_or_leader(&mut self, cluster: &mut dyn Controls) -> bool {
         let view = &cluster.view();
         let Some(leader) = view.leader() else { return false };
+        let others = view.live_nodes() & view.healthy_nodes() & !leader.bit();
+        let has_enough_nodes = view
+            .membership
+            .quorum_sizes
+            .is_commit_quorum(view.membership.committed_configs.members(), others);
+        let has_filter = view.faults.iter().any(|active| matches!(active.fault.kind, FaultKind::Filter(_)));
         let did_crash_nodes = self.crash_if_quorum_remains(cluster, self.nodes_to_crash)
             || self.crash_if_quorum_remains(cluster, leader.bit());
         if did_crash_nodes {
             self.begin_write_stage(cluster, RecoveryStage::AfterCrash);
+        } else if has_enough_nodes && has_filter {
+            // A filter counts as cutting its links, although an election might get past it.
+            self.probes.first_skipped_check.get_or_insert(NO_FAILOVER_REASON);
         }
         did_crash_nodes
     }
@@ -322,9 +375,13 @@ impl Recovery {
     /// contain a connected quorum. Returns true if the nodes were crashed.
     fn crash_if_quorum_remains(&mut self, cluster: &mut dyn Controls, nodes: u64) -> bool {
         let view = &cluster.view();
+        // A leader that stays cannot count on the followers that were wiped in its term.
+        let staying_leader = view.leader_and_term().filter(|(leader, _)| nodes & leader.bit() == 0);
+        let lost_nodes =
+            nodes | staying_leader.map_or(0, |(leader, term)| view.followers_lost_to_wipes(leader, term));
         // Raft guarantees progress only with a quorum, so the liveness check must always leave one.
         let quorum_remains = nodes != 0
-            && view.has_quorum_despite_interceptions(view.live_nodes() & view.healthy_nodes() & !nodes);
+            && view.has_quorum_despite_interceptions(view.live_nodes() & view.healthy_nodes() & !lost_nodes);
         if !quorum_remains {
             return false;
         }

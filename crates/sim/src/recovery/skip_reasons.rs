@@ -3,13 +3,15 @@
 //!
 //! The reason for skipping must name a fault that is still active and that explains the stall.
 
+use crate::active_faults::NodeFault;
 use crate::options::StandardOption;
 use crate::recovery::Recovery;
 use crate::view::ClusterView;
+use crate::view::delivery_times::MessageClass;
 use crate::view::health::format_node_set;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observe, Role};
-use whitewater_check::types::NodeId;
+use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::text::nodes_in_mask;
 
 impl Recovery {
@@ -17,16 +19,57 @@ impl Recovery {
     /// does guarantee it.
     pub(crate) fn find_liveness_skip_reason(&self, view: &ClusterView<'_>) -> Option<String> {
         let faults_text = view.describe_remaining_faults().join(", ");
-        // No fault is active, but an earlier disk wipe may still prevent recovery.
-        if faults_text.is_empty() {
-            return self
-                .explain_stall_by_wipe(view)
-                .or_else(|| self.explain_disruption_by_removed_nodes(view));
-        }
-        self.explain_no_quorum(view, &faults_text)
-            .or_else(|| self.explain_leader_blocking_elections(view, &faults_text))
+        let by_lasting_fault = || {
+            self.explain_no_quorum(view, &faults_text)
+                .or_else(|| self.explain_leader_blocking_elections(view, &faults_text))
+        };
+        (!faults_text.is_empty())
+            .then(by_lasting_fault)
+            .flatten()
             .or_else(|| self.explain_stall_by_wipe(view))
             .or_else(|| self.explain_disruption_by_removed_nodes(view))
+            .or_else(|| self.explain_elections_by_clocks(view))
+    }
+
+    /// Explains endless elections by a standing `drift` under which no heartbeat arrives in time (§5.6).
+    fn explain_elections_by_clocks(&self, view: &ClusterView<'_>) -> Option<String> {
+        let (drifting_nodes, timing) = (view.faults.standing(NodeFault::DRIFT), &view.plan.timing);
+        let running_nodes = view.healthy_nodes() & view.live_nodes();
+        if drifting_nodes == 0 || self.stable_leader_with_quorum(view).is_some() {
+            return None;
+        }
+        let still_sends = |node: NodeId, classes: &[MessageClass]| {
+            view.delivery_times.any_delivered_after(
+                self.diagnosis_window_start(view),
+                node.bit(),
+                running_nodes,
+                classes,
+            )
+        };
+        let times_out = |&(node, leader): &(NodeId, NodeId)| {
+            // A fast clock disrupts any leader. A slow one matters only while its node keeps winning.
+            let has_led = still_sends(leader, &[MessageClass::Heartbeat, MessageClass::AppendWithEntries]);
+            let heartbeat =
+                if has_led { view.on_clock_of(leader, timing.heartbeat) } else { timing.heartbeat };
+            drifting_nodes & (node.bit() | if has_led { leader.bit() } else { 0 }) != 0
+                && still_sends(node, &[MessageClass::VoteRequest])
+                && view.on_clock_of(node, timing.election_timeout_min) <= heartbeat + view.round_trip()
+        };
+        let with_others =
+            |node: NodeId| nodes_in_mask(running_nodes & !node.bit()).map(move |other| (node, other));
+        let (node, leader) = nodes_in_mask(running_nodes).flat_map(with_others).find(times_out)?;
+        Some(format!("a standing `drift` makes {node} time out between two heartbeats of {leader} (§5.6)"))
+    }
+
+    /// Returns true if the stage would pass without the followers that were wiped in the leader's term.
+    pub(super) fn awaits_only_wiped_followers(&self, view: &ClusterView<'_>) -> bool {
+        // Probes leave those followers out, so they cannot be why one has failed.
+        self.probes.failure.is_none()
+            && self.has_met_commit_requirement(view)
+            && view.leader_and_term().is_some_and(|(leader, term)| {
+                let lagging_nodes = self.lagging_nodes(view, leader);
+                lagging_nodes != 0 && lagging_nodes & !view.followers_lost_to_wipes(leader, term) == 0
+            })
     }
 
     /// Explains a stall by removed nodes that keep starting elections, if the scenario has turned off the defence
@@ -99,13 +142,33 @@ impl Recovery {
     /// Explains a stall in which a fault keeps the leader from committing, while the leader's
     /// heartbeats keep the other nodes from electing a new one.
     fn explain_leader_blocking_elections(&self, view: &ClusterView<'_>, faults_text: &str) -> Option<String> {
-        let leader = view.leader().filter(|leader| suppresses_elections(view, *leader))?;
-        let consequence_text = "its heartbeats keep the others from electing a new leader";
+        let leader =
+            view.leader().filter(|leader| suppresses_elections(view, *leader, self.stage_start.time))?;
+        let nodes = view.healthy_nodes();
+        let has_pre_votes = view.delivery_times.any_delivered_after(
+            self.diagnosis_window_start(view),
+            nodes,
+            nodes,
+            &[MessageClass::PreVoteRequest],
+        );
+        let consequence_text = if has_pre_votes {
+            "with PreVote, the nodes that still hear it keep the others from electing a new leader"
+        } else {
+            "its heartbeats keep the others from electing a new leader"
+        };
         if view.can_commit_with(leader, view.healthy_nodes() | leader.bit()) {
             // The leader is connected to a quorum, so only a fault on the leader itself explains the stall.
-            let fault =
-                view.describe_node_fault(leader).filter(|_| !self.has_met_commit_requirement(view))?;
+            let lacks_only_leader =
+                !view.can_commit_with(leader, nodes) && self.lagging_nodes(view, leader) == 0;
+            let fault = view
+                .describe_node_fault(leader)
+                .filter(|_| lacks_only_leader || !self.has_met_commit_requirement(view))?;
             return Some(format!("leader {leader} {fault}, and {consequence_text}"));
+        }
+        if has_check_quorum(view, leader) && hears_from_quorum(view, leader) {
+            return Some(format!(
+                "leader {leader} cannot replicate to a healthy quorum ({faults_text}), but replies to its heartbeats satisfy CheckQuorum (thesis §6.2)"
+            ));
         }
         // A leader with CheckQuorum must step down when it loses its quorum, so its stall is a bug.
         (!has_check_quorum(view, leader)).then(|| {
@@ -135,9 +198,7 @@ impl Recovery {
         let wiped_nodes = view.followers_lost_to_wipes(leader, term);
         // Require the wipe to explain the whole stall, so that the wipe cannot hide a bug on another node.
         let wipe_explains_stall = match self.has_met_commit_requirement(view) {
-            true => {
-                self.lagging_nodes(view, leader) != 0 && self.lagging_nodes(view, leader) & !wiped_nodes == 0
-            }
+            true => self.awaits_only_wiped_followers(view),
             false => {
                 view.can_commit_with(leader, healthy_nodes)
                     && !view.can_commit_with(leader, healthy_nodes & !wiped_nodes)
@@ -153,23 +214,60 @@ impl Recovery {
     }
 }
 
-/// Returns true if every quorum that could replace `leader` includes a node that still hears from
-/// `leader`. Such a node starts no election, and may ignore candidates (thesis §4.2.3).
-fn suppresses_elections(view: &ClusterView<'_>, leader: NodeId) -> bool {
+/// Returns true if every quorum that could replace `leader` includes a node that still hears from `leader`, and so
+/// starts no election. Vote requests count from `stage_start` on.
+fn suppresses_elections(view: &ClusterView<'_>, leader: NodeId, stage_start: Nanos) -> bool {
     let (environment, healthy_nodes) = (view.environment, view.healthy_nodes());
     let term_of = |node: NodeId| environment.observations[node.slot()].term;
     let follows_leader = |node: NodeId| {
-        let timeout = environment.processes[node.slot()]
-            .clock
-            .to_virtual_duration(view.plan.timing.election_timeout_max);
+        let timeout = view.on_clock_of(node, view.plan.timing.election_timeout_max);
         let last_heard_at = view.delivery_times.last_delivery_time(leader, node);
         // A node in a later term rejects the leader's heartbeats, so its election timer is not reset.
         last_heard_at.is_some_and(|time| environment.now - time <= timeout)
             && term_of(node) <= term_of(leader)
     };
-    let followers_hearing_leader = healthy_nodes & view.nodes_where(follows_leader);
+    let followers_hearing_leader = healthy_nodes
+        & view.nodes_where(follows_leader)
+        & !nodes_ignoring_candidates(view, leader, stage_start);
     followers_hearing_leader != 0
         && view.largest_connected_quorum(healthy_nodes & !followers_hearing_leader & !leader.bit()) == 0
+}
+
+/// A bitmask of the followers that stay in the term of `leader`, although a voter in a later one has asked for their
+/// vote after `since`. Only with CheckQuorum is it certain that they will stop doing so.
+pub(super) fn nodes_ignoring_candidates(view: &ClusterView<'_>, leader: NodeId, since: Nanos) -> u64 {
+    let term_of = |node: NodeId| view.environment.observations[node.slot()].term;
+    // These are in their second election at least, so the requests of the first have arrived.
+    let candidates = view.membership.committed_configs.members().voters
+        & view.nodes_where(|node| term_of(node) > term_of(leader) + 1);
+    view.healthy_nodes()
+        & view.live_nodes()
+        & !leader.bit()
+        & view.nodes_where(|node| {
+            let known_candidates = candidates & view.membership_of_node(node).voters;
+            term_of(node) <= term_of(leader)
+                && !has_check_quorum(view, node)
+                && view.delivery_times.any_delivered_after(
+                    since,
+                    known_candidates,
+                    node.bit(),
+                    &[MessageClass::VoteRequest],
+                )
+        })
+}
+
+/// Returns true if a quorum has replied to `leader` recently enough for CheckQuorum.
+fn hears_from_quorum(view: &ClusterView<'_>, leader: NodeId) -> bool {
+    let timeout = view
+        .replica(leader)
+        .and_then(Observe::leads_unheard)
+        .unwrap_or(view.plan.timing.election_timeout_max);
+    let since = view.environment.now.saturating_sub(view.on_clock_of(leader, timeout));
+    let replies = [MessageClass::AppendAccepted, MessageClass::AppendRejected, MessageClass::Other];
+    let heard_nodes = view.nodes_where(|node| {
+        view.delivery_times.any_delivered_after(since, node.bit(), leader.bit(), &replies)
+    });
+    view.membership.quorum_sizes.is_commit_quorum(view.membership_of_node(leader), heard_nodes | leader.bit())
 }
 
 fn has_check_quorum(view: &ClusterView<'_>, node: NodeId) -> bool {

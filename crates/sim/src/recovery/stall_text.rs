@@ -10,6 +10,17 @@ use whitewater_check::finding::Finding;
 const CAPACITY_STALLS: [Stall; 4] =
     [Stall::Capacity, Stall::RepeatedData, Stall::EndlessSnapshots, Stall::BlockedBySlowNode];
 
+pub(super) const UNACKNOWLEDGED_WINNER: &str =
+    "gets no acknowledgements from a quorum, but keeps winning the elections";
+
+pub(super) const IGNORED_VOTES: &str = "vote requests are ignored by";
+
+/// Returns true if `text` describes a stall in which a leader that cannot commit is kept, or is elected again.
+#[must_use]
+pub fn keeps_useless_leader(text: &str) -> bool {
+    text.contains(UNACKNOWLEDGED_WINNER) || text.contains(IGNORED_VOTES)
+}
+
 /// The heading of a failed capacity check, if `text` describes one.
 #[must_use]
 pub fn capacity_heading(text: &str) -> Option<&'static str> {

@@ -6,10 +6,12 @@
 //! limit only delays the detection of a stall. A scenario can set another limit, for example if its
 //! election timeouts do not guarantee a leader within the default limit.
 
+use crate::active_faults::NodeFault;
 use crate::recovery::Recovery;
 use crate::recovery::stage::RecoveryStage;
 use crate::view::ClusterView;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::text::nodes_in_mask;
 
 /// The base time limit of a recovery stage, in maximum election timeouts.
 const STAGE_LIMIT_ELECTION_TIMEOUTS: Nanos = 20;
@@ -47,7 +49,7 @@ impl Recovery {
 
 /// The default time limit of a stage, given a backlog of entries and events.
 pub(super) fn default_stage_timeout(view: &ClusterView<'_>, backlog_size: u64) -> Nanos {
-    let (timing, round_trip) = (&view.plan.timing, view.environment.mean_round_trip());
+    let (timing, round_trip) = (&view.plan.timing, view.round_trip());
     // A follower may have to finish an outdated snapshot before it gets the latest.
     let backlog_size = backlog_size.saturating_add(2 * view.environment.capacity.chunks_after_limits());
     let backlog_time = backlog_size.saturating_mul(2).saturating_mul(round_trip);
@@ -65,5 +67,10 @@ pub(super) fn default_stage_timeout(view: &ClusterView<'_>, backlog_size: u64) -
     } else {
         STAGE_LIMIT_ELECTION_TIMEOUTS
     };
-    timing.election_timeout_max.saturating_mul(limit_in_election_timeouts).saturating_add(backlog_time)
+    let limit =
+        timing.election_timeout_max.saturating_mul(limit_in_election_timeouts).saturating_add(backlog_time);
+    // The only node that can win may be one whose clock stays slow.
+    nodes_in_mask(view.faults.standing(NodeFault::DRIFT))
+        .map(|node| view.on_clock_of(node, limit))
+        .fold(limit, Nanos::max)
 }

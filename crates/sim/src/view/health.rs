@@ -5,7 +5,7 @@ use crate::net::intercept::LinkBlockingCriteria;
 use crate::node::disk::DiskCondition;
 use crate::view::ClusterView;
 use crate::view::quorum::find_connected_quorum;
-use whitewater_check::types::NodeId;
+use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::text::nodes_in_mask;
 
 /// Formats a bitmask of nodes: `n1` for one node, `{n1, n2}` for several.
@@ -30,6 +30,12 @@ impl ClusterView<'_> {
             // could avoid a liveness violation by halting.
             _ if !process.is_up && process.disk.is_corrupted => "has a damaged disk",
             _ if !process.is_up && is_kept_down => "is down",
+            _ if !process.is_up
+                && process.disk.last_index() == 0
+                && self.disk_wipes.iter().any(|wipe| wipe.node == node) =>
+            {
+                "has halted after a wipe"
+            }
             _ if process.is_paused => "is paused",
             _ if process.disk.is_stalled => "has a stalled disk",
             DiskCondition::Full => "has a full disk",
@@ -68,12 +74,34 @@ impl ClusterView<'_> {
 
     /// The criteria for treating a link as blocked. Long delays count, because Raft guarantees progress
     /// only if a round trip is shorter than the election timeout (§5.6).
-    fn link_blocking_criteria(&self) -> LinkBlockingCriteria {
+    fn link_blocking_criteria(&self) -> LinkBlockingCriteria<'_> {
+        let timing = &self.plan.timing;
+        // A leader may step down sooner than that. What it declares includes the heartbeats at which it asks and looks.
+        let patience = self
+            .nodes()
+            .filter(|_| !self.environment.interceptor.is_idle())
+            .filter_map(|node| self.replica(node)?.leads_unheard());
+        let round_trips = patience.map(|time| time.saturating_sub(3 * timing.heartbeat).max(time / 2));
         LinkBlockingCriteria {
-            max_round_trip: self.plan.timing.election_timeout_min,
+            max_round_trip: round_trips.fold(timing.election_timeout_min, Nanos::min),
+            is_ordered: self.environment.connections.are_enabled(),
             include_votes: true,
+            states: &self.environment.observations,
             block_before_first_match: false,
         }
+    }
+
+    /// A mean round trip with its fsync, on the slowest link that a standing `delay` does not block.
+    pub(crate) fn round_trip(&self) -> Nanos {
+        let (interceptor, mean) = (&self.environment.interceptor, self.environment.mean_round_trip());
+        if interceptor.is_idle() {
+            return mean;
+        }
+        let criteria =
+            LinkBlockingCriteria { block_before_first_match: true, ..self.link_blocking_criteria() };
+        let delay = |from, to| interceptor.max_delay(from, to, criteria).unwrap_or(0);
+        let delays = self.nodes().flat_map(|a| (0..a.0).map(NodeId).map(move |b| delay(a, b) + delay(b, a)));
+        mean + delays.filter(|delay| *delay < criteria.max_round_trip).max().unwrap_or(0)
     }
 
     /// Returns true if messages from one node to another are delayed for so long that they count as blocked.
@@ -81,7 +109,7 @@ impl ClusterView<'_> {
         self.environment.interceptor.excessive_delay(from, to, self.link_blocking_criteria()).is_some()
     }
 
-    fn can_reach(&self, from: NodeId, to: NodeId, criteria: LinkBlockingCriteria) -> bool {
+    fn can_reach(&self, from: NodeId, to: NodeId, criteria: LinkBlockingCriteria<'_>) -> bool {
         let environment = &self.environment;
         from == to
             || !environment.network.is_cut(from, to)
@@ -144,7 +172,7 @@ impl ClusterView<'_> {
         ) != 0
     }
 
-    fn largest_quorum_with_criteria(&self, criteria: LinkBlockingCriteria, nodes: u64) -> u64 {
+    fn largest_quorum_with_criteria(&self, criteria: LinkBlockingCriteria<'_>, nodes: u64) -> u64 {
         let are_connected = |a, b| self.can_reach(a, b, criteria) && self.can_reach(b, a, criteria);
         let quorum_sizes = &self.membership.quorum_sizes;
         // Without membership changes, the most up-to-date node in any quorum can win that quorum's votes.

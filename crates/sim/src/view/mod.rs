@@ -15,14 +15,14 @@ mod quorum;
 
 use crate::active_faults::ActiveFaults;
 use crate::environment::Environment;
-use crate::node::process::{Process, running_nodes};
+use crate::node::process::{current_leader, running_nodes};
 use crate::record::request_outcomes::AdminRequestLog;
 use crate::replica::{Ability, UnsupportedChange};
 use crate::view::delivery_times::DeliveryTimes;
 use crate::view::design::ObservedDesign;
 use crate::view::faults::DiskWipe;
 use crate::view::members::MembershipTracker;
-use whitewater_check::observe::{Observation, Observe, Role};
+use whitewater_check::observe::Observe;
 use whitewater_check::types::{Nanos, NodeId, Term};
 use whitewater_scenario::plan::Plan;
 
@@ -86,17 +86,7 @@ impl ClusterView<'_> {
     /// The live leader of the highest term.
     #[inline]
     pub(crate) fn leader(&self) -> Option<NodeId> {
-        let Environment { observations, processes, .. } = self.environment;
-        let is_leader = |(observation, process): &(&Observation, &Process)| {
-            process.is_up && observation.role == Role::Leader
-        };
-        let leaders = observations
-            .iter()
-            .zip(processes)
-            .zip((0..).map(NodeId))
-            .filter(|(node_state, _)| is_leader(node_state));
-        // A deposed leader may not know of its successor yet, so several nodes can claim the role.
-        leaders.max_by_key(|((observation, _), _)| observation.term).map(|(_, node)| node)
+        current_leader(&self.environment.observations, &self.environment.processes)
     }
 
     /// Returns a bitmask of the nodes that are up.
@@ -119,6 +109,11 @@ impl ClusterView<'_> {
     pub(crate) fn lacks_entry_from_own_term(&self, leader: NodeId, term: Term) -> bool {
         let replica = self.replica(leader);
         replica.is_some_and(|replica| replica.term(replica.look().last_index) != Some(term))
+    }
+
+    /// How long it takes until the clock of `node` has advanced by `duration`.
+    pub(crate) fn on_clock_of(&self, node: NodeId, duration: Nanos) -> Nanos {
+        self.environment.processes[node.slot()].clock.to_virtual_duration(duration)
     }
 
     pub(crate) fn election_timeouts_to_nanos(&self, count: Nanos) -> Nanos {

@@ -4,10 +4,10 @@
 //! A membership change addressed to the leader is retried until it completes, because the leader
 //! may change. Several membership changes may be pending at once.
 
+use crate::action_reports::{NoEffect, Origin};
 use crate::active_faults::{ActiveFault, FaultKind, NodeFault};
 use crate::node::process::InboxEvent;
 use crate::node::selection::pick_random_nodes;
-use crate::record::action_reports::{NoEffect, Origin};
 use crate::record::request_outcomes::{
     DiskReplacement, DiskReplacementWait, MembershipChangeRequest, PendingMembershipChange,
 };
@@ -230,6 +230,7 @@ impl<S: System> World<S> {
                 rejoin_change,
                 stage: DiskReplacementWait::Removal,
                 completed: false,
+                entry: None,
             });
             self.request_change_from_leader(MembershipChange::Remove(target), Some(replacement_index))?;
         }
@@ -243,6 +244,8 @@ impl<S: System> World<S> {
         let has_not_applied_removal = |member: &NodeId| {
             self.environment.observations[member.slot()].last_applied < committed_configs.config_entry_index()
                 || includes_node(self.view().membership_of_node(*member))
+// A member that is down may have an uncommitted configuration with the node on its disk.
+|| !self.environment.processes[member.slot()].is_up
         };
         // A member that has lost its state will never apply the removal, and cannot be elected.
         let working_members =

@@ -15,6 +15,7 @@ use crate::world::faults::FollowUp;
 use crate::world::faults::lifetime;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Command, Nanos, NodeId};
+use whitewater_scenario::plan::Expect;
 use whitewater_scenario::plan::{Action, MembershipChange, Target};
 use whitewater_scenario::predicate::Predicate;
 
@@ -97,8 +98,11 @@ impl<S: System> Controls for World<S> {
     }
 
     fn repair_nodes(&mut self) {
+        // Unless faults compose, their ends still act during the check, and only an exit keeps a node down then.
+        let keeps_exits = self.faults.ends_together;
         let ended = lifetime::end_where(self, |active| {
-            !active.is_standing && matches!(active.fault.kind, FaultKind::Node(_))
+            !(active.is_standing || active.is_exit && keeps_exits)
+                && matches!(active.fault.kind, FaultKind::Node(_))
         });
         for condition in [NodeFault::DiskStall, NodeFault::DISK_ERRORS, NodeFault::DRIFT] {
             let faults = ended.iter().filter(|active| active.is_like(condition));
@@ -111,13 +115,13 @@ impl<S: System> Controls for World<S> {
     }
 
     fn run_all_except(&mut self, kept_down_nodes: u64) {
-        let standing_crashes = self.faults.held(NodeFault::Down);
         // Log the actions before applying them, because logging depends on which nodes are still down.
         self.log_recovery_start(!kept_down_nodes, kept_down_nodes);
         self.for_each_node(kept_down_nodes, Self::crash);
         lifetime::update_nodes(self, NodeFault::Pause, !kept_down_nodes);
-        // This also records the effect of a standing crash that an earlier fault has covered so far.
-        lifetime::update_nodes(self, NodeFault::Down, !kept_down_nodes | standing_crashes);
+        lifetime::repair(self, NodeFault::Down, !kept_down_nodes);
+        // A standing crash that an earlier fault has covered so far has its effect now.
+        lifetime::update_nodes(self, NodeFault::Down, self.faults.held(NodeFault::Down));
         self.schedule_stop_of_outdated_nodes();
     }
 
@@ -164,8 +168,9 @@ impl<S: System> Controls for World<S> {
 
     fn send_test_write(&mut self) -> Command {
         let environment = &mut self.environment;
-        let operation =
-            environment.clients.start_liveness_write(TEST_WRITE_TIMEOUT, environment.now, &environment.keys);
+        // A stage lasts a number of election timeouts, which must be enough for several attempts.
+        let timeout = TEST_WRITE_TIMEOUT.min(self.plan.timing.election_timeout_max);
+        let operation = environment.clients.start_liveness_write(timeout, environment.now, &environment.keys);
         environment.record_invocation(&operation);
         environment.send_request(operation.request);
         operation.request.command
@@ -218,6 +223,21 @@ impl<S: System> Controls for World<S> {
             expectation.depends_on_final_state()
                 && !matches!(expectation.condition.as_predicate(), Some(Predicate::LogsEqual))
         })
+    }
+
+    fn has_unmet_expectation(&self) -> bool {
+        let commits = self.environment.counters.commits;
+        let mut final_results = self
+            .expectation_watcher
+            .expectations
+            .iter()
+            .filter_map(|watched| watched.result_before_probes.as_ref());
+        final_results.any(|result| !result.held)
+            || self
+                .plan
+                .expect
+                .iter()
+                .any(|expect| matches!(expect, Expect::CommittedAtLeast(min) if commits < *min))
     }
 
     fn announce(&mut self, milestone: Milestone) {

@@ -39,6 +39,7 @@ pub(crate) mod start;
 pub(crate) mod systems;
 pub(crate) mod watch;
 
+use crate::action_reports::ActionReports;
 use crate::active_faults::ActiveFaults;
 use crate::clients::{Request, Response};
 use crate::contract_types::{Timer, TimerId};
@@ -50,7 +51,6 @@ use crate::node::disk::DiskCondition;
 use crate::node::process::{InboxEvent, Shutdown, TimerStatus};
 use crate::queue::EventQueue;
 use crate::queue::event::ScheduledEvent;
-use crate::record::action_reports::ActionReports;
 use crate::record::request_outcomes::AdminRequestLog;
 use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::effects::Effects;

@@ -9,17 +9,15 @@ use whitewater_sim::trace::{RecordKind, TraceRetention};
 use whitewater_sim::verdict::ExpectationResult;
 
 #[test]
-fn crash_and_pause_faults_are_skipped_on_an_already_crashed_node() {
+fn crash_and_pause_faults_have_no_effect_on_an_already_crashed_node() {
     let n1 = Target::node(NodeId(0));
     let verdict = run_script(
         does_nothing,
         &[(10, Action::Crash(n1)), (20, Action::Crash(n1)), (30, Action::Pause(n1))],
     );
     assert_eq!((verdict.faults, trace_times_ms(&verdict, 0, RecordKind::Crashed)), (1, vec![10]));
-    let unmet_expectation = verdict.expected.iter().find(|expectation| expectation.what.contains("timeline"));
-    let skipped_actions = unmet_expectation
-        .map(|result| result.measured.replace(" never ran: no node or message matched its target", ""));
-    assert_eq!(skipped_actions.as_deref(), Some("timeline action 2; timeline action 3"));
+    assert!(trace_times_ms(&verdict, 0, RecordKind::Paused).is_empty());
+    assert!(verdict.unmet().all(|expectation| !expectation.what.contains("timeline")));
 }
 
 #[test]

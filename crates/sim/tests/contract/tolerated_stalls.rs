@@ -7,7 +7,7 @@
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Entry, Index, NodeId};
-use whitewater_scenario::plan::SystemConfig;
+use whitewater_scenario::plan::{Expect, SystemConfig};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::contract_types::HardState;
 use whitewater_sim::effects::Effects;
@@ -22,6 +22,7 @@ struct BuggySystem {
     never_answers: bool,
     /// Whether n2 keeps sending vote requests.
     requests_votes: bool,
+    term_of_n2: u64,
     /// A bit mask of the nodes that halt at their first event.
     halting_nodes_mask: u64,
     /// A bit mask of the nodes to which the leader n1 never sends messages.
@@ -47,6 +48,7 @@ impl System for BuggySystem {
             never_leads: option_value("never_leads").is_some(),
             never_answers: option_value("never_answers").is_some(),
             requests_votes: option_value("campaigns").is_some(),
+            term_of_n2: option_value("term_of_n2").unwrap_or(1),
             halting_nodes_mask: option_value("halts").unwrap_or(0),
             ignored_peers_mask: option_value("skips").unwrap_or(0),
             abandoned_peers_mask: option_value("abandons").unwrap_or(0),
@@ -120,7 +122,7 @@ impl Observe for BuggyNode {
         let last_index = self.log.len() as Index;
         Observation {
             role,
-            term: 1,
+            term: if self.id == NodeId(1) { self.bugs.term_of_n2 } else { 1 },
             commit_index: last_index,
             last_applied: last_index,
             last_index,
@@ -157,6 +159,7 @@ fn run_buggy_system(options: &[(&str, u64)], faults: &[&str]) -> Verdict {
     plan.system
         .options
         .extend([("members", 3)].iter().chain(options).map(|(name, value)| ((*name).to_owned(), *value)));
+    plan.expect.extend(options.contains(&ENDS_AT_EXCUSE).then_some(Expect::CommittedAtLeast(1000)));
     Simulation::<BuggySystem>::new()
         .run(plan, &Settings { checks: false, ..Settings::default() })
         .expect("the plan is supported")
@@ -184,6 +187,14 @@ fn assert_stall_tolerated(options: &[(&str, u64)], faults: &[&str], expected_rea
     );
 }
 
+/// The stage under leader n1 is excused, so the check crashes n1, which this system cannot survive.
+#[track_caller]
+fn assert_stalls_only_in_failover(options: &[(&str, u64)], faults: &[&str]) {
+    assert_stalls(options, faults, "there is no leader");
+}
+
+/// An unmet expectation ends the check at its first excuse.
+const ENDS_AT_EXCUSE: (&str, u64) = ("ends_at_excuse", 1);
 const NEVER_LEADS: (&str, u64) = ("never_leads", 1);
 const NEVER_ANSWERS: (&str, u64) = ("never_answers", 1);
 const CRASH_N3: &str = r#""crash": { "node": "n3" }"#;
@@ -250,21 +261,47 @@ fn stall_under_dropped_vote_requests_is_tolerated_only_without_a_leader() {
 #[test]
 fn stall_under_a_faulty_leader_is_tolerated_only_if_its_heartbeats_arrive() {
     let stall_leader_disk = [r#""stall_disk": { "node": "n1" }"#];
-    assert_stall_tolerated(&[NEVER_ANSWERS], &stall_leader_disk, "leader n1 has a stalled disk");
+    assert_stalls_only_in_failover(&[NEVER_ANSWERS], &stall_leader_disk);
     assert_stall_tolerated(
-        &[NEVER_ANSWERS, ("skips", 0b100)],
+        &[NEVER_ANSWERS, ENDS_AT_EXCUSE],
         &stall_leader_disk,
         "leader n1 has a stalled disk",
     );
-    assert_stalls(&[NEVER_ANSWERS, ("skips", 0b110)], &stall_leader_disk, "although {n2, n3} are up");
+    assert_stall_tolerated(
+        &[NEVER_ANSWERS, ENDS_AT_EXCUSE, ("skips", 0b100)],
+        &stall_leader_disk,
+        "leader n1 has a stalled disk",
+    );
+    assert_stalls(
+        &[NEVER_ANSWERS, ENDS_AT_EXCUSE, ("skips", 0b110)],
+        &stall_leader_disk,
+        "although {n2, n3} are up",
+    );
     assert_stalls(&[], &[r#""pause": { "node": "n1" }"#], "although {n2, n3} are up");
 }
 
 #[test]
 fn stall_with_an_unreachable_leader_is_tolerated_only_without_check_quorum() {
     let inbound_cut = [r#""isolate": { "node": "n1", "one_way": "in" }"#];
-    assert_stall_tolerated(&[NEVER_ANSWERS], &inbound_cut, "messages from n2 to n1 are blocked");
-    assert_stalls(&[NEVER_ANSWERS, ("check_quorum", 1)], &inbound_cut, "although {n2, n3} are up");
+    assert_stalls_only_in_failover(&[NEVER_ANSWERS], &inbound_cut);
+    assert_stall_tolerated(
+        &[NEVER_ANSWERS, ENDS_AT_EXCUSE],
+        &inbound_cut,
+        "messages from n2 to n1 are blocked",
+    );
+    assert_stalls(
+        &[NEVER_ANSWERS, ENDS_AT_EXCUSE, ("check_quorum", 1)],
+        &inbound_cut,
+        "although {n2, n3} are up",
+    );
+}
+
+#[test]
+fn follower_that_ignores_a_candidate_for_an_unreachable_leader_fails_liveness() {
+    let inbound_cut = [r#""isolate": { "node": "n1", "one_way": "in" }"#];
+    let options = [NEVER_ANSWERS, ENDS_AT_EXCUSE, ("claims", 0b111), ("term_of_n2", 3), ("campaigns", 1)];
+    assert_stall_tolerated(&options[..4], &inbound_cut, "its heartbeats keep the others");
+    assert_stalls(&options, &inbound_cut, "ignore");
 }
 
 #[test]
@@ -281,7 +318,9 @@ fn stall_unrelated_to_a_disk_wipe_fails_liveness() {
 #[test]
 fn wiped_node_must_catch_up_if_the_system_supports_wipe_recovery() {
     let wipe_n3 = [r#""wipe": { "node": "n3" }"#];
-    assert_stall_tolerated(&[("abandons", 0b100)], &wipe_n3, "a wipe erased the log of n3");
+    // The wipe does not excuse n2, which this system loses once its leader has restarted.
+    assert_stalls(&[("abandons", 0b100)], &wipe_n3, "but {n2, n3} did not catch up,");
+    assert_stall_tolerated(&[("abandons", 0b100), ENDS_AT_EXCUSE], &wipe_n3, "a wipe erased the log of n3");
     assert_stalls(&[("abandons", 0b100), ("recover_wiped", 1)], &wipe_n3, "but n3 did not catch up,");
 }
 

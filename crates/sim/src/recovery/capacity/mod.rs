@@ -32,6 +32,9 @@ const MIN_INSTALLS_IN_LOOP: u64 = 5;
 /// The check may take this many events, or as many as the run had before it.
 const MAX_EVENTS: u64 = 2_000_000;
 
+/// Without flow control, a node with more waiting events than this ends the check.
+const MAX_WAITING_EVENTS: usize = 2_048;
+
 /// A node or a leader's backlog that has not been up to date for a whole max election timeout.
 #[derive(Clone, Copy, Debug, Default)]
 struct Lag {
@@ -110,7 +113,16 @@ impl Recovery {
         {
             return self.end_capacity_check(cluster, Some(TOO_LONG_REASON));
         }
-        let is_past_base_limit = view.environment.now - check.started_at > base_time_limit(view);
+        // Such a system cannot fail this check, and more load would only turn its backlog into a message storm.
+        let is_swamped =
+            |node: NodeId| view.environment.processes[node.slot()].inbox.len() > MAX_WAITING_EVENTS;
+        if view.nodes_where(is_swamped) & view.healthy_nodes() != 0
+            && self.allows(view, Allowance::NoFlowControl)
+        {
+            return self.end_capacity_check(cluster, Some(NO_FLOW_CONTROL_REASON));
+        }
+        let is_past_base_limit =
+            view.environment.now - self.capacity_check.started_at > base_time_limit(view);
         // Without a quorum, no queue drains, and capacity is not what the cluster lacks.
         if is_past_base_limit && self.allows(view, Allowance::InjectedFault) {
             return self.end_capacity_check(cluster, Some(STANDING_FAULT_REASON));

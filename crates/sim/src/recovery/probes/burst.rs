@@ -11,7 +11,7 @@ use crate::recovery::allowances::{Allowance, LOAD_SHEDDING_REASON, REQUESTS_PER_
 use crate::recovery::controls::Controls;
 use crate::recovery::stall::Stall;
 use crate::view::ClusterView;
-use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_check::types::{Command, Nanos, NodeId, Term};
 use whitewater_scenario::text::nodes_in_mask;
 
 /// The most reads, and the most writes, that the leader gets in the first burst.
@@ -98,7 +98,8 @@ impl Recovery {
             open.request.to == leader || burst.iter().any(|other| other.has_response && is_alike(other))
         };
         let is_answerable = |open: &&BurstRequest| {
-            open.request.read_only || !self.allows(view, Allowance::SkippedWrites(open.request.to))
+            !self.allows(view, Allowance::SkippedWrites(open.request.to))
+                || open.request.read_only && !has_log_entry(view, open.request.command)
         };
         let lost_request =
             open_requests().filter(is_answerable).find(is_served_kind).map(|open| open.request);
@@ -169,4 +170,11 @@ impl Recovery {
         cluster.send_burst(&requests);
         ProbeStatus::Pending
     }
+}
+
+/// Returns true if `command` went through the log, as a read does without ReadIndex.
+fn has_log_entry(view: &ClusterView<'_>, command: Command) -> bool {
+    let checks = &view.environment.checks;
+    let indexes = (checks.first_retained_index().max(1)..=checks.last_applied()).rev();
+    indexes.filter_map(|index| checks.first_applied(index)).any(|entry| entry.command == Some(command))
 }

@@ -1,7 +1,7 @@
 //! What applying an action did.
 
+use crate::action_reports::NoEffect;
 use crate::active_faults::{Fault, FaultKind, NodeFault};
-use crate::record::action_reports::NoEffect;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Applied {

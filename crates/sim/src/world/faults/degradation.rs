@@ -67,6 +67,7 @@ impl<S: System> World<S> {
                 let slow_links =
                     SlowLinks { id, directions: links.directions(), until, slowdown: slowdown.clone() };
                 self.environment.slowdowns.links.push(slow_links);
+                self.environment.slowdowns.add_to_delays = !self.faults.ends_together;
                 self.environment.interceptor.is_always_needed = true;
                 self.environment.note_link_fault(
                     id,

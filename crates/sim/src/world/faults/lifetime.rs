@@ -1,9 +1,9 @@
 //! Begins and ends faults, and keeps the nodes and links in step with the [list](crate::active_faults) of active ones.
 
+use crate::action_reports::NoEffect;
 use crate::active_faults::{ActiveFault, Fault, FaultKind, NodeFault};
 use crate::environment::Environment;
 use crate::node::disk::DiskCondition;
-use crate::record::action_reports::NoEffect;
 use crate::record::periods::FaultKey;
 use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::System;
@@ -75,7 +75,7 @@ fn free_from_similar_faults<S: System>(world: &mut World<S>, condition: NodeFaul
 pub(super) fn free<S: System>(world: &mut World<S>, condition: NodeFault, nodes: u64) -> bool {
     let (environment, mut has_freed) = (&mut world.environment, false);
     world.faults.free(condition, nodes, |fault, freed_nodes| {
-        environment.action_reports.record_end(fault, freed_nodes, environment.now);
+        fault.report_end(&mut environment.action_reports, freed_nodes, environment.now);
         has_freed = true;
     });
     has_freed
@@ -111,7 +111,7 @@ fn deciding_fault<S: System>(world: &mut World<S>, condition: NodeFault, node: N
     let idle_condition =
         if environment.processes[node.slot()].is_up { NodeFault::Down } else { NodeFault::Pause };
     if condition != idle_condition && active.outlasts(environment.now) {
-        environment.action_reports.record_effect_of(active);
+        active.report_effect(&mut environment.action_reports);
     }
     let FaultKind::Node(deciding) = active.fault.kind else {
         unreachable!("only faults of nodes hold nodes")
@@ -128,7 +128,7 @@ pub(crate) fn end_where<S: System>(
     for active in &mut ended {
         let Fault { id, kind, nodes } = active.fault;
         conclude(environment, active);
-        environment.action_reports.record_end(active, active.held_nodes, environment.now);
+        active.report_end(&mut environment.action_reports, active.held_nodes, environment.now);
         environment.note_fault_end(FaultKey::Id(id));
         match kind {
             FaultKind::Partition => _ = environment.network.remove_partition(id),
@@ -156,7 +156,7 @@ pub(crate) fn end_where<S: System>(
             && other.outlasts(environment.now)
             && environment.network.adds_cut(other.fault.id)
         {
-            environment.action_reports.record_effect_of(other);
+            other.report_effect(&mut environment.action_reports);
         }
     }
     // These end together, so that their messages are released in the order in which they were held.
@@ -174,6 +174,14 @@ pub(crate) fn conclude_remaining<S: System>(world: &mut World<S>) {
     for active in world.faults.iter_mut() {
         conclude(&mut world.environment, active);
     }
+    let end = world.environment.now.min(world.plan.run_for);
+    for replacement in
+        world.admin_requests.disk_replacements.iter().filter(|replacement| !replacement.completed)
+    {
+        if let Some(index) = replacement.entry {
+            world.environment.action_reports.timeline[index].cut_short.push((end, replacement.node.bit()));
+        }
+    }
 }
 
 /// Records what a message filter has matched, and keeps a fault without an effect from being drawn.
@@ -185,7 +193,7 @@ fn conclude(environment: &mut Environment, active: &mut ActiveFault) {
     } else if matches!(kind, FaultKind::Filter(_) | FaultKind::Straggle) {
         let tally = environment.interceptor.tally(id);
         match tally.no_effect() {
-            None => reports.record_effect_of(active),
+            None => active.report_effect(reports),
             Some(reason) => reports.record_no_effect(active.origin, reason),
         }
         if let Some(report) = reports.of(active.origin) {

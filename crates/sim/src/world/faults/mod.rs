@@ -17,13 +17,13 @@ pub(crate) mod targets;
 pub(crate) mod timeline;
 pub(crate) mod traffic;
 
+use crate::action_reports::{NoEffect, Origin};
 use crate::active_faults::{ActiveFault, Fault, FaultKind, NodeFault};
 use crate::net::network::{
     bridge_reachability, isolation_reachability, partition_reachability, ring_reachability,
 };
 use crate::node::disk::DiskCondition;
 use crate::queue::event::ScheduledEvent;
-use crate::record::action_reports::{NoEffect, Origin};
 use crate::record::decoded::Partition;
 use crate::record::periods::{FaultEffect, FaultKey};
 use crate::record::trace::{PartitionShape, RecordDetail, RecordKind};
@@ -72,6 +72,7 @@ impl<S: System> World<S> {
     ) -> Option<()> {
         let nodes = self.resolve_target(action, key)?;
         let resolved_action = self.action_to_log(action, nodes);
+        let earlier_replacements = self.admin_requests.disk_replacements.len();
         let applied = self.apply_action(action, nodes, duration, key)?;
         resolved_action.into_iter().for_each(|action| self.log_action(action, duration));
         self.environment.counters.action_count += 1;
@@ -86,6 +87,9 @@ impl<S: System> World<S> {
             report.nodes = nodes;
             report.message_count = applied.message_count;
             report.continuing = continuing;
+            for replacement in &mut self.admin_requests.disk_replacements[earlier_replacements..] {
+                replacement.entry = Some(index);
+            }
         }
         let (tag, argument) = applied.to_digest_words();
         self.environment.digest.add_words(now << 4 | tag, argument);

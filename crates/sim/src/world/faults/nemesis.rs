@@ -4,8 +4,8 @@
 //! true, because many bugs show only in the few milliseconds of an election. The time, kind, target
 //! and duration of each fault come from independent random numbers.
 
+use crate::action_reports::{NoEffect, Origin};
 use crate::queue::event::ScheduledEvent;
-use crate::record::action_reports::{NoEffect, Origin};
 use crate::replica::limitations::{needs_disk, stops_node};
 use crate::replica::{System, lacks_persistence};
 use crate::view::faults::DiskWipe;

@@ -45,7 +45,7 @@ impl<S: System> World<S> {
         if process.effects_until_crash.is_some()
             && let Some(planned_crash) = self.faults.on_node(NodeFault::Down, node).next()
         {
-            environment.action_reports.record_effect_of(planned_crash);
+            planned_crash.report_effect(&mut environment.action_reports);
         }
         let unsynced_count = process.disk.unsynced_record_count();
         let is_inside_step = process.is_blocked_on_sync || process.effects_until_crash == Some(0);

@@ -3,8 +3,8 @@
 //!
 //! The election is arranged with ordinary actions, which the action log records and the shrinker can remove.
 
+use crate::action_reports::Origin;
 use crate::node::selection::pick_random_nodes;
-use crate::record::action_reports::Origin;
 use crate::replica::{Ability, System, lacks_persistence};
 use crate::world::World;
 use crate::world::faults::applied::Applied;

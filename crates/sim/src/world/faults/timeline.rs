@@ -4,8 +4,8 @@
 //! An action's condition is watched once the previous action has run, or from the start of the run
 //! for a `Whenever` trigger. An action that targets a role waits until a node has that role.
 
+use crate::action_reports::{NoEffect, Origin};
 use crate::queue::event::ScheduledEvent;
-use crate::record::action_reports::{NoEffect, Origin};
 use crate::record::trace::RecordKind;
 use crate::replica::System;
 use crate::world::World;

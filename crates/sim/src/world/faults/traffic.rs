@@ -1,6 +1,7 @@
 //! Scenario actions that delay, drop, deliver or partition messages between nodes. The senders and
 //! receivers are chosen by role or at random.
 
+use crate::action_reports::NoEffect;
 use crate::active_faults::{Fault, FaultKind};
 use crate::capacity::ActiveThrottle;
 use crate::environment::node_messages::Envelope;
@@ -8,7 +9,6 @@ use crate::net::late_messages::LateMessageFault;
 use crate::net::network::partition_reachability;
 use crate::net::payloads::SentSlots;
 use crate::node::selection::pick_random_nodes;
-use crate::record::action_reports::NoEffect;
 use crate::record::periods::{FaultEffect, FaultKey, FaultedMessages};
 use crate::record::trace::{PartitionShape, RecordKind};
 use crate::replica::System;

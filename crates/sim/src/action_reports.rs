@@ -1,6 +1,5 @@
 //! What each entry of the timeline and each chaos rule did in a run, as opposed to what it asked for.
 
-use crate::active_faults::ActiveFault;
 use serde::{Deserialize, Serialize};
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Nanos;
@@ -133,23 +132,9 @@ impl ActionReports {
         }
     }
 
-    /// Like [`Self::record_effect`], for a fault that may have been counted already.
-    pub(crate) fn record_effect_of(&mut self, fault: &mut ActiveFault) {
-        self.record_effect(fault.origin, fault.uncounted_as.take());
-    }
-
     pub(crate) fn record_no_effect(&mut self, origin: Origin, reason: NoEffect) {
         if let Some(report) = self.of(origin) {
             report.no_effect = report.no_effect.min(Some(reason));
-        }
-    }
-
-    /// Records that a fault ends on `nodes`, if the scenario has asked for more.
-    pub(crate) fn record_end(&mut self, fault: &ActiveFault, nodes: u64, now: Nanos) {
-        if let Origin::Timeline(index) = fault.origin
-            && fault.end.map_or(fault.is_standing, |end| end > now)
-        {
-            self.timeline[index].cut_short.push((now, if nodes == fault.fault.nodes { 0 } else { nodes }));
         }
     }
 }
