@@ -357,6 +357,11 @@ impl Server {
                     &mut DriverEffects { driver_state: &mut self.driver_state, effects },
                 );
             }
+            // Its sender has `forward`, although this node has not.
+            Event::Message {
+                message: &Wire { relayed: Some(wire::Relayed::Request { command, read_only }), .. },
+                ..
+            } => self.handle_request(command, read_only, effects),
             Event::Message { from, message } => {
                 self.receive(raft::NodeId(from.0), message.as_message(), effects)
             }

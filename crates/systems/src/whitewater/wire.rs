@@ -81,7 +81,7 @@ impl Wire {
         }
     }
 
-    /// Overwrites this message with a relayed one. A node that does not forward ignores it.
+    /// Overwrites this message with a relayed one. A node that does not forward answers a request itself.
     pub(super) fn set_relayed(&mut self, term: raft::Term, relayed: Relayed) {
         self.copy_from(&Message { term, body: Body::Extension(Extension::StorageCheck) });
         self.relayed = Some(relayed);

@@ -8,7 +8,7 @@ use whitewater_check::types::{Command, Nanos};
 use whitewater_sim::effects::Effects;
 
 impl Server {
-    /// Returns true for a RequestVote that arrives while a leader is active, because the candidate
+    /// Returns true for a non-voter's RequestVote that arrives while a leader is active, because the candidate
     /// may have been removed from the cluster (§6). Also tracks when the leader was last heard from.
     ///
     /// noraft leaves this check to the application. Its helper
@@ -18,6 +18,13 @@ impl Server {
         match message {
             Message::AppendEntriesCall { term, .. } if *term >= self.node.current_term() => {
                 self.leader_active_until = now + self.min_election_timeout;
+                false
+            }
+            // noraft has no CheckQuorum, so only a voter's request can depose a leader that has lost its quorum.
+            Message::RequestVoteCall { from, .. }
+                if self.node.config().voters.contains(from)
+                    || self.node.config().new_voters.contains(from) =>
+            {
                 false
             }
             Message::RequestVoteCall { .. } => now < self.leader_active_until || self.node.role().is_leader(),

@@ -243,6 +243,11 @@ impl Server {
             Relayed::Appended { command, index } => {
                 // Without ordered connections, the commit can overtake this message.
                 let is_applied = index <= self.node.last_applied() && self.has_entry(index, command);
+                // So can a snapshot, after which the node cannot tell whether the entry was this one.
+                if index <= self.node.last_applied() && self.node.log().get(index).is_none() {
+                    self.forwarding().requests.submitted.retain(|request| request.command != command);
+                    return refuse(command, effects);
+                }
                 self.forwarding().on_appended(command, index, is_applied, effects);
             }
         }
