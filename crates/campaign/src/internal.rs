@@ -1,6 +1,7 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
 pub use crate::recording::lean::{RecordedDetail, discard_explanation_data, record_lean};
+pub use crate::runner::effects::{ActionEffects, ActionPlace, IdleAction};
 pub use crate::runner::fuzz::resume::Resumption;
 pub use crate::shrink::ddmin::ddmin;
 pub use crate::text::{format_number, pluralize, printable};
@@ -19,6 +20,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::internal::MeasureBound;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::RunDetails;
 use whitewater_sim::internal::{CapacitySample, ExpectationKind, Periods};
 use whitewater_sim::verdict::Verdict;
@@ -33,6 +35,23 @@ pub fn capacity_samples(recording: &Recording) -> &[CapacitySample] {
 #[must_use]
 pub fn periods(recording: &Recording) -> &Periods {
     &recording.periods
+}
+
+/// What the actions of `scenario` did in the counted runs.
+#[must_use]
+pub fn action_effects<'a>(counts: &'a CauseCounts, scenario: &Scenario) -> Option<&'a ActionEffects> {
+    counts.effects.get(scenario.text())
+}
+
+/// How many nodes the recovery check crashed in the counted runs.
+#[must_use]
+pub fn recovery_crashes(counts: &CauseCounts) -> u64 {
+    counts.effects.values().map(|effects| effects.recovery_crashes).fold(0, u64::saturating_add)
+}
+
+/// Restores the result of [`action_effects`] from a saved report.
+pub fn set_action_effects(counts: &mut CauseCounts, scenario: &Scenario, effects: ActionEffects) {
+    counts.effects.insert(scenario.text().to_owned(), effects);
 }
 
 /// The number of runs in which the linearizability search did not finish.

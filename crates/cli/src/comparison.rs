@@ -146,11 +146,13 @@ impl ComparedRuns {
         self.report.status().into()
     }
 
-    /// Prints the failures to standard error, for an output that has room only for the table.
+    /// Prints the failures and warnings to standard error, for an output that has room only for the table.
     pub(crate) fn print_failures(&self) {
         if self.exit() != Exit::Held {
             let mut text = all_failure_sections(&self.report.record.results(), TraceMode::Story);
             eprint(text.append(self.report.closing_lines()).to_string().trim());
+        } else {
+            self.report.warnings().iter().for_each(|warning| eprint(format_args!("warning: {warning}")));
         }
     }
 }

@@ -66,7 +66,8 @@ function showWhole({ asked = {}, scenarios, kinds, total, earlier = [], hung = [
   const whom = asked.bug ? ` (bug: ${asked.bug})` : "";
   const line = element("p", [element("strong", bad.length ? `✗ ${words}` : exit ? `✗ did not pass (exit ${exit})` : "✓ no failures"),
     ` in ${counted(total.runs + componentSum("runs"), "run")} of ${counted(scenarios.length + componentScenarios.length, "scenario")}${whom}; ${counted(kindCount, "kind")} of failure`]);
-  const conclusion = result ? [result.text, ...result.notes].map((text) => element("p", text)) : [];
+  const warnings = (result?.warnings ?? []).map((text) => `warning: ${text}`);
+  const conclusion = result ? [result.text, ...warnings, ...result.notes].map((text) => element("p", text)) : [];
   $("campaign").append(element("div", [line, ...conclusion], { id: "whole", class: bad.length || exit ? "finding" : "finding held" }));
 }
 

@@ -2,6 +2,7 @@
 //! the failure causes that the runners report.
 
 use crate::jobs::batch::Batch;
+use crate::runner::effects::ActionEffects;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use whitewater_check::exemptions::{Cause, ExemptionSource, Exemptions, Waiver};
@@ -95,6 +96,8 @@ pub struct CauseCounts {
     /// earlier release's format. Filled only while the list of known failures is being recorded.
     #[doc(hidden)]
     pub replaces: BTreeMap<Cause, BTreeSet<Cause>>,
+    /// What the actions did, by the text of their scenario. Variants share its name, and `Summary` is frozen.
+    pub(crate) effects: BTreeMap<String, ActionEffects>,
 }
 
 impl CauseCounts {
@@ -115,10 +118,22 @@ impl CauseCounts {
         for (reason, occurrences) in &other.omitted_probes {
             self.omitted_probes.entry(reason.clone()).or_default().merge(occurrences);
         }
+        for (text, effects) in &other.effects {
+            self.add_effects(text, effects);
+        }
         for (cause, legacy_stall_causes) in &other.replaces {
             self.replaces.entry(cause.clone()).or_default().extend(legacy_stall_causes.iter().cloned());
         }
         self.evict_excess_causes();
+    }
+
+    fn add_effects(&mut self, scenario_text: &str, effects: &ActionEffects) {
+        // This runs for every seed, so the text is copied only the first time.
+        if let Some(total) = self.effects.get_mut(scenario_text) {
+            total.merge(effects);
+        } else {
+            self.effects.insert(scenario_text.to_owned(), effects.clone());
+        }
     }
 
     fn add_exercised_checks(&mut self, exercised_checks: Option<ExercisedChecks>) {
@@ -183,6 +198,10 @@ impl CauseLog {
             counts_by_cause.entry(cause).or_default().merge(&occurrence);
         }
         counts.evict_excess_causes();
+    }
+
+    pub(crate) fn add_effects(&self, scenario: &Scenario, effects: &ActionEffects) {
+        self.lock().add_effects(scenario.text(), effects);
     }
 
     /// Adds the optional checks that a run exercised.

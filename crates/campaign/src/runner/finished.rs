@@ -1,6 +1,7 @@
 //! The result of one run of the `run` or `fuzz` command, and how to add it to a scenario's summary.
 
 use crate::runner::determinism::Difference;
+use crate::runner::effects::ActionEffects;
 use crate::runner::exemptions::CauseLog;
 use crate::runner::summary::Summary;
 use whitewater_check::exemptions::Cause;
@@ -8,9 +9,9 @@ use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::admin_requests::AdminCounts;
+use whitewater_sim::internal::RunDetails;
 use whitewater_sim::internal::memory;
 use whitewater_sim::replica::Unsupported;
-use whitewater_sim::run::Runner;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
 /// The result of a run that has finished but has not yet been added to a summary.
@@ -21,25 +22,27 @@ pub(crate) struct FinishedRun {
     pub(crate) result: Result<(Verdict, Option<Difference>), Unsupported>,
     admin_request_counts: AdminCounts,
     failure_causes: Vec<Cause>,
+    effects: ActionEffects,
     /// The optional checks that the run exercised.
     pub(crate) exercised_checks: Option<ExercisedChecks>,
 }
 
 impl FinishedRun {
-    /// Combines the result of a run with the statistics and failure causes that `runner` collected.
+    /// Combines the result of a run with the statistics and failure causes that its runner collected.
     pub(crate) fn new(
         job_index: usize,
         seed: u64,
         result: Result<(Verdict, Option<Difference>), Unsupported>,
-        runner: &dyn Runner,
+        details: &RunDetails,
     ) -> Self {
         Self {
             job_index,
             seed,
             result,
-            admin_request_counts: runner.orders(),
-            failure_causes: runner.causes(),
-            exercised_checks: runner.exercised(),
+            admin_request_counts: details.admin_counts,
+            failure_causes: details.causes.clone(),
+            effects: ActionEffects::of_run(&details.periods.actions),
+            exercised_checks: details.exercised_checks,
         }
     }
 
@@ -51,6 +54,7 @@ impl FinishedRun {
             result: Err(reason),
             admin_request_counts: AdminCounts::default(),
             failure_causes: Vec::new(),
+            effects: ActionEffects::default(),
             exercised_checks: None,
         }
     }
@@ -72,6 +76,7 @@ impl FinishedRun {
         };
         let has_failed = verdict.outcome() != Outcome::Held || difference.is_some();
         cause_log.add(scenario, &verdict, self.failure_causes);
+        cause_log.add_effects(scenario, &self.effects);
         summary.add(verdict);
         summary.orders.merge(&self.admin_request_counts);
         difference.into_iter().for_each(|difference| summary.add_difference(difference));

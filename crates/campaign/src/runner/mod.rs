@@ -1,6 +1,7 @@
 //! Runs many seeds on many threads and adds up their results.
 
 pub mod determinism;
+pub(crate) mod effects;
 mod exemptions;
 mod finished;
 pub mod fuzz;

@@ -53,13 +53,14 @@ impl<'a> Worker<'a> {
         runner.exempt(batch.scenario.exemptions());
         self.outline.iter().for_each(|_| runner.keep_outlines());
         let settings = Settings { ladder: check_determinism, ..self.settings };
-        let mut run = match runner.run(plan, &settings) {
-            Ok(verdict) => FinishedRun::new(job_index, seed, Ok((verdict, None)), runner.as_ref()),
+        let (verdict, details) = match runner.run(plan, &settings) {
+            Ok(verdict) => (verdict, runner.take_details()),
             // Do not read statistics from the runner here: they may be left over from its previous run.
             Err(reason) => return FinishedRun::rejected(job_index, seed, reason),
         };
+        let mut run = FinishedRun::new(job_index, seed, Ok((verdict, None)), &details);
         if let Some(outline) = self.outline {
-            _ = outline.set(runner.take_details());
+            _ = outline.set(details);
         }
         if check_determinism && let Ok((verdict, difference)) = &mut run.result {
             // The new runner replaces the old one, because the buffers of both would double the memory of a long run.

@@ -27,6 +27,7 @@ use whitewater_report::format::printable;
 use whitewater_report::html::campaign::{CampaignFiles, EmbeddedRuns, campaign_page_with_runs};
 use whitewater_report::html::run_page;
 use whitewater_report::internal::RunOutput;
+use whitewater_report::internal::TestReportExt;
 use whitewater_report::restore::format_error;
 use whitewater_report::subject::shell_quote;
 use whitewater_scenario::internal::ScenarioExt;
@@ -66,7 +67,7 @@ pub(crate) fn report(
                 refuse_to_overwrite_input(Some(&run_args.output), slice::from_ref(&args.which.file))?;
                 let runs = compare(args, &base, global_args, program, systems, stop_flag)?;
                 runs.print_failures();
-                (runs.comparison().to_html(), runs.exit())
+                (runs.comparison().to_html(&runs.report.warnings()), runs.exit())
             }
             None => {
                 let (recorded_run, exit) =

@@ -18,6 +18,8 @@ mod existing_repository;
 mod exit_codes;
 mod explore;
 mod export_formats;
+#[cfg(test)]
+mod faults;
 mod init;
 mod linearizability;
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Tests of what `run` shows of a single run, and of what a passing campaign says about itself.
 
-use crate::common::{SCENARIOS_DIR, cli_command, path_str, stderr, stdout, temp_dir, whitewater};
+use crate::common::{SCENARIOS_DIR, cli_command, path_str, stderr, stdout, temp_dir, unwrapped, whitewater};
 use serde_json::Value;
 use std::sync::atomic::{AtomicU32, Ordering};
 use whitewater_report::format::format_number;
@@ -187,7 +187,7 @@ fn disruption_by_removed_nodes_is_simulated_and_excuses_a_stall() {
     for check_quorum in [false, true] {
         let system = format!(r#"{{"whitewater": {{"members": 7, "check_quorum": {check_quorum}}}}}"#);
         let text = run_with(&system, "", timeline, &args);
-        assert_eq!(text.contains("skipped: without CheckQuorum"), !check_quorum, "{text}");
+        assert_eq!(unwrapped(&text).contains("excused: without CheckQuorum"), !check_quorum, "{text}");
     }
 }
 

@@ -44,8 +44,14 @@ pub fn report_with_paths(report: &TestReport, to_github_path: impl Fn(&str) -> S
 /// Formats a GitHub Actions notice with the overall test result and the system under test.
 #[must_use]
 pub fn result_notice(report: &TestReport) -> String {
-    let Conclusion { text, notes, .. } = report.conclusion();
-    format!("::notice title=whitewater::{}\n", escape_message(&[vec![text], notes].concat().join("\n")))
+    let Conclusion { text, notes, warnings, .. } = report.conclusion();
+    let warnings = String::from_iter(
+        warnings.iter().map(|text| format!("::warning title=whitewater::{}\n", escape_message(text))),
+    );
+    format!(
+        "{warnings}::notice title=whitewater::{}\n",
+        escape_message(&[vec![text], notes].concat().join("\n"))
+    )
 }
 
 fn format_annotations(

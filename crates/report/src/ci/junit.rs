@@ -54,12 +54,13 @@ pub fn report(test_report: &TestReport) -> String {
             cases,
         });
     }
-    let Conclusion { text, notes, .. } = test_report.conclusion();
+    let Conclusion { text, notes, warnings, .. } = test_report.conclusion();
     // The JUnit schema allows properties only inside a test suite, so attach the overall result to the
     // last suite.
     if let Some(last_suite) = suites.last_mut() {
         last_suite.properties.push(("result", text));
         last_suite.properties.extend(notes.into_iter().map(|note| ("note", note)));
+        last_suite.properties.extend(warnings.into_iter().map(|warning| ("warning", warning)));
     }
     format_document(&suites)
 }

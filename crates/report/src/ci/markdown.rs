@@ -50,7 +50,8 @@ pub fn campaign_within(
 /// if no summary fits.
 #[must_use]
 pub fn report_within(report: &TestReport, max_bytes: usize) -> String {
-    let Conclusion { text, notes, .. } = report.conclusion();
+    let Conclusion { text, notes, warnings, .. } = report.conclusion();
+    let notes = Vec::from_iter(warnings.iter().map(|text| format!("warning: {text}")).chain(notes));
     let (notes, omitted_note_count) =
         join_lines_within(notes.iter().map(|note| format!("\n- {}", escape_markdown(note))), max_bytes / 10);
     let headline =

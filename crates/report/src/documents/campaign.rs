@@ -21,8 +21,9 @@ use crate::sections::failure_groups::{HungRun, RetriedFailure, RetryResult};
 use crate::subject::Subject;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use whitewater_campaign::fuzz::CauseCounts;
 use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::internal::pooled_bounds;
+use whitewater_campaign::internal::{ActionEffects, action_effects, pooled_bounds};
 use whitewater_campaign::summary::Summary;
 use whitewater_components::internal::ComponentResults;
 use whitewater_scenario::internal::{MeasureBound, Measurements};
@@ -107,6 +108,9 @@ pub(crate) struct CampaignScenarioJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) measure_details: Option<MeasureDetailsJson>,
     pub(crate) per_run: PerRunHistogramsJson,
+    /// Absent in documents from older releases.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) actions: Option<ActionEffects>,
     pub(crate) text: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) exemptions: Option<ExemptionsJson>,
@@ -197,7 +201,12 @@ impl TestReport {
             cancelled_runs: self.cancelled_runs.clone(),
             suite: self.suite.clone(),
             regressions: self.regressions.as_ref().map(Regressions::with_file_names_only),
-            scenarios: record.results().into_iter().zip(&self.skipped_runs).map(scenario_json).collect(),
+            scenarios: record
+                .results()
+                .into_iter()
+                .zip(&self.skipped_runs)
+                .map(|result| scenario_json(result, &self.causes))
+                .collect(),
             kinds: record.groups.iter().map(portable_group_json).collect(),
             earlier: record
                 .earlier
@@ -227,7 +236,10 @@ impl TestReport {
     }
 }
 
-fn scenario_json(((subject, summary), &skipped_runs): ((&Subject, &Summary), &u128)) -> CampaignScenarioJson {
+fn scenario_json(
+    ((subject, summary), &skipped_runs): ((&Subject, &Summary), &u128),
+    causes: &CauseCounts,
+) -> CampaignScenarioJson {
     let unmet_expectations = summary.missed_by.iter();
     let unmet_expectations = unmet_expectations.map(|(expectation, unmet_count)| UnmetExpectationJson {
         what: expectation.clone(),
@@ -251,6 +263,7 @@ fn scenario_json(((subject, summary), &skipped_runs): ((&Subject, &Summary), &u1
         histograms: histograms.collect(),
         measure_details: measurements.details.map(MeasureDetailsJson::new),
         per_run: PerRunHistogramsJson::from_histograms(&summary.per_run),
+        actions: action_effects(causes, &subject.scenario).cloned(),
         text: subject.scenario.text().to_owned(),
         exemptions: ExemptionsJson::from_exemptions(subject.scenario.exemptions()),
     }

@@ -30,6 +30,7 @@ use std::collections::BTreeMap;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::determinism::Difference;
 use whitewater_campaign::group::{FailureGroup, ShrinkSummary};
+use whitewater_campaign::internal::set_action_effects;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ExpectationCounts, QuantileBound, RunCount, Summary, Totals};
@@ -126,7 +127,13 @@ pub fn restore_report(
         .collect();
     let skipped_runs: Option<Vec<u128>> =
         document.scenarios.iter().map(|json| Some(json.skipped_runs?.0)).collect();
+    let effects = Vec::from_iter(document.scenarios.iter_mut().map(|json| json.actions.take()));
     let record = restore_campaign_record(document, command_prefix, capsule_path_of)?;
+    for (subject, effects) in record.subjects.iter().zip(effects) {
+        if let Some(effects) = effects {
+            set_action_effects(&mut cause_counts, &subject.scenario, effects);
+        }
+    }
     let report = match skipped_runs {
         Some(skipped_runs) => TestReport::with_skipped_runs(record, skipped_runs),
         None => record.into(),

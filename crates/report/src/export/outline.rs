@@ -9,12 +9,14 @@ use crate::timeline::messages::MessageTrip;
 use crate::timeline::slice::{MAX_CAUSE_DEPTH, add_step_with_causes, relevant_messages, relevant_steps};
 use crate::timeline::trace::is_cluster_wide;
 use std::collections::BTreeSet;
+use whitewater_campaign::internal::periods;
 use whitewater_campaign::why::Line;
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::TimelineEntry;
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::expectations::format_duration;
+use whitewater_sim::internal::ActionReport;
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// The maximum number of events in an overview.
@@ -86,7 +88,7 @@ impl DiagramContent {
     fn overview(run: &RunView<'_>) -> Self {
         let records = run.film.trace().records();
         let timeline = run.subject.timeline(run.verdict.seed);
-        let all_events = key_events(records, &timeline);
+        let all_events = key_events(records, &timeline, &periods(run.film).actions.timeline);
         let shown_events = &all_events[..all_events.len().min(MAX_OVERVIEW_EVENTS)];
         let mut steps =
             relevant_steps(run.film, run.verdict, &elections_as_explanation(records, shown_events));
@@ -122,8 +124,8 @@ impl DiagramContent {
 
 /// Returns the faults, scenario actions, elections, restarts and each leader's first commit, in trace
 /// order.
-fn key_events(records: &[Record], timeline: &[TimelineEntry]) -> Vec<KeyEvent> {
-    let mut events = select_key_events(records, timeline);
+fn key_events(records: &[Record], timeline: &[TimelineEntry], reports: &[ActionReport]) -> Vec<KeyEvent> {
+    let mut events = select_key_events(records, timeline, reports);
     let (mut started_nodes, mut new_leaders) = (BTreeSet::new(), BTreeSet::new());
     for (record_index, record) in records.iter().enumerate() {
         let Record { what: kind, node, term, .. } = *record;

@@ -11,12 +11,14 @@ use crate::html::plots::PlotsJson;
 use crate::html::records::{LookupTables, intern, node_numbers, values_by_id, write_records};
 use crate::html::{RunView, failed_property, seed_label};
 use crate::sections::headline::{property_heading, violation_heading};
+use crate::sections::no_effect::no_effect_warnings;
 use crate::sections::shrunk::{describe_faults, result_without_fault};
 use crate::timeline::highlights::{KeyEvent, elections_as_explanation, select_key_events};
 use crate::timeline::messages::{Delivery, message_trips};
 use crate::timeline::slice::relevant_steps;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
+use whitewater_campaign::internal::{ActionEffects, periods};
 use whitewater_campaign::recording::Recording;
 use whitewater_campaign::recording::node_history::{LogChange, NodeHistory, NodeState};
 use whitewater_campaign::why::Line;
@@ -175,7 +177,7 @@ pub(super) fn encode_run(run: &RunView<'_>) -> String {
         disk: node_histories.iter().map(|history| history.disk.changes.len()).collect(),
     };
     let key_events = match run.story.lines.is_empty() {
-        true => select_key_events(records, &timeline),
+        true => select_key_events(records, &timeline, &periods(run.film).actions.timeline),
         false => Vec::new(),
     };
     let header = build_header(
@@ -224,7 +226,11 @@ fn build_header<'a>(
             Outcome::Violated => "violated",
         },
         unmet: unmet_expectations.collect(),
-        notes: notes(subject.scenario.exemptions()).into_iter().chain(skipped_check_notes(verdict)).collect(),
+        notes: notes(subject.scenario.exemptions())
+            .into_iter()
+            .chain(skipped_check_notes(verdict))
+            .chain(no_effect_warnings(subject, &ActionEffects::of_run(&periods(recording).actions)))
+            .collect(),
         stall: verdict.stalled.as_ref().map(|stall| property_heading(stall.property)),
         finding: first_violation.map(violation_json),
         early: invariant_violations.map(violation_json).collect(),

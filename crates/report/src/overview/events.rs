@@ -5,7 +5,7 @@ use crate::overview::states::NodeState;
 use crate::sections::measures::format_short_time;
 use crate::text::format::{format_time, pluralize};
 use crate::text::styled::{Style, StyledText};
-use crate::timeline::actions::{describe_effect, entry_of};
+use crate::timeline::actions::{describe_effect, entry_of, outcome_suffix};
 use crate::timeline::describe::{describe_event, format_entry_count};
 use crate::timeline::faults::fault_label;
 use crate::timeline::highlights::select_key_events;
@@ -16,7 +16,7 @@ use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::family::Family;
 use whitewater_scenario::plan::{Action, Plan, TimelineEntry};
 use whitewater_scenario::text::node_names;
-use whitewater_sim::internal::{FaultEffect, FaultPeriod, FaultedMessages};
+use whitewater_sim::internal::{ActionReport, FaultEffect, FaultPeriod, FaultedMessages, Periods};
 use whitewater_sim::trace::{PartitionShape, Record, RecordKind};
 
 /// The same event on several nodes is listed once if it happens within this time.
@@ -71,12 +71,12 @@ impl Event {
 pub(super) fn scenario_events(
     records: &[Record],
     mut timeline: Vec<TimelineEntry>,
-    faults: &[FaultPeriod],
+    periods: &Periods,
 ) -> Vec<Event> {
     // A note says what the author expects, which this seed or system may not do.
     timeline.iter_mut().for_each(|entry| entry.note = None);
     // An election's line here also names rival leaders, so it replaces that of the key events.
-    let mut by_position = fault_events(records, &timeline);
+    let mut by_position = fault_events(records, &timeline, &periods.actions.timeline);
     by_position.extend(node_events(records, &timeline));
     let mut events: Vec<Event> = Vec::new();
     for mut event in by_position.into_values() {
@@ -86,7 +86,7 @@ pub(super) fn scenario_events(
                 && fault.nodes & event.nodes != 0
                 && (fault.start..=fault.end).contains(&event.time)
         };
-        if event.text == "crashes" && faults.iter().any(is_shutdown) {
+        if event.text == "crashes" && periods.faults.iter().any(is_shutdown) {
             event.text = "exits".to_owned();
         }
         let mut recent = events
@@ -192,19 +192,25 @@ pub(super) fn random_fault_events<'a>(
 }
 
 /// The faults, repairs and requests, by position in `records`.
-fn fault_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize, Event> {
+fn fault_events(
+    records: &[Record],
+    timeline: &[TimelineEntry],
+    reports: &[ActionReport],
+) -> BTreeMap<usize, Event> {
     let mut events = BTreeMap::new();
-    for key_event in select_key_events(records, timeline).into_iter().filter(|event| !event.text.is_empty()) {
+    for key_event in
+        select_key_events(records, timeline, reports).into_iter().filter(|event| !event.text.is_empty())
+    {
         let (position, mut text) = (key_event.record_index, key_event.text);
         let record = &records[position];
         let rank = match (entry_of(record, timeline), record.what) {
             (Some(entry), _) => {
-                if entry.lasts.is_some() {
-                    text = describe_effect(records, position, timeline);
-                }
+                let report = reports.get(record.a as usize - 1);
+                text = describe_effect(records, position, timeline, report);
                 text = sides_of_partition(&records[..position], entry).unwrap_or(text);
                 text.extend(entry.lasts.map(|duration| format!(" for {}", format_time(duration))));
                 text.extend(entry.standing.then_some(", for good"));
+                text.extend(report.map(|report| outcome_suffix(report, record.time)));
                 let steers_messages = matches!(entry.act, Action::Timeout(_) | Action::Release)
                     || entry.act.message_selector().is_some();
                 if steers_messages { Rank::Consequence } else { Rank::Plot }

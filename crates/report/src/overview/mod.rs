@@ -238,8 +238,7 @@ impl<'a> RunOverview<'a> {
     fn events(&self, chart: &Chart<'_>) -> Vec<Event> {
         let records = &self.records[..self.recovery_position];
         let drawn_count = records.partition_point(|record| record.time <= *chart.times().end());
-        let mut events =
-            scenario_events(&records[..drawn_count], self.plan.timeline.clone(), &self.periods.faults);
+        let mut events = scenario_events(&records[..drawn_count], self.plan.timeline.clone(), self.periods);
         let drawn_faults = self.periods.faults.iter().filter(|fault| chart.times().contains(&fault.start));
         events.extend(random_fault_events(drawn_faults, records, &self.plan));
         if let Some(outage) = longest_outage(&self.periods.outages) {
@@ -270,7 +269,7 @@ impl<'a> RunOverview<'a> {
             "only the {part} {} are drawn; {} had {}",
             format_time(end - start),
             format_time(run_end),
-            event_counts(&self.summary.totals)
+            event_counts(&self.summary.totals, self.periods.actions.recovery_crashes)
         );
         let commits = || self.commits.iter().take_while(|commit| commit.time <= run_end);
         let starts = [(0, u32::MAX)].into_iter().chain(commits().map(|commit| (commit.time, commit.b)));
@@ -320,7 +319,7 @@ impl<'a> RunOverview<'a> {
             (RecoveryOutcome::Impossible, _) => (
                 Style::Notice,
                 format!(
-                    "skipped: {}",
+                    "excused: {}",
                     self.verdict.liveness_skip_reason().unwrap_or("a fault prevents recovery")
                 ),
             ),

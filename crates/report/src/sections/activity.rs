@@ -22,12 +22,21 @@ const PARTITIONS: [Family; 6] =
     [Family::Partition, Family::Isolate, Family::OneWay, Family::Bridge, Family::Ring, Family::Flap];
 
 /// Formats the work of a campaign. Empty if no cluster was simulated.
-pub(crate) fn activity_lines(summaries: &[Summary]) -> StyledText {
+pub(crate) fn activity_lines(summaries: &[Summary], recovery_crashes: u64) -> StyledText {
     let (totals, mut output) = (sum_totals(summaries), StyledText::new());
     if totals.runs > 0 {
         output
-            .plain(format!("Simulated {}: {}.", format_time(totals.time), event_counts(&totals)))
+            .plain(format!(
+                "Simulated {}: {}.",
+                format_time(totals.time),
+                event_counts(&totals, recovery_crashes)
+            ))
             .end_line();
+        if recovery_crashes > 0 {
+            output
+                .plain(format!("The recovery check added {}.", pluralize_with_es(recovery_crashes, "crash")))
+                .end_line();
+        }
         output
             .plain(format!(
                 "Committed {}; checked {} properties in {}.",
@@ -40,13 +49,13 @@ pub(crate) fn activity_lines(summaries: &[Summary]) -> StyledText {
     output
 }
 
-/// Counts the elections that a candidate won, the crashes and the partitions.
-pub(crate) fn event_counts(totals: &Totals) -> String {
+/// Counts the elections that a candidate won, the crashes without those of the recovery check, and the partitions.
+pub(crate) fn event_counts(totals: &Totals, recovery_crashes: u64) -> String {
     let partitions: u64 = PARTITIONS.iter().map(|kind| totals.families[*kind as usize]).sum();
     format!(
         "{} won, {}, {}",
         pluralize(totals.markers.count(Marker::LeaderElected), "election"),
-        pluralize_with_es(totals.markers.count(Marker::Crashes), "crash"),
+        pluralize_with_es(totals.markers.count(Marker::Crashes).saturating_sub(recovery_crashes), "crash"),
         pluralize(partitions, "partition")
     )
 }

@@ -6,6 +6,7 @@ use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::why::Explanation;
 use whitewater_check::exemptions::{Cause, Exemptions, FailureFrequency, KnownFailure, Waiver};
 use whitewater_check::property::{Property, PropertyClass};
+use whitewater_sim::internal::keeps_useless_leader;
 
 /// The maximum number of known failures that are listed individually. Beyond it, only their count
 /// is printed, so that the list does not hide the explanation of a failure.
@@ -74,10 +75,12 @@ pub(crate) fn waiver_hint(
 }
 
 /// The hint for a liveness failure: a system that recovers slowly by design needs a longer deadline.
-/// `None` if a step broke a rule, since a longer deadline could only hide that.
-pub(crate) fn slow_recovery_hint(explanation: &Explanation) -> Option<String> {
+/// `None` if a step broke a rule, since a longer deadline could only hide that, or if `stall_text` names a cause that
+/// more time would not remove.
+pub(crate) fn slow_recovery_hint(explanation: &Explanation, stall_text: &str) -> Option<String> {
     let hint = "If slow by design: raise settle_within in whitewater.toml, or with --set";
-    explanation.lines.iter().all(|line| !line.broken).then(|| hint.to_owned())
+    (explanation.lines.iter().all(|line| !line.broken) && !keeps_useless_leader(stall_text))
+        .then(|| hint.to_owned())
 }
 
 /// Formats a hint as an indented, dimmed line. Empty if `hint` is `None`.
@@ -97,7 +100,7 @@ pub(crate) fn failure_group_hint(
 ) -> Option<String> {
     let is_stall = group.property == Property::Progress && !group.is_unmet_expectation();
     if is_stall {
-        slow_recovery_hint(&group.story)
+        slow_recovery_hint(&group.story, group.facts.first()?)
     } else {
         waiver_hint(group.property, other_violated_properties)
     }

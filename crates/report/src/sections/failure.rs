@@ -203,7 +203,9 @@ impl ScenarioFailures<'_> {
         if matches!(trace_mode, TraceMode::All(_)) {
             output.append(trace_text(self.subject, verdict, trace_mode, log_source));
         }
-        output.append(hint_line(stall.and_then(|_| slow_recovery_hint(explanation))));
+        output.append(hint_line(
+            stall.and_then(|stall| slow_recovery_hint(explanation, &stall.facts.first()?.text)),
+        ));
         output.append(replay_line(&self.subject.reproduce_command(verdict.seed)));
         (severity, output)
     }

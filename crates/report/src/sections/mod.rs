@@ -10,6 +10,7 @@ pub mod failure;
 pub mod failure_groups;
 pub(crate) mod headline;
 pub(crate) mod measures;
+pub(crate) mod no_effect;
 pub(crate) mod preset;
 pub mod scenario;
 pub mod scenario_line;

@@ -3,11 +3,14 @@
 //!
 //! The timeline is that of a single run, so all random choices in it are already resolved.
 
-use crate::text::format::printable;
+use crate::text::format::{format_time, pluralize, printable};
+use whitewater_check::types::Nanos;
 use whitewater_scenario::plan::{Action, AdminRequest, TimelineEntry, TrafficAction};
+use whitewater_scenario::text::node_names;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::expectations::format_duration;
+use whitewater_sim::internal::ActionReport;
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// Describes the timeline action with the 1-based `action_number`: its effect, target nodes, duration and
@@ -31,10 +34,34 @@ pub(crate) fn describe_action(action_number: u32, timeline: &[TimelineEntry], ta
 }
 
 /// Describes the timeline action at `record_index` without its number, duration and note.
-pub(crate) fn describe_effect(records: &[Record], record_index: usize, timeline: &[TimelineEntry]) -> String {
-    timeline_action(&records[record_index], timeline)
-        .filter(|action| **action != Action::Nothing)
-        .map_or_else(String::new, |action| action.describe(target_node_mask(records, record_index, timeline)))
+pub(crate) fn describe_effect(
+    records: &[Record],
+    record_index: usize,
+    timeline: &[TimelineEntry],
+    report: Option<&ActionReport>,
+) -> String {
+    let Some(action) = timeline_action(&records[record_index], timeline) else { return String::new() };
+    // A fault leaves no record on a node that has its condition already.
+    let nodes = report.map(|report| report.nodes).filter(|nodes| *nodes != 0 && action.can_end());
+    action.describe(nodes.unwrap_or_else(|| target_node_mask(records, record_index, timeline)))
+}
+
+/// What to add to the description of a timeline entry that ran at `time`.
+pub(crate) fn outcome_suffix(report: &ActionReport, time: Nanos) -> String {
+    let mut remarks = Vec::new();
+    let due = report.waited_since.filter(|due| *due < time);
+    remarks.extend(due.map(|due| format!("late, due at {}", format_time(due))));
+    if report.no_effect.is_some() {
+        remarks.push("no effect".to_owned());
+    } else {
+        remarks.extend(report.message_count.map(|count| format!("matched {}", pluralize(count, "message"))));
+        remarks.extend(report.cut_short.iter().map(|&(end, nodes)| match nodes {
+            0 => format!("cut short at {}", format_time(end)),
+            _ => format!("cut short on {} at {}", node_names(nodes), format_time(end)),
+        }));
+    }
+    remarks.extend(report.continuing.iter().map(|action| format!("`{action}` continues")));
+    if remarks.is_empty() { String::new() } else { format!(" ({})", remarks.join("; ")) }
 }
 
 /// Returns the timeline entry that a trace record refers to.

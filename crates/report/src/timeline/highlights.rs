@@ -2,7 +2,7 @@
 //! elections, and the results of leadership transfers and membership changes, in time order.
 
 use crate::text::format::printable;
-use crate::timeline::actions::{describe_effect, entry_of};
+use crate::timeline::actions::{describe_effect, entry_of, outcome_suffix};
 use crate::timeline::trace::{RecordDescriber, is_cluster_wide};
 use std::borrow::Cow;
 use whitewater_campaign::why::{Explanation, Line};
@@ -13,6 +13,7 @@ use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::expectations::format_duration;
+use whitewater_sim::internal::ActionReport;
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// A notable event: a fault, a timeline action, an election, or the outcome of an admin request.
@@ -26,7 +27,11 @@ pub(crate) struct KeyEvent {
 
 /// Returns the notable events of a run. The effects of a timeline action, such as a crash, are
 /// recorded just before the action with the same timestamp. They are merged into the action's event.
-pub(crate) fn select_key_events(records: &[Record], timeline: &[TimelineEntry]) -> Vec<KeyEvent> {
+pub(crate) fn select_key_events(
+    records: &[Record],
+    timeline: &[TimelineEntry],
+    reports: &[ActionReport],
+) -> Vec<KeyEvent> {
     let mut events: Vec<KeyEvent> = Vec::new();
     let mut describer = RecordDescriber::new(records, timeline);
     for (index, record) in records.iter().enumerate().filter(|(_, record)| is_key_event(record)) {
@@ -41,7 +46,7 @@ pub(crate) fn select_key_events(records: &[Record], timeline: &[TimelineEntry]) 
             record_index: index,
             node: affected_node(record),
             text: match record.what == RecordKind::Act {
-                true => describe_scripted_event(records, index, timeline),
+                true => describe_scripted_event(records, index, timeline, reports),
                 false => describe_key_event(records, index, &mut describer),
             },
         };
@@ -107,10 +112,17 @@ fn affected_node(record: &Record) -> NodeId {
     nodes_in_mask(partition.nodes).next().unwrap_or(record.node)
 }
 
-fn describe_scripted_event(records: &[Record], index: usize, timeline: &[TimelineEntry]) -> String {
+fn describe_scripted_event(
+    records: &[Record],
+    index: usize,
+    timeline: &[TimelineEntry],
+    reports: &[ActionReport],
+) -> String {
     let Some(entry) = entry_of(&records[index], timeline) else { return String::new() };
-    let mut text = describe_effect(records, index, timeline);
+    let report = reports.get(records[index].a as usize - 1);
+    let mut text = describe_effect(records, index, timeline, report);
     text.extend(entry.lasts.map(|duration| format!(" for {}", format_duration(duration))));
+    text.extend(report.map(|report| outcome_suffix(report, records[index].time)));
     let separator = if text.is_empty() { "" } else { ". " };
     text.extend(entry.note.as_ref().map(|note| format!("{separator}{}", printable(note))));
     text
@@ -159,7 +171,7 @@ mod tests {
             trace_record(6, 1, RecordKind::Clogged(Direction::Both)),
             Record { a: 0, ..trace_record(7, 0, RecordKind::Healed) },
         ];
-        let events = select_key_events(&records, &timeline);
+        let events = select_key_events(&records, &timeline, &[]);
         let actual: Vec<(u8, &str)> =
             events.iter().map(|event| (event.node.0, event.text.as_str())).collect();
         let expected = [

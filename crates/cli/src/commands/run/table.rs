@@ -9,6 +9,7 @@ use crate::exit::Exit;
 use crate::output::Output;
 use crate::output::campaign::{finish_report, report_environment};
 use std::time::Instant;
+use whitewater_report::internal::TestReportExt;
 use whitewater_report::junit;
 use whitewater_report::run_json::{CommandSummary, end_line, scenario_line};
 use whitewater_report::scenario::{Verbosity, scenario_result};
@@ -50,7 +51,12 @@ pub(super) fn print_comparison(
         RunFormat::Junit => output.write_text(&junit::report(report)),
         RunFormat::Github => output.write_text(&global_args.github.format_report(report)),
         RunFormat::Csv => output.write_text(&comparison.to_csv()),
-        RunFormat::Markdown => output.write_text(&comparison.to_markdown()),
+        RunFormat::Markdown => {
+            output.write_text(&comparison.to_markdown());
+            for warning in report.warnings() {
+                output.write_text(&format!("\n**Warning:** {warning}\n"));
+            }
+        }
     }
     if format.is_table() {
         runs.print_failures();

@@ -11,13 +11,14 @@ use crate::outcome::test_report::suite::CoverageGap;
 use crate::outcome::test_report::{Regressions, Status, TestReport};
 use crate::sections::failure_groups::RetryResult;
 use crate::sections::headline::FailureSection;
+use crate::sections::no_effect::no_effect_warnings;
 use crate::sections::scenario_line::expected_violation_note;
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText};
 use serde::Serialize;
 use std::collections::BTreeSet;
-use whitewater_campaign::internal::pooled_bounds;
+use whitewater_campaign::internal::{action_effects, pooled_bounds};
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_sim::internal::DESIGN_REASONS;
@@ -34,6 +35,9 @@ pub(crate) struct Conclusion {
     pub(crate) text: String,
     /// Notes on the checks and features that the runs did not cover.
     pub(crate) notes: Vec<String>,
+    /// The actions that had no effect in any run.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) warnings: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     waivers: Vec<WaiverJson>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -94,6 +98,9 @@ impl TestReport {
         for note in self.notes().into_iter().skip(self.coverage_summary_lines().len()) {
             output.add(Style::Notice, "note: ").plain(note).end_line();
         }
+        for warning in self.warnings() {
+            output.add(Style::Notice, "warning: ").plain(warning).end_line();
+        }
         output
     }
 
@@ -131,6 +138,7 @@ impl TestReport {
             regressions,
             text,
             notes: self.notes(),
+            warnings: self.warnings(),
             waivers: self.waivers().iter().map(WaiverJson::from_waiver).collect(),
             known_failures: self.known_failure_results(),
         }
@@ -307,6 +315,10 @@ pub trait TestReportExt {
     #[must_use]
     fn omitted_probe_lines(&self) -> StyledText;
 
+    /// Describes the entries and chaos rules that had no effect in any run.
+    #[must_use]
+    fn warnings(&self) -> Vec<String>;
+
     /// The failure with which the text output ends.
     #[must_use]
     fn worst_failure(&self) -> Option<FailureSection>;
@@ -319,6 +331,20 @@ pub trait TestReportExt {
 }
 
 impl TestReportExt for TestReport {
+    fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (subject, summary) in self.record.results() {
+            // An action may have had its effect in another shard, or in a run whose effects were not saved.
+            if let Some(effects) = action_effects(&self.causes, &subject.scenario)
+                && effects.runs >= summary.totals.runs
+                && (self.record.shards.are_complete() || summary.is_complete() && !self.record.timed)
+            {
+                warnings.extend(no_effect_warnings(subject, effects));
+            }
+        }
+        warnings
+    }
+
     fn add_untested_part(&mut self, what: &str, remedy: &str) {
         match &mut self.suite {
             Some(suite) => suite.add_coverage_gap(what, remedy),

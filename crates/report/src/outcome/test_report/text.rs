@@ -16,6 +16,7 @@ use crate::sections::scenario_line::Columns;
 use crate::sections::totals::{sum_totals, totals_text};
 use crate::text::styled::StyledText;
 use std::slice;
+use whitewater_campaign::internal::recovery_crashes;
 
 impl TestReport {
     /// Formats what was tested, the failures (worst last) and the result.
@@ -53,7 +54,7 @@ impl TestReport {
         }
         let sections = self.failure_sections(verbose);
         if self.status() == Status::Passed && !is_quiet {
-            output.append(activity_lines(summaries));
+            output.append(activity_lines(summaries, recovery_crashes(&self.causes)));
         }
         // What is untested does not matter until the failure is fixed.
         if verbose || sections.is_empty() {

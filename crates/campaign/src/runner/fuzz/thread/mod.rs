@@ -169,7 +169,7 @@ impl FuzzThread<'_> {
         let execute_run = move |runner: &mut dyn Runner| {
             runner.exempt(&exemptions);
             let result = runner.run(plan, &settings).map(|verdict| (verdict, None));
-            FinishedRun::new(job_index, seed, result, runner)
+            FinishedRun::new(job_index, seed, result, &runner.take_details())
         };
         self.interleaved_runs.start(claimed_seed, || self.worker.new_runner(&batch), execute_run);
     }

@@ -26,6 +26,7 @@ use whitewater_report::format::pluralize;
 use whitewater_report::internal::component_failure_name;
 use whitewater_report::subject::CommandOptions;
 use whitewater_report::test_report::{Regression, RegressionStatus, Regressions, TestReport};
+use whitewater_scenario::internal::{composes_faults, set_compose_faults};
 use whitewater_scenario::plan::{Expect, FEATURE_OPTIONS, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
@@ -326,7 +327,14 @@ impl ClusterTarget<'_> {
         let is_unshrunk = failure.is_some_and(|failure| failure.shrunk_from.is_none());
         let original = match original {
             _ if keeps_expectations => scenario_job.map(|job| plan_for_original_seed(capsule, job)),
-            Some(original) => Some(default_plan(original)),
+            Some(original) => {
+                // That file records no failure, so only its capsule shows how its faults ended.
+                let mut original = default_plan(original);
+                if !composes_faults(&plan) {
+                    set_compose_faults(&mut original, false);
+                }
+                Some(original)
+            }
             // Allow other seeds only if the plan injects random faults, which are valid for any seed.
             None if is_unshrunk => Some(Plan { free: !plan.chaos.is_empty(), ..plan.clone() }),
             None => scenario_job.or_else(|| find_job(&format!("suite-{}", capsule.name()))).map(|job| {

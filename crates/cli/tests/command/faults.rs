@@ -1,0 +1,166 @@
+//! Tests of what the command says about faults that overlap or do nothing, and about the stalls that faults cause.
+
+use crate::common::{cli_command, stderr, stdout, temp_dir_with, unwrapped};
+use std::path::{Path, PathBuf};
+
+const WRITERS: &str = r#"clients: [{ count: 2, every: "50ms", reads: 0 }]"#;
+const IDLE_RESTART: &str = r#"timeline: [{ at: "1s", do: { restart: { node: "n1" } } }]"#;
+
+/// A folder with `a.json`, a scenario of three nodes and five seconds.
+fn folder_with(name: &str, fields: &str) -> PathBuf {
+    let text = format!(r#"{{ version: 1, name: "a", nodes: 3, run_for: "5s", {fields} }}"#);
+    temp_dir_with(&format!("faults-{name}"), &[("a.json", &text)])
+}
+
+/// Runs a command, checks its exit code, and returns all of its output on one line.
+#[track_caller]
+fn output_of(folder: &Path, command: &str, exit_code: i32) -> String {
+    let output = cli_command(&Vec::from_iter(command.split(' '))).current_dir(folder).output().unwrap();
+    let text = stdout(&output) + &stderr(&output);
+    assert_eq!(output.status.code(), Some(exit_code), "{command}: {text}");
+    unwrapped(&text)
+}
+
+#[track_caller]
+fn assert_says(text: &str, phrases: &[&str]) {
+    assert!(phrases.iter().all(|phrase| text.contains(phrase)), "{phrases:?} in {text}");
+}
+
+#[test]
+fn short_fault_ends_a_long_one_only_without_compose_faults() {
+    for action in ["stall_disk", "pause", "fail_disk", "fill_disk"] {
+        let fields = format!(
+            r#"{WRITERS}, measure: ["downtime"], expect: [{{ measured: {{ what: "downtime", at_most: "2s" }} }}],
+            timeline: [{{ at: "1s", do: {{ {action}: {{ node: "all" }} }}, for: "3s" }},
+                {{ at: "1100ms", do: {{ {action}: {{ node: "all" }} }}, for: "100ms" }}]"#
+        );
+        let folder = folder_with(action, &fields);
+        assert_says(&output_of(&folder, "run a.json", 3), &["timeline[1] of a had no effect"]);
+        output_of(&folder, "run a.json --set compose_faults=false", 0);
+    }
+}
+
+#[test]
+fn capsule_that_needs_an_early_end_still_replays_and_shrinks() {
+    let capsule = include_str!("early-end-capsule.json");
+    let folder = temp_dir_with("faults-capsule", &[("a.json", capsule)]);
+    output_of(&folder, "replay a.json", 1);
+    output_of(&folder, "run a.json --set compose_faults=true", 3);
+    output_of(&folder, "shrink a.json -o small.json", 0);
+    output_of(&folder, "replay small.json", 1);
+}
+
+#[test]
+fn overview_says_what_each_entry_did() {
+    let timeline = r#"timeline: [
+        { at: "0s", do: { pause: { node: "leader" } }, for: "1ms" },
+        { at: "1s", do: { drop: { kind: "Heartbeat" } }, for: "1s" },
+        { at: "2s", do: { hold: { kind: "append_entries", nth: 2 } } },
+        { at: "3s", do: "heal" },
+        { at: "4s", do: { crash: { node: "n1" } }, for: "6s" }]"#;
+    let text = output_of(&folder_with("overview", timeline), "run a.json -v", 0);
+    assert_says(
+        &text,
+        &["(late, due at 0s)", "for 1s (no effect)", "(matched 1 message)", "(cut short at 5s)"],
+    );
+    assert_says(
+        &text,
+        &["(no effect; `hold` continues)", "carried append_entries, append_entries_reply;", " 3 faults"],
+    );
+    assert!(!text.contains("messages dropped"), "{text}");
+}
+
+#[test]
+fn every_format_warns_of_an_entry_without_effect() {
+    let folder = folder_with("formats", IDLE_RESTART);
+    for format in ["human", "json", "ndjson", "junit", "github", "csv", "markdown"] {
+        let commands = ["run a.json", "run a.json --vary pre_vote=0,1", "fuzz a.json"];
+        for command in &commands[..if ["csv", "markdown"].contains(&format) { 2 } else { 3 }] {
+            let text = output_of(&folder, &format!("{command} --seeds 2 --format {format}"), 0);
+            assert_says(&text, &["had no effect in any run", "stop"]);
+        }
+    }
+}
+
+#[test]
+fn only_merged_shards_warn_and_only_of_what_no_run_did() {
+    let fields = r#"timeline: [{ at: "1s", do: { timeout: { node: "n1" } } }],
+        chaos: [{ every: "30s", pick: [{ do: { crash: { node: "leader" } }, for: "1s" }] }]"#;
+    let folder = folder_with("shards", fields);
+    for shard in 1..=2 {
+        let text =
+            output_of(&folder, &format!("fuzz a.json --seeds 30 --shard {shard}/2 --report-dir s{shard}"), 0);
+        assert!(!text.contains("no effect"), "{text}");
+    }
+    for command in ["merge s1 s2", "fuzz a.json --seeds 30"] {
+        let text = output_of(&folder, command, 0);
+        assert_says(&text, &["chaos[0] of a had no effect", " 0 crashes", "recovery check added 30 crashes"]);
+        assert!(!text.contains("timeline[0]"), "{text}");
+    }
+}
+
+#[test]
+fn built_in_scenarios_give_no_warning() {
+    let text = output_of(&folder_with("built-in", ""), "run built-in", 0);
+    assert!(!text.contains("no effect"), "{text}");
+}
+
+#[test]
+fn correct_raft_recovers_beside_a_deposed_leader_and_with_forwarding() {
+    let split = r#"timeline: [{ at: "1s", do: { partition: { groups: [["leader", "follower"]] } }, standing: true }]"#;
+    for (fields, options) in [
+        (split, "--set nodes=5"),
+        (split, "--set nodes=5 --system noraft"),
+        ("", "--set forward=1 --set snapshot_every=5 --set run_for=2s"),
+        (WRITERS, "--set n2.forward=1 --set run_for=1s"),
+    ] {
+        let text =
+            output_of(&folder_with("recovers", fields), &format!("run a.json --seeds 100 {options}"), 0);
+        assert!(!text.contains("not checked"), "{text}");
+    }
+}
+
+#[test]
+fn stages_after_an_excuse_still_find_a_bug() {
+    let dropped_entries = r#"{ drop: { kind: "append_entries", from: "leader" } }, standing: true"#;
+    for (fault, setting) in [
+        (r#"{ wipe: { node: "follower" } }, for: "200ms""#, "beyond_raft=true"),
+        (r#"{ isolate: { node: "leader", one_way: "in" } }, standing: true"#, "check_quorum=0"),
+        (dropped_entries, "lease_reads=1"),
+    ] {
+        let folder =
+            folder_with("excuses", &format!(r#"{WRITERS}, timeline: [{{ at: "2s", do: {fault} }}]"#));
+        let command = format!("run a.json --seeds 10 --set {setting}");
+        assert_says(&output_of(&folder, &command, 0), &["recovery not checked in 10 runs"]);
+        output_of(&folder, &format!("{command} --bug votes-once-and-for-all"), 3);
+    }
+}
+
+#[test]
+fn stall_under_a_node_that_keeps_winning_is_named() {
+    let fields = r#"preset: "consul",
+        timeline: [{ at: "0s", do: { drop: { kind: "append_entries_reply", to: "n1" } }, standing: true }]"#;
+    let text = output_of(&folder_with("winner", fields), "run a.json --seed 10 --set run_for=20s", 3);
+    assert!(text.contains("n1 gets no acknowledgements") && !text.contains("settle_within"), "{text}");
+}
+
+#[test]
+fn slow_clock_excuses_no_stall_in_which_nobody_wins() {
+    let timeline = r#"timeline: [{ at: "1s", do: { drift: { node: "n1", rate: 0.3 } }, standing: true }]"#;
+    let folder = folder_with("slow-clock", &format!("{WRITERS}, {timeline}"));
+    output_of(&folder, "run a.json --seeds 10", 0);
+    output_of(&folder, "run a.json --bug votes-once-and-for-all", 3);
+}
+
+#[test]
+fn output_names_a_failover_that_a_filter_rules_out() {
+    let timeline = r#"timeline: [{ at: "1s", do: { drop: { kind: "request_vote" } }, standing: true }]"#;
+    let folder = folder_with("no-failover", timeline);
+    assert_says(&output_of(&folder, "run a.json", 0), &["the leader was not crashed"]);
+}
+
+#[test]
+fn overview_marks_an_unfinished_disk_replacement() {
+    let fields = r#"system: { whitewater: { members: 3 } }, timeline: [{ at: "4999ms", do: { replace_disk: { node: "n1" } } }]"#;
+    assert_says(&output_of(&folder_with("replacement", fields), "run a.json", 0), &["cut short on n1 at 5s"]);
+}
