@@ -30,7 +30,7 @@ LONGEST := result_consistency::all_subcommands machine::production:: machine::de
 	no_subcommand_crashes_on_a_system enabling_check_quorum raft_rs_passes_all membership_changes_with_snapshots
 SKIP_LONGEST = $(call size,$(addprefix --skip=,$(LONGEST)))
 
-CI_TARGETS := test lint api test-slow test-noraft test-libraries test-browser test-playground test-languages \
+CI_TARGETS := test lint api test-slow test-generated test-noraft test-libraries test-browser test-playground test-languages \
 	test-kv-store test-machines packages test-wheel bench-instructions
 .PHONY: $(CI_TARGETS) help run doc fuzz fast wheel playground test-all test-ci build-tests lint-javascript test-campaigns test-variants
 .NOTPARALLEL:
@@ -101,6 +101,8 @@ test-campaigns: build-tests ## every planted bug, and many seeds of every scenar
 	$(STEP) 'service API' $(TESTED) test --system whitewater-service --budget 10_000_000 --report-dir $(TARGET)/ci/reports
 test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how many
 	$(STEP) variants $(CARGO_TEST) --test simulations correct_variants
+test-generated: ## many generated scenarios; FIRST_SCENARIO selects other ones
+	$(STEP) 'generated scenarios' env SCENARIOS=$(call size,2000,50000) $(CARGO_TEST) --test generated
 test-noraft: build-tests ## every scenario on another Raft
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds $(call size,10,50) --system noraft --report-dir $(TARGET)/ci/reports
 test-libraries: ## the adapters for other Rust libraries, and what was found in them

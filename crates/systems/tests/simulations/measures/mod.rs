@@ -56,7 +56,7 @@ fn every_measure_equals_a_slow_computation_from_the_trace() {
             let [measured, untraced] =
                 [&verdict, &untraced_verdict].map(|run| Measurements::of_run(&run.measures).histograms);
             assert_eq!(measured, untraced, "{system} {pace} {seed}");
-            let expected = reference::samples(&scenario.plan(seed), &verdict, 120 * MS);
+            let expected = reference::samples(&scenario.plan(seed), &verdict, 120 * MS, true);
             assert_eq!(measured.len(), expected.len());
             for (measure, histogram) in measured {
                 let (samples, mut expected_histogram) = (&expected[measure.name()], Histogram::default());

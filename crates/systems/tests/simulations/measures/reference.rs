@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Command, Nanos, NodeId};
-use whitewater_scenario::plan::Plan;
+use whitewater_scenario::plan::{ClientPacing, Plan};
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::Verdict;
 
@@ -18,9 +18,16 @@ struct Request {
 }
 
 /// The samples of each measure, by its name. A quorum must be possible until the first election.
-pub(super) fn samples(plan: &Plan, verdict: &Verdict, threshold: Nanos) -> BTreeMap<&'static str, Vec<u64>> {
-    let records = Vec::from_iter(verdict.trace.iter().copied().filter(|record| record.time < plan.run_for));
-    let requests = requests(plan, verdict, &records);
+pub(super) fn samples(
+    plan: &Plan,
+    verdict: &Verdict,
+    threshold: Nanos,
+    backs_off: bool,
+) -> BTreeMap<&'static str, Vec<u64>> {
+    let records = Vec::from_iter(
+        verdict.trace.iter().copied().take_while(|record| record.what != RecordKind::Settling),
+    );
+    let requests = requests(plan, verdict, &records, backs_off);
     let outages = outages(&requests, plan.run_for);
     let lengths = Vec::from_iter(outages.iter().map(|(start, end)| end - start));
     let long_outages = Vec::from_iter(lengths.iter().copied().filter(|length| *length > threshold));
@@ -33,9 +40,10 @@ pub(super) fn samples(plan: &Plan, verdict: &Verdict, threshold: Nanos) -> BTree
             as u64;
     let is_waiting_at_end = requests.iter().any(|request| request.waits_until == plan.run_for);
     let mut samples = Trace { plan, records: &records }.leadership_samples(is_waiting_at_end);
+    let if_requested = |value| if requests.is_empty() { Vec::new() } else { vec![value] };
     samples.extend([
-        ("longest_outage", Vec::from_iter(lengths.iter().copied().max())),
-        ("downtime", vec![long_outages.iter().sum()]),
+        ("longest_outage", if_requested(lengths.iter().copied().max().unwrap_or(0))),
+        ("downtime", if_requested(long_outages.iter().sum())),
         ("unavailability", long_outages),
         ("commit_latency", requests.iter().filter_map(latency).collect()),
         ("throughput", vec![answer_count * 1_000_000_000 / (plan.run_for - first_election(&records))]),
@@ -51,7 +59,7 @@ fn first_election(records: &[Record]) -> Nanos {
         .time
 }
 
-fn requests(plan: &Plan, verdict: &Verdict, records: &[Record]) -> Vec<Request> {
+fn requests(plan: &Plan, verdict: &Verdict, records: &[Record], backs_off: bool) -> Vec<Request> {
     let start = first_election(records);
     let mut by_request = BTreeMap::<_, Vec<&Record>>::new();
     let is_of_client = |record: &&Record| {
@@ -69,7 +77,10 @@ fn requests(plan: &Plan, verdict: &Verdict, records: &[Record]) -> Vec<Request> 
         let last = events[events.len() - 1];
         let answered_at = (last.what == RecordKind::Answered).then_some(last.time);
         let give_up_at = events[0].time + 10 * plan.clients[0].timeout;
-        let abandoned_at = (last.time < give_up_at && give_up_at < plan.run_for).then_some(give_up_at);
+        // A client that backs off keeps its only request.
+        let may_give_up = !backs_off || !matches!(plan.clients[0].pace, ClientPacing::Think(_));
+        let abandoned_at =
+            (may_give_up && last.time < give_up_at && give_up_at < plan.run_for).then_some(give_up_at);
         let mut attempts =
             events.iter().filter(|record| record.what != RecordKind::Answered).map(|record| record.time);
         Request {
@@ -124,10 +135,7 @@ struct Reign {
 
 impl Trace<'_> {
     fn leadership_samples(&self, is_waiting_at_end: bool) -> BTreeMap<&'static str, Vec<u64>> {
-        let wins = Vec::from_iter(
-            (0..self.records.len())
-                .filter(|&position| self.records[position].what == RecordKind::Became(Role::Leader)),
-        );
+        let wins = self.wins();
         let ends = wins.iter().copied().skip(1).chain([self.records.len()]);
         let reigns = Vec::from_iter(wins.iter().zip(ends).map(|(&elected, end)| Reign { elected, end }));
         let first_candidacy = self.election_start(0..wins[0]).expect("the first leader was a candidate");
@@ -177,6 +185,21 @@ impl Trace<'_> {
             ("failover_time", self.times_until_known(&losses, &reigns, false)),
             ("replacement_time", self.times_until_known(&crashes, &reigns, true)),
         ])
+    }
+
+    /// The positions of the elections. One that late votes decide, while a later term has a leader, replaces no leader.
+    fn wins(&self) -> Vec<usize> {
+        let mut wins: Vec<usize> = Vec::new();
+        for (position, record) in self.records.iter().enumerate() {
+            let is_outdated = |latest: &usize| {
+                let Record { node, term, .. } = self.records[*latest];
+                record.term <= term && self.state(node, position) == (Role::Leader, term)
+            };
+            if record.what == RecordKind::Became(Role::Leader) && !wins.last().is_some_and(is_outdated) {
+                wins.push(position);
+            }
+        }
+        wins
     }
 
     fn candidacies(

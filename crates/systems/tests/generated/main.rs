@@ -1,0 +1,92 @@
+//! Generates scenario files that combine all features, and judges each run with oracles that share no code with the simulator.
+//!
+//! `SCENARIOS=50000` sets how many files are tried, and `FIRST_SCENARIO` the number of the first. A number always gives the
+//! same file. A failure counts the findings of each kind, and prints shrunk files for `whitewater run`.
+
+#![expect(clippy::wildcard_enum_match_arm, reason = "each oracle reads few kinds of actions and records")]
+
+/// Returns a `Finding` of this kind unless the condition is true.
+macro_rules! require {
+    ($condition:expr, $kind:expr, $($details:tt)+) => {
+        if !$condition {
+            return Err(crate::Finding { kind: $kind.to_string(), details: format!($($details)+) });
+        }
+    };
+}
+
+mod actions;
+mod coverage;
+mod faults;
+mod generator;
+mod measures;
+mod model;
+mod properties;
+#[path = "../simulations/measures/reference.rs"]
+mod reference;
+mod run;
+
+use crate::generator::scenario_files;
+use crate::run::Run;
+use proptest::strategy::{Strategy, ValueTree};
+use proptest::test_runner::{Config, RngSeed, TestRunner};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::panic::catch_unwind;
+
+const SAMPLE_SIZE: u64 = 800;
+const EXAMPLES_PER_KIND: usize = 2;
+
+struct Finding {
+    kind: String,
+    details: String,
+}
+
+fn generate(number: u64) -> impl ValueTree<Value = Value> {
+    let mut runner = TestRunner::new(Config { rng_seed: RngSeed::Fixed(number), ..Config::default() });
+    scenario_files().new_tree(&mut runner).expect("no file is rejected")
+}
+
+fn judge(file: &Value) -> Vec<Finding> {
+    let oracles = [properties::check, actions::check, faults::check, measures::check];
+    let findings = catch_unwind(|| {
+        let run = Run::of(file);
+        Vec::from_iter(oracles.iter().filter_map(|check| check(&run).err()))
+    });
+    findings.unwrap_or_else(|_| vec![Finding { kind: "panic".to_owned(), details: "see above".to_owned() }])
+}
+
+/// Describes the smallest file that still has a finding of this kind.
+fn shrink(number: u64, kind: &str) -> String {
+    let (mut tree, mut smallest) = (generate(number), (Value::Null, String::new()));
+    loop {
+        let file = tree.current();
+        // Removing a part that was not accepted changes nothing, and a run can be long.
+        if file != smallest.0
+            && let Some(finding) = judge(&file).into_iter().find(|finding| finding.kind == kind)
+        {
+            smallest = (file.clone(), finding.details);
+        }
+        let has_another = if file == smallest.0 { tree.simplify() } else { tree.complicate() };
+        if !has_another {
+            return format!("  scenario {number}: {}\n  {}\n", smallest.1, smallest.0);
+        }
+    }
+}
+
+#[test]
+fn generated_scenarios_do_what_they_say() {
+    let setting = |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
+    let first = setting("FIRST_SCENARIO", 0);
+    let mut numbers_by_kind = BTreeMap::<_, Vec<_>>::new();
+    for number in first..first + setting("SCENARIOS", SAMPLE_SIZE) {
+        for finding in judge(&generate(number).current()) {
+            numbers_by_kind.entry(finding.kind).or_default().push(number);
+        }
+    }
+    let mut report = String::new();
+    for (kind, numbers) in numbers_by_kind {
+        report += &format!("{kind}: {} scenarios\n", numbers.len());
+        report.extend(numbers.iter().take(EXAMPLES_PER_KIND).map(|number| shrink(*number, &kind)));
+    }
+    assert!(report.is_empty(), "\n{report}");
+}

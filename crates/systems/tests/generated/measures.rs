@@ -1,0 +1,57 @@
+//! The measures equal those that the reference computes from the trace.
+
+use crate::run::Run;
+use crate::{Finding, reference};
+use whitewater_check::observe::Role;
+use whitewater_scenario::internal::Measurements;
+use whitewater_scenario::measure::Histogram;
+use whitewater_scenario::plan::Action;
+use whitewater_sim::trace::RecordKind;
+
+/// Every file asks for these: five of its clients, and four of its leaders.
+pub(crate) const NAMES: [&str; 9] = [
+    "downtime",
+    "longest_outage",
+    "commit_latency",
+    "unavailability",
+    "throughput",
+    "leader_changes",
+    "election_time",
+    "failover_time",
+    "replacement_time",
+];
+
+pub(crate) fn check(run: &Run) -> Result<(), Finding> {
+    if !has_reference(run) {
+        return Ok(());
+    }
+    let expected = reference::samples(&run.plan, &run.verdict, run.outage_threshold, run.backs_off);
+    for (measure, histogram) in Measurements::of_run(&run.verdict.measures).histograms {
+        let Some(samples) = expected.get(measure.name()) else { continue };
+        let mut reference = Histogram::default();
+        samples.iter().for_each(|sample| reference.add(*sample));
+        let [actual, reference] =
+            [histogram, &reference].map(|it| (it.count(), it.sum(), it.min(), it.max()));
+        require!(actual == reference, format!("wrong {measure}"), "{actual:?}, not {reference:?}");
+    }
+    Ok(())
+}
+
+/// The reference knows a fixed set of several voters, one group of clients, and a start-up that no fault delays.
+fn has_reference(run: &Run) -> bool {
+    let Run { plan, verdict, .. } = run;
+    let first_election = verdict.trace.iter().find(|record| record.what == RecordKind::Became(Role::Leader));
+    let usual_start = run
+        .action_log()
+        .first()
+        .map_or(plan.run_for, crate::model::time_of)
+        .max(plan.timing.election_timeout_max);
+    let choices = plan.chaos.iter().flat_map(|rule| &rule.pick).map(|choice| &choice.act);
+    let mut actions = plan.timeline.iter().map(|entry| &entry.act).chain(choices);
+    plan.nodes > 1
+        && plan.initial_members().is_none()
+        && plan.clients.len() <= 1
+        && !actions.any(|action| matches!(action, Action::Request(..) | Action::Ask(..)))
+        && first_election.is_some_and(|election| election.time < usual_start.min(plan.run_for))
+        && verdict.violation.is_none()
+}

@@ -1,0 +1,88 @@
+//! A correct Raft violates no property under faults that Raft tolerates, and every run ends.
+
+use crate::Finding;
+use crate::run::Run;
+use whitewater_check::observe::Kind;
+use whitewater_check::property::Property;
+use whitewater_scenario::draws::Chance;
+use whitewater_scenario::plan::{Action, TrafficAction};
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, capacity_heading, keeps_useless_leader};
+use whitewater_sim::trace::RecordKind;
+
+pub(crate) fn check(run: &Run) -> Result<(), Finding> {
+    for result in run.verdict.unmet() {
+        require!(
+            result.kind() != ExpectationKind::Termination || multiplies_duplicates(run, &result.measured),
+            "the run does not end",
+            "{}",
+            result.measured
+        );
+    }
+    for failure in run.verdict.failures() {
+        let cause = run.details.causes.iter().find(|cause| cause.property() == failure.property);
+        let kind = format!("{} ({})", failure.property.name(), cause.map_or("", |cause| cause.text()));
+        require!(
+            is_outside_fault_model(run, failure.property)
+                || is_true_stall(run, &failure.facts[0].text)
+                || is_known_bug(run, &kind),
+            kind,
+            "{}",
+            failure.facts[0].text
+        );
+    }
+    Ok(())
+}
+
+fn is_outside_fault_model(run: &Run, property: Property) -> bool {
+    let has_action =
+        |is_match: fn(&Action) -> bool| run.action_log().iter().any(|entry| is_match(&entry.act));
+    let has_leases = run.plan.system.options.keys().any(|name| name.ends_with("lease_reads"));
+    let has_wrong_clock = run.plan.clock.drift_ppm > 0
+        || has_action(|action| matches!(action, Action::Drift(..) | Action::Jump(..)));
+    match property {
+        // Without `members`, the service API has no way to take a wiped node back.
+        Property::Progress if run.plan.system.name != "whitewater-service" => false,
+        // Leases rely on clocks (thesis §6.4.1).
+        Property::Linearizability | Property::FreshReads if has_leases && has_wrong_clock => true,
+        _ => has_action(Action::may_lose_state_undetected),
+    }
+}
+
+/// The leader of noraft answers every reply of a lagging follower, so duplicates can grow into a real storm.
+fn multiplies_duplicates(run: &Run, text: &str) -> bool {
+    run.plan.system.name == "noraft"
+        && text.starts_with("message storm")
+        && run.plan.network.all.duplicate != Chance::NEVER
+}
+
+/// A removed leader of noraft can keep the others from electing a new one; see reports/found/noraft.md.
+fn is_known_bug(run: &Run, kind: &str) -> bool {
+    run.plan.system.name == "noraft"
+        && kind == "progress (no leader; no node that could win requests votes; configurations differ)"
+}
+
+/// The stalls that are real, although the faults are in the model.
+fn is_true_stall(run: &Run, text: &str) -> bool {
+    // A node with this habit of Consul prefers its last leader, even one that gets no acknowledgements.
+    let is_sticky = run.plan.system.options.keys().any(|name| name.ends_with("sticky_leader"));
+    is_sticky && keeps_useless_leader(text) || capacity_heading(text).is_some() && has_slow_chunks(run)
+}
+
+/// The built-in node cannot finish a snapshot transfer if one chunk takes about an election timeout.
+fn has_slow_chunks(run: &Run) -> bool {
+    let Some(capacity) = &run.capacity else { return false };
+    let throttles = run.action_log().iter().filter_map(|logged| match logged.act {
+        Action::Traffic(TrafficAction::Throttle(throttle)) if logged.lasts.is_none() => throttle.link_rate,
+        _ => None,
+    });
+    let chunk_counts = run.plan.system.options.iter().filter(|(name, _)| name.ends_with("snapshot_pieces"));
+    let chunk_size = chunk_counts
+        .map(|(_, count)| capacity.state_size / count)
+        .fold(capacity.state_size.min(1 << 20), u64::max);
+    let has_transfer =
+        run.verdict.trace.iter().any(|record| record.what == RecordKind::Sent(Kind::InstallSnapshot));
+    has_transfer
+        && throttles
+            .chain(capacity.link_rate)
+            .any(|rate| chunk_size * 1_000_000_000 / rate >= run.plan.timing.election_timeout_min)
+}

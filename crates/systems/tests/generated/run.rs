@@ -1,0 +1,65 @@
+//! Runs a file, and keeps all that the oracles read.
+
+use serde_json::Value;
+use whitewater_check::types::Nanos;
+use whitewater_scenario::internal::ClientRetries;
+use whitewater_scenario::internal::{CapacityPlan, capacity_of, client_settings_of};
+use whitewater_scenario::plan::{Plan, TimelineEntry};
+use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::internal::RunDetails;
+use whitewater_sim::run::{Runner, Settings};
+use whitewater_sim::trace::{Record, RecordKind, TraceRetention};
+use whitewater_sim::verdict::Verdict;
+use whitewater_systems::SYSTEMS;
+
+/// A run with more events counts as hung.
+const MAX_EVENTS: u64 = 5_000_000;
+
+pub(crate) struct Run {
+    /// The file, with its random values drawn.
+    pub(crate) plan: Plan,
+    pub(crate) outage_threshold: Nanos,
+    pub(crate) backs_off: bool,
+    pub(crate) capacity: Option<CapacityPlan>,
+    pub(crate) verdict: Verdict,
+    pub(crate) details: RunDetails,
+}
+
+impl Run {
+    pub(crate) fn of(file: &Value) -> Self {
+        let scenario = Scenario::parse("generated.json", &file.to_string()).expect("the file is valid");
+        let plan = scenario.plan(file["seed"].as_u64().expect("every file has a seed"));
+        let keep = TraceRetention::All;
+        let settings =
+            Settings { keep, story: true, history: true, max_events: MAX_EVENTS, ..Settings::default() };
+        let mut runner = runner_for(&plan);
+        runner.keep_outlines();
+        let verdict = runner.run(plan.clone(), &settings).expect("the system accepts the file");
+        Self {
+            backs_off: client_settings_of(&plan).retries != ClientRetries::OnTimeout
+                || client_settings_of(&plan).geography.clients.iter().any(|place| place.node.is_some()),
+            outage_threshold: client_settings_of(&plan).outage_threshold,
+            capacity: capacity_of(&plan).cloned(),
+            plan: plan.without_annotations(),
+            verdict,
+            details: runner.take_details(),
+        }
+    }
+
+    /// The actions that ran, with their random choices made.
+    pub(crate) fn action_log(&self) -> &[TimelineEntry] {
+        &self.verdict.story.as_ref().expect("the run keeps its action log").acts
+    }
+
+    /// The trace before the recovery check.
+    pub(crate) fn scenario_records(&self) -> &[Record] {
+        let mut phases = self.verdict.trace.split(|record| record.what == RecordKind::Settling);
+        phases.next().expect("a split yields at least one part")
+    }
+}
+
+pub(crate) fn runner_for(plan: &Plan) -> Box<dyn Runner> {
+    let system =
+        SYSTEMS.iter().find(|system| system.name == plan.system.name).expect("the system is built in");
+    (system.runner)()
+}
