@@ -212,7 +212,7 @@ fn dispatch(
 fn getting_started_help(program: &str, systems: &[SystemEntry]) -> String {
     let suggestions = [
         ("run split-brain", "run a built-in scenario and draw it"),
-        ("fuzz campaign/small --seeds 200 --bug forgets-vote", "find and explain a planted bug"),
+        ("fuzz campaign/small --seeds 500 --bug forgets-vote", "find and explain a planted bug"),
         ("new my-first", "create your own scenario"),
         ("test", "run the whole test suite on the Raft that whitewater.toml names"),
         ("--help", "see all commands"),

@@ -41,7 +41,7 @@ pub(crate) const FAILING_SEED_BY_BUG: &[(&str, u64)] = &[
     ("forgets-log", 36),
     ("forgets-sessions-with-the-leader", 2),
     ("forgets-snapshot-term", 40),
-    ("forgets-vote", 152),
+    ("forgets-vote", 326),
     ("gives-up-on-followers", 1),
     ("half-is-a-majority-of-copies", 1),
     ("half-is-a-majority-of-votes", 1),

@@ -116,7 +116,7 @@ fn initial_disk_state_is_kept_only_if_the_failure_needs_it() {
 fn removing_one_two_or_all_faults_from_shrunk_run_avoids_the_violation() {
     let property = Property::LogMatching;
     let failing_case = FailingCase {
-        plan: failing_plan("keeps-conflicting-entries", property),
+        plan: failing_plan_from_seed(33, "keeps-conflicting-entries", property),
         property,
         runner: new_runner,
     };

@@ -229,8 +229,8 @@ fn explanation_of_lowered_commit_index_shows_the_earlier_commit() {
     let text = render_lines(&explain_seed(&load_scenario("campaign/small"), Some("commit-goes-back"), 1).1);
     let find_line = |needle: &str| text.iter().position(|line| line.contains(needle));
     let (commit_line, follower_commit_line) =
-        (find_line("n3 commits entry 5"), find_line("n2 learns from n3"));
-    let regression_line = find_line("n2 lowers commitIndex from 5 to 2");
+        (find_line("n3 commits entry 14"), find_line("n2 learns from n3"));
+    let regression_line = find_line("n2 lowers commitIndex from 14 to 0");
     assert!(
         commit_line.is_some() && commit_line < follower_commit_line && follower_commit_line < regression_line,
         "{text:#?}"

@@ -62,7 +62,7 @@ Exit codes:
 pub(super) const WHY_HELP: &str = "\
 Examples:
   whitewater why
-  whitewater why campaign/small --seed 152 --bug forgets-vote";
+  whitewater why campaign/small --seed 326 --bug forgets-vote";
 
 pub(super) const REPLAY_HELP: &str = "\
 Examples:

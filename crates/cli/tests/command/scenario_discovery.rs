@@ -25,7 +25,7 @@ fn assert_exit(folder: &Path, args: &[&str], expected_code: i32) -> (String, Str
 fn built_in_and_new_scenarios_run_in_an_empty_folder() {
     let folder = temp_dir("empty");
     let (report, _) =
-        assert_exit(&folder, &["run", "campaign/small", "--seeds", "200", "--bug", "forgets-vote"], 1);
+        assert_exit(&folder, &["run", "campaign/small", "--seeds", "500", "--bug", "forgets-vote"], 1);
     assert!(
         report.contains("FAIL two leaders in one term (election_safety")
             && report.contains("  breaks figure 2"),

@@ -173,7 +173,7 @@ const GOLDEN_DIGESTS: [(&str, &str, u64, u64); 13] = [
     ("campaign/default.json", "whitewater", 0, 0xa287_3c52_7713_5200),
     ("campaign/default.json", "whitewater", u64::MAX, 0x6c30_3b55_528d_775c),
     ("campaign/default.json", "noraft", 7, 0xb3cd_0891_a3fd_28e7),
-    ("campaign/snapshots.json", "whitewater", 3, 0x3b66_b152_a93a_b392),
+    ("campaign/snapshots.json", "whitewater", 3, 0x7884_e158_5a3d_47d3),
     ("campaign/membership.json", "whitewater", 1, 0x3e7c_93fa_fedd_14b2),
     ("campaign/membership.json", "whitewater", 2, 0x3f41_0676_9804_f3c7),
     ("campaign/production.json", "whitewater", 1, 0x9804_4b09_eed6_6c63),

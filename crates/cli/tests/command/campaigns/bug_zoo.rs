@@ -79,7 +79,7 @@ fn planted_bug_report_gives_the_size_of_the_shrunk_failing_run() {
     let shrunk_run = &json["bugs"][0]["shrunk"];
     assert_eq!(
         (&shrunk_run["seed"], &shrunk_run["property"]),
-        (&"1".into(), &"election_safety".into()),
+        (&"2".into(), &"election_safety".into()),
         "{shrunk_run}"
     );
     let step_count = |size_field: &str| shrunk_run[size_field]["steps"].as_u64().expect("it is a number");
@@ -139,7 +139,7 @@ fn stopping_at_first_detection_finds_the_same_violation_in_fewer_runs() {
         serde_json::from_slice::<Value>(&output.stdout).unwrap()["bugs"][0].take()
     };
     let (full_result, first_only_result) = (bug_result_with(""), bug_result_with("--first-only"));
-    assert_eq!((full_result["runs"].as_u64(), first_only_result["runs"].as_u64()), (Some(152), Some(1)));
+    assert_eq!((full_result["runs"].as_u64(), first_only_result["runs"].as_u64()), (Some(326), Some(1)));
     assert!(
         full_result["early"].is_object() && full_result["early"] == first_only_result["early"],
         "{first_only_result}"

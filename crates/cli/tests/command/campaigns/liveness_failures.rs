@@ -132,7 +132,7 @@ fn fuzzing_finds_the_membership_change_deadlock_in_the_noraft_library() {
     let printed = stdout(&output);
     assert_eq!(output.status.code(), Some(3), "{printed}");
     for expected in
-        ["5 -> 2 nodes", "(voters {n1}), which removes it", "steps down", "still uses joint voters"]
+        ["5 -> 2 nodes", "(voters {n2}), which removes it", "steps down", "still uses joint voters"]
     {
         assert!(printed.contains(expected), "{expected}: {printed}");
     }

@@ -31,7 +31,8 @@ fn failure_headings(text: &str) -> Vec<(&str, u32)> {
 fn passing_campaign_prints_detailed_statistics_only_when_verbose() {
     let folder = temp_dir_with("output-passing", &[("calm.json", FAULT_FREE_JSON)]);
     let header = "Testing built-in Raft on calm.json, seeds 1..20\nPASS calm  seeds 1..20\n";
-    let footer = "Simulated 70.44s: 33 elections won, 20 crashes, 0 partitions.\n\
+    let footer = "Simulated 70.44s: 33 elections won, 0 crashes, 0 partitions.\n\
+                  The recovery check added 20 crashes.\n\
                   Committed 662 commands; checked 16 properties in 9,057 steps.\n\
                   PASSED built-in Raft: 20 runs passed, 0 failed\n";
     assert_eq!(run_fuzz(&folder, "calm.json --seeds 20", 0), [header, footer].concat());
@@ -51,9 +52,9 @@ fn failures_are_printed_in_order_of_increasing_severity() {
     let mut expected = vec![
         ("progress", 17),
         ("commit_durability", 9),
-        ("monotonicity", 12),
+        ("monotonicity", 8),
         ("leader_completeness", 6),
-        ("acknowledged_means_kept", 50),
+        ("acknowledged_means_kept", 53),
     ];
     assert_eq!(failure_headings(&default_output), expected, "{default_output}");
     assert!(
@@ -86,12 +87,12 @@ fn failures_are_printed_in_order_of_increasing_severity() {
 fn failure_output_says_whether_it_shows_the_original_shrunk_or_saved_run() {
     let folder = temp_dir("output-origin");
     for (extra_args, expected_caption, last_step) in [
-        (" --no-shrink", "Seed 152. Steps of the original run:", "327"),
-        ("", "Seed 152, shrunk from 327 steps to 13. Steps of the shrunk run:", "13"),
-        (" --no-shrink", "Seed 152. Steps of the saved capsule:", "13"),
+        (" --no-shrink", "Seed 326. Steps of the original run:", "37"),
+        ("", "Seed 326, shrunk from 37 steps to 12. Steps of the shrunk run:", "12"),
+        (" --no-shrink", "Seed 326. Steps of the saved capsule:", "12"),
     ] {
         let text =
-            run_fuzz(&folder, &format!("campaign/small --seeds 152..152 --bug forgets-vote{extra_args}"), 1);
+            run_fuzz(&folder, &format!("campaign/small --seeds 326..326 --bug forgets-vote{extra_args}"), 1);
         assert!(text.contains(&format!("\n  {expected_caption}\n  step ")), "{expected_caption}: {text}");
         let last_row = text.lines().rfind(|line| line.contains("becomes leader")).unwrap();
         assert_eq!(last_row.split_whitespace().next(), Some(last_step), "{text}");
@@ -105,10 +106,10 @@ fn previously_saved_failure_is_printed_with_the_seed_that_found_it() {
     let fuzz_seed = |seed: u64| {
         run_fuzz(&folder, &format!("campaign/small --seed {seed} --bug forgets-vote --no-shrink"), 1)
     };
-    // Seed 326 fails in fewer steps than seed 152, so its run replaces the saved failure of seed 152
-    // and is kept when seed 152 runs again.
+    // Seed 587 fails in fewer steps than seed 326, so its run replaces the saved failure of seed 326
+    // and is kept when seed 326 runs again.
     for (seed, expected_caption) in
-        [(152, "Seed 152. "), (326, "Seed 326. "), (152, "Seed 326, saved earlier, ")]
+        [(326, "Seed 326. "), (587, "Seed 587. "), (326, "Seed 587, saved earlier, ")]
     {
         let text = fuzz_seed(seed);
         assert!(text.contains(&format!("\n  {expected_caption}")), "{expected_caption}: {text}");

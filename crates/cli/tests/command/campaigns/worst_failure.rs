@@ -24,7 +24,7 @@ fn commands_without_an_argument_take_the_failure_that_was_printed_last() {
     let project = project("default");
     // The most frequent failure of this campaign is not the worst one.
     let text = project
-        .run(&["fuzz", "campaign/small", "--seeds", "150..155", "--bug", "forgets-vote", "--no-shrink"], 1);
+        .run(&["fuzz", "campaign/small", "--seeds", "324..329", "--bug", "forgets-vote", "--no-shrink"], 1);
     let capsule = last_capsule(&text);
     assert!(capsule.contains("election-safety") && text.contains("persist_before_send"), "{text}");
     for command in ["why", "replay"] {

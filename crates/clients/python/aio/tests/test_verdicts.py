@@ -52,7 +52,7 @@ class Verdicts(unittest.TestCase):
             "SavesAfterSending": "persist_before_send",
             "Volatile": "no_persistence",
             "ForgetsTerm": "after a restart.*no_persistence",
-            "ForgetsLog": "acknowledged_means_kept|commit_durability",
+            "ForgetsLog": "leader_completeness.*from its own log breaks",
             "AcknowledgesEarly": "no node has committed it",
         }.items():
             with self.subTest(name):

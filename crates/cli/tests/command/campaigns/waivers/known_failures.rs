@@ -27,11 +27,11 @@ fn add_suggested_known_failures(folder: &Path, report: &str) {
 #[ignore = "slow"]
 fn known_failures_are_counted_but_do_not_fail_the_campaign() {
     let folder = create_project("known-pasted");
-    let fuzz_command = format!("fuzz {FORGETS_VOTE_ARGS} --seeds 149..152 --no-shrink");
+    let fuzz_command = format!("fuzz {FORGETS_VOTE_ARGS} --seeds 323..326 --no-shrink");
     add_suggested_known_failures(&folder, &assert_exit(1, &folder, &fuzz_command));
     let text = assert_exit(0, &folder, &format!("{fuzz_command} --fail-fast"));
     assert_contains(&text, "0 runs passed, 0 failed, 4 with known failures");
-    assert_contains(&text, "known failure ended 1 run, such as seed 152 of campaign/small");
+    assert_contains(&text, "known failure ended 1 run, such as seed 326 of campaign/small");
     assert!(!text.contains("no longer reproduces"), "{text}");
     for shard in 1..=2 {
         assert_exit(0, &folder, &format!("{fuzz_command} --shard {shard}/2 --report-dir shards/{shard}"));
@@ -42,7 +42,7 @@ fn known_failures_are_counted_but_do_not_fail_the_campaign() {
     };
     let merged_result = json_result_of("merge shards --report-dir merged");
     assert_eq!(merged_result["runs"]["known"], 4);
-    assert_eq!(merged_result, json_result_of(&format!("run {FORGETS_VOTE_ARGS} --seeds 149..152")));
+    assert_eq!(merged_result, json_result_of(&format!("run {FORGETS_VOTE_ARGS} --seeds 323..326")));
     let resume_command = format!("{fuzz_command} --resume --report-dir resumed");
     assert_exit(0, &folder, &resume_command);
     assert_eq!(merged_result, json_result_of(&resume_command));
@@ -53,11 +53,11 @@ fn known_failures_are_counted_but_do_not_fail_the_campaign() {
     assert_exit(1, &folder, &format!("{fuzz_command} --shard 2/2 --report-dir shards/2 --no-known-failures"));
     assert_contains(&assert_exit(2, &folder, "merge shards"), "the known failures differ");
     let strict_output =
-        assert_exit(1, &folder, &format!("run {FORGETS_VOTE_ARGS} --seed 152 --no-known-failures"));
+        assert_exit(1, &folder, &format!("run {FORGETS_VOTE_ARGS} --seed 326 --no-known-failures"));
     assert_exit(1, &folder, text_after_prefix(&strict_output, "  whitewater "));
     assert_contains(
-        &assert_exit(0, &folder, "run campaign/small --seed 152"),
-        "note: 5 known failures did not occur",
+        &assert_exit(0, &folder, "run campaign/small --seed 326"),
+        "note: 6 known failures did not occur",
     );
 }
 
@@ -68,7 +68,7 @@ fn a_known_failure_hides_no_other_failure_of_the_same_run() {
     add_suggested_known_failures(&folder, &assert_exit(1, &folder, "run calm.json --bug forgets-vote"));
     assert_exit(0, &folder, "run calm.json --bug forgets-vote");
     for (expected_code, run_args, heading) in [
-        (1, "campaign/small --seed 152 --bug forgets-vote", "(election_safety"),
+        (1, "campaign/small --seed 326 --bug forgets-vote", "(election_safety"),
         (1, "calm.json --seed 1 --bug forgets-log", "(persist_before_send"),
         (3, "calm.json --seed 1 --bug forgets-vote --set settle_within=1ms", "(progress"),
         (
@@ -96,7 +96,7 @@ fn known_violation_does_not_mask_the_same_violation_by_another_bug() {
     let folder = create_project("known-safety");
     add_suggested_known_failures(
         &folder,
-        &assert_exit(1, &folder, &format!("run {FORGETS_VOTE_ARGS} --seed 152")),
+        &assert_exit(1, &folder, &format!("run {FORGETS_VOTE_ARGS} --seed 326")),
     );
     let text = assert_exit(1, &folder, "run campaign/small --bug votes-twice --seeds 20");
     assert_contains(text_after_prefix(&text, "FAIL "), "(election_safety");
