@@ -69,7 +69,7 @@ pub(crate) fn shrunk_figure_8_page(page_name: &str) -> PathBuf {
         "fuzz",
         "scenarios/campaign/small.json",
         "--seeds",
-        "5132..5132",
+        "3240..3240",
         "--bug",
         "commits-older-term",
         "-q",
