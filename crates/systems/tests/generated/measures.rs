@@ -54,4 +54,5 @@ fn has_reference(run: &Run) -> bool {
         && !actions.any(|action| matches!(action, Action::Request(..) | Action::Ask(..)))
         && first_election.is_some_and(|election| election.time < usual_start.min(plan.run_for))
         && verdict.violation.is_none()
+        && verdict.time >= plan.run_for
 }

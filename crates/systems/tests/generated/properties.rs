@@ -1,11 +1,12 @@
 //! A correct Raft violates no property under faults that Raft tolerates, and every run ends.
 
 use crate::Finding;
+use crate::model::{Effect, Fault, faults_of};
 use crate::run::Run;
 use whitewater_check::observe::Kind;
 use whitewater_check::property::Property;
 use whitewater_scenario::draws::Chance;
-use whitewater_scenario::plan::{Action, TrafficAction};
+use whitewater_scenario::plan::{Action, Interference, TrafficAction};
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, capacity_heading, keeps_useless_leader};
 use whitewater_sim::trace::RecordKind;
 
@@ -43,16 +44,21 @@ fn is_outside_fault_model(run: &Run, property: Property) -> bool {
         // Without `members`, the service API has no way to take a wiped node back.
         Property::Progress if run.plan.system.name != "whitewater-service" => false,
         // Leases rely on clocks (thesis §6.4.1).
-        Property::Linearizability | Property::FreshReads if has_leases && has_wrong_clock => true,
+        Property::Linearizability | Property::FreshReads | Property::LogOrder
+            if has_leases && has_wrong_clock =>
+        {
+            true
+        }
         _ => has_action(Action::may_lose_state_undetected),
     }
 }
 
 /// The leader of noraft answers every reply of a lagging follower, so duplicates can grow into a real storm.
 fn multiplies_duplicates(run: &Run, text: &str) -> bool {
+    let duplicates = |fault: &Fault| matches!(fault.effect, Effect::Filter(_, Interference::Duplicate(_)));
     run.plan.system.name == "noraft"
         && text.starts_with("message storm")
-        && run.plan.network.all.duplicate != Chance::NEVER
+        && (run.plan.network.all.duplicate != Chance::NEVER || faults_of(run).iter().any(duplicates))
 }
 
 /// A removed leader of noraft can keep the others from electing a new one; see reports/found/noraft.md.
