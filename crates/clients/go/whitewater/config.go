@@ -28,6 +28,8 @@ type Config struct {
 	// DetectsOutdatedDisk is true if a node with an outdated disk calls Effects.Halt on the first message from a
 	// peer that saw its later state.
 	DetectsOutdatedDisk bool
+	// ReusesIDs is true if an empty node may take the ID of a removed one as soon as the removal is committed.
+	ReusesIDs bool
 	// MessageReferences enables Effects.Share, and makes SendRPC send a handle, which is faster. `explore` then does
 	// not compare messages by content.
 	MessageReferences bool
@@ -126,6 +128,9 @@ func (c *Config) declare(hello *line) {
 	}
 	if c.DetectsOutdatedDisk {
 		hello.truth("detects_outdated_disk", true)
+	}
+	if c.ReusesIDs {
+		hello.truth("reuses_ids", true)
 	}
 	if len(c.Quorums) > 0 {
 		hello.key("quorums")

@@ -204,10 +204,10 @@ func TestOperatorActions(t *testing.T) {
 			isReplacement = do.HasReplacementDisk()
 			return snapshotter{&recorder{}}
 		}},
-		config: Config{Snapshots: true, DetectsEmptyDisk: true, DetectsOutdatedDisk: true},
+		config: Config{Snapshots: true, DetectsEmptyDisk: true, DetectsOutdatedDisk: true, ReusesIDs: true},
 	}
 	_, got, _ := strings.Cut(string(c.answered([]byte(`{"hello":{"protocol":1}}`))), `"leases":false,`)
-	expect(t, got, `"snapshots":true,"detects_empty_disk":true,"detects_outdated_disk":true}`+"\n")
+	expect(t, got, `"snapshots":true,"detects_empty_disk":true,"detects_outdated_disk":true,"reuses_ids":true}`+"\n")
 	for field, want := range map[string]bool{``: false, `,"replacement_disk":true`: true} {
 		c.answered([]byte(`{"start":{"node":2,"voters":3` + field + `}}`))
 		if isReplacement != want {

@@ -66,11 +66,12 @@ final class ClientTest {
     static void testHelloHasOnlyWhatWasDeclared() {
         assertEquals(List.of("{'name':'p'}"), responses(new Program("p"), null, "{'hello':{'protocol':1}}"));
         Program program = new Program("p").version("1").options("a").transfer().leases().snapshots().detectsEmptyDisk()
-                .detectsOutdatedDisk().waive("w", "why").quorum(4, 3, 2).ownElectionTimer().indexOffset(2).skipsNoOps()
+                .detectsOutdatedDisk().reusesIds()
+                .waive("w", "why").quorum(4, 3, 2).ownElectionTimer().indexOffset(2).skipsNoOps()
                 .changeSteps().unsupportedChanges(Change.Unsupported.REUSE_ID).timeScale(20).objectsByReference()
                 .interleaveRuns();
         assertEquals(List.of("{'name':'p','version':'1','options':['a'],'transfer':true,'leases':true,'snapshots':true,"
-                + "'detects_empty_disk':true,'detects_outdated_disk':true,'waives':{'w':'why'},"
+                + "'detects_empty_disk':true,'detects_outdated_disk':true,'reuses_ids':true,'waives':{'w':'why'},"
                 + "'quorums':[{'commit':2,'election':3,'voters':4}],'election_timer':'own','index_offset':2,"
                 + "'skips_no_ops':true,'change_steps':true,'unsupported_changes':['reuse_id'],'time_scale':20,"
                 + "'message_references':true,'compiled':true,'slots':32}"),

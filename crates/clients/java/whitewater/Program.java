@@ -89,6 +89,11 @@ public final class Program {
         return declare("detects_outdated_disk", true);
     }
 
+    /** An empty node may take the ID of a removed one as soon as the removal is committed. */
+    public Program reusesIds() {
+        return declare("reuses_ids", true);
+    }
+
     /** The algorithm breaks this protocol invariant by design. */
     public Program waive(String property, String reason) {
         waivers.put(property, reason);

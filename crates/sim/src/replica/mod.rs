@@ -204,6 +204,9 @@ pub enum Ability {
     /// A leader paces what it sends, and keeps the entries that a follower needs after a snapshot. A cluster that
     /// does not keep up despite ample `capacity` then fails, where it would otherwise get a note.
     FlowControl,
+    /// An empty node may take the ID of a removed one as soon as the removal is committed, whatever messages are in
+    /// flight and however far other nodes lag. `replace_disk` then waits for nothing else.
+    ReusesIds,
 }
 
 /// Unless `S` is an external program, this is a constant, and costs nothing per step.

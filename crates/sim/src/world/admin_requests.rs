@@ -11,7 +11,7 @@ use crate::node::selection::pick_random_nodes;
 use crate::record::request_outcomes::{
     DiskReplacement, DiskReplacementWait, MembershipChangeRequest, PendingMembershipChange,
 };
-use crate::replica::System;
+use crate::replica::{Ability, System};
 use crate::world::World;
 use crate::world::faults::FollowUp;
 use crate::world::faults::applied::Applied;
@@ -187,7 +187,7 @@ impl<S: System> World<S> {
             None => "no node could take the request",
             Some(_) if !self.admin_targets_exist(action) => "no node matched the role that it names",
             Some(nodes)
-                if *request == AdminRequest::ReplaceDisk && self.includes_former_sole_voter(nodes) =>
+                if *request == AdminRequest::ReplaceDisk && self.could_elect_itself_when_empty(nodes) =>
             {
                 "the node was once the only voter and could elect itself with an empty disk; use `replace`"
             }
@@ -195,8 +195,9 @@ impl<S: System> World<S> {
         })
     }
 
-    fn includes_former_sole_voter(&self, nodes: u64) -> bool {
-        nodes_in_mask(nodes).any(|node| self.membership.committed_configs.was_sole_voter(node))
+    fn could_elect_itself_when_empty(&self, nodes: u64) -> bool {
+        nodes_in_mask(nodes & !self.systems.nodes_with(Ability::ReusesIds))
+            .any(|node| self.membership.committed_configs.was_sole_voter(node))
     }
 
     /// Sends a membership change to the leader, now or as soon as a leader is elected.
@@ -214,7 +215,7 @@ impl<S: System> World<S> {
     /// in its former role. Returns `None` if no voter would remain, or a wiped node could elect itself.
     fn replace_disks(&mut self, nodes: u64) -> Option<()> {
         let members = self.view().current_members();
-        if members.voters & !nodes == 0 || self.includes_former_sole_voter(nodes) {
+        if members.voters & !nodes == 0 || self.could_elect_itself_when_empty(nodes) {
             return None;
         }
         for node in nodes_in_mask(nodes) {
@@ -253,6 +254,8 @@ impl<S: System> World<S> {
         // Until its removal is committed, the node may be part of a quorum.
         if includes_node(committed_configs.members()) {
             Some(DiskReplacementWait::Removal)
+        } else if self.systems.nodes_with(Ability::ReusesIds) & node.bit() != 0 {
+            None
         } else if let Some(member) = nodes_in_mask(working_members).find(has_not_applied_removal) {
             Some(DiskReplacementWait::LaggingMember(member))
         } else if self.view().wipe_enables_stale_quorum(node) {
@@ -265,6 +268,22 @@ impl<S: System> World<S> {
                 .iter()
                 .any(|message| message.from == node)
                 .then_some(DiskReplacementWait::InFlightMessages)
+        }
+    }
+
+    /// Continues the disk replacements that have waited only for the configuration that was just committed.
+    #[cold]
+    pub(crate) fn continue_disk_replacements(&mut self) {
+        let free_ids = self.systems.nodes_with(Ability::ReusesIds)
+            & !self.membership.committed_configs.members().all_nodes();
+        for position in 0..self.admin_requests.pending_changes.len() {
+            let PendingMembershipChange { change_id, replacement_index, .. } =
+                self.admin_requests.pending_changes[position];
+            if replacement_index
+                .is_some_and(|index| self.admin_requests.disk_replacements[index].node.bit() & free_ids != 0)
+            {
+                self.schedule_follow_up(0, FollowUp::RetryMembershipChange(change_id));
+            }
         }
     }
 

@@ -609,6 +609,7 @@ impl<S: System> World<S> {
                 self.admin_requests.on_config_committed(self.membership.committed_configs.members());
                 environment.metrics.on_config_committed(self.membership.committed_configs.members());
                 environment.lost_state.on_config_committed(self.membership.committed_configs.members());
+                self.continue_disk_replacements();
             }
             if has_new_config && self.view().uses_uncommitted_config(node) {
                 self.observed_design.on_uncommitted_config(node, observation.role);

@@ -227,6 +227,7 @@ fn missing_ability_error(system_name: &str, ability: Ability, required_by: &Acti
         Ability::FlowControl => ("flow control", ""),
         Ability::Hibernates => ("hibernation", ""),
         Ability::Leases => ("lease reads", ""),
+        Ability::ReusesIds => ("the immediate reuse of an ID", ""),
         Ability::Members => ("membership changes without the option `members`", ""),
         Ability::Snapshots => ("on-demand snapshots", ""),
         Ability::DetectsEmptyDisk => ("detection of an empty disk", remedy),

@@ -132,6 +132,7 @@ impl ExternalProgram {
             (hello.snapshots, Ability::Snapshots),
             (hello.detects_empty_disk, Ability::DetectsEmptyDisk),
             (hello.detects_outdated_disk, Ability::DetectsOutdatedDisk),
+            (hello.reuses_ids, Ability::ReusesIds),
         ];
         let abilities =
             abilities.into_iter().filter(|(is_enabled, _)| *is_enabled).map(|(_, ability)| ability).collect();
@@ -184,7 +185,9 @@ impl ExternalProgram {
             index_offset: (index_offset > 0).then_some(index_offset),
             // Other programs may reject a field that they do not know.
             replacement_disk: effects.has_replacement_disk()
-                && (self.hello.detects_empty_disk || self.hello.detects_outdated_disk),
+                && (self.hello.detects_empty_disk
+                    || self.hello.detects_outdated_disk
+                    || self.hello.reuses_ids),
             sizes: effects
                 .sizes()
                 .filter(|_| self.hello.flow_control)

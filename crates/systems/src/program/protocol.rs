@@ -252,6 +252,9 @@ pub(super) struct Hello {
     /// Whether a node with an outdated disk halts on a message from a peer that saw its later state.
     #[serde(default)]
     pub(super) detects_outdated_disk: bool,
+    /// Whether an empty node may take an ID as soon as its removal is committed.
+    #[serde(default)]
+    pub(super) reuses_ids: bool,
     /// The protocol invariants that do not apply to this algorithm, each with the reason.
     #[serde(default)]
     pub(super) waives: BTreeMap<String, String>,
