@@ -169,7 +169,12 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             driver.drop_unused_snapshots(&self.node);
             let file = driver.snapshots.create_local_file().map_err(Error::Storage)?;
             let ticket = Ticket::default();
-            let work = Work::Write(driver.state_machine.freeze(), file, ticket.clone());
+            let work = Work::Write {
+                state: driver.state_machine.freeze(),
+                file,
+                buffer_bytes: self.settings.rules.write_buffer_bytes,
+                ticket: ticket.clone(),
+            };
             self.background_snapshot = Some(BackgroundSnapshot {
                 last_index,
                 last_term,

@@ -1,5 +1,6 @@
 //! The service's safety decisions, as a table, so that Whitewater can plant bugs in them. Not part of the stable API.
 
+use crate::service::stream::BUFFER_BYTES;
 use core::fmt;
 
 use crate::members::Members;
@@ -32,6 +33,8 @@ pub struct ServiceRules {
     /// Returns true if a node with the first number of snapshot files, and room for the second, deletes the unused
     /// ones without waiting for a task.
     pub has_too_many_files: fn(usize, usize) -> bool,
+    /// How much of a snapshot is collected for one append to its file.
+    pub write_buffer_bytes: usize,
 }
 
 impl ServiceRules {
@@ -52,6 +55,7 @@ impl ServiceRules {
         yields_to_other_cluster: |is_configured| !is_configured,
         is_task_lost: |is_dropped| is_dropped,
         has_too_many_files: |count, max_count| count > max_count,
+        write_buffer_bytes: BUFFER_BYTES,
     };
 
     pub(super) fn feature_rules<C>(&self) -> FeatureRules<C> {

@@ -10,7 +10,7 @@ use crate::service::error::BoxError;
 use crate::service::snapshot_files::{SnapshotFile, SnapshotFiles};
 
 /// The size of the reads and writes of snapshot files.
-const BUFFER_BYTES: usize = 1 << 20;
+pub(super) const BUFFER_BYTES: usize = 1 << 20;
 
 type WriteState = Box<dyn FnOnce(&mut SnapshotWriter<'_>) -> Result<(), BoxError> + Send + Sync>;
 
@@ -42,7 +42,7 @@ impl FrozenState {
     ///
     /// If the state cannot be serialized.
     pub fn into_bytes(self) -> Result<Vec<u8>, BoxError> {
-        let mut writer = SnapshotWriter { buffer: Vec::new(), file: None };
+        let mut writer = SnapshotWriter { buffer: Vec::new(), buffer_bytes: BUFFER_BYTES, file: None };
         self.write_to(&mut writer).map(|()| writer.buffer)
     }
 
@@ -51,8 +51,9 @@ impl FrozenState {
         self,
         files: &mut dyn SnapshotFiles,
         mut file: SnapshotFile,
+        buffer_bytes: usize,
     ) -> Result<SnapshotFile, BoxError> {
-        let mut writer = SnapshotWriter { buffer: Vec::new(), file: Some((files, &mut file)) };
+        let mut writer = SnapshotWriter { buffer: Vec::new(), buffer_bytes, file: Some((files, &mut file)) };
         self.write_to(&mut writer)?;
         let rest = writer.buffer;
         file.append(files, &rest)?;
@@ -63,6 +64,7 @@ impl FrozenState {
 /// Where a [`FrozenState`] is written to. It buffers, so small writes are cheap.
 pub struct SnapshotWriter<'a> {
     buffer: Vec<u8>,
+    buffer_bytes: usize,
     /// Without a file, everything stays in the buffer.
     file: Option<(&'a mut dyn SnapshotFiles, &'a mut SnapshotFile)>,
 }
@@ -75,9 +77,10 @@ impl SnapshotWriter<'_> {
     /// If the file cannot be written.
     pub fn write(&mut self, data: &[u8]) -> Result<(), BoxError> {
         // Split large data, so that it is never copied as a whole.
-        for part in data.chunks(BUFFER_BYTES) {
+        for part in data.chunks(self.buffer_bytes) {
             self.buffer.extend_from_slice(part);
-            if let Some((files, file)) = self.file.as_mut().filter(|_| self.buffer.len() >= BUFFER_BYTES) {
+            if let Some((files, file)) = self.file.as_mut().filter(|_| self.buffer.len() >= self.buffer_bytes)
+            {
                 file.append(*files, &self.buffer)?;
                 self.buffer.clear();
             }

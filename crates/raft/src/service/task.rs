@@ -22,7 +22,7 @@ pub struct Task {
 
 #[derive(Debug)]
 pub(super) enum Work {
-    Write(FrozenState, SnapshotFile, Ticket),
+    Write { state: FrozenState, file: SnapshotFile, buffer_bytes: usize, ticket: Ticket },
     Delete(Vec<u64>),
 }
 
@@ -41,8 +41,8 @@ impl Task {
     /// Does the work, which blocks for as long as it takes to write the whole state.
     pub fn run(mut self) -> TaskResult {
         TaskResult(match self.work {
-            Work::Write(state, file, ticket) => {
-                Outcome::Write(state.into_file(&mut *self.files, file), ticket)
+            Work::Write { state, file, buffer_bytes, ticket } => {
+                Outcome::Write(state.into_file(&mut *self.files, file, buffer_bytes), ticket)
             }
             Work::Delete(numbers) => {
                 Outcome::Delete(numbers.into_iter().try_for_each(|file| self.files.delete(file)))

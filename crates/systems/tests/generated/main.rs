@@ -80,6 +80,7 @@ fn generated_scenarios_do_what_they_say() {
     let mut numbers_by_kind = BTreeMap::<_, Vec<_>>::new();
     for number in first..first + setting("SCENARIOS", SAMPLE_SIZE) {
         for finding in judge(&generate(number).current()) {
+            println!("scenario {number}: {}", finding.kind);
             numbers_by_kind.entry(finding.kind).or_default().push(number);
         }
     }

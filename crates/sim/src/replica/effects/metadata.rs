@@ -2,6 +2,7 @@
 //! compacted entries that a node retains for slow followers.
 
 use super::{EffectHandling, Effects};
+use crate::node::disk::DiskCondition;
 use crate::node::disk::metadata::{Metadata, MetadataUpdate};
 use crate::node::process::DeferredEffect;
 use crate::replica::Replica;
@@ -69,6 +70,13 @@ impl<'w, R: Replica> Effects<'w, R> {
     #[must_use]
     pub fn has_replacement_disk(&self) -> bool {
         self.environment.processes[self.node.slot()].disk.is_replacement
+    }
+
+    /// Returns true while `fill_disk` or `fail_disk` applies to this node, for files that an adapter keeps itself.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_disk_faulty(&self) -> bool {
+        self.environment.processes[self.node.slot()].disk.condition != DiskCondition::Healthy
     }
 
     fn durable_metadata(&self) -> &Metadata {

@@ -128,7 +128,12 @@ impl StateMachine for RecordingStateMachine {
 
     fn freeze(&self) -> FrozenState {
         self.calls.get().push(Call::TakeSnapshot(self.sessions.snapshot()));
-        self.sessions.freeze()
+        let state = self.sessions.freeze();
+        FrozenState::new(|writer| {
+            // The error is lost, as it is when a `BufWriter` is dropped.
+            _ = state.write_to(writer);
+            Ok(())
+        })
     }
 
     fn restore_from(&mut self, reader: &mut SnapshotReader<'_>) -> Result<(), BoxError> {

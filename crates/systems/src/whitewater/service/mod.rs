@@ -15,7 +15,7 @@ mod workers;
 use crate::whitewater::habits::HABIT_NAMES;
 use crate::whitewater::options::{MIB, Options};
 use crate::whitewater::service::bugs::Bug;
-use crate::whitewater::service::calls::Calls;
+use crate::whitewater::service::calls::{Calls, Shared};
 use crate::whitewater::service::forced_recovery::Survivor;
 use crate::whitewater::service::machine::{MAX_COMMAND_BYTES, RecordingStateMachine, TYPICAL_SNAPSHOT_BYTES};
 use crate::whitewater::service::old_cluster::OldLeader;
@@ -23,6 +23,7 @@ use crate::whitewater::service::replay::Replay;
 use crate::whitewater::service::server::{ByteLimits, Server, node_clock};
 use crate::whitewater::service::storage::{RecordingStorage, recover_from_disk};
 use std::time::Duration;
+use whitewater_raft::service::rules::ServiceRules;
 use whitewater_raft::service::{self as raft, Builder, ClusterId, Members};
 use whitewater_scenario::draws::mix;
 use whitewater_scenario::internal::DISRUPTION_OPTION;
@@ -77,7 +78,7 @@ impl System for ServiceApiSystem {
 
         // A node that has stopped can only be replaced by a membership change.
         if has_identity && options.initial_voter_count > 0 {
-            abilities.extend([Ability::DetectsEmptyDisk, Ability::DetectsOutdatedDisk]);
+            abilities.extend([Ability::DetectsEmptyDisk, Ability::DetectsOutdatedDisk, Ability::ReusesIds]);
         }
         Ok(Self { options, has_identity, bug: bugs.first().copied(), abilities })
     }
@@ -94,9 +95,10 @@ impl System for ServiceApiSystem {
         let saved =
             recover_from_disk(&start_state, effects, Members::of(if is_bootstrap { &[] } else { founders }));
         let mut storage = RecordingStorage::new(calls.clone(), saved);
+        let append_fault = Shared::default();
         // Three nodes in four keep their snapshots in files, so that most clusters mix both kinds.
         if self.has_identity && !mix(start_state.luck, 0).is_multiple_of(4) {
-            storage = storage.with_files(effects, self.bug);
+            storage = storage.with_files(effects, append_fault.clone(), self.bug);
         }
         let survivor = (self.has_identity && mix(random, 0).is_multiple_of(STARTS_PER_FORCED_RECOVERY))
             .then(|| Survivor::recover(raft::NodeId(start_state.node.0), &mut storage, mix(random, 1)))
@@ -118,6 +120,7 @@ impl System for ServiceApiSystem {
             Replay::new(calls, start_state.snapshot),
             (options, limits),
             (old_leader, survivor),
+            append_fault,
             &start_state,
             effects,
         )
@@ -186,13 +189,14 @@ impl ServiceApiSystem {
             builder = builder
                 .snapshot_chunk_bytes(TYPICAL_SNAPSHOT_BYTES.div_ceil(options.chunks_per_snapshot as usize));
         }
-        if let Some(bug) = self.bug {
-            builder = builder.rules(bug.rules());
-        }
+        let mut rules = self.bug.map_or(ServiceRules::CORRECT, Bug::rules);
+        // Like a real snapshot, the small one here must take several appends.
+        rules.write_buffer_bytes = TYPICAL_SNAPSHOT_BYTES / 3;
         // Some scenarios deliberately use timings that the builder rejects. Use the nearest valid
         // heartbeat interval and election timeout range instead.
         let (min_timeout, max_timeout) = start_state.election_timeout;
         builder
+            .rules(rules)
             .seed(start_state.luck)
             .heartbeat(to_duration(start_state.heartbeat.min(min_timeout / 2)))
             .election_timeout(to_duration(min_timeout)..=to_duration(max_timeout.max(min_timeout + 1)))

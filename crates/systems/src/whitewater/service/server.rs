@@ -2,11 +2,12 @@
 
 use crate::whitewater::members::{to_membership, to_node_set};
 use crate::whitewater::options::Options;
+use crate::whitewater::service::calls::Shared;
 use crate::whitewater::service::forced_recovery::Survivor;
 use crate::whitewater::service::machine::{MAX_COMMAND_BYTES, RecordingStateMachine};
 use crate::whitewater::service::old_cluster::OldLeader;
 use crate::whitewater::service::replay::Replay;
-use crate::whitewater::service::storage::{RecordingStorage, to_sim_entry};
+use crate::whitewater::service::storage::{AppendFault, RecordingStorage, to_sim_entry};
 use crate::whitewater::service::workers::Workers;
 use crate::whitewater::{observe_node, wire};
 use std::collections::{BTreeMap, VecDeque};
@@ -72,6 +73,7 @@ pub(crate) struct Server {
     max_task_duration: Nanos,
     tasks: VecDeque<Task>,
     workers: Workers,
+    append_fault: Shared<AppendFault>,
     old_leader: Option<OldLeader>,
     survivor: Option<Survivor>,
     pending_requests: BTreeMap<RequestId, PendingRequest>,
@@ -98,6 +100,7 @@ impl Replica for Server {
                 if let Some(survivor) = &mut self.survivor {
                     survivor.receive(envelope.clone());
                 }
+                self.prepare_append_fault(effects);
                 self.raft.receive(now, envelope.clone()).inspect_err(|error| {
                     // The simulator lets any empty node halt. The service promises more.
                     let is_unconfirmed = matches!(error, Error::EmptyStorage { .. }) && !is_from_leader;
@@ -108,21 +111,22 @@ impl Replica for Server {
             Event::DiskFailed => return effects.halt(),
             Event::Message { .. } | Event::Durable(_) => Ok(()),
         };
-        match result {
-            Ok(()) => self.run_until_idle(effects),
-            Err(error @ (Error::EmptyStorage { .. } | Error::OutdatedStorage { .. })) => {
-                effects.log(error);
-                effects.halt();
-            }
-            Err(error) => panic!("{error}"),
+        if self.survives(result, effects) {
+            self.run_until_idle(effects);
         }
     }
 
     fn timer(&mut self, timer_id: u8, effects: &mut Effects<'_, Self>) {
         if timer_id == TASK_TIMER_ID {
+            self.prepare_append_fault(effects);
             if let Some((time, result)) = self.workers.run_next(&mut self.tasks, node_clock(effects)) {
-                self.raft.finish_task(time, result).unwrap_or_else(|error| panic!("{error}"));
+                let result = self.raft.finish_task(time, result);
+                if !self.survives(result, effects) {
+                    return;
+                }
             }
+            // The node cannot know of an error in a result that was lost.
+            *self.append_fault.get() = AppendFault::None;
             self.schedule_next_task(effects);
         }
         self.run_until_idle(effects);
@@ -181,6 +185,7 @@ impl Server {
         replay: Replay,
         (options, limits): (Options, ByteLimits),
         (old_leader, survivor): (Option<OldLeader>, Option<Survivor>),
+        append_fault: Shared<AppendFault>,
         start_state: &StartState<'_>,
         effects: &mut Effects<'_, Self>,
     ) -> Self {
@@ -193,6 +198,7 @@ impl Server {
             max_task_duration: start_state.heartbeat.max(1),
             tasks: VecDeque::new(),
             workers: Workers::default(),
+            append_fault,
             old_leader,
             survivor,
             pending_requests: BTreeMap::new(),
@@ -200,6 +206,26 @@ impl Server {
         };
         server.run_until_idle(effects);
         server
+    }
+
+    fn prepare_append_fault(&self, effects: &Effects<'_, Self>) {
+        if effects.is_disk_faulty() {
+            *self.append_fault.get() = AppendFault::Due;
+        }
+    }
+
+    /// Judges the result of a call, and halts the node if it has stopped for a good reason.
+    fn survives(&self, result: Result<(), Error>, effects: &mut Effects<'_, Self>) -> bool {
+        let has_failed_append = std::mem::take(&mut *self.append_fault.get()) == AppendFault::Occurred;
+        let Err(error) = result else {
+            assert!(!has_failed_append, "the node continues after a failed write to a snapshot file");
+            return true;
+        };
+        let has_lost_state = matches!(error, Error::EmptyStorage { .. } | Error::OutdatedStorage { .. });
+        assert!(has_lost_state || has_failed_append && error.is_fatal(), "{error}");
+        effects.log(error);
+        effects.halt();
+        false
     }
 
     fn handle_request(&mut self, command: Command, read_only: bool, effects: &mut Effects<'_, Self>) {

@@ -28,11 +28,21 @@ pub(super) struct RecordingStorage {
     files: Option<RecordingFiles>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct RecordingFiles {
     calls: Calls,
     contents: Shared<BTreeMap<u64, Vec<u8>>>,
+    fault: Shared<AppendFault>,
     bug: Option<Bug>,
+}
+
+/// On a faulty disk, one append to a snapshot file stops halfway. Later ones succeed, as when space has been freed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum AppendFault {
+    #[default]
+    None,
+    Due,
+    Occurred,
 }
 
 impl RecordingStorage {
@@ -41,8 +51,13 @@ impl RecordingStorage {
     }
 
     /// Adds the snapshot files that are on the simulated disk.
-    pub(super) fn with_files(self, effects: &Effects<'_, impl Replica>, bug: Option<Bug>) -> Self {
-        let files = RecordingFiles { calls: self.calls.clone(), contents: Shared::default(), bug };
+    pub(super) fn with_files(
+        self,
+        effects: &Effects<'_, impl Replica>,
+        fault: Shared<AppendFault>,
+        bug: Option<Bug>,
+    ) -> Self {
+        let files = RecordingFiles { calls: self.calls.clone(), contents: Shared::default(), fault, bug };
         let stored_files =
             effects.stored_values().filter_map(|(name, data)| Some((name.parse().ok()?, data.to_vec())));
         files.contents.get().extend(stored_files);
@@ -51,7 +66,7 @@ impl RecordingStorage {
 
     /// Returns a copy of the snapshot files, whose changes do not reach the simulated disk.
     pub(super) fn copy_files(&self) -> Option<RecordingFiles> {
-        let copy = RecordingFiles { calls: Calls::default(), contents: Shared::default(), bug: None };
+        let copy = RecordingFiles::default();
         copy.contents.get().clone_from(&self.files.as_ref()?.contents.get());
         Some(copy)
     }
@@ -100,7 +115,13 @@ impl SnapshotFiles for RecordingFiles {
             // The name becomes durable with the next write to the log, so a crash can leave the file without its data.
             self.calls.get().push(Call::SetFile(file, Some(Vec::new())));
         }
-        contents.entry(file).or_default().extend(data);
+        let (content, mut fault) = (contents.entry(file).or_default(), self.fault.get());
+        if *fault == AppendFault::Due && !data.is_empty() {
+            *fault = AppendFault::Occurred;
+            content.extend(&data[..data.len() / 2]);
+            return Err(format!("snapshot file {file} was written only in part").into());
+        }
+        content.extend(data);
         Ok(())
     }
 
