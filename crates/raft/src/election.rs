@@ -10,8 +10,11 @@ use crate::types::{NodeId, Role};
 impl<C: Clone> Node<C> {
     /// Starts an election (§5.2): increments the term, votes for itself, and requests votes. The vote is
     /// durable before any message is sent. The election timer restarts in case of a split vote.
-    /// `is_transfer` marks an election that the leader requested with TimeoutNow.
+    /// `is_transfer` marks an election that the leader requested with TimeoutNow. Does nothing if this node is not eligible.
     pub(crate) fn campaign(&mut self, is_transfer: bool, out: &mut impl Effects<C>) {
+        if !self.may_campaign(is_transfer) {
+            return;
+        }
         // If this node was transferring leadership, report the transfer as failed: the target has not taken
         // over.
         self.end_transfer(None, out);
@@ -56,7 +59,8 @@ impl<C: Clone> Node<C> {
         let view = self.rule_view(from, message);
         // Grant at most one vote per term (§5.2), and only to a candidate whose log is at least as
         // up-to-date, so that every leader has all committed entries (§5.4.1).
-        let granted = (self.rules.grant_vote)(&view) && (self.rules.log_up_to_date)(&view);
+        let granted =
+            (self.rules.grant_vote)(&view) && (self.rules.log_up_to_date)(&view) && self.may_grant(message);
         if granted {
             self.state.voted_for = Some(from);
         }

@@ -31,7 +31,7 @@ pub struct Features {
     pub max_in_flight: u64,
     /// Protects slow links and slow followers. Heartbeats repeat no data: a leader resends only what the follower's
     /// replies show to be missing. It compacts its log on time, but keeps in memory the entries that followers
-    /// still need.
+    /// still need. A node that knows that it lacks committed entries starts no election.
     pub flow_control: bool,
     /// The size of unacknowledged entries from which a follower is sent no more. 0 means no limit. See
     /// [`Effects::log_bytes`](crate::effects::Effects::log_bytes).
@@ -41,6 +41,10 @@ pub struct Features {
     /// Enables membership changes (§6). A node that does not start as a voter knows no peers until a
     /// leader sends it the log. Enable `check_quorum` too: a removed node may not know of its removal, and
     /// then deposes one leader after another (thesis §4.2.3).
+    ///
+    /// **Never give an empty node an ID that the cluster has used before.** While it catches up, it passes through the
+    /// configurations in which that ID is a voter, and can elect a leader that lacks committed entries. Only a
+    /// [`Builder::member`](crate::service::Builder::member) can take an old ID.
     pub members: bool,
     /// Enables single-node changes (thesis §4.1): one voter is added or removed without joint consensus.
     pub single_changes: bool,
@@ -49,7 +53,8 @@ pub struct Features {
     ///
     /// This restores replication, not safety. A wiped voter has forgotten its vote and its entries, so it can
     /// vote twice in a term or elect a leader that lacks committed entries, and automatic repair hides the
-    /// loss from the operator. The safe procedure is to remove the node and add it again as a learner.
+    /// loss from the operator. The safe procedure is to remove the node, and to add a learner with a **new ID**; see
+    /// [`members`](Self::members).
     pub recover_wiped: bool,
     /// The min election timeout of the cluster.
     pub election_timeout_min: Time,

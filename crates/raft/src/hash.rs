@@ -3,6 +3,7 @@
 
 use core::hash::{Hash, Hasher};
 
+use crate::eligibility::RequiredLog;
 use crate::node::Node;
 use crate::state::State;
 use crate::types::Role;
@@ -13,6 +14,7 @@ impl<C: Hash> Hash for Node<C> {
             state,
             disk,
             last_contact,
+            required_log,
             granted_pre_votes: pre_votes,
             transfer,
             learner_catch_up_round: catch_up_round,
@@ -48,6 +50,9 @@ impl<C: Hash> Hash for Node<C> {
             own_slot,
         )
             .hash(hasher);
+        if *required_log != RequiredLog::default() {
+            required_log.hash(hasher);
+        }
         if let Some(round) = catch_up_round {
             round.hash(hasher);
         }

@@ -215,6 +215,7 @@ mod compat;
 mod disk;
 pub mod effects;
 mod election;
+mod eligibility;
 pub mod features;
 mod flow_control;
 mod follower;

@@ -28,10 +28,11 @@ impl<C: Clone> Node<C> {
     /// thesis's rules, the request does not reset the receiver's election timer.
     pub(crate) fn receive_pre_vote(&self, from: NodeId, message: &Message<'_, C>, out: &mut impl Effects<C>) {
         // Nothing is persisted, because a pre-vote changes neither the term nor the vote (thesis §9.6).
-        let granted = (self.rules.grant_pre_vote)(
-            &self.rule_view(from, message),
-            self.has_active_leader() || self.sticks_to_leader(from),
-        );
+        let granted = self.may_grant(message)
+            && (self.rules.grant_pre_vote)(
+                &self.rule_view(from, message),
+                self.has_active_leader() || self.sticks_to_leader(from),
+            );
         let reply = Extension::PreVoteReply { asked_in: message.term, granted };
         self.send_extension(from, reply, out);
         self.maybe_reset_election_timer(from, message, false, out);

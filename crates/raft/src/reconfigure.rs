@@ -43,6 +43,8 @@ impl<C: Clone> Node<C> {
     /// If they are already the members, returns the index of the current configuration. The change is
     /// complete when [`Node::committed_members`] returns them.
     ///
+    /// **Never add an empty node under an ID that was used before**; see [`Features::members`](crate::features::Features::members).
+    ///
     /// # Errors
     ///
     /// If this node cannot begin the change now; [`MembershipError`] says why.
@@ -298,15 +300,6 @@ impl<C: Clone> Node<C> {
         (self.state.voters, self.state.progress) = (nodes, progress);
         // The sorted node list was rebuilt, so this node's position in the list may have changed.
         self.own_member_slot = self.state.slot(self.state.id).unwrap_or(0);
-    }
-
-    /// Returns true if this node may start an election.
-    pub(crate) fn may_campaign(&self) -> bool {
-        !self.features.members
-            || (self.rules.may_stand)(
-                &self.state,
-                self.config_history.configs_in_effect_from(self.state.commit_index),
-            )
     }
 
     /// Returns true if these nodes are a quorum. `quorum_size` maps a voter count to its quorum size.

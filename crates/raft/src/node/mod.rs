@@ -15,6 +15,7 @@ use core::slice;
 use crate::catch_up::SnapshotTransfers;
 use crate::disk::DiskState;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
+use crate::eligibility::RequiredLog;
 use crate::features::{
     Features, LastContact, LeadershipTransfer, LearnerCatchUpRound, OwedAcknowledgement, ReadIndexState, Time,
 };
@@ -45,6 +46,7 @@ pub struct Node<C> {
     /// The latest clock reading from the driver.
     pub(crate) now: Time,
     pub(crate) last_contact: LastContact,
+    pub(crate) required_log: RequiredLog,
     /// The nodes that have granted a pre-vote for the next term, starting with this node itself.
     pub(crate) granted_pre_votes: Vec<NodeId>,
     pub(crate) transfer: Option<LeadershipTransfer>,
@@ -148,6 +150,7 @@ impl<C: Clone> Node<C> {
             features,
             now,
             last_contact,
+            required_log: RequiredLog::default(),
             granted_pre_votes: Vec::new(),
             transfer: None,
             learner_catch_up_round: None,
@@ -197,10 +200,10 @@ impl<C: Clone> Node<C> {
             Role::Follower | Role::Candidate if self.features.check_quorum && self.has_active_leader() => {
                 out.set_timer(Timer::Election, Reason::HeardLeader);
             }
-            // Learners and removed nodes do not start elections.
-            Role::Follower | Role::Candidate if !self.may_campaign() => {
-                // It may have been promoted without knowing it, and then its vote is needed.
-                if self.features.habits.sticky_leader {
+            // Learners, removed nodes and nodes that lack required entries do not start elections.
+            Role::Follower | Role::Candidate if !self.may_campaign(false) => {
+                // Its vote may be needed, even that of a learner, which may have been promoted without knowing it.
+                if self.features.habits.sticky_leader || !self.has_required_log() {
                     self.state.leader = None;
                 }
                 out.set_timer(Timer::Election, Reason::Started);
@@ -257,7 +260,8 @@ impl<C: Clone> Node<C> {
         match (self.state.role, message.body) {
             (_, Body::Extension(extension)) => self.receive_extension(from, &message, extension, out),
             (_, Body::RequestVote { .. }) => self.receive_request_vote(from, &message, out),
-            (_, Body::AppendEntries { prev_log_index, entries, .. }) => {
+            (_, Body::AppendEntries { prev_log_index, entries, leader_commit, .. }) => {
+                self.note_committed(leader_commit);
                 self.receive_append_entries(from, &message, (prev_log_index, entries), out);
             }
             (_, Body::InstallSnapshot(snapshot)) => {

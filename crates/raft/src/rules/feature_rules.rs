@@ -8,7 +8,7 @@ use super::reads::{counts_for_reads, round_start};
 use crate::features::Time;
 use crate::members::{Members, NodeSet};
 use crate::state::State;
-use crate::types::{NodeId, Snapshot};
+use crate::types::{Index, NodeId, Snapshot, Term};
 
 /// Further decisions about reads, pre-votes, snapshots and membership. Copy [`FeatureRules::THESIS`], replace
 /// a field, and pass the result to [`Node::set_feature_rules`](crate::node::Node::set_feature_rules).
@@ -45,6 +45,13 @@ pub struct FeatureRules<C> {
     /// installed snapshot and the one that it replaces.
     #[doc(hidden)]
     pub snapshot_after_install: fn(Snapshot, Snapshot) -> Snapshot,
+    /// Returns true if a node may vote for a log that ends at the first position, given the position at which the
+    /// leader's log ended when the node was admitted.
+    #[doc(hidden)]
+    pub may_vote_for: fn((Term, Index), (Term, Index)) -> bool,
+    /// Returns true if a node starts an election only with a log for which it may vote, given whether this is a transfer.
+    #[doc(hidden)]
+    pub checks_own_log: fn(bool) -> bool,
 }
 
 impl<C> FeatureRules<C> {
@@ -61,6 +68,10 @@ impl<C> FeatureRules<C> {
         retains_entries: |is_catching_up, is_responsive| is_catching_up || is_responsive,
         peers_after_rollback: |restored, _| restored,
         snapshot_after_install: |installed, _| installed,
+        // An earlier node with this ID may have acknowledged any entry of that log (§5.4.1).
+        may_vote_for: |candidate_log, log_at_admission| candidate_log >= log_at_admission,
+        // The leader has checked its target's log, but a late TimeoutNow can reach the target's replacement.
+        checks_own_log: |_| true,
     };
 }
 

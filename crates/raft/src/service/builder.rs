@@ -69,8 +69,11 @@ impl Builder {
         Self { voters: Some(voters.into_iter().collect()), ..Self::joining(id) }
     }
 
-    /// A node for a cluster that was started with [`Builder::new`]. The leader must add it. If it replaces a node that
-    /// has lost its storage, start it only after the removal of that node is done.
+    /// A node for a cluster that was started with [`Builder::new`]. The leader must add it.
+    ///
+    /// **Never give it an ID that the cluster has used before**, even if that node was removed. While it catches up, it
+    /// could vote in the old node's place, and acknowledged commands would be lost. Only a [`Builder::member`] can take
+    /// an old ID.
     pub fn joining(id: NodeId) -> Self {
         Self {
             id,

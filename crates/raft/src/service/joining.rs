@@ -82,7 +82,9 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     fn create_identity(&mut self, metadata: Metadata, members: Members) {
         let snapshot = SavedSnapshot::new(self.id(), (0, 0), members, Vec::new());
         self.driver.report(Event::Joined(metadata.cluster));
-        self.driver.persistence.identity = Some(Identity::new(metadata, self.run_id(), self.settings.rules));
+        let identity = Identity::new(metadata, self.run_id(), self.settings.rules);
+        self.node.required_log.at_admission = identity.log_at_admission();
+        self.driver.persistence.identity = Some(identity);
         self.driver.run_unless_stopped(|driver| {
             driver.persistence.write(Update::new().with_snapshot(&snapshot), None)?;
             driver.persistence.reload().map(drop)

@@ -56,7 +56,7 @@ use alloc::format;
 use core::fmt;
 use core::time::Duration;
 
-use crate::effects::{Effects, Reason, Timer};
+use crate::effects::Effects;
 use crate::features::Time;
 use crate::message::{Body, Extension, Message};
 use crate::node::Node;
@@ -138,7 +138,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 raft.node.heartbeat_timeout(&mut raft.driver);
                 raft.save_versions_when_idle();
             }
-            Role::Follower | Role::Candidate => raft.election_timeout(),
+            Role::Follower | Role::Candidate => raft.node.election_timeout(&mut raft.driver),
         })
     }
 
@@ -252,24 +252,14 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         })
     }
 
-    /// Starts an election now, unless this node leads, or has restarted or heard from a leader within the min election
-    /// timeout.
+    /// Starts an election now, unless this node leads, is no voter, knows that it lacks committed entries, or has restarted or
+    /// heard from a leader within the min election timeout.
     ///
     /// # Errors
     ///
     /// [`Error::ClockWentBack`], or a [fatal](Error::is_fatal) error.
     pub fn campaign(&mut self, now: Duration) -> Result<(), Error> {
-        self.step(now, Self::election_timeout)
-    }
-
-    fn election_timeout(&mut self) {
-        let log_end = (self.node.log().last_term(), self.node.log().last_index());
-        // A node that is catching up may have a configuration in which its predecessor with the same ID is a voter.
-        if self.driver.persistence.identity.as_ref().is_none_or(|identity| identity.may_vote_for(log_end)) {
-            self.node.election_timeout(&mut self.driver);
-        } else {
-            self.driver.set_timer(Timer::Election, Reason::Started);
-        }
+        self.step(now, |raft| raft.node.election_timeout(&mut raft.driver))
     }
 
     /// Returns the next output. A leader syncs its new entries once the messages with them have been taken (thesis

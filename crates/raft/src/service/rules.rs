@@ -21,6 +21,8 @@ pub struct ServiceRules {
     /// Returns true if a node may vote for a log that ends at the first position, given the position at which the
     /// leader's log ended when the node was admitted.
     pub may_vote_for: fn((Term, Index), (Term, Index)) -> bool,
+    /// Returns true if `may_vote_for` applies to a node's own election, given whether that is a transfer.
+    pub checks_own_log: fn(bool) -> bool,
     /// Returns true if a storage with the first number of writes contains the write with the second number.
     /// The flag says whether the same run of the process made that write in both.
     pub contains_write: fn(u64, u64, bool) -> bool,
@@ -45,8 +47,8 @@ impl ServiceRules {
 
         // A learner has made no promise that the cluster relies on.
         admits: |members, node| members.learners.contains(node),
-        // An earlier node with this ID may have acknowledged any entry of that log (§5.4.1).
-        may_vote_for: |candidate_log, log_at_admission| candidate_log >= log_at_admission,
+        may_vote_for: FeatureRules::<()>::THESIS.may_vote_for,
+        checks_own_log: FeatureRules::<()>::THESIS.checks_own_log,
         // A node that restarts from a backup reuses the numbers of the lost writes.
         contains_write: |write_count, write, is_same_run| write <= write_count && is_same_run,
         // The others may have missed its removal, and an empty node is safe.
@@ -61,7 +63,14 @@ impl ServiceRules {
     pub(super) fn feature_rules<C>(&self) -> FeatureRules<C> {
         let FeatureRules { heartbeat_repeats_entries, resends_chunk, retains_entries, .. } =
             self.flow_control;
-        FeatureRules { heartbeat_repeats_entries, resends_chunk, retains_entries, ..FeatureRules::THESIS }
+        FeatureRules {
+            heartbeat_repeats_entries,
+            resends_chunk,
+            retains_entries,
+            may_vote_for: self.may_vote_for,
+            checks_own_log: self.checks_own_log,
+            ..FeatureRules::THESIS
+        }
     }
 }
 

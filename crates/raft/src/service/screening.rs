@@ -67,11 +67,10 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             self.driver.stop(Error::OutdatedStorage { reported_by: from });
             return Ok(false);
         }
-        // A node of an earlier term, or with a shorter log, may take this node for its predecessor with the same ID.
+        // A node of an earlier term may take this node for its predecessor with the same ID.
         // A reply to a pre-vote is not binding, and keeps its sender's term: dropping it could prevent every election.
         let is_pre_vote_reply = matches!(message.body, Body::Extension(Extension::PreVoteReply { .. }));
-        let concerns_this_node = (message.term >= identity.admission_term() || is_pre_vote_reply)
-            && message.body.candidate_log().is_none_or(|log_end| identity.may_vote_for(log_end));
+        let concerns_this_node = message.term >= identity.admission_term() || is_pre_vote_reply;
         let is_raft_message = !matches!(message.body, Body::Extension(Extension::StorageCheck));
         if self.observe_version(from, sender) == SenderStorage::Outdated {
             // The stamp of the reply stops the sender. A reply to a check could be answered in turn, endlessly.

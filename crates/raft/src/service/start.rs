@@ -140,6 +140,9 @@ impl Builder {
         let rules = if is_restart { Rules { heard_before: |_| true, ..Rules::PAPER } } else { Rules::PAPER };
         let mut node = Node::start_with(features, driver.timers.now, config, rules, stored, driver);
         node.set_feature_rules(self.rules.feature_rules());
+        if let Some(identity) = &driver.persistence.identity {
+            node.required_log.at_admission = identity.log_at_admission();
+        }
         node
     }
 

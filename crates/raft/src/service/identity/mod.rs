@@ -119,9 +119,9 @@ impl Identity {
         }
     }
 
-    /// Returns true if this node may vote for a log that ends at this position, its own included.
-    pub(super) fn may_vote_for(&self, log_end: (Term, Index)) -> bool {
-        (self.rules.may_vote_for)(log_end, (self.admission_term(), self.metadata.admission_index))
+    /// Where the leader's log ended when it admitted this node.
+    pub(super) fn log_at_admission(&self) -> (Term, Index) {
+        (self.admission_term(), self.metadata.admission_index)
     }
 
     pub(super) fn admission_term(&self) -> Term {

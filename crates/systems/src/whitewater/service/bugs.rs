@@ -19,6 +19,8 @@ pub(super) enum Bug {
     BootstrapsEmptyDisk,
     /// A node that was admitted again votes before it has the log.
     VotesBeforeCatchingUp,
+    /// A node that was admitted again obeys a TimeoutNow that was sent to its predecessor, before it has the log.
+    TakesOverBeforeCatchingUp,
     /// A node never compares its storage with what its peers have seen.
     IgnoresLostWrites,
     /// A node compares only the number of its writes, which it reuses after a restore.
@@ -39,7 +41,7 @@ pub(super) enum Bug {
     TrustsOutdatedConfiguration,
 }
 
-const BUGS: [(&str, Bug); 16] = [
+const BUGS: [(&str, Bug); 17] = [
     ("refuses-writes-during-transfer", Bug::RefusesWritesDuringTransfer),
     ("heartbeats-repeat-chunks", Bug::HeartbeatsRepeatChunks),
     ("heartbeats-repeat-entries", Bug::HeartbeatsRepeatEntries),
@@ -47,6 +49,7 @@ const BUGS: [(&str, Bug); 16] = [
     ("admits-empty-voter", Bug::AdmitsEmptyVoter),
     ("bootstraps-empty-disk", Bug::BootstrapsEmptyDisk),
     ("votes-before-catching-up", Bug::VotesBeforeCatchingUp),
+    ("takes-over-before-catching-up", Bug::TakesOverBeforeCatchingUp),
     ("ignores-lost-writes", Bug::IgnoresLostWrites),
     ("compares-only-write-counts", Bug::ComparesOnlyWriteCounts),
     ("skips-snapshot-file-sync", Bug::SkipsSnapshotFileSync),
@@ -77,6 +80,7 @@ impl Bug {
             }
             Self::AdmitsEmptyVoter => rules.admits = |members, node| members.all_nodes().contains(node),
             Self::VotesBeforeCatchingUp => rules.may_vote_for = |_, _| true,
+            Self::TakesOverBeforeCatchingUp => rules.checks_own_log = |is_transfer| !is_transfer,
             Self::IgnoresLostWrites => rules.contains_write = |_, _, _| true,
             Self::ComparesOnlyWriteCounts => {
                 rules.contains_write = |write_count, write, _| write <= write_count
