@@ -27,6 +27,8 @@ impl<C: Hash> Hash for Node<C> {
             own_member_slot: own_slot,
             // The clock is an input, not state: the driver sets it before every event that depends on time.
             now: _,
+            // It is false between steps.
+            is_in_step: _,
             // Static settings are not hashed.
             rules: _,
             feature_rules: _,

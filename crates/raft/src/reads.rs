@@ -21,6 +21,7 @@ impl<C: Clone> Node<C> {
     ///
     /// [`Refused::NotLeader`] if this node is not the leader.
     pub fn read(&mut self, token: u64, out: &mut impl Effects<C>) -> Result<(), Refused> {
+        self.assert_between_steps();
         if self.state.role != Role::Leader {
             return Err(Refused::NotLeader { hint: self.state.leader });
         }

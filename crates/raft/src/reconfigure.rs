@@ -116,13 +116,12 @@ impl<C: Clone> Node<C> {
         let skips_joint_consensus =
             changed_voter_count == 0 || changed_voter_count == 1 && self.features.single_changes;
         let outgoing_voters = if skips_joint_consensus { NodeSet::default() } else { current_members.voters };
-        let index = self
-            .append_members(Members { voters, outgoing: outgoing_voters, learners }, out)
-            .ok_or(MembershipError::Impossible)?;
+        self.begin_step();
+        let index = self.append_members(Members { voters, outgoing: outgoing_voters, learners }, out);
         // The membership change may be able to proceed to its next phase immediately.
         self.advance_membership_change(out);
-        self.check_invariants();
-        Ok(index)
+        self.end_step();
+        index.ok_or(MembershipError::Impossible)
     }
 
     fn is_lagging(&self, learner: NodeId) -> bool {
@@ -257,11 +256,12 @@ impl<C: Clone> Node<C> {
 
     /// Compacts the log to a snapshot of an earlier applied index, which the driver has built meanwhile.
     pub(crate) fn compact_to(&mut self, snapshot: Snapshot, members: Members, out: &mut impl Effects<C>) {
+        self.begin_step();
         self.config_history.set_oldest_config(IndexedMembers { index: snapshot.last_index, members });
         self.update_active_members();
         self.compact_log(snapshot, out);
         out.write(Record { hard_state: None, snapshot: Some(snapshot), suffix: None });
-        self.check_invariants();
+        self.end_step();
     }
 
     /// Switches the node to the configuration that it must use: under the paper's rules, the latest one

@@ -18,6 +18,7 @@ impl<C: Clone> Node<C> {
     /// Returns false and does nothing if this node is not the leader, `to` is not another voter, or a
     /// transfer is in progress.
     pub fn transfer(&mut self, to: NodeId, out: &mut impl Effects<C>) -> bool {
+        self.assert_between_steps();
         // `progress` returns `None` unless this node is the leader and `to` is one of its peers, so this
         // line checks both conditions too.
         let is_voter = self.state.members.voters.contains(to) && self.state.progress(to).is_some();

@@ -32,6 +32,8 @@ use crate::types::{Config, HardState, Index, NodeId, Role, Snapshot, Stored, Ter
 pub use crate::types::Refused;
 
 /// A node of the cluster. `C` is the type of the clients' commands.
+///
+/// If an effect panics, the step is incomplete, and later events panic too. Start a new node from the disk.
 #[derive(Clone, Debug)]
 pub struct Node<C> {
     pub(crate) state: State<C>,
@@ -60,6 +62,8 @@ pub struct Node<C> {
     pub(crate) config_history: ConfigHistory,
     /// Whether every known node is a voter and the configuration is not joint.
     pub(crate) has_simple_quorum: bool,
+    /// Stays set if a panic ends a step.
+    pub(crate) is_in_step: bool,
     #[cfg(debug_assertions)]
     pub(crate) invariant_checker: InvariantChecker,
 }
@@ -160,6 +164,7 @@ impl<C: Clone> Node<C> {
             retained_log: None,
             config_history: ConfigHistory::default(),
             has_simple_quorum: true,
+            is_in_step: false,
         };
         if features.members {
             node.init_members(members, &snapshot, out);
@@ -190,6 +195,7 @@ impl<C: Clone> Node<C> {
 
     /// Handles the election timer. A leader has no election timer and ignores this.
     pub fn election_timeout(&mut self, out: &mut impl Effects<C>) {
+        self.begin_step();
         // A former leader that has not heard from a successor by now reports its transfer as failed.
         if self.state.role != Role::Leader {
             self.end_transfer(None, out);
@@ -213,11 +219,12 @@ impl<C: Clone> Node<C> {
             Role::Follower | Role::Candidate => self.campaign(false, out),
             Role::Leader => {}
         }
-        self.check_invariants();
+        self.end_step();
     }
 
     /// Handles the heartbeat timer. Only a leader has this timer; other nodes ignore it.
     pub fn heartbeat_timeout(&mut self, out: &mut impl Effects<C>) {
+        self.begin_step();
         match self.state.role {
             Role::Leader => {
                 // An isolated leader steps down first: its heartbeats could keep followers that still
@@ -231,7 +238,7 @@ impl<C: Clone> Node<C> {
             }
             Role::Follower | Role::Candidate => {}
         }
-        self.check_invariants();
+        self.end_step();
     }
 
     /// Handles a message. Stale replies are ignored, and so are messages from non-members, except for
@@ -245,6 +252,7 @@ impl<C: Clone> Node<C> {
         if from == self.state.id || self.features.check_quorum && self.ignores_vote_request(from, &message) {
             return;
         }
+        self.begin_step();
         // A newer term makes any node a follower (§5.1). The sender may be a candidate, so the leader
         // of that term is not known yet.
         if (self.rules.adopt_term)(&self.rule_view(from, &message)) {
@@ -284,7 +292,7 @@ impl<C: Clone> Node<C> {
             self.advance_membership_change(out);
         }
         self.maybe_compact(out);
-        self.check_invariants();
+        self.end_step();
     }
 
     /// Returns true if the node handles this message although the sender is not in its configuration.
@@ -334,6 +342,7 @@ impl<C: Clone> Node<C> {
     /// [`Refused::NotLeader`] if this node is not the leader, with the leader as a hint if it is known.
     /// Also during a leadership transfer, with the target as the hint (thesis §3.10).
     pub fn request(&mut self, command: C, out: &mut impl Effects<C>) -> Result<Index, Refused> {
+        self.begin_step();
         // An isolated leader could not commit the entry, so it refuses now (thesis §6.2).
         if self.features.check_quorum && self.state.role == Role::Leader {
             self.step_down_if_isolated(out);
@@ -346,12 +355,13 @@ impl<C: Clone> Node<C> {
             },
             Role::Follower | Role::Candidate => Err(Refused::NotLeader { hint: self.state.leader }),
         };
-        self.check_invariants();
+        self.end_step();
         result
     }
 
     /// The oldest pending [`Effects::sync_async`] is done: the entries up to `up_to` are durable.
     pub fn durable(&mut self, up_to: Index, out: &mut impl Effects<C>) {
+        self.begin_step();
         let has_advanced = self.disk.finish_async_sync(up_to);
         // The leader's own copy may complete a quorum (thesis §10.2.1).
         if has_advanced && self.state.role == Role::Leader {
@@ -368,16 +378,17 @@ impl<C: Clone> Node<C> {
         if self.features.habits.group_commit {
             self.continue_group_commit(out);
         }
-        self.check_invariants();
+        self.end_step();
     }
 
     /// §7: takes a snapshot of all applied entries now, however few they are. Does nothing if there are none after the last
     /// snapshot.
     pub fn compact(&mut self, out: &mut impl Effects<C>) {
+        self.begin_step();
         if self.state.last_applied > self.state.log.snapshot().last_index {
             self.take_snapshot(out);
         }
-        self.check_invariants();
+        self.end_step();
     }
 
     /// Becomes or remains a follower in `term` (§5.1). `leader` is the leader of that term, if known.
@@ -496,9 +507,25 @@ impl<C: Clone> Node<C> {
         out.write(Record { hard_state: None, snapshot: Some(snapshot), suffix: None });
     }
 
-    /// Asserts the node's invariants at the end of a step. Does nothing in a release build.
+    /// After a step that did not end, the node could apply entries twice, or acknowledge what it has not stored.
     #[inline(always)]
-    pub(crate) fn check_invariants(&mut self) {
+    pub(crate) fn assert_between_steps(&self) {
+        assert!(
+            !self.is_in_step,
+            "an effect of an earlier event has panicked; start a new node from the disk"
+        );
+    }
+
+    #[inline(always)]
+    pub(crate) fn begin_step(&mut self) {
+        self.assert_between_steps();
+        self.is_in_step = true;
+    }
+
+    /// A debug build also asserts the node's invariants.
+    #[inline(always)]
+    pub(crate) fn end_step(&mut self) {
+        self.is_in_step = false;
         #[cfg(debug_assertions)]
         self.invariant_checker.check(&self.state, &self.disk);
     }

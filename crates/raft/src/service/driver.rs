@@ -90,6 +90,8 @@ pub(super) struct Driver<M: StateMachine, S> {
     last_apply_result: Option<M::Output>,
     /// A fatal error. Once it is set, the node finishes its step, but no effect becomes visible.
     fatal_error: Option<Error>,
+    /// Stays set if a panic ends a step, which may then have applied or written only a part of its entries.
+    pub(super) is_in_step: bool,
 }
 
 impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
@@ -122,6 +124,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
             join_requests: Vec::new(),
             last_apply_result: None,
             fatal_error: None,
+            is_in_step: false,
         }
     }
 
@@ -146,6 +149,15 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
         if self.reports_events {
             self.outputs.push_back(Output::Event(event));
         }
+    }
+
+    /// Returns an error if the node has stopped. Call it only between steps.
+    #[inline]
+    pub(super) fn check_running(&mut self) -> Result<(), Error> {
+        if self.is_in_step {
+            self.stop(Error::Stopped);
+        }
+        self.take_fatal_error()
     }
 
     /// Returns a fatal error the first time, and [`Error::Stopped`] from then on.

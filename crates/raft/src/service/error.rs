@@ -45,7 +45,7 @@ pub enum Error {
     Diverged(Index),
     /// The state machine could not restore a snapshot. Fatal.
     Restore(BoxError),
-    /// An earlier call returned a fatal error. Fatal.
+    /// An earlier call returned a fatal error, or panicked. Fatal.
     Stopped,
     /// The leader has too many uncommitted bytes, or its log is full. The request had no effect. Retry later.
     Overloaded,
@@ -116,7 +116,7 @@ impl fmt::Display for Error {
             }
             Self::Restore(error) => write!(f, "the state machine could not restore a snapshot: {error}"),
             Self::Stopped => {
-                f.write_str("the node has stopped after a fatal error; start it again from its storage")
+                f.write_str("the node has stopped after a fatal error or a panic; start it again from its storage")
             }
             Self::Overloaded => f.write_str(
                 "the leader is waiting for its followers or for a snapshot, and its log is at a limit; retry later",

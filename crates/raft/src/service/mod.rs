@@ -88,7 +88,8 @@ pub use crate::types::{HardState, Index, NodeId, Role};
 /// A running node.
 ///
 /// Any method that takes `now`, except [`finish_task`](Self::finish_task), fails with [`Error::ClockWentBack`] if the
-/// time decreases. All of them, and [`poll`](Self::poll), can also return a [fatal](Error::is_fatal) error.
+/// time decreases. All of them, and [`poll`](Self::poll), can also return a [fatal](Error::is_fatal) error. If your
+/// storage or state machine panics in a call, the node has [stopped](Error::Stopped).
 pub struct Raft<M: StateMachine, S> {
     node: Node<Payload<M::Command>>,
     driver: Driver<M, S>,
@@ -270,10 +271,11 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     /// Only [fatal](Error::is_fatal) ones.
     #[expect(clippy::type_complexity, reason = "an alias would hide what the caller matches on")]
     pub fn poll(&mut self) -> Result<Option<Output<M::Command, M::Output>>, Error> {
-        self.driver.take_fatal_error()?;
+        self.driver.check_running()?;
         // Sync only when no output is queued, so that messages are sent before the fsync blocks.
         while self.driver.outputs.is_empty() && !self.driver.unsynced_last_indexes.is_empty() {
             let Self { node, driver, .. } = self;
+            driver.is_in_step = true;
             driver.sync();
             driver.take_fatal_error()?;
             // Report only the writes that the fsync covered. A commit in this loop can append another entry.
@@ -329,10 +331,11 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     /// Passes the time and one event to the node.
     fn step<T>(&mut self, now: Duration, handle_event: impl FnOnce(&mut Self) -> T) -> Result<T, Error> {
         let (Self { node, driver, .. }, now) = (&mut *self, to_nanos(now)?);
-        driver.take_fatal_error()?;
+        driver.check_running()?;
         if now < driver.timers.now {
             return Err(Error::ClockWentBack { by: Duration::from_nanos(driver.timers.now - now) });
         }
+        driver.is_in_step = true;
         driver.timers.now = now;
         node.set_clock(now);
         let result = handle_event(self);
@@ -352,6 +355,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         if self.settings.random.is_some() {
             self.report_changes();
         }
+        self.driver.is_in_step = false;
         self.driver.take_fatal_error()
     }
 }

@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -11,6 +12,20 @@ use crate::service::snapshot_files::{SnapshotFile, SnapshotFiles};
 
 /// The size of the reads and writes of snapshot files.
 pub(super) const BUFFER_BYTES: usize = 1 << 20;
+
+/// The first error of a file. It is permanent, because the caller may ignore it, as a `BufWriter` does when it is dropped.
+#[derive(Default)]
+struct FirstError(Option<String>);
+
+impl FirstError {
+    fn check(&self) -> Result<(), BoxError> {
+        self.0.as_deref().map_or(Ok(()), |text| Err(text.into()))
+    }
+
+    fn record(&mut self, result: Result<(), BoxError>) -> Result<(), BoxError> {
+        result.inspect_err(|error| self.0 = Some(error.to_string()))
+    }
+}
 
 type WriteState = Box<dyn FnOnce(&mut SnapshotWriter<'_>) -> Result<(), BoxError> + Send + Sync>;
 
@@ -42,7 +57,12 @@ impl FrozenState {
     ///
     /// If the state cannot be serialized.
     pub fn into_bytes(self) -> Result<Vec<u8>, BoxError> {
-        let mut writer = SnapshotWriter { buffer: Vec::new(), buffer_bytes: BUFFER_BYTES, file: None };
+        let mut writer = SnapshotWriter {
+            buffer: Vec::new(),
+            buffer_bytes: BUFFER_BYTES,
+            file: None,
+            error: FirstError::default(),
+        };
         self.write_to(&mut writer).map(|()| writer.buffer)
     }
 
@@ -53,8 +73,14 @@ impl FrozenState {
         mut file: SnapshotFile,
         buffer_bytes: usize,
     ) -> Result<SnapshotFile, BoxError> {
-        let mut writer = SnapshotWriter { buffer: Vec::new(), buffer_bytes, file: Some((files, &mut file)) };
+        let mut writer = SnapshotWriter {
+            buffer: Vec::new(),
+            buffer_bytes,
+            file: Some((files, &mut file)),
+            error: FirstError::default(),
+        };
         self.write_to(&mut writer)?;
+        writer.error.check()?;
         let rest = writer.buffer;
         file.append(files, &rest)?;
         files.sync(file.number).map(|()| file)
@@ -67,6 +93,7 @@ pub struct SnapshotWriter<'a> {
     buffer_bytes: usize,
     /// Without a file, everything stays in the buffer.
     file: Option<(&'a mut dyn SnapshotFiles, &'a mut SnapshotFile)>,
+    error: FirstError,
 }
 
 impl SnapshotWriter<'_> {
@@ -74,14 +101,15 @@ impl SnapshotWriter<'_> {
     ///
     /// # Errors
     ///
-    /// If the file cannot be written.
+    /// If the file cannot be written. The snapshot has then failed, even if you ignore the error.
     pub fn write(&mut self, data: &[u8]) -> Result<(), BoxError> {
+        self.error.check()?;
         // Split large data, so that it is never copied as a whole.
         for part in data.chunks(self.buffer_bytes) {
             self.buffer.extend_from_slice(part);
             if let Some((files, file)) = self.file.as_mut().filter(|_| self.buffer.len() >= self.buffer_bytes)
             {
-                file.append(*files, &self.buffer)?;
+                self.error.record(file.append(*files, &self.buffer))?;
                 self.buffer.clear();
             }
         }
@@ -96,6 +124,7 @@ pub struct SnapshotReader<'a> {
     source: Source<'a>,
     position: u64,
     length: u64,
+    error: FirstError,
 }
 
 enum Source<'a> {
@@ -107,12 +136,17 @@ impl<'a> SnapshotReader<'a> {
     /// Reads a snapshot that is in memory.
     #[must_use]
     pub fn new(data: &'a [u8]) -> Self {
-        Self { source: Source::Memory(data), position: 0, length: data.len() as u64 }
+        Self {
+            source: Source::Memory(data),
+            position: 0,
+            length: data.len() as u64,
+            error: FirstError::default(),
+        }
     }
 
     pub(super) fn of_file(files: &'a mut dyn SnapshotFiles, file: SnapshotFile) -> Self {
         let source = Source::File { files, number: file.number, buffer: Vec::new(), buffer_offset: 0 };
-        Self { source, position: 0, length: file.length }
+        Self { source, position: 0, length: file.length, error: FirstError::default() }
     }
 
     /// The number of bytes that have not been read.
@@ -125,8 +159,9 @@ impl<'a> SnapshotReader<'a> {
     ///
     /// # Errors
     ///
-    /// If fewer remain, or the file cannot be read.
+    /// If fewer remain, or the file cannot be read. The latter fails the restore, even if you ignore the error.
     pub fn read(&mut self, count: usize) -> Result<&[u8], BoxError> {
+        self.error.check()?;
         let (position, remaining) = (self.position, self.remaining());
         if count as u64 > remaining {
             return Err(
@@ -140,7 +175,7 @@ impl<'a> SnapshotReader<'a> {
                 if position < *buffer_offset || self.position > *buffer_offset + buffer.len() as u64 {
                     buffer.resize(remaining.min(count.max(BUFFER_BYTES) as u64) as usize, 0);
                     *buffer_offset = position;
-                    files.read(*number, position, buffer).inspect_err(|_| buffer.clear())?;
+                    self.error.record(files.read(*number, position, buffer))?;
                 }
                 Ok(&buffer[(position - *buffer_offset) as usize..][..count])
             }
@@ -151,8 +186,9 @@ impl<'a> SnapshotReader<'a> {
     ///
     /// # Errors
     ///
-    /// If any bytes remain.
+    /// If any bytes remain, or the file could not be read.
     pub fn finish(self) -> Result<(), BoxError> {
+        self.error.check()?;
         match self.remaining() {
             0 => Ok(()),
             unread => Err(format!("`restore_from` left {unread} of {} bytes unread", self.length).into()),
