@@ -7,7 +7,17 @@ use crate::features::Time;
 use crate::members::NodeSet;
 use crate::message::{Body, Message};
 use crate::node::Node;
-use crate::types::{NodeId, Role};
+use crate::types::{Index, NodeId, Role};
+
+/// How much longer a leader waits for a follower that has a snapshot chunk in flight.
+///
+/// Heartbeats queue behind a chunk. If one takes longer than the timeout and the quorum needs its receiver, every leader
+/// would step down before the reply. So each such step-down doubles the wait, until the cluster commits again.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(crate) struct ChunkBackoff {
+    extra_time: Time,
+    commit_index: Index,
+}
 
 impl<C: Clone> Node<C> {
     /// Returns true if this node has heard from a leader within the min election timeout. A leader
@@ -33,7 +43,9 @@ impl<C: Clone> Node<C> {
     fn has_active_quorum(&self, timeout: Time) -> bool {
         // The leader receives no replies from itself, so it always counts itself as active.
         let is_active = |(member_slot, &last_contact): (usize, &Time)| {
-            member_slot == self.own_member_slot || (self.rules.is_in_touch)(last_contact, self.now, timeout)
+            member_slot == self.own_member_slot
+                || (self.rules.is_in_touch)(last_contact, self.now, timeout)
+                || self.awaits_slow_chunk(member_slot, last_contact)
         };
         let active_nodes =
             self.last_contact.voter_reply_times.iter().enumerate().filter(|voter| is_active(*voter));
@@ -48,11 +60,37 @@ impl<C: Clone> Node<C> {
         self.voter_sets().all(|voters| (self.rules.leads_on)(count_active(voters), voters.len()))
     }
 
+    fn awaits_slow_chunk(&self, member_slot: usize, last_contact: Time) -> bool {
+        let extra_time = self.extra_quorum_timeout();
+        extra_time > 0
+            && self.snapshot_in_flight_to(self.state.voters[member_slot]).is_some()
+            && (self.rules.is_in_touch)(
+                last_contact,
+                self.now,
+                self.quorum_timeout().saturating_add(extra_time),
+            )
+    }
+
+    /// How much longer than usual this node may lead without a quorum, because it waits for a slow snapshot chunk.
+    #[doc(hidden)]
+    pub fn extra_quorum_timeout(&self) -> Time {
+        self.chunk_backoff
+            .filter(|backoff| backoff.commit_index == self.state.commit_index)
+            .map_or(0, |backoff| backoff.extra_time)
+    }
+
     /// Steps down if this leader has not heard from a majority for an election timeout, so that its
     /// clients retry on another node (thesis §6.2). Returns true if it stepped down.
     pub(crate) fn step_down_if_isolated(&mut self, out: &mut impl Effects<C>) -> bool {
         let is_isolated = self.features.check_quorum && !self.has_active_quorum(self.quorum_timeout());
         if is_isolated {
+            if self.snapshot_transfers.in_flight().next().is_some() {
+                let extra_time = self
+                    .extra_quorum_timeout()
+                    .saturating_mul(2)
+                    .saturating_add(self.features.election_timeout_max);
+                self.chunk_backoff = Some(ChunkBackoff { extra_time, commit_index: self.state.commit_index });
+            }
             self.become_follower(self.state.current_term, None, out);
         }
         is_isolated

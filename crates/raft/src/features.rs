@@ -27,7 +27,8 @@ pub struct Features {
     /// the slowest, in percent. `None` disables leases. Requires `check_quorum`, because leases rely
     /// on followers ignoring vote requests.
     pub lease_drift: Option<u32>,
-    /// The max number of unacknowledged entries per follower (thesis §10.2). 0 means no limit.
+    /// The max number of unacknowledged entries per follower (thesis §10.2). If this and `max_bytes_in_flight` are 0,
+    /// about four messages are in flight at most.
     pub max_in_flight: u64,
     /// Protects slow links and slow followers. Heartbeats repeat no data: a leader resends only what the follower's
     /// replies show to be missing. It compacts its log on time, but keeps in memory the entries that followers

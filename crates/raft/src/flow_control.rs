@@ -143,18 +143,23 @@ impl<C: Clone> Node<C> {
 
     /// The lowest index below `up_to` after which a follower needs entries that can be retained.
     fn lowest_needed_index(&self, up_to: Index, out: &impl Effects<C>) -> Option<Index> {
-        let followers = self.state.voters.iter().zip(&self.state.progress).filter(|(peer, _)| {
-            let is_catching_up = self.snapshot_transfers.sent_to(**peer).is_some();
-            **peer != self.state.id
-                && (self.feature_rules.retains_entries)(is_catching_up, self.is_responsive(**peer))
-        });
+        let followers =
+            self.state.voters.iter().zip(&self.state.progress).filter(|(peer, _)| **peer != self.state.id);
         let needed_indexes = followers.flat_map(|(peer, progress)| {
+            let is_catching_up = self.snapshot_transfers.sent_to(*peer).is_some();
+            let is_active = (self.feature_rules.retains_entries)(is_catching_up, self.is_responsive(*peer));
             let snapshot_index = self.snapshot_in_flight_to(*peer).map(|snapshot| snapshot.last_index);
             // Entries in flight may be lost. While probing, matchIndex says nothing about what is missing.
             let match_index = (progress.mode == Mode::Replicate).then_some(progress.match_index);
-            [snapshot_index, match_index, Some(progress.prev_log_index())]
+            // A silent follower may be gone for good, or only restarting, so it is worth one window of entries.
+            [snapshot_index, match_index, Some(progress.prev_log_index())].into_iter().flatten().filter(
+                move |index| {
+                    self.can_retain(*index, up_to, out)
+                        && (is_active || !is_catching_up && self.send_window.holds(*index, up_to, out))
+                },
+            )
         });
-        needed_indexes.flatten().filter(|index| self.can_retain(*index, up_to, out)).min()
+        needed_indexes.min()
     }
 
     fn can_retain(&self, after: Index, up_to: Index, out: &impl Effects<C>) -> bool {
@@ -162,7 +167,7 @@ impl<C: Clone> Node<C> {
             && out.log_bytes(after, up_to) <= self.features.max_retained_bytes
     }
 
-    fn snapshot_in_flight_to(&self, peer: NodeId) -> Option<Snapshot> {
+    pub(crate) fn snapshot_in_flight_to(&self, peer: NodeId) -> Option<Snapshot> {
         self.snapshot_transfers
             .in_flight()
             .find(|(receiver, _)| *receiver == peer)

@@ -21,6 +21,8 @@ impl<C: Hash> Hash for Node<C> {
             owed_acknowledgement,
             reads,
             snapshot_transfers,
+            chunk_backoff,
+            lease_rounds,
             retained_log,
             config_history,
             has_simple_quorum,
@@ -54,6 +56,9 @@ impl<C: Hash> Hash for Node<C> {
             .hash(hasher);
         if *required_log != RequiredLog::default() {
             required_log.hash(hasher);
+        }
+        if chunk_backoff.is_some() || !lease_rounds.is_empty() {
+            (chunk_backoff, lease_rounds).hash(hasher);
         }
         if let Some(round) = catch_up_round {
             round.hash(hasher);

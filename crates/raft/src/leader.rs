@@ -58,8 +58,11 @@ impl<C: Clone> Node<C> {
         let index = self.append(Some(command), out);
         // Heartbeats are only needed when idle (§5.2), so postpone the next one if every follower was
         // sent entries. Do not postpone it while reads are pending, because the heartbeat timer also
-        // resends the ReadIndex confirmation request.
-        if self.send_to_ready_followers(out) && !self.reads.has_pending() {
+        // resends the ReadIndex confirmation request, or with leases, which that timer renews.
+        if self.send_to_ready_followers(out)
+            && !self.reads.has_pending()
+            && self.features.lease_drift.is_none()
+        {
             out.set_timer(Timer::Heartbeat, Reason::Leading);
         }
         index
@@ -174,7 +177,8 @@ impl<C: Clone> Node<C> {
             return;
         }
         // A duplicate or reordered reply does not advance matchIndex, so it cannot commit anything.
-        if self.state.progress[peer_slot].accept(match_index) {
+        let has_advanced = self.state.progress[peer_slot].accept(match_index);
+        if has_advanced {
             self.advance_commit(out);
             let timeout_heartbeats = self.feature_rules.snapshot_patience;
             self.snapshot_transfers.record_follower_progress(
@@ -185,19 +189,29 @@ impl<C: Clone> Node<C> {
             );
         }
         // The reply frees space in the send window, so send the entries that were held back.
-        let sendable_entries = self.send_window.sendable_entries(&self.state.progress[peer_slot], out);
-        if self.send_window.is_ready(
-            &self.state.progress[peer_slot],
-            self.last_sendable_index(),
-            sendable_entries,
-        ) {
-            self.send_entries(peer_slot, sendable_entries, out);
+        let has_sent = self.send_if_ready(peer_slot, out);
+        // A second batch doubles the data in flight with each round trip, until the window is full. Filling it at once
+        // would waste a whole window on each lost or reordered message.
+        if has_sent && has_advanced && self.send_window.is_limited() {
+            self.send_if_ready(peer_slot, out);
         }
         // If this follower is the target of a leadership transfer, it may now be ready for TimeoutNow
         // (thesis §3.10).
         if self.transfer.is_some_and(|transfer| transfer.to == self.state.voters[peer_slot]) {
             self.maybe_send_timeout_now(out);
         }
+    }
+
+    /// Returns true if the follower was ready for a batch.
+    #[inline(always)]
+    fn send_if_ready(&mut self, peer_slot: usize, out: &mut impl Effects<C>) -> bool {
+        let progress = &self.state.progress[peer_slot];
+        let sendable_entries = self.send_window.sendable_entries(progress, out);
+        let is_ready = self.send_window.is_ready(progress, self.last_sendable_index(), sendable_entries);
+        if is_ready {
+            self.send_entries(peer_slot, sendable_entries, out);
+        }
+        is_ready
     }
 
     /// Handles a rejection (figure 2): lowers nextIndex and retries.

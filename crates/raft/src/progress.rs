@@ -43,9 +43,21 @@ impl SendWindow {
     /// Returns true if the leader should send at most `max_batch` of its entries up to `last_index` now.
     #[inline]
     pub(crate) fn is_ready(self, progress: &Progress, last_index: Index, max_batch: usize) -> bool {
+        // Waiting cannot make a full batch larger. Without a window, though, nothing else limits the messages in flight.
+        let is_full = || self.is_limited() && last_index - progress.prev_log_index() >= max_batch as u64;
         progress.next_index <= last_index
             && (progress.is_ready(last_index, max_batch)
-                || self.pipelines && progress.mode == Mode::Replicate && max_batch > 0)
+                || (self.pipelines || is_full()) && progress.mode == Mode::Replicate && max_batch > 0)
+    }
+
+    pub(crate) fn is_limited(self) -> bool {
+        self.max_in_flight > 0 || self.max_bytes_in_flight > 0
+    }
+
+    /// Returns true if the entries after `after` and up to `up_to` fit in a window that is limited in entries.
+    pub(crate) fn holds<C>(self, after: Index, up_to: Index, out: &impl Effects<C>) -> bool {
+        up_to - after <= self.max_in_flight
+            && (self.max_bytes_in_flight == 0 || out.log_bytes(after, up_to) <= self.max_bytes_in_flight)
     }
 
     /// The max number of entries that the leader may send now to the follower with this `progress`.

@@ -8,10 +8,20 @@
 use core::mem;
 
 use crate::effects::Effects;
-use crate::features::{Lease, ReadIndexState};
+use crate::features::{Lease, ReadIndexState, Time};
+use crate::members::NodeSet;
 use crate::message::{Extension, Message};
 use crate::node::Node;
 use crate::types::{NodeId, Refused, Role};
+
+/// An unconfirmed round that a later one has replaced. If a round trip takes longer than the heartbeat interval, only
+/// such rounds renew the lease.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(crate) struct LeaseRound {
+    round: u64,
+    sent_at: Time,
+    confirmed_by: NodeSet,
+}
 
 impl<C: Clone> Node<C> {
     /// Requests a linearizable read, identified by `token`. [`Effects::read`] follows when the driver may
@@ -25,10 +35,9 @@ impl<C: Clone> Node<C> {
         if self.state.role != Role::Leader {
             return Err(Refused::NotLeader { hint: self.state.leader });
         }
-        let has_lease = self.reads.lease.is_some_and(|lease| self.now < (self.rules.lease_until)(&lease));
         // A lease saves the heartbeat round, but the leader must still have committed an entry of its
         // own term (thesis §6.4).
-        if has_lease && (self.rules.may_read)(&self.state) {
+        if self.has_lease() && (self.rules.may_read)(&self.state) {
             out.read(token, Ok(self.state.last_applied));
             return Ok(());
         }
@@ -40,6 +49,10 @@ impl<C: Clone> Node<C> {
             self.start_read_round(out);
         }
         Ok(())
+    }
+
+    fn has_lease(&self) -> bool {
+        self.reads.lease.is_some_and(|lease| self.now < (self.rules.lease_until)(&lease))
     }
 
     /// Starts a heartbeat round to confirm that this node is still the leader.
@@ -63,12 +76,11 @@ impl<C: Clone> Node<C> {
         }
     }
 
-    fn has_read_quorum(&self) -> bool {
+    fn is_read_quorum(&self, nodes: NodeSet) -> bool {
         self.voter_sets().all(|voters| {
             let counts_toward_quorum =
-                |node: &&NodeId| (self.feature_rules.counts_for_reads)(&self.state.members, voters, **node);
-            self.reads.confirmed_by.iter().filter(counts_toward_quorum).count()
-                >= (self.rules.read_quorum)(voters.len())
+                |node: &NodeId| (self.feature_rules.counts_for_reads)(&self.state.members, voters, *node);
+            nodes.iter().filter(counts_toward_quorum).count() >= (self.rules.read_quorum)(voters.len())
         })
     }
 
@@ -79,8 +91,18 @@ impl<C: Clone> Node<C> {
             self.reads.sent_at = (self.feature_rules.round_start)(self.reads.sent_at, self.now);
             self.send_read_round(out);
         } else if self.features.lease_drift.is_some() {
-            // Abandon any open round: a new one has a later send time, and so gives a longer lease.
-            self.reads.confirmed_by.clear();
+            // A new round has a later send time, and so gives a longer lease. An open one counts while it can give any.
+            let ReadIndexState { round, sent_at, ref mut confirmed_by, .. } = self.reads;
+            if !confirmed_by.is_empty() {
+                self.lease_rounds.retain(|open| {
+                    self.now.saturating_sub(open.sent_at) < self.features.election_timeout_min
+                });
+                self.lease_rounds.push(LeaseRound {
+                    round,
+                    sent_at,
+                    confirmed_by: confirmed_by.drain(..).collect(),
+                });
+            }
             self.start_read_round(out);
         }
     }
@@ -103,13 +125,14 @@ impl<C: Clone> Node<C> {
 
     /// Restarts an unconfirmed heartbeat round after a membership change, because the quorum has changed.
     pub(crate) fn restart_read_round(&mut self, out: &mut impl Effects<C>) {
+        self.lease_rounds.clear();
         if !self.reads.confirmed_by.is_empty() {
             self.reads.confirmed_by.clear();
             self.start_read_round(out);
         }
     }
 
-    /// Counts a follower's acknowledgement of the heartbeat round in progress.
+    /// Counts a follower's acknowledgement of an unconfirmed heartbeat round.
     pub(crate) fn receive_heartbeat_reply(
         &mut self,
         from: NodeId,
@@ -122,21 +145,38 @@ impl<C: Clone> Node<C> {
         if is_new_ack && (self.rules.confirms)(&self.rule_view(from, message), *round) {
             self.reads.confirmed_by.push(from);
             self.maybe_finish_read_round(out);
+        } else if let Some(position) = self
+            .lease_rounds
+            .iter()
+            .position(|open| (self.rules.confirms)(&self.rule_view(from, message), open.round))
+        {
+            let open = &mut self.lease_rounds[position];
+            open.confirmed_by = open.confirmed_by.union(NodeSet::from_iter([from]));
+            let LeaseRound { round, sent_at, confirmed_by } = *open;
+            if self.is_read_quorum(confirmed_by) {
+                self.confirm_round(round, sent_at, out);
+            }
         }
     }
 
     /// Ends the current heartbeat round if a majority has acknowledged it, which confirms that this node
     /// is still the leader.
     fn maybe_finish_read_round(&mut self, out: &mut impl Effects<C>) {
-        if !self.has_read_quorum() {
+        if !self.is_read_quorum(self.reads.confirmed_by.iter().copied().collect()) {
             return;
         }
         self.reads.confirmed_by.clear();
-        self.reads.confirmed_round = self.reads.round;
+        self.confirm_round(self.reads.round, self.reads.sent_at, out);
+    }
+
+    fn confirm_round(&mut self, round: u64, sent_at: Time, out: &mut impl Effects<C>) {
+        self.reads.confirmed_round = round;
+        // An earlier round could only shorten the lease.
+        self.lease_rounds.retain(|open| open.round > round);
         // The lease runs from when the round was sent, because a follower may have received it
         // immediately (thesis §6.4.1).
         self.reads.lease = self.features.lease_drift.map(|max_drift_percent| Lease {
-            asked_at: self.reads.sent_at,
+            asked_at: sent_at,
             confirmed_at: self.now,
             election_timeout_min: self.features.election_timeout_min,
             drift: max_drift_percent,
@@ -145,7 +185,7 @@ impl<C: Clone> Node<C> {
         self.serve_reads(out);
     }
 
-    /// Serves the reads whose heartbeat round a majority has acknowledged, and starts a new round for
+    /// Serves the reads that a lease or an acknowledged heartbeat round covers, and starts a new round for
     /// the remaining reads.
     pub(crate) fn serve_reads(&mut self, out: &mut impl Effects<C>) {
         // A new leader's commit index may be stale until it commits an entry of its term (thesis §6.4).
@@ -154,8 +194,9 @@ impl<C: Clone> Node<C> {
         }
         // The leader applies entries as it commits them, so lastApplied has reached the read index.
         let (confirmed_round, read_index) = (self.reads.confirmed_round, self.state.last_applied);
+        let has_lease = self.has_lease();
         self.reads.pending_reads.retain(|&(token, round)| {
-            let is_confirmed = round <= confirmed_round;
+            let is_confirmed = has_lease || round <= confirmed_round;
             if is_confirmed {
                 out.read(token, Ok(read_index));
             }
@@ -176,6 +217,7 @@ impl<C: Clone> Node<C> {
     /// Fails all pending reads. Called when this node steps down.
     pub(crate) fn reject_pending_reads(&mut self, leader_hint: Option<NodeId>, out: &mut impl Effects<C>) {
         self.reads.confirmed_by.clear();
+        self.lease_rounds.clear();
         for (token, _) in mem::take(&mut self.reads.pending_reads) {
             out.read(token, Err(Refused::NotLeader { hint: leader_hint }));
         }

@@ -13,6 +13,7 @@ use alloc::vec::Vec;
 use core::slice;
 
 use crate::catch_up::SnapshotTransfers;
+use crate::check_quorum::ChunkBackoff;
 use crate::disk::DiskState;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
 use crate::eligibility::RequiredLog;
@@ -25,6 +26,7 @@ use crate::message::{Body, Extension, Message};
 #[cfg(debug_assertions)]
 use crate::node::invariants::InvariantChecker;
 use crate::progress::{Progress, SendWindow};
+use crate::reads::LeaseRound;
 use crate::rules::{FeatureRules, Rules, View};
 use crate::state::State;
 use crate::types::{Config, HardState, Index, NodeId, Role, Snapshot, Stored, Term};
@@ -55,7 +57,9 @@ pub struct Node<C> {
     pub(crate) learner_catch_up_round: Option<LearnerCatchUpRound>,
     pub(crate) owed_acknowledgement: Option<OwedAcknowledgement>,
     pub(crate) reads: ReadIndexState,
+    pub(crate) lease_rounds: Vec<LeaseRound>,
     pub(crate) snapshot_transfers: SnapshotTransfers,
+    pub(crate) chunk_backoff: Option<ChunkBackoff>,
     /// Leader only: the entries just before its log that a follower still needs.
     pub(crate) retained_log: Option<Log<C>>,
     /// The configurations in the log, if membership changes are enabled.
@@ -160,7 +164,9 @@ impl<C: Clone> Node<C> {
             learner_catch_up_round: None,
             owed_acknowledgement: None,
             reads: ReadIndexState::default(),
+            lease_rounds: Vec::new(),
             snapshot_transfers: SnapshotTransfers::default(),
+            chunk_backoff: None,
             retained_log: None,
             config_history: ConfigHistory::default(),
             has_simple_quorum: true,

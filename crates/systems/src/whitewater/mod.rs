@@ -538,7 +538,7 @@ impl Observe for Server {
     }
 
     fn leads_unheard(&self) -> Option<Nanos> {
-        self.step_down_timeout
+        self.step_down_timeout.map(|timeout| timeout + self.node.extra_quorum_timeout())
     }
 
     fn has_strict_lease(&self) -> bool {

@@ -394,7 +394,7 @@ impl Observe for Server {
     }
 
     fn leads_unheard(&self) -> Option<Nanos> {
-        Some(self.step_down_timeout)
+        Some(self.step_down_timeout + self.raft.node().extra_quorum_timeout())
     }
 
     fn has_strict_lease(&self) -> bool {
