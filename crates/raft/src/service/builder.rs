@@ -148,7 +148,8 @@ impl Builder {
 
     /// The max size of the entries or the snapshot data in one message, by
     /// [`command_bytes`](crate::service::StateMachine::command_bytes) plus 16 per entry. A larger command is refused.
-    /// Allow 1 KiB more for the rest of the message, and 100 bytes per node. A member's default is 1 MiB.
+    /// Allow 1 KiB more for the rest of the message, and 100 bytes for each ID that the cluster has ever had.
+    /// A member's default is 1 MiB.
     pub fn max_message_bytes(self, max_bytes: u64) -> Self {
         Self { max_message_bytes: max_bytes, ..self }
     }
@@ -167,7 +168,8 @@ impl Builder {
 
     /// The max size of the entries that a leader keeps in memory, besides its log, for followers that are behind its
     /// snapshot. Leave room for the writes during the transfer and the restore of one snapshot. The default is
-    /// [`max_log_bytes`](Self::max_log_bytes), or 128 MiB if the log has no limit.
+    /// [`max_log_bytes`](Self::max_log_bytes), or 128 MiB if the log has no limit. For a follower that has been silent
+    /// for the max election timeout, it keeps only what [may be in flight](Self::entries_in_flight).
     pub fn max_retained_bytes(self, max_bytes: u64) -> Self {
         Self { max_retained_bytes: Some(max_bytes), ..self }
     }

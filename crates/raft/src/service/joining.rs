@@ -17,12 +17,12 @@ use crate::service::driver::{JoinRequest, mix};
 use crate::service::error::Error;
 use crate::service::identity::Identity;
 use crate::service::identity::cluster_id::{ClusterId, ClusterName};
-use crate::service::identity::metadata::Metadata;
+use crate::service::identity::metadata::{Metadata, StateSummary};
 use crate::service::identity::stamp::{JoinReply, Note, Stamp};
 use crate::service::identity::version::StorageVersion;
 use crate::service::output::Event;
 use crate::service::state_machine::StateMachine;
-use crate::service::storage::{SavedSnapshot, Storage, Update};
+use crate::service::storage::{Saved, SavedSnapshot, Storage, Update};
 use crate::types::{NodeId, Role, Stored};
 
 /// For how many max election timeouts an empty node that others have as a voter waits for a leader before it warns.
@@ -73,13 +73,18 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             raft.create_identity(Metadata { cluster: Some(cluster), ..Metadata::default() }, members);
             let stored = Stored { hard_state: raft.node.hard_state(), ..Stored::default() };
             raft.node = raft.settings.start_node(raft.node.features, members, stored, &mut raft.driver);
-            raft.node.election_timeout(&mut raft.driver);
+            // An empty node has granted no lease that it would have to wait for.
+raft.node.last_contact.leader_contact_time = None;
+raft.node.election_timeout(&mut raft.driver);
             Ok(cluster)
         })?
     }
 
     /// Stores the first state of an empty node.
-    fn create_identity(&mut self, metadata: Metadata, members: Members) {
+    fn create_identity(&mut self, mut metadata: Metadata, members: Members) {
+        // A storage from `Builder::joining` counts as empty even if it has a term.
+        metadata.summary =
+            StateSummary::of(&Saved::<()> { hard_state: self.node.hard_state(), ..Saved::default() });
         let snapshot = SavedSnapshot::new(self.id(), (0, 0), members, Vec::new());
         self.driver.report(Event::Joined(metadata.cluster));
         let identity = Identity::new(metadata, self.run_id(), self.settings.rules);

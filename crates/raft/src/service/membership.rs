@@ -39,6 +39,10 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     /// A change of voters starts only when a majority of the new voters has replied to a heartbeat. After the max
     /// election timeout, it fails with [`Error::WouldLoseQuorum`].
     ///
+    /// A leader that removes or demotes itself steps down, and the cluster has no leader for an election timeout. To avoid
+    /// that, [`transfer`](Self::transfer) first. An empty node may take the ID of a removed one only if it is a
+    /// [member](crate::service::Builder::member).
+    ///
     /// # Errors
     ///
     /// [`Error::NotLeader`], [`Error::Busy`], [`Error::LearnerBehind`], [`Error::WouldLoseQuorum`] or

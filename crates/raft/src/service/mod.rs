@@ -346,10 +346,12 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     fn end_step(&mut self) -> Result<(), Error> {
         self.advance_pending_change();
         self.answer_join_requests();
-        // A leader will never get the rest of a partial snapshot, and needs the room for those that it sends.
-        if self.node.role() == Role::Leader {
-            self.node.snapshot_transfers.incoming = None;
-        }
+        // The rest of a partial snapshot will never come to a leader, or to a node that has caught up from the log.
+        let (is_leader, commit_index) = (self.node.role() == Role::Leader, self.node.commit_index());
+        self.node
+            .snapshot_transfers
+            .incoming
+            .take_if(|partial| is_leader || partial.snapshot.last_index <= commit_index);
         self.driver.end_step(&self.node);
         self.advance_compaction();
         if self.settings.random.is_some() {

@@ -71,6 +71,7 @@ impl Builder {
 
     /// Makes a member's storage that of a new cluster, with this node as its only voter, and returns the new ID.
     /// Then start the node, and add the others with empty storages. Give all of them that [ID](Builder::cluster).
+    /// The call drops `storage`, so open it again, or pass a [`MemoryStorage`](crate::service::MemoryStorage) as `&mut`.
     ///
     /// This is the last resort after a quorum is lost for good, and the way to restore a backup. **Acknowledged
     /// commands that this storage lacks are lost**, and its uncommitted ones take effect. Stop all nodes first, and
@@ -136,9 +137,9 @@ impl Builder {
             snapshot_every: if driver.snapshots.has_files() { u64::MAX } else { self.snapshot_every },
         };
         // After a restart, a node honours the lease that it may have granted, even if it uses no leases itself.
-        let is_restart = stored.hard_state.current_term > 0;
-        let rules = if is_restart { Rules { heard_before: |_| true, ..Rules::PAPER } } else { Rules::PAPER };
-        let mut node = Node::start_with(features, driver.timers.now, config, rules, stored, driver);
+        let (is_restart, now) = (stored.hard_state.current_term > 0, driver.timers.now);
+        let mut node = Node::start_with(features, now, config, Rules::PAPER, stored, driver);
+        node.last_contact.leader_contact_time = is_restart.then_some(now);
         node.set_feature_rules(self.rules.feature_rules());
         if let Some(identity) = &driver.persistence.identity {
             node.required_log.at_admission = identity.log_at_admission();

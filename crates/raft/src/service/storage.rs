@@ -28,7 +28,8 @@ pub type LogEntry<C> = Entry<Payload<C>>;
 
 /// Durable storage for one node. Any error stops the node.
 pub trait Storage<C> {
-    /// Returns everything that was written, or [`Saved::default`] at the first start.
+    /// Returns everything that was written, or [`Saved::default`] at the first start. It can be called again after
+    /// writes, even on a running node: a member reads its first metadata back.
     ///
     /// # Errors
     ///
@@ -118,7 +119,8 @@ impl<'a, C> Update<'a, C> {
     }
 
     /// Bytes that replace the stored ones, for [`Saved::metadata`]. Only a
-    /// [member](crate::service::Builder::member) writes them: about 100 bytes per node of the cluster.
+    /// [member](crate::service::Builder::member) writes them: about 110 bytes for each ID that the cluster has ever had.
+    /// Removed IDs count, because their old storages must still be recognized.
     #[must_use]
     pub fn metadata(&self) -> Option<&'a [u8]> {
         self.metadata
@@ -301,5 +303,20 @@ impl<C: Clone> Storage<C> for MemoryStorage<C> {
 
     fn sync(&mut self) -> Result<(), BoxError> {
         Ok(())
+    }
+}
+
+/// Lends the storage, as to [`force_new_cluster`](crate::service::Builder::force_new_cluster).
+impl<C: Clone> Storage<C> for &mut MemoryStorage<C> {
+    fn load(&mut self) -> Result<Saved<C>, BoxError> {
+        (**self).load()
+    }
+
+    fn write(&mut self, update: Update<'_, C>) -> Result<(), BoxError> {
+        (**self).write(update)
+    }
+
+    fn sync(&mut self) -> Result<(), BoxError> {
+        (**self).sync()
     }
 }

@@ -79,9 +79,10 @@ impl StateSummary {
     /// Returns an error if `loaded` lacks something that was written before this summary.
     pub(crate) fn check(&self, loaded: &Self) -> Result<(), Error> {
         let HardState { current_term, voted_for } = self.hard_state;
+        // Metadata of earlier releases has term 0 if the node got its term before it was admitted.
         let difference = if loaded.snapshot_index != self.snapshot_index {
             format!("the snapshot ends at index {}, not {}", loaded.snapshot_index, self.snapshot_index)
-        } else if loaded.hard_state.current_term != current_term {
+        } else if loaded.hard_state.current_term != current_term && current_term > 0 {
             format!("the term is {}, not {current_term}", loaded.hard_state.current_term)
         } else if loaded.hard_state.voted_for != voted_for {
             format!("the vote of term {current_term} is not the one that was written")
