@@ -27,6 +27,13 @@ impl<C> Node<C> {
         }
     }
 
+    /// Whoever asks for a snapshot wants the memory back, even if a silent follower then needs that snapshot.
+    pub(crate) fn release_applied_entries(&mut self) {
+        if self.features.flow_control {
+            self.released_index = self.state.last_applied;
+        }
+    }
+
     /// The last index whose entry this node no longer has in memory.
     #[inline]
     pub(crate) fn last_discarded_index(&self) -> Index {
@@ -152,12 +159,13 @@ impl<C: Clone> Node<C> {
             // Entries in flight may be lost. While probing, matchIndex says nothing about what is missing.
             let match_index = (progress.mode == Mode::Replicate).then_some(progress.match_index);
             // A silent follower may be gone for good, or only restarting, so it is worth one window of entries.
-            [snapshot_index, match_index, Some(progress.prev_log_index())].into_iter().flatten().filter(
-                move |index| {
-                    self.can_retain(*index, up_to, out)
-                        && (is_active || !is_catching_up && self.send_window.holds(*index, up_to, out))
-                },
-            )
+            let is_close = move |index| {
+                !is_catching_up && index >= self.released_index && self.send_window.holds(index, up_to, out)
+            };
+            let indexes =
+                [snapshot_index, match_index, Some(progress.prev_log_index())].into_iter().flatten();
+            indexes
+                .filter(move |index| self.can_retain(*index, up_to, out) && (is_active || is_close(*index)))
         });
         needed_indexes.min()
     }

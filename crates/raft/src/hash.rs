@@ -23,6 +23,7 @@ impl<C: Hash> Hash for Node<C> {
             snapshot_transfers,
             chunk_backoff,
             lease_rounds,
+            released_index,
             retained_log,
             config_history,
             has_simple_quorum,
@@ -57,8 +58,8 @@ impl<C: Hash> Hash for Node<C> {
         if *required_log != RequiredLog::default() {
             required_log.hash(hasher);
         }
-        if chunk_backoff.is_some() || !lease_rounds.is_empty() {
-            (chunk_backoff, lease_rounds).hash(hasher);
+        if chunk_backoff.is_some() || !lease_rounds.is_empty() || *released_index > 0 {
+            (chunk_backoff, lease_rounds, released_index).hash(hasher);
         }
         if let Some(round) = catch_up_round {
             round.hash(hasher);

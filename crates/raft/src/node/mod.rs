@@ -62,6 +62,8 @@ pub struct Node<C> {
     pub(crate) chunk_backoff: Option<ChunkBackoff>,
     /// Leader only: the entries just before its log that a follower still needs.
     pub(crate) retained_log: Option<Log<C>>,
+    /// With flow control, the last index that a requested snapshot covers. No entry up to it is kept for a silent follower.
+    pub(crate) released_index: Index,
     /// The configurations in the log, if membership changes are enabled.
     pub(crate) config_history: ConfigHistory,
     /// Whether every known node is a voter and the configuration is not joint.
@@ -168,6 +170,7 @@ impl<C: Clone> Node<C> {
             snapshot_transfers: SnapshotTransfers::default(),
             chunk_backoff: None,
             retained_log: None,
+            released_index: 0,
             config_history: ConfigHistory::default(),
             has_simple_quorum: true,
             is_in_step: false,
@@ -390,6 +393,11 @@ impl<C: Clone> Node<C> {
     /// §7: takes a snapshot of all applied entries now, however few they are. Does nothing if there are none after the last
     /// snapshot.
     pub fn compact(&mut self, out: &mut impl Effects<C>) {
+        self.release_applied_entries();
+        self.snapshot_applied_entries(out);
+    }
+
+    pub(crate) fn snapshot_applied_entries(&mut self, out: &mut impl Effects<C>) {
         self.begin_step();
         if self.state.last_applied > self.state.log.snapshot().last_index {
             self.take_snapshot(out);

@@ -38,13 +38,17 @@ pub(super) struct BackgroundSnapshot {
 
 impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     /// Replaces all applied entries by a snapshot. With [snapshot files](Storage::snapshot_files), this only starts
-    /// one, unless one is in progress.
+    /// one, unless one is in progress. Unlike after an automatic snapshot, a leader keeps none of the entries for a
+    /// follower that is down.
     ///
     /// # Errors
     ///
     /// [`Error::ClockWentBack`], or a [fatal](Error::is_fatal) error.
     pub fn compact(&mut self, now: Duration) -> Result<(), Error> {
-        self.step(now, Self::start_snapshot)
+        self.step(now, |raft| {
+            raft.node.release_applied_entries();
+            raft.start_snapshot();
+        })
     }
 
     /// Takes the result of a [`Task`]. `now` may be earlier than in a previous call, as when a worker reads the clock
@@ -154,7 +158,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
 
     fn start_snapshot(&mut self) {
         if !self.driver.snapshots.has_files() {
-            return self.node.compact(&mut self.driver);
+            return self.node.snapshot_applied_entries(&mut self.driver);
         }
         let (last_index, log) = (self.node.last_applied(), self.node.log());
         if self.background_snapshot.is_some() || last_index == log.snapshot().last_index {

@@ -1,13 +1,16 @@
 //! A cluster of members in memory, whose disks, links and background tasks a test controls.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use whitewater_raft::message::{Body, Extension};
 use whitewater_raft::service::{
-    BoxError, Builder, Envelope, Error, Event, Index, MemoryStorage, NodeId, Output, Raft, RequestId, Role,
-    Saved, SnapshotFiles, StateMachine, Storage, Task, Update,
+    BoxError, Builder, Envelope, Error, Event, FrozenState, Index, MemoryStorage, NodeId, Output, Raft,
+    RequestId, Role, Saved, SnapshotFiles, SnapshotReader, StateMachine, Storage, Task, Update,
 };
+
+use crate::fuse::{fallible_call, infallible_call, survive};
 
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(100);
 
@@ -21,6 +24,7 @@ impl StateMachine for Bytes {
 
     fn apply(&mut self, _: Index, bytes: &Vec<u8>) -> usize {
         self.0.extend(bytes);
+        infallible_call();
         self.0.len()
     }
 
@@ -30,7 +34,19 @@ impl StateMachine for Bytes {
 
     fn restore(&mut self, data: &[u8]) -> Result<(), BoxError> {
         self.0 = data.to_vec();
-        Ok(())
+        fallible_call()
+    }
+
+    /// Ignores a failed write, as a `BufWriter` does when it is dropped.
+    fn freeze(&self) -> FrozenState {
+        infallible_call();
+        let data = self.0.clone();
+        FrozenState::new(move |writer| writer.write(&data).or(Ok(())))
+    }
+
+    /// Takes a failed read for the end of the file.
+    fn restore_from(&mut self, reader: &mut SnapshotReader<'_>) -> Result<(), BoxError> {
+        self.restore(reader.read(reader.remaining() as usize).unwrap_or_default())
     }
 
     fn command_bytes(bytes: &Vec<u8>) -> usize {
@@ -69,10 +85,12 @@ impl Storage<Vec<u8>> for Disk {
     }
 
     fn write(&mut self, update: Update<'_, Vec<u8>>) -> Result<(), BoxError> {
+        fallible_call()?;
         self.content().storage.write(update)
     }
 
     fn sync(&mut self) -> Result<(), BoxError> {
+        fallible_call()?;
         self.content().sync_count += 1;
         Ok(())
     }
@@ -84,16 +102,20 @@ impl Storage<Vec<u8>> for Disk {
 
 impl SnapshotFiles for Disk {
     fn append(&mut self, file: u64, data: &[u8]) -> Result<(), BoxError> {
+        let (first_half, second_half) = data.split_at(data.len() / 2);
+        self.content().files.entry(file).or_default().extend(first_half);
+        fallible_call()?;
         let mut content = self.content();
-        content.files.entry(file).or_default().extend(data);
+        content.files.entry(file).or_default().extend(second_half);
         if content.is_full { Err("disk full".into()) } else { Ok(()) }
     }
 
     fn sync(&mut self, _: u64) -> Result<(), BoxError> {
-        Ok(())
+        fallible_call()
     }
 
     fn read(&mut self, file: u64, offset: u64, buffer: &mut [u8]) -> Result<(), BoxError> {
+        fallible_call()?;
         let length = buffer.len();
         buffer.copy_from_slice(
             &self.content().files.get(&file).ok_or("no such file")?[offset as usize..][..length],
@@ -102,10 +124,12 @@ impl SnapshotFiles for Disk {
     }
 
     fn list(&mut self) -> Result<Vec<u64>, BoxError> {
+        fallible_call()?;
         Ok(self.content().files.keys().copied().collect())
     }
 
     fn delete(&mut self, file: u64) -> Result<(), BoxError> {
+        fallible_call()?;
         self.content().files.remove(&file);
         Ok(())
     }
@@ -113,7 +137,40 @@ impl SnapshotFiles for Disk {
 
 pub(crate) type Node = Raft<Bytes, Disk>;
 
+/// Links that keep their order. Both times are multiples of half a heartbeat.
+#[derive(Default)]
+pub(crate) struct Links {
+    pub(crate) latency: Duration,
+    /// For how long a snapshot chunk occupies its link.
+    pub(crate) chunk_time: Duration,
+    queues: BTreeMap<(NodeId, NodeId), VecDeque<InFlight>>,
+}
+
+/// A message, and when it arrives.
+type InFlight = (Duration, Envelope<Vec<u8>>);
+
+impl Links {
+    fn send(&mut self, now: Duration, envelope: Envelope<Vec<u8>>) {
+        let queue = self.queues.entry((envelope.from(), envelope.to())).or_default();
+        let mut arrival = queue.back().map_or(now, |(time, _)| *time).max(now + self.latency);
+        if matches!(
+            envelope.message().body,
+            Body::InstallSnapshot(_) | Body::Extension(Extension::Piece { .. })
+        ) {
+            arrival += self.chunk_time;
+        }
+        queue.push_back((arrival, envelope));
+    }
+
+    fn next_arrival(&mut self, now: Duration) -> Option<Envelope<Vec<u8>>> {
+        let queue =
+            self.queues.values_mut().find(|queue| queue.front().is_some_and(|(time, _)| *time <= now))?;
+        queue.pop_front().map(|(_, envelope)| envelope)
+    }
+}
+
 pub(crate) struct Cluster {
+    pub(crate) links: Links,
     nodes: BTreeMap<u8, Node>,
     pub(crate) disks: BTreeMap<u8, Disk>,
     pub(crate) configure: fn(Builder) -> Builder,
@@ -129,12 +186,13 @@ pub(crate) struct Cluster {
     /// The error with which a node has stopped.
     pub(crate) stopped: BTreeMap<u8, Error>,
     pub(crate) events: Vec<(u8, Event)>,
-    outcomes: BTreeMap<(u8, RequestId), Result<(), Error>>,
+    pub(crate) outcomes: BTreeMap<(u8, RequestId), Result<(), Error>>,
 }
 
 impl Cluster {
     pub(crate) fn empty(configure: fn(Builder) -> Builder) -> Self {
         Self {
+            links: Links::default(),
             nodes: BTreeMap::new(),
             disks: BTreeMap::new(),
             configure,
@@ -241,10 +299,27 @@ impl Cluster {
         let end = self.now + duration;
         while self.now < end {
             self.now += HEARTBEAT / 2;
+            self.deliver_arrivals();
             for id in Vec::from_iter(self.nodes.keys().copied()) {
                 self.step(id, Raft::tick);
                 self.settle();
             }
+        }
+    }
+
+    /// Returns true as soon as `is_done` does, or false after the time limit.
+    pub(crate) fn run_until(&mut self, max_seconds: u64, is_done: impl Fn(&Self) -> bool) -> bool {
+        let end = self.now + Duration::from_secs(max_seconds);
+        while self.now < end && !is_done(self) {
+            self.run_for(HEARTBEAT / 2);
+        }
+        is_done(self)
+    }
+
+    /// Proposes one-byte commands, and does not wait for them.
+    pub(crate) fn propose_many(&mut self, id: u8, count: usize) {
+        for _ in 0..count {
+            self.call(id, |node, now| node.propose(now, vec![1])).unwrap();
         }
     }
 
@@ -261,12 +336,19 @@ impl Cluster {
         self.step(envelope.to().0, |node, now| node.receive(now, envelope));
     }
 
-    fn step<T: Default>(
+    fn deliver_arrivals(&mut self) {
+        while let Some(envelope) = self.links.next_arrival(self.now) {
+            self.deliver(envelope);
+        }
+    }
+
+    /// Calls a method of a node, if that runs, without polling it.
+    pub(crate) fn step<T: Default>(
         &mut self,
         id: u8,
         method: impl FnOnce(&mut Node, Duration) -> Result<T, Error>,
     ) -> T {
-        match self.nodes.get_mut(&id).map(|node| method(node, self.now)) {
+        match self.nodes.get_mut(&id).and_then(|node| survive(|| method(node, self.now))) {
             Some(Ok(result)) => return result,
             Some(Err(error)) if error.is_fatal() => {
                 self.stop(id);
@@ -287,7 +369,8 @@ impl Cluster {
                 Output::Send(envelope) => {
                     self.sent.push(envelope.clone());
                     if !self.cut_links.contains(&(id, envelope.to().0)) {
-                        self.deliver(envelope);
+                        self.links.send(self.now, envelope);
+                        self.deliver_arrivals();
                     }
                 }
                 Output::Task(task) if self.slow_nodes.contains(&id) => self.held_tasks.push((id, task)),

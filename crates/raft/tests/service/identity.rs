@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
+use whitewater_raft::message::{Body, Extension};
 use whitewater_raft::service::rules::ServiceRules;
-use whitewater_raft::service::{Builder, ClusterId, Error, Event, NodeId, Raft};
+use whitewater_raft::service::{
+    Builder, ClusterId, Error, Event, HardState, MemoryStorage, NodeId, Raft, Role, Storage, Update,
+};
 
 use crate::cluster::{Bytes, Cluster, Disk, HEARTBEAT, ids};
 
@@ -374,4 +377,57 @@ fn status_shows_that_the_shorter_log_is_the_later_one() {
     let [longer, later] = [0, 1].map(|id| cluster.node(id).status());
     assert!(longer.last_index > later.last_index && longer.last_term < later.last_term);
     assert!(longer.to_string().contains(&format!("log up to {} of term 1 ", longer.last_index)));
+}
+
+#[test]
+fn late_timeout_now_does_not_elect_a_replacement_at_any_point_of_its_catching_up() {
+    let mut cluster = Cluster::new(|builder| builder.entries_per_message(1).entries_in_flight(1));
+    cluster.request(0, |node, now| node.transfer(now, NodeId(1))).unwrap();
+    cluster.cut(0, &[1, 2]);
+    cluster.request(1, |node, now| node.transfer(now, NodeId(0))).unwrap_err();
+    let timeout_now = cluster
+        .sent
+        .iter()
+        .rfind(|sent| sent.message().body == Body::Extension(Extension::TimeoutNow))
+        .unwrap()
+        .clone();
+    cluster.change(1, &[1, 2], &[]).unwrap();
+    cluster.start(0, Disk::default());
+    cluster.change(1, &[1, 2], &[0]).unwrap();
+    cluster.links.latency = HEARTBEAT / 2;
+    cluster.heal();
+    while cluster.node(0).status().last_index < cluster.node(1).status().last_index {
+        cluster.run_for(HEARTBEAT / 2);
+        // After a restart, only its stored admission tells the node that it is behind.
+        if !cluster.node(0).status().is_empty {
+            cluster.restart(0);
+        }
+        cluster.deliver(timeout_now.clone());
+        assert_eq!(cluster.node(0).status().role, Role::Follower);
+    }
+}
+
+#[test]
+fn node_that_had_a_term_before_its_admission_restarts() {
+    let mut cluster = Cluster::new(|builder| builder);
+    let mut disk = Builder::joining(NodeId(3))
+        .start(cluster.now, Disk::default(), Bytes::default())
+        .unwrap()
+        .into_storage();
+    disk.write(Update::new().with_hard_state(HardState { current_term: 1, voted_for: None })).unwrap();
+    cluster.start(3, disk);
+    cluster.change(0, &[0, 1, 2], &[3]).unwrap();
+    cluster.restart(3);
+    assert!(!cluster.node(3).status().is_empty);
+}
+
+#[test]
+fn founder_with_leases_leads_at_once_and_its_memory_storage_can_be_recovered() {
+    let builder = |random| Builder::member(NodeId(0), random).lease_reads(5);
+    let mut storage = MemoryStorage::default();
+    let mut founder = builder(1).start(HEARTBEAT, &mut storage, Bytes::default()).unwrap();
+    founder.bootstrap(HEARTBEAT).unwrap();
+    assert_eq!(founder.leader(), Some(NodeId(0)));
+    let cluster = builder(2).force_new_cluster(&mut storage).unwrap();
+    assert_eq!(builder(3).start(HEARTBEAT, storage, Bytes::default()).unwrap().cluster(), Some(cluster));
 }

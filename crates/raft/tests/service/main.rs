@@ -3,8 +3,11 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod cluster;
+mod failures;
+mod fuse;
 mod identity;
 mod limits;
+mod links;
 mod membership;
 mod sessions;
 mod snapshot_files;
