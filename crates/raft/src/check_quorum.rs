@@ -3,21 +3,11 @@
 use alloc::vec::Vec;
 
 use crate::effects::Effects;
-use crate::features::Time;
+use crate::features::{ChunkBackoff, Time};
 use crate::members::NodeSet;
 use crate::message::{Body, Message};
 use crate::node::Node;
-use crate::types::{Index, NodeId, Role};
-
-/// How much longer a leader waits for a follower that has a snapshot chunk in flight.
-///
-/// Heartbeats queue behind a chunk. If one takes longer than the timeout and the quorum needs its receiver, every leader
-/// would step down before the reply. So each such step-down doubles the wait, until the cluster commits again.
-#[derive(Clone, Copy, Debug, Hash)]
-pub(crate) struct ChunkBackoff {
-    extra_time: Time,
-    commit_index: Index,
-}
+use crate::types::{NodeId, Role};
 
 impl<C: Clone> Node<C> {
     /// Returns true if this node has heard from a leader within the min election timeout. A leader
@@ -60,6 +50,7 @@ impl<C: Clone> Node<C> {
         self.voter_sets().all(|voters| (self.rules.leads_on)(count_active(voters), voters.len()))
     }
 
+    #[cold]
     fn awaits_slow_chunk(&self, member_slot: usize, last_contact: Time) -> bool {
         let extra_time = self.extra_quorum_timeout();
         extra_time > 0

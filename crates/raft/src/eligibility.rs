@@ -3,20 +3,10 @@
 //! Raft compares a candidate's log with the voter's own (§5.4.1). A node that is catching up knows of entries that
 //! its own log lacks, and requires those too.
 
+use crate::features::RequiredLog;
 use crate::message::Message;
 use crate::node::Node;
 use crate::types::{Index, Term};
-
-/// What a log must reach to get this node's vote. The default requires nothing.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct RequiredLog {
-    /// Where the leader's log ended when it admitted this node. An earlier node with the same ID may have acknowledged
-    /// all of it, and may be a voter in its configurations. The service stores this position.
-    pub(crate) at_admission: (Term, Index),
-    /// With flow control, the highest index that a leader has reported as committed. A shorter log cannot win, and its
-    /// new term would only void the data that is in flight on a slow link.
-    commit_index: Index,
-}
 
 impl<C: Clone> Node<C> {
     /// Records that a leader of any term has committed this index.

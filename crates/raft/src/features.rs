@@ -166,6 +166,36 @@ pub(crate) struct LearnerCatchUpRound {
     pub(crate) caught_up_learners: NodeSet,
 }
 
+/// What a log must reach to get this node's vote. The default requires nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct RequiredLog {
+    /// Where the leader's log ended when it admitted this node. An earlier node with the same ID may have acknowledged
+    /// all of it, and may be a voter in its configurations. The service stores this position.
+    pub(crate) at_admission: (Term, Index),
+    /// With flow control, the highest index that a leader has reported as committed. A shorter log cannot win, and its
+    /// new term would only void the data that is in flight on a slow link.
+    pub(crate) commit_index: Index,
+}
+
+/// How much longer a leader waits for a follower that has a snapshot chunk in flight.
+///
+/// Heartbeats queue behind a chunk. If one takes longer than the timeout and the quorum needs its receiver, every leader
+/// would step down before the reply. So each such step-down doubles the wait, until the cluster commits again.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(crate) struct ChunkBackoff {
+    pub(crate) extra_time: Time,
+    pub(crate) commit_index: Index,
+}
+
+/// An unconfirmed round that a later one has replaced. If a round trip takes longer than the heartbeat interval, only
+/// such rounds renew the lease.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(crate) struct LeaseRound {
+    pub(crate) round: u64,
+    pub(crate) sent_at: Time,
+    pub(crate) confirmed_by: NodeSet,
+}
+
 /// A leader's pending reads, and the heartbeat rounds that confirm its leadership.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct ReadIndexState {

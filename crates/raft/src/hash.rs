@@ -3,7 +3,7 @@
 
 use core::hash::{Hash, Hasher};
 
-use crate::eligibility::RequiredLog;
+use crate::features::RequiredLog;
 use crate::node::Node;
 use crate::state::State;
 use crate::types::Role;

@@ -122,6 +122,9 @@
 //!   joint configuration. A new change waits for the transfer, unless it removes or demotes the target.
 //! - *A leader can repair a follower that lost its log.* This is outside Raft's fault model and off by
 //!   default: see [`recover_wiped`](features::Features::recover_wiped).
+//! - *With flow control, a node that lacks committed entries starts no election.* It could not win, and a new term voids
+//!   the data in flight. `eligibility.rs` has this check, which every vote passes.
+//! - *CheckQuorum backs off for slow snapshot chunks*, because heartbeats queue behind them.
 //! - *Requests without a leader are refused, not queued.* The client decides how long it waits.
 //!
 //! # Example: an election

@@ -61,7 +61,7 @@ impl SendWindow {
     }
 
     /// The max number of entries that the leader may send now to the follower with this `progress`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn sendable_entries<C>(self, progress: &Progress, out: &impl Effects<C>) -> usize {
         match self.entries_in_window(progress) {
             0 => 0,

@@ -8,20 +8,11 @@
 use core::mem;
 
 use crate::effects::Effects;
-use crate::features::{Lease, ReadIndexState, Time};
+use crate::features::{Lease, LeaseRound, ReadIndexState, Time};
 use crate::members::NodeSet;
 use crate::message::{Extension, Message};
 use crate::node::Node;
 use crate::types::{NodeId, Refused, Role};
-
-/// An unconfirmed round that a later one has replaced. If a round trip takes longer than the heartbeat interval, only
-/// such rounds renew the lease.
-#[derive(Clone, Copy, Debug, Hash)]
-pub(crate) struct LeaseRound {
-    round: u64,
-    sent_at: Time,
-    confirmed_by: NodeSet,
-}
 
 impl<C: Clone> Node<C> {
     /// Requests a linearizable read, identified by `token`. [`Effects::read`] follows when the driver may

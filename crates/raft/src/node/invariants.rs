@@ -74,7 +74,8 @@ impl InvariantChecker {
 /// Returns true if the rules are those of the paper, comparing function addresses. One function may
 /// have several addresses, but a false mismatch only disables the invariant checks.
 fn uses_paper_rules<C>(rules: &Rules<C>) -> bool {
-    rules.differing_rules(&Rules::PAPER).next().is_none()
+    // Replacing the `heard_before` rule is harmless: it only delays the node's first vote after a restart.
+    rules.differing_rules(&Rules::PAPER).all(|rule| rule == "heard_before")
 }
 
 fn check_state<C>(state: &State<C>, disk: &DiskState) {

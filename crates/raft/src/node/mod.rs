@@ -13,12 +13,11 @@ use alloc::vec::Vec;
 use core::slice;
 
 use crate::catch_up::SnapshotTransfers;
-use crate::check_quorum::ChunkBackoff;
 use crate::disk::DiskState;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
-use crate::eligibility::RequiredLog;
 use crate::features::{
-    Features, LastContact, LeadershipTransfer, LearnerCatchUpRound, OwedAcknowledgement, ReadIndexState, Time,
+    ChunkBackoff, Features, LastContact, LeadershipTransfer, LearnerCatchUpRound, LeaseRound,
+    OwedAcknowledgement, ReadIndexState, RequiredLog, Time,
 };
 use crate::log::Log;
 use crate::members::{ConfigHistory, Members};
@@ -26,7 +25,6 @@ use crate::message::{Body, Extension, Message};
 #[cfg(debug_assertions)]
 use crate::node::invariants::InvariantChecker;
 use crate::progress::{Progress, SendWindow};
-use crate::reads::LeaseRound;
 use crate::rules::{FeatureRules, Rules, View};
 use crate::state::State;
 use crate::types::{Config, HardState, Index, NodeId, Role, Snapshot, Stored, Term};

@@ -150,7 +150,7 @@ impl SnapshotStore {
     }
 
     /// Drops the snapshots that are no longer needed, and the partial one unless `is_receiving`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn end_step(&mut self, is_receiving: bool, is_needed: impl Fn(&Snapshot) -> bool) {
         self.current_chunk = None;
         // The latest snapshot is always needed, so there is nothing to drop unless there are several.

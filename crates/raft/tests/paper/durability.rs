@@ -1,7 +1,7 @@
 //! Tests what must be durable before a node sends each message: figure 2 ("updated on stable
 //! storage before responding to RPCs") and thesis §10.2.1.
 
-use whitewater_raft::{Body, Effects, Message, Role, Timer};
+use whitewater_raft::{Body, Config, Effects, Message, Node, NodeId, Role, Rules, Stored, Timer};
 
 use crate::common::{
     EffectRecorder, TestServer, append_accepted, append_entries, no_ops, node_id, request_vote, vote_reply,
@@ -101,8 +101,7 @@ fn restarted_node_recovers_term_vote_and_log() {
     server.receive(2, append_entries(1, (0, 0), &no_ops(&[1, 1]), 2));
     server.receive(3, request_vote(2, 2, 1));
     let stored_state = server.sink.disk.durable_state.clone();
-    let mut restarted_server =
-        TestServer::start(crate::common::config(1, 3), whitewater_raft::Rules::PAPER, stored_state);
+    let mut restarted_server = TestServer::start(crate::common::config(1, 3), Rules::PAPER, stored_state);
     assert_eq!(
         (restarted_server.node.current_term(), restarted_server.node.voted_for()),
         (2, Some(node_id(3)))
@@ -116,7 +115,7 @@ fn restarted_node_recovers_term_vote_and_log() {
 #[test]
 #[should_panic(expected = "a term that is not durable")]
 fn harness_panics_on_sending_non_durable_term() {
-    let mut sink = EffectRecorder::new(node_id(1), whitewater_raft::Stored::default());
+    let mut sink = EffectRecorder::new(node_id(1), Stored::default());
     sink.set_timer(Timer::Election, whitewater_raft::Reason::Started);
     sink.send(node_id(2), Message { term: 1, body: Body::RequestVoteReply { granted: false } });
 }
@@ -124,13 +123,26 @@ fn harness_panics_on_sending_non_durable_term() {
 #[test]
 #[should_panic(expected = "its vote is not durable")]
 fn harness_panics_on_sending_non_durable_vote() {
-    let mut sink = EffectRecorder::new(node_id(1), whitewater_raft::Stored::default());
+    let mut sink = EffectRecorder::new(node_id(1), Stored::default());
     sink.send(node_id(2), vote_reply(0, true));
 }
 
 #[test]
 #[should_panic(expected = "acknowledges 1, durable is 0")]
 fn harness_panics_on_acknowledging_non_durable_entry() {
-    let mut sink = EffectRecorder::new(node_id(1), whitewater_raft::Stored::default());
+    let mut sink = EffectRecorder::new(node_id(1), Stored::default());
     sink.send(node_id(2), append_accepted(0, 1));
+}
+
+#[test]
+#[should_panic(expected = "an effect of an earlier event has panicked")]
+fn node_takes_no_event_after_an_effect_has_panicked() {
+    let config = Config { id: NodeId(0), voters: vec![NodeId(0)], entries_per_append: 1, snapshot_every: 10 };
+    let mut out = EffectRecorder::new(NodeId(0), Stored::default());
+    let mut node = Node::start(config, Rules::PAPER, Stored::default(), &mut out);
+    node.election_timeout(&mut out);
+    // The recorder panics when an entry is applied out of order.
+    out.state_machine.last_applied = 5;
+    assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| node.durable(1, &mut out))).is_err());
+    node.heartbeat_timeout(&mut out);
 }
