@@ -146,6 +146,8 @@ fn a_leader_that_floods_its_own_quorum_is_not_excused() {
     let mut plan = plan(r#"state_size: "50MiB", link_rate: "3MiB/s", link_buffer: "16MiB""#, lost_node, "");
     "whitewater-service".clone_into(&mut plan.system.name);
     plan.system.options.insert("check_quorum".to_owned(), 1);
+    // n3 needs the snapshot only if it has missed more than a window.
+    plan.system.options.insert("max_in_flight".to_owned(), 8);
     assert_fully_passes(&run(plan.clone()));
     plan.system.bug = Some("heartbeats-repeat-chunks".to_owned());
     let verdict = run(plan);

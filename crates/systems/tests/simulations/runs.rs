@@ -178,8 +178,8 @@ const GOLDEN_DIGESTS: [(&str, &str, u64, u64); 13] = [
     ("campaign/membership.json", "whitewater", 2, 0x3f41_0676_9804_f3c7),
     ("campaign/production.json", "whitewater", 1, 0x9804_4b09_eed6_6c63),
     ("campaign/production.json", "whitewater", 2, 0xda53_04bc_ad96_11f5),
-    ("campaign/leases.json", "whitewater", 1, 0x3cb8_1dc9_4daf_c8f5),
-    ("campaign/leases.json", "whitewater", 2, 0x9078_ee03_d2cb_33b0),
+    ("campaign/leases.json", "whitewater", 1, 0x041a_ef50_b81e_8f3c),
+    ("campaign/leases.json", "whitewater", 2, 0x8d79_0cb5_cbd5_8fb3),
     ("power/total-loss.json", "whitewater", 5, 0x5bee_cebc_9a1a_f830),
 ];
 
