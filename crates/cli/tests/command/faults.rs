@@ -153,6 +153,25 @@ fn slow_clock_excuses_no_stall_in_which_nobody_wins() {
 }
 
 #[test]
+fn fast_candidate_that_hears_no_vote_is_named_as_the_excuse() {
+    let timeline = r#"system: { whitewater: { check_quorum: true } },
+        timeline: [{ at: "0s", do: { drift: { node: "n1", rate: 2.4 } }, standing: true },
+        { at: "0s", do: { drop: { to: "n1" } }, standing: true }]"#;
+    let output = output_of(&folder_with("deaf-candidate", timeline), "run a.json --seed 10", 0);
+    assert_says(&output, &["each vote for it restarts"]);
+}
+
+#[test]
+fn heartbeats_for_a_paused_node_are_no_storm() {
+    let folder =
+        folder_with("long-pause", r#"timeline: [{ at: "1s", do: { pause: { node: "follower" } } }]"#);
+    assert_says(
+        &output_of(&folder, "fuzz a.json --seeds 1 --no-shrink --set run_for=20000s", 3),
+        &["wait for paused nodes"],
+    );
+}
+
+#[test]
 fn output_names_a_failover_that_a_filter_rules_out() {
     let timeline = r#"timeline: [{ at: "1s", do: { drop: { kind: "request_vote" } }, standing: true }]"#;
     let folder = folder_with("no-failover", timeline);

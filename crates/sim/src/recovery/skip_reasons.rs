@@ -29,6 +29,7 @@ impl Recovery {
             .or_else(|| self.explain_stall_by_wipe(view))
             .or_else(|| self.explain_disruption_by_removed_nodes(view))
             .or_else(|| self.explain_elections_by_clocks(view))
+            .or_else(|| self.explain_fast_deaf_candidate(view))
     }
 
     /// Explains endless elections by a standing `drift` under which no heartbeat arrives in time (§5.6).
@@ -59,6 +60,38 @@ impl Recovery {
             |node: NodeId| nodes_in_mask(running_nodes & !node.bit()).map(move |other| (node, other));
         let (node, leader) = nodes_in_mask(running_nodes).flat_map(with_others).find(times_out)?;
         Some(format!("a standing `drift` makes {node} time out between two heartbeats of {leader} (§5.6)"))
+    }
+
+    /// Explains the lack of a leader by a candidate that takes the others' votes, but cannot hear them. Each vote restarts
+    /// the voter's timer (figure 2), and a standing `drift` makes the candidate time out first.
+    fn explain_fast_deaf_candidate(&self, view: &ClusterView<'_>) -> Option<String> {
+        let (drifting_nodes, timeout) =
+            (view.faults.standing(NodeFault::DRIFT), view.plan.timing.election_timeout_min);
+        if drifting_nodes == 0 || view.leader().is_some() {
+            return None;
+        }
+        let (healthy_nodes, since) = (view.healthy_nodes(), self.diagnosis_window_start(view));
+        let holds_back = |candidate: NodeId, voter: NodeId| {
+            drifting_nodes & (candidate.bit() | voter.bit()) != 0
+                && view.on_clock_of(candidate, timeout) < view.on_clock_of(voter, timeout)
+                && view.environment.processes[voter.slot()].disk.hard_state().vote == Some(candidate)
+                && view.delivery_times.any_delivered_after(
+                    since,
+                    candidate.bit(),
+                    voter.bit(),
+                    &[MessageClass::VoteRequest],
+                )
+        };
+        let candidate = nodes_in_mask(healthy_nodes).find(|&candidate| {
+            let voters = view.nodes_where(|voter| holds_back(candidate, voter));
+            let peers = view.nodes_where(|peer| view.are_connected(candidate, peer)) & healthy_nodes;
+            voters != 0
+                && !view.membership.quorum_sizes.is_election_quorum(view.membership_of_node(candidate), peers)
+                && view.largest_connected_quorum(healthy_nodes & !voters) == 0
+        })?;
+        Some(format!(
+            "{candidate} is not connected to a quorum, but a standing `drift` makes it time out first, and each vote for it restarts the voter's timer (§5.2)"
+        ))
     }
 
     /// Returns true if the stage would pass without the followers that were wiped in the leader's term.

@@ -14,7 +14,7 @@ use whitewater_check::types::Nanos;
 use whitewater_scenario::text::nodes_in_mask;
 
 /// The base time limit of a recovery stage, in maximum election timeouts.
-const STAGE_LIMIT_ELECTION_TIMEOUTS: Nanos = 20;
+pub(super) const STAGE_LIMIT_ELECTION_TIMEOUTS: Nanos = 20;
 
 /// The factor by which a stage's time limit grows in runs with membership changes. Elections take
 /// longer there: a node that missed a change starts elections in terms that the other nodes never
@@ -67,10 +67,10 @@ pub(super) fn default_stage_timeout(view: &ClusterView<'_>, backlog_size: u64) -
     } else {
         STAGE_LIMIT_ELECTION_TIMEOUTS
     };
-    let limit =
-        timing.election_timeout_max.saturating_mul(limit_in_election_timeouts).saturating_add(backlog_time);
+    let limit = timing.election_timeout_max.saturating_mul(limit_in_election_timeouts);
     // The only node that can win may be one whose clock stays slow.
     nodes_in_mask(view.faults.standing(NodeFault::DRIFT))
         .map(|node| view.on_clock_of(node, limit))
         .fold(limit, Nanos::max)
+        .saturating_add(backlog_time)
 }

@@ -37,6 +37,8 @@ pub(super) fn event_limit(environment: &Environment, settings: &Settings) -> u64
 pub(super) fn describe_resource_limit(environment: &Environment, settings: &Settings) -> Option<String> {
     let Environment { counters, messages, clients, now, .. } = environment;
     let (event_count, millis) = (counters.event_count, now / 1_000_000);
+    let paused_inboxes =
+        environment.processes.iter().filter(|process| process.is_paused).map(|process| process.inbox.len());
     let storm = |description: String| describe_message_storm(environment, &description);
     Some(if event_count >= settings.max_events.min(MAX_EVENTS) {
         format!(
@@ -57,6 +59,11 @@ pub(super) fn describe_resource_limit(environment: &Environment, settings: &Sett
         format!(
             "{SIMULATOR_LIMIT}: more than {MAX_PENDING_CLIENT_OPERATIONS} client operations are pending; \
              reduce the load"
+        )
+    } else if paused_inboxes.sum::<usize>() > MAX_MESSAGES_IN_FLIGHT / 2 {
+        format!(
+            "{SIMULATOR_LIMIT}: more than {} messages wait for paused nodes; shorten the `pause`, or use `crash`",
+            MAX_MESSAGES_IN_FLIGHT / 2
         )
     } else if messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT {
         storm(format!("more than {MAX_MESSAGES_IN_FLIGHT} messages in flight"))

@@ -116,6 +116,12 @@ impl ClusterView<'_> {
                 && !environment.interceptor.makes_link_unusable(from, to, criteria)
     }
 
+    /// Returns true if no standing fault blocks the votes or entries between two nodes.
+    pub(crate) fn are_connected(&self, a: NodeId, b: NodeId) -> bool {
+        let criteria = self.link_blocking_criteria();
+        self.can_reach(a, b, criteria) && self.can_reach(b, a, criteria)
+    }
+
     /// Returns true if at least some messages pass between two nodes in each direction, however late.
     pub(crate) fn can_exchange_messages(&self, a: NodeId, b: NodeId) -> bool {
         let interceptor = &self.environment.interceptor;

@@ -79,8 +79,9 @@ fn generated_scenarios_do_what_they_say() {
     let first = setting("FIRST_SCENARIO", 0);
     let mut numbers_by_kind = BTreeMap::<_, Vec<_>>::new();
     for number in first..first + setting("SCENARIOS", SAMPLE_SIZE) {
-        for finding in judge(&generate(number).current()) {
-            println!("scenario {number}: {}", finding.kind);
+        let file = generate(number).current();
+        for finding in judge(&file) {
+            println!("scenario {number}: {}: {file}", finding.kind);
             numbers_by_kind.entry(finding.kind).or_default().push(number);
         }
     }

@@ -2,11 +2,12 @@
 
 use crate::run::Run;
 use crate::{Finding, reference};
+use std::collections::BTreeMap;
 use whitewater_check::observe::Role;
 use whitewater_scenario::internal::Measurements;
 use whitewater_scenario::measure::Histogram;
 use whitewater_scenario::plan::Action;
-use whitewater_sim::trace::RecordKind;
+use whitewater_sim::trace::{Record, RecordKind};
 
 /// Every file asks for these: five of its clients, and four of its leaders.
 pub(crate) const NAMES: [&str; 9] = [
@@ -53,6 +54,27 @@ fn has_reference(run: &Run) -> bool {
         && plan.clients.len() <= 1
         && !actions.any(|action| matches!(action, Action::Request(..) | Action::Ask(..)))
         && first_election.is_some_and(|election| election.time < usual_start.min(plan.run_for))
+        && (run.backs_off || !ends_request_with_hint(run))
         && verdict.violation.is_none()
         && verdict.time >= plan.run_for
+}
+
+/// The trace does not say when a client without backoff follows a hint, and so neither when it then gives up.
+fn ends_request_with_hint(run: &Run) -> bool {
+    let mut has_followed_hint = BTreeMap::new();
+    for record in run.scenario_records() {
+        let request = (record.a, record.b);
+        match record.what {
+            RecordKind::Refused => _ = has_followed_hint.entry(request).or_insert(false),
+            RecordKind::Requested => _ = has_followed_hint.entry(request).and_modify(|it| *it = true),
+            RecordKind::AskedAgain | RecordKind::Answered => _ = has_followed_hint.remove(&request),
+            _ => {}
+        }
+    }
+    let has_reached_last_attempt = |record: &Record| {
+        record.what == RecordKind::Asked && record.time + 10 * run.plan.clients[0].timeout < run.plan.run_for
+    };
+    run.scenario_records().iter().any(|record| {
+        has_followed_hint.get(&(record.a, record.b)) == Some(&true) && has_reached_last_attempt(record)
+    })
 }

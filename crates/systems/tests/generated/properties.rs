@@ -3,12 +3,10 @@
 use crate::Finding;
 use crate::model::{Effect, Fault, faults_of};
 use crate::run::Run;
-use whitewater_check::observe::Kind;
 use whitewater_check::property::Property;
 use whitewater_scenario::draws::Chance;
-use whitewater_scenario::plan::{Action, Interference, TrafficAction};
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, capacity_heading, keeps_useless_leader};
-use whitewater_sim::trace::RecordKind;
+use whitewater_scenario::plan::{Action, Interference};
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, keeps_useless_leader};
 
 pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     for result in run.verdict.unmet() {
@@ -24,7 +22,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         let kind = format!("{} ({})", failure.property.name(), cause.map_or("", |cause| cause.text()));
         require!(
             is_outside_fault_model(run, failure.property)
-                || is_true_stall(run, &failure.facts[0].text)
+                || is_true_stall(run, &kind, &failure.facts[0].text)
                 || is_known_bug(run, &kind),
             kind,
             "{}",
@@ -67,28 +65,16 @@ fn is_known_bug(run: &Run, kind: &str) -> bool {
         && kind == "progress (no leader; no node that could win requests votes; configurations differ)"
 }
 
-/// The stalls that are real, although the faults are in the model.
-fn is_true_stall(run: &Run, text: &str) -> bool {
-    // A node with this habit of Consul prefers its last leader, even one that gets no acknowledgements.
-    let is_sticky = run.plan.system.options.keys().any(|name| name.ends_with("sticky_leader"));
-    is_sticky && keeps_useless_leader(text) || capacity_heading(text).is_some() && has_slow_chunks(run)
-}
-
-/// The built-in node cannot finish a snapshot transfer if one chunk takes about an election timeout.
-fn has_slow_chunks(run: &Run) -> bool {
-    let Some(capacity) = &run.capacity else { return false };
-    let throttles = run.action_log().iter().filter_map(|logged| match logged.act {
-        Action::Traffic(TrafficAction::Throttle(throttle)) if logged.lasts.is_none() => throttle.link_rate,
-        _ => None,
-    });
-    let chunk_counts = run.plan.system.options.iter().filter(|(name, _)| name.ends_with("snapshot_pieces"));
-    let chunk_size = chunk_counts
-        .map(|(_, count)| capacity.state_size / count)
-        .fold(capacity.state_size.min(1 << 20), u64::max);
-    let has_transfer =
-        run.verdict.trace.iter().any(|record| record.what == RecordKind::Sent(Kind::InstallSnapshot));
-    has_transfer
-        && throttles
-            .chain(capacity.link_rate)
-            .any(|rate| chunk_size * 1_000_000_000 / rate >= run.plan.timing.election_timeout_min)
+/// The stalls that an option causes, and that plain Raft would not have.
+fn is_true_stall(run: &Run, kind: &str, text: &str) -> bool {
+    let has_option = |option| run.plan.system.options.keys().any(|name| name.ends_with(option));
+    let has_standing_drift =
+        run.plan.timeline.iter().any(|entry| entry.standing && matches!(entry.act, Action::Drift(..)));
+    // Consul prefers its last leader, even one that gets no acknowledgements. etcd restarts its timer in each new term, so
+    // a candidate with a faster clock keeps it from timing out. A small log cannot hold the writes during one transfer.
+    has_option("sticky_leader") && keeps_useless_leader(text)
+        || has_option("tick_timer")
+            && has_standing_drift
+            && kind.contains("no node that could win requests votes")
+        || has_option("max_log_bytes") && kind.contains("log is compacted during each snapshot")
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::internal::ClientRetries;
-use whitewater_scenario::internal::{CapacityPlan, capacity_of, client_settings_of};
+use whitewater_scenario::internal::client_settings_of;
 use whitewater_scenario::plan::{Plan, TimelineEntry};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::RunDetails;
@@ -12,15 +12,14 @@ use whitewater_sim::trace::{Record, RecordKind, TraceRetention};
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::SYSTEMS;
 
-/// A run with more events counts as hung.
-const MAX_EVENTS: u64 = 5_000_000;
+/// A run with more events counts as hung. Requests that poll for a leader through a long outage take millions.
+const MAX_EVENTS: u64 = 30_000_000;
 
 pub(crate) struct Run {
     /// The file, with its random values drawn.
     pub(crate) plan: Plan,
     pub(crate) outage_threshold: Nanos,
     pub(crate) backs_off: bool,
-    pub(crate) capacity: Option<CapacityPlan>,
     pub(crate) verdict: Verdict,
     pub(crate) details: RunDetails,
 }
@@ -39,7 +38,6 @@ impl Run {
             backs_off: client_settings_of(&plan).retries != ClientRetries::OnTimeout
                 || client_settings_of(&plan).geography.clients.iter().any(|place| place.node.is_some()),
             outage_threshold: client_settings_of(&plan).outage_threshold,
-            capacity: capacity_of(&plan).cloned(),
             plan: plan.without_annotations(),
             verdict,
             details: runner.take_details(),

@@ -19,6 +19,7 @@ use crate::recovery::capacity::budget::{base_time_limit, operation_count, queued
 use crate::recovery::controls::Controls;
 use crate::recovery::probes::ProbeFailure;
 use crate::recovery::stage::RecoveryStage;
+use crate::recovery::time_limits::STAGE_LIMIT_ELECTION_TIMEOUTS;
 use crate::view::ClusterView;
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
 use whitewater_scenario::text::nodes_in_mask;
@@ -121,10 +122,13 @@ impl Recovery {
         {
             return self.end_capacity_check(cluster, Some(NO_FLOW_CONTROL_REASON));
         }
-        let is_past_base_limit =
-            view.environment.now - self.capacity_check.started_at > base_time_limit(view);
-        // Without a quorum, no queue drains, and capacity is not what the cluster lacks.
-        if is_past_base_limit && self.allows(view, Allowance::InjectedFault) {
+        let elapsed = view.environment.now - self.capacity_check.started_at;
+        let is_past_base_limit = elapsed > base_time_limit(view);
+        // Without a quorum, no queue drains, and capacity is not what the cluster lacks. More load would only add to the
+        // backlog, and so to the time limits of the later stages.
+        if elapsed > view.election_timeouts_to_nanos(STAGE_LIMIT_ELECTION_TIMEOUTS)
+            && self.allows(view, Allowance::InjectedFault)
+        {
             return self.end_capacity_check(cluster, Some(STANDING_FAULT_REASON));
         }
         let Some((leader, term)) = self.capacity_check.leader else {

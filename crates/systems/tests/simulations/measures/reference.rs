@@ -76,7 +76,9 @@ fn requests(plan: &Plan, verdict: &Verdict, records: &[Record], backs_off: bool)
             history.operations().find(|operation| operation.command == command).expect("it was invoked");
         let last = events[events.len() - 1];
         let answered_at = (last.what == RecordKind::Answered).then_some(last.time);
-        let give_up_at = events[0].time + 10 * plan.clients[0].timeout;
+        let timeout = plan.clients[0].timeout;
+        // Without backoff, a client gives up only when an attempt times out.
+        let give_up_at = (events[0].time + 10 * timeout).max(if backs_off { 0 } else { last.time + timeout });
         // A client that backs off keeps its only request.
         let may_give_up = !backs_off || !matches!(plan.clients[0].pace, ClientPacing::Think(_));
         let abandoned_at =
