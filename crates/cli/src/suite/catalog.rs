@@ -46,6 +46,7 @@ pub(super) enum FeatureRequirement {
     /// The system must detect an empty or an outdated disk.
     LossDetection,
     OutdatedDiskDetection,
+    IdReuse,
 }
 
 const NEEDS_MEMBERSHIP_CHANGES: FeatureRequirement = FeatureRequirement::AllOptions(&["members"]);
@@ -160,6 +161,7 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     randomized("campaign/corners", 250, 30).for_programs(250, 120),
     randomized("campaign/missed-changes", 320, 10).for_programs(320, 50).requiring(NEEDS_MEMBERSHIP_CHANGES),
     randomized("campaign/aftermath", 870, 35).for_programs(870, 50),
+    randomized("campaign/pending-changes", 240, 5).for_programs(220, 25).requiring(NEEDS_MEMBERSHIP_CHANGES),
     randomized("campaign/outages", 700, 15).for_programs(700, 40),
     randomized("campaign/aged", 1_100, 12).for_programs(1_600, 25),
     randomized("campaign/membership", 3_900, 40).for_programs(4_000, 100).requiring(NEEDS_MEMBERSHIP_CHANGES),
@@ -186,6 +188,7 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     randomized("campaign/fading-leader", 170, 2).for_programs(160, 6),
     randomized("campaign/capacity", 3_000, 20).for_programs(5_000, 60),
     randomized("campaign/operations", 1_500, 60).requiring(FeatureRequirement::LossDetection),
+    randomized("campaign/replacements", 1_000, 60).requiring(FeatureRequirement::IdReuse),
     randomized("campaign/long", 54_000, 8).mark_optional(),
 ];
 
@@ -304,6 +307,9 @@ impl SuiteScenario {
             }
             FeatureRequirement::OutdatedDiskDetection => {
                 (!probe.detects_loss("restore")).then(|| "detection of an outdated disk".to_owned())
+            }
+            FeatureRequirement::IdReuse => {
+                (!probe.reuses_ids()).then(|| "the immediate reuse of an ID".to_owned())
             }
             FeatureRequirement::LossDetection => (!probe.detects_loss("wipe")
                 && !probe.detects_loss("restore"))

@@ -76,6 +76,10 @@ mod tests {
         for suite_scenario in SUITE_SCENARIOS {
             let text = match adapted_text(&suite_scenario.qualified_name(), &SYSTEMS[0], true).unwrap() {
                 Ok(text) => text,
+                Err(reason) if suite_scenario.name() == "replacements" => {
+                    assert!(reason.contains("reuse of an ID"), "{reason}");
+                    continue;
+                }
                 Err(reason) => {
                     let name = suite_scenario.name();
                     assert!(name == "operations" || name.starts_with("backup-"), "{reason}");

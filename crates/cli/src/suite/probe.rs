@@ -9,7 +9,7 @@ use std::rc::Rc;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{MEMBERS_OPTION, Plan};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::replica::Limitation;
+use whitewater_sim::replica::{Ability, Limitation};
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::ClusterState;
 use whitewater_systems::SystemEntry;
@@ -93,6 +93,12 @@ impl FeatureProbe {
     pub(crate) fn supports_action(&mut self, name: &str) -> bool {
         let action = json!({ "at": "1ms", "do": { name: { "node": "n1" } } });
         self.runner.refusal(&minimal_plan(self.system_name, &[action])).is_none()
+    }
+
+    pub(crate) fn reuses_ids(&self) -> bool {
+        let mut plan = minimal_plan(self.system_name, &[]);
+        plan.system.options.insert(MEMBERS_OPTION.to_owned(), self.min_nodes().max(3).into());
+        self.runner.declares(&plan, Ability::ReusesIds)
     }
 
     /// Returns true if the system detects the loss of state that the action `wipe` or `restore` causes,

@@ -15,7 +15,7 @@ use crate::record::admin_requests::AdminCounts;
 use crate::record::periods::Periods;
 use crate::record::trace::{Record, TraceRetention};
 use crate::recovery::diagnosis::RecoveryReport;
-use crate::replica::{Limitation, Message, System, Unsupported};
+use crate::replica::{Ability, Limitation, Message, System, Unsupported};
 use crate::run::details::RunDetails;
 use crate::run::driver::{Driver, OutOfMemory};
 use crate::run::outcome::{Ending, build_verdict};
@@ -196,6 +196,12 @@ pub trait Runner {
         &[]
     }
 
+    /// Returns true if the system accepts `plan`, and then declares this ability. Not part of the stable API.
+    #[doc(hidden)]
+    fn declares(&self, _plan: &Plan, _ability: Ability) -> bool {
+        false
+    }
+
     /// See [`System::limitations`].
     fn limitations(&self) -> &'static [Limitation] {
         &[]
@@ -321,6 +327,10 @@ impl<S: System> Runner for Simulation<S> {
 
     fn refusal(&mut self, plan: &Plan) -> Option<Unsupported> {
         NodeSystems::<S>::configure(plan).err()
+    }
+
+    fn declares(&self, plan: &Plan, ability: Ability) -> bool {
+        NodeSystems::<S>::configure(plan).is_ok_and(|systems| systems.nodes_with(ability) != 0)
     }
 
     fn watched(

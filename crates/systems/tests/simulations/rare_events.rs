@@ -79,3 +79,33 @@ fn node_is_elected_only_after_a_rare_event() {
         assert_eq!(leaders(CRASH_BETWEEN_STEPS), [NodeId(0)], "seed {seed}");
     }
 }
+
+/// The default profile gives a program about 70 runs of this scenario, so the situation must be common.
+#[test]
+fn election_often_follows_a_snapshot_under_a_later_configuration() {
+    let scenario = crate::runs::load_scenario("campaign/pending-changes.json");
+    let has_situation = |seed: &u64| {
+        let mut plan = scenario.plan(*seed);
+        // Without the requests, only configurations follow a leader's first entry.
+        plan.chaos.remove(0);
+        let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
+        let mut trace = crate::runs::run_plan(plan, &settings).trace;
+        let kinds = [
+            RecordKind::Wrote,
+            RecordKind::WroteSnapshot,
+            RecordKind::Restored,
+            RecordKind::Became(Role::Candidate),
+        ];
+        trace.retain(|record| {
+            record.node == NodeId(2)
+                && kinds.contains(&record.what)
+                && (record.what != RecordKind::Wrote || record.b > 0)
+        });
+        trace.windows(4).any(|records| {
+            records.iter().map(|record| record.what).eq(kinds)
+                && records[0].a + records[0].b > records[1].a + 1
+        })
+    };
+    let count = (1..=200).filter(has_situation).count();
+    assert!(count >= 10, "{count}");
+}

@@ -75,6 +75,39 @@ fn operations_campaign_finds_bugs_in_sessions_tasks_files_and_stops() {
 }
 
 #[test]
+fn replacements_campaign_finds_elections_of_a_node_that_is_catching_up() {
+    let scenario = load_scenario("campaign/replacements.json");
+    for bug in ["takes-over-before-catching-up", "votes-before-catching-up"] {
+        let seed = (1..=2_000)
+            .find(|seed| violates(on_service(scenario.plan(*seed), Some(bug)), Property::LeaderCompleteness));
+        assert_passes(on_service(scenario.plan(seed.unwrap_or_else(|| panic!("{bug} was not found"))), None));
+    }
+}
+
+#[test]
+fn only_a_system_that_reuses_ids_replaces_a_disk_while_a_voter_lags() {
+    for (no_identity, expectation) in [(0, "before_recovery"), (1, "never")] {
+        let text = format!(
+            r#"{{ version: 1, name: "a", nodes: 5, run_for: "3s", expect: [{{ {expectation}: "completed(a)" }}],
+              system: {{ "whitewater-service": {{ members: 5, no_identity: {no_identity} }} }},
+              timeline: [{{ at: "0s", do: {{ isolate: {{ node: "n3" }} }} }},
+                {{ id: "a", at: "1s", do: {{ replace_disk: {{ node: "n2" }} }} }}] }}"#
+        );
+        assert_passes(
+            Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0])).plan(1),
+        );
+    }
+}
+
+#[test]
+fn node_with_a_prepared_log_can_join() {
+    let text = r#"{ version: 1, name: "a", nodes: 3, run_for: "3s", system: { "whitewater-service": { members: 2 } },
+      start: [{ node: ["n1", "n2", "n3"], term: 2, log: [1] }], expect: [{ finally: "completed(a)" }],
+      timeline: [{ id: "a", at: "1s", do: { add: { node: "n3" } } }] }"#;
+    assert_passes(Scenario::parse("a.json", text).unwrap_or_else(|errors| panic!("{}", errors[0])).plan(1));
+}
+
+#[test]
 fn scripted_restores_find_incomplete_detection_at_once() {
     for (name, bug) in [
         ("disk/backup-writes-alone.json", "compares-only-write-counts"),

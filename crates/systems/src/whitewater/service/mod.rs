@@ -94,6 +94,9 @@ impl System for ServiceApiSystem {
             && recover_from_disk(&start_state, effects, Members::default()).snapshot.is_none();
         let saved =
             recover_from_disk(&start_state, effects, Members::of(if is_bootstrap { &[] } else { founders }));
+        // A log that the scenario has prepared is from the founders' cluster, even on a node that joins later.
+        let is_prepared =
+            saved.metadata.is_empty() && (!saved.entries.is_empty() || start_state.snapshot.last_index > 0);
         let mut storage = RecordingStorage::new(calls.clone(), saved);
         let append_fault = Shared::default();
         // Three nodes in four keep their snapshots in files, so that most clusters mix both kinds.
@@ -106,8 +109,11 @@ impl System for ServiceApiSystem {
         let options = self.options.with_sizes(effects.sizes());
         let (limits, now) = (Self::byte_limits(&options), node_clock(effects));
         let machine = RecordingStateMachine::new(calls.clone(), random, self.bug);
-        let result =
-            self.builder(&start_state, founders, random, (&options, limits)).start(now, storage, machine);
+        let mut builder = self.builder(&start_state, founders, random, (&options, limits));
+        if self.has_identity && is_prepared && self.options.initial_voter_count > 1 {
+            builder = builder.cluster(ClusterId::from(CLUSTER_ID));
+        }
+        let result = builder.start(now, storage, machine);
         let mut raft = result.unwrap_or_else(|error| panic!("{error}"));
         if is_bootstrap {
             raft.bootstrap(now).unwrap_or_else(|error| panic!("{error}"));
