@@ -212,7 +212,7 @@ declare_actions! {
     /// Replace nodes in one membership change. Requires the system option `members`.
     "replace" => Replace(ReplaceNodesArgs),
         r#"{ "at": "1s", "do": { "replace": { "node": "n3", "with": "outsider" } } }"#;
-    /// Remove a node, wipe it once every member has applied the removal, and add it again.
+    /// Remove a node, wipe it as soon as that is safe for the system, and add it again.
     /// Requires the system option `members`.
     "replace_disk" => ReplaceDisk(NodeArgs),
         r#"{ "at": "1s", "do": { "replace_disk": { "node": "n3" } } }"#;
