@@ -42,7 +42,10 @@ pub(crate) fn describe_effect(
 ) -> String {
     let Some(action) = timeline_action(&records[record_index], timeline) else { return String::new() };
     // A fault leaves no record on a node that has its condition already.
-    let nodes = report.map(|report| report.nodes).filter(|nodes| *nodes != 0 && action.can_end());
+    // The trace of a replacement begins on the leader, not on its target.
+    let is_replacement = matches!(action, Action::Administer(_, AdminRequest::ReplaceDisk));
+    let nodes =
+        report.map(|report| report.nodes).filter(|nodes| *nodes != 0 && (action.can_end() || is_replacement));
     action.describe(nodes.unwrap_or_else(|| target_node_mask(records, record_index, timeline)))
 }
 

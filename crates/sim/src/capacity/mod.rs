@@ -95,7 +95,10 @@ impl Capacity {
         self.plan.clone_from(capacity);
         self.hosts.resize_with(usize::from(plan.nodes), Host::default);
         self.links.resize_with(self.hosts.len().pow(2), Link::default);
-        self.hosts.iter_mut().for_each(Host::stop);
+        for host in &mut self.hosts {
+            host.stop();
+            host.install_streak = InstallStreak::default();
+        }
         for link in &mut self.links {
             link.pipe.clear();
             (link.latest_arrival, link.sent_bytes, link.max_queued_bytes) = Default::default();

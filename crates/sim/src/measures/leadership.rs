@@ -66,8 +66,8 @@ pub(crate) struct LeadershipTracker {
     /// By node: the leader's last contact with it, and the start of its latest candidacy.
     contacts: Vec<Nanos>,
     candidacies: Vec<Option<Nanos>>,
-    /// Bitmask of the nodes that were no candidates before that candidacy.
-    new_candidates: u64,
+    /// By node: `first_new_candidate` and `first_candidacy`, should its contact turn out to be the last with a quorum.
+    firsts_since_contact: Vec<[Option<Nanos>; 2]>,
     /// The first time since the leader's last contact with a quorum that a follower became a candidate, and
     /// that any node started an election. An isolated node starts one after another, but stays a candidate.
     first_new_candidate: Option<Nanos>,
@@ -84,6 +84,8 @@ impl LeadershipTracker {
         self.contacts.resize(node_count.into(), 0);
         self.candidacies.clear();
         self.candidacies.resize(node_count.into(), None);
+        self.firsts_since_contact.clear();
+        self.firsts_since_contact.resize(node_count.into(), [None; 2]);
         *self = Self {
             members,
             timeouts: (timing.election_timeout_min, timing.election_timeout_max),
@@ -92,6 +94,7 @@ impl LeadershipTracker {
             replacements: self.replacements.take_cleared(),
             contacts: std::mem::take(&mut self.contacts),
             candidacies: std::mem::take(&mut self.candidacies),
+            firsts_since_contact: std::mem::take(&mut self.firsts_since_contact),
             ..Self::default()
         };
     }
@@ -105,13 +108,14 @@ impl LeadershipTracker {
             Role::Candidate => {
                 self.forget_outlived_candidacies(at.time);
                 self.candidacies[at.node.slot()] = Some(at.time);
-                self.new_candidates &= !at.node.bit();
                 // A removed node may go on starting elections, but they are not the cluster's.
                 if self.members.all_nodes() & at.node.bit() != 0 {
                     self.first_candidacy.get_or_insert(at.time);
-                    if old_role != Role::Candidate {
-                        self.new_candidates |= at.node.bit();
-                        self.first_new_candidate.get_or_insert(at.time);
+                    let if_new = (old_role != Role::Candidate).then_some(at.time);
+                    self.first_new_candidate = self.first_new_candidate.or(if_new);
+                    for [new_candidate, candidacy] in &mut self.firsts_since_contact {
+                        *new_candidate = new_candidate.or(if_new);
+                        candidacy.get_or_insert(at.time);
                     }
                 }
             }
@@ -158,6 +162,7 @@ impl LeadershipTracker {
         self.replacement_start = self.replacement_start.or(self.leader_crashed_at());
         (self.first_new_candidate, self.first_candidacy) = (None, None);
         self.candidacies.fill(None);
+        self.firsts_since_contact.fill([None; 2]);
         self.contacts.fill(at.time);
         self.leader = Some(Leader {
             elected: at,
@@ -189,6 +194,7 @@ impl LeadershipTracker {
             {
                 leader.owing_reply &= !message.from.bit();
                 self.contacts[message.from.slot()] = now;
+                self.firsts_since_contact[message.from.slot()] = [None; 2];
             }
         } else if message.from == leader.elected.node && message.sent_step >= leader.elected.step {
             leader.owing_reply |= message.to.bit();
@@ -243,14 +249,14 @@ impl LeadershipTracker {
 
     fn forget_outlived_candidacies(&mut self, now: Nanos) {
         let last_contact = self.last_contact(now);
-        for (start, nodes) in [
-            (&mut self.first_new_candidate, self.new_candidates),
-            (&mut self.first_candidacy, self.members.all_nodes()),
-        ] {
+        let slot = self.contacts.iter().position(|contact| Some(*contact) == last_contact);
+        let firsts = slot.map_or([None; 2], |slot| self.firsts_since_contact[slot]);
+        for (start, first) in
+            [&mut self.first_new_candidate, &mut self.first_candidacy].into_iter().zip(firsts)
+        {
             // A late reply can complete a contact that lies between two candidacies.
             if start.is_some() && *start < last_contact {
-                let starts = nodes_in_mask(nodes).filter_map(|node| *self.candidacies.get(node.slot())?);
-                *start = starts.filter(|start| Some(*start) >= last_contact).min();
+                *start = first;
             }
         }
     }

@@ -74,6 +74,7 @@ fn shrink(number: u64, kind: &str) -> String {
 }
 
 #[test]
+#[expect(clippy::print_stdout, reason = "a long run shows each finding at once, before any is shrunk")]
 fn generated_scenarios_do_what_they_say() {
     let setting = |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
     let first = setting("FIRST_SCENARIO", 0);

@@ -38,12 +38,15 @@ fn is_outside_fault_model(run: &Run, property: Property) -> bool {
     let has_leases = run.plan.system.options.keys().any(|name| name.ends_with("lease_reads"));
     let has_wrong_clock = run.plan.clock.drift_ppm > 0
         || has_action(|action| matches!(action, Action::Drift(..) | Action::Jump(..)));
+    // The service honours the leases of others, but the bare node does so only if it has them too.
+    let has_lone_lease =
+        run.plan.system.name == "whitewater" && !run.plan.system.options.contains_key("lease_reads");
     match property {
         // Without `members`, the service API has no way to take a wiped node back.
         Property::Progress if run.plan.system.name != "whitewater-service" => false,
         // Leases rely on clocks (thesis §6.4.1).
         Property::Linearizability | Property::FreshReads | Property::LogOrder
-            if has_leases && has_wrong_clock =>
+            if has_leases && (has_wrong_clock || has_lone_lease) =>
         {
             true
         }

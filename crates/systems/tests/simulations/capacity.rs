@@ -141,6 +141,16 @@ fn snapshots_that_keep_a_follower_up_to_date_get_a_note() {
 }
 
 #[test]
+fn snapshots_of_earlier_runs_do_not_count() {
+    let mut runner = (whitewater_systems::SYSTEMS[0].runner)();
+    for _ in 0..6 {
+        assert_fully_passes(
+            &runner.run(plan(r#"state_size: "1MB""#, "", ""), &Settings::default()).expect("it runs"),
+        );
+    }
+}
+
+#[test]
 fn a_leader_that_floods_its_own_quorum_is_not_excused() {
     let lost_node = r#"{ at: "2s", do: { crash: { node: "n2" } }, standing: true }"#;
     let mut plan = plan(r#"state_size: "50MiB", link_rate: "3MiB/s", link_buffer: "16MiB""#, lost_node, "");
