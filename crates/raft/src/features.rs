@@ -25,7 +25,7 @@ pub struct Features {
     /// Enables lease reads (thesis §6.4.1), which the leader serves locally while no other node can have
     /// been elected. The value is the max clock drift: how much faster the fastest clock may run than
     /// the slowest, in percent. `None` disables leases. Requires `check_quorum`, because leases rely
-    /// on followers ignoring vote requests.
+    /// on followers ignoring vote requests. For the same reason, **enable leases on all nodes or on none**.
     pub lease_drift: Option<u32>,
     /// The max number of unacknowledged entries per follower (thesis §10.2). If this and `max_bytes_in_flight` are 0,
     /// about four messages are in flight at most.
