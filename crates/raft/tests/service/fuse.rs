@@ -1,5 +1,10 @@
 //! Makes one call of the user's code fail, whether that is a storage, a snapshot file or a state machine.
 
+#![expect(
+    clippy::disallowed_types,
+    reason = "the ban is for the node's rules, and this stands in for the user's code"
+)]
+
 use std::cell::Cell;
 use std::panic::{self, AssertUnwindSafe};
 
@@ -12,8 +17,8 @@ pub(crate) enum Failure {
 }
 
 thread_local! {
-/// How many calls still succeed, and how the next one fails.
-pub(crate) static FUSE: Cell<Option<(u32, Failure)>> = const { Cell::new(None) };
+    /// How many calls still succeed, and how the next one fails.
+    pub(crate) static FUSE: Cell<Option<(u32, Failure)>> = const { Cell::new(None) };
 }
 
 pub(crate) fn fallible_call() -> Result<(), BoxError> {
