@@ -4,9 +4,15 @@ use crate::environment::Environment;
 use whitewater_check::types::Index;
 
 impl Environment {
-    /// An upper bound on pending work: the entries of the longest log plus the events in all inboxes.
+    /// An upper bound on pending work: the entries of the longest log plus the events in the inboxes. That of a paused
+    /// node does not count, because it grows for as long as anything waits for it.
     pub(crate) fn backlog_size(&self) -> u64 {
-        let queued_events: usize = self.processes.iter().map(|process| process.inbox.len()).sum();
+        let queued_events: usize = self
+            .processes
+            .iter()
+            .filter(|process| !process.is_paused)
+            .map(|process| process.inbox.len())
+            .sum();
         self.max_last_index().saturating_add(queued_events as u64)
     }
 

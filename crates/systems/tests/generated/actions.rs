@@ -5,6 +5,7 @@ use crate::model::{Effect, Fault, effect_of, faults_of, logged_actions, mask_of,
 use crate::run::Run;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::internal::chaos_actions;
 use whitewater_scenario::plan::{Action, Interference, Nth, Target, TimelineEntry, TrafficAction, Trigger};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
@@ -33,6 +34,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
             [0, logged.lasts.unwrap_or(0)].map(|duration| time_of(logged) + duration).contains(&record.time)
         };
         if record.time < run.plan.run_for
+            && !follows_delayed_crash(run, entry, &records[..=position])
             && logged.iter().filter(|(logged, _)| is_simultaneous(logged)).count() <= 1
             && let Some(has_effect) = effect_in_trace(&records[..=position], action, &own, &others)
         {
@@ -68,6 +70,18 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         }
     }
     Ok(())
+}
+
+/// Returns true if the entry may have fired on a crash that happened some time after its action, and so is not among the
+/// logged actions of this instant. `records` ends with that of the entry.
+fn follows_delayed_crash(run: &Run, entry: &TimelineEntry, records: &[Record]) -> bool {
+    let time = records[records.len() - 1].time;
+    let mut simultaneous = records.iter().rev().take_while(|other| other.time == time);
+    let scripted = run.plan.timeline.iter().map(|entry| &entry.act);
+    let mut actions = scripted.chain(chaos_actions(&run.plan).map(|(_, action)| action));
+    entry.due.condition().is_some()
+        && simultaneous.any(|other| other.what == RecordKind::Crashed)
+        && actions.any(|action| matches!(action, Action::CrashAfterEffects(..)))
 }
 
 /// `records` ends with that of the entry.
@@ -123,7 +137,10 @@ fn effect_in_trace(records: &[Record], action: &Action, own: &[Fault], others: &
             (follows(RecordKind::Started) || !ends_fault).then(|| follows(RecordKind::Started))
         }
         Action::Resume(_) | Action::Heal | Action::Release => Some(ends_fault),
-        Action::Timeout(_) => follows(RecordKind::ElectionTimeout).then_some(true),
+        // A node that resumes at this instant may time out by itself.
+        Action::Timeout(_) => {
+            (follows(RecordKind::ElectionTimeout) && !follows(RecordKind::Resumed)).then_some(true)
+        }
         // The node's crash may be what this action has waited for.
         _ if action.target() == Some(Target::Crashed) || follows(RecordKind::Halted) => None,
         Action::Crash(_)
