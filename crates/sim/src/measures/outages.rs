@@ -2,7 +2,8 @@
 //!
 //! An outage is a period in which a client of the workload is waiting and no write is acknowledged. While
 //! only reads are waiting, the answer to a read ends it too, or a workload without writes would be one long
-//! outage. The cluster's start-up is left out: a request counts from its first attempt after that.
+//! outage. A request that a later one has overtaken does not prolong an outage, because the cluster has since been seen
+//! to work. The cluster's start-up is left out: a request counts from its first attempt after that.
 
 use std::ops::Range;
 use whitewater_check::types::Nanos;
@@ -43,6 +44,32 @@ impl Durations {
     }
 }
 
+/// When the workload's latest request of one kind began to count, and the latest request whose answer overtakes that kind.
+#[derive(Clone, Copy, Debug, Default)]
+struct Latest {
+    sent: Option<Nanos>,
+    /// How many of the requests from that instant still wait. They do not overtake each other.
+    waiting: u32,
+    answered: Option<Nanos>,
+}
+
+impl Latest {
+    fn begin_wait(&mut self, time: Nanos) {
+        if self.sent < Some(time) {
+            (self.sent, self.waiting) = (Some(time), 0);
+        }
+        self.waiting += u32::from(self.sent == Some(time));
+    }
+
+    fn end_wait(&mut self, counts_from: Option<Nanos>) {
+        self.waiting -= u32::from(self.sent == counts_from);
+    }
+
+    fn is_overtaken(self) -> bool {
+        self.sent < self.answered || self.sent == self.answered && self.waiting == 0
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OutageTracker {
     pub latencies: Durations,
@@ -66,6 +93,8 @@ pub(crate) struct OutageTracker {
     /// The number of the workload's waiting requests that count, and how many of them are writes.
     waiting_count: u32,
     waiting_write_count: u32,
+    latest_write: Latest,
+    latest_read: Latest,
     outage_start: Option<Nanos>,
     /// For each group of clients, when the requests began to count that it has abandoned since it was last served.
     abandoned: Vec<Vec<Nanos>>,
@@ -140,6 +169,8 @@ impl OutageTracker {
         if wait.group.is_some() {
             self.waiting_count += 1;
             self.waiting_write_count += u32::from(!wait.is_read);
+            let latest = if wait.is_read { &mut self.latest_read } else { &mut self.latest_write };
+            latest.begin_wait(time);
             self.outage_start = Some(self.outage_start.map_or(time, |start| start.min(time)));
         }
     }
@@ -150,6 +181,8 @@ impl OutageTracker {
         if wait.group.is_some() && wait.counts_from.is_some() {
             self.waiting_count -= 1;
             self.waiting_write_count -= u32::from(!wait.is_read);
+            let latest = if wait.is_read { &mut self.latest_read } else { &mut self.latest_write };
+            latest.end_wait(wait.counts_from);
         }
         wait.counts_from
     }
@@ -162,6 +195,13 @@ impl OutageTracker {
         let group = self.group_of(session);
         if let Some(start) = self.end_wait(session) {
             self.latencies.add(start..now);
+            // A scripted request overtakes nothing: no further ones follow it to show when the next outage begins.
+            if group.is_some() {
+                self.latest_read.answered = self.latest_read.answered.max(Some(start));
+                if !is_read {
+                    self.latest_write.answered = self.latest_write.answered.max(Some(start));
+                }
+            }
         }
         // Clients in another region, or at another node, may still be cut off.
         if let Some(group) = group.filter(|group| !self.abandoned[*group].is_empty()) {
@@ -171,9 +211,18 @@ impl OutageTracker {
                 self.count_abandoned(group, now);
             }
         }
-        if !is_read || self.waiting_write_count == 0 {
+        if !is_read || !self.awaits_write() {
             self.end_outage(now);
         }
+    }
+
+    /// Returns true if a write is waiting that is not overtaken. The latest write is overtaken last.
+    fn awaits_write(&self) -> bool {
+        self.waiting_write_count > 0 && !self.latest_write.is_overtaken()
+    }
+
+    fn awaits_read(&self) -> bool {
+        self.waiting_count > self.waiting_write_count && !self.latest_read.is_overtaken()
     }
 
     /// Records that a scripted request was refused, which is neither an answer nor a wait.
@@ -218,7 +267,7 @@ impl OutageTracker {
                 }
             }
         }
-        self.outage_start = self.has_waiting_clients().then_some(now);
+        self.outage_start = (self.awaits_write() || self.awaits_read()).then_some(now);
     }
 
     pub(super) fn answers_per_second(&self, now: Nanos) -> u64 {

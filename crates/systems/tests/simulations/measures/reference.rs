@@ -28,11 +28,12 @@ pub(super) fn samples(
         verdict.trace.iter().copied().take_while(|record| record.what != RecordKind::Settling),
     );
     let requests = requests(plan, verdict, &records, backs_off);
-    let outages = outages(&requests, plan.run_for);
+    let waits = periods_of_waiting(&requests, plan.run_for, false);
+    let outages = periods_of_waiting(&requests, plan.run_for, true);
     let lengths = Vec::from_iter(outages.iter().map(|(start, end)| end - start));
     let long_outages = Vec::from_iter(lengths.iter().copied().filter(|length| *length > threshold));
     let latency = |request: &Request| {
-        let end_of_outage = || outages.iter().map(|(_, end)| *end).find(|end| *end >= request.waits_until);
+        let end_of_outage = || waits.iter().map(|(_, end)| *end).find(|end| *end >= request.waits_until);
         Some(request.answered_at.or_else(end_of_outage)? - request.counts_from?)
     };
     let answer_count =
@@ -97,11 +98,19 @@ fn requests(plan: &Plan, verdict: &Verdict, records: &[Record], backs_off: bool)
 }
 
 /// Joins the moments at which some request waits, and cuts them wherever an answer shows that the cluster works.
-fn outages(requests: &[Request], end: Nanos) -> Vec<(Nanos, Nanos)> {
+fn periods_of_waiting(requests: &[Request], end: Nanos, skips_overtaken: bool) -> Vec<(Nanos, Nanos)> {
+    let overtaken_at = Vec::from_iter(requests.iter().map(|request| {
+        let overtaking = requests.iter().filter(|other| {
+            skips_overtaken && other.counts_from > request.counts_from && (request.is_read || !other.is_read)
+        });
+        overtaking.filter_map(|other| other.answered_at).min().unwrap_or(end)
+    }));
     let waiting_at = |time| {
-        requests.iter().filter(move |request| {
-            request.counts_from.is_some_and(|from| from <= time) && time < request.waits_until
-        })
+        let is_waiting = move |(request, overtaken_at): &(&Request, &Nanos)| {
+            request.counts_from.is_some_and(|from| from <= time)
+                && time < request.waits_until.min(**overtaken_at)
+        };
+        requests.iter().zip(&overtaken_at).filter(is_waiting).map(|(request, _)| request)
     };
     let is_cut = |time| {
         let mut answered = requests.iter().filter(|request| request.answered_at == Some(time));
