@@ -1,19 +1,20 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
 pub use crate::recording::lean::{RecordedDetail, discard_explanation_data, record_lean};
+pub use crate::recording::window::{
+    MAX_EVENTS_RECORDED_WHOLE, Omitted, record_around_failure, record_window,
+};
 pub use crate::runner::effects::{ActionEffects, ActionPlace, IdleAction};
 pub use crate::runner::fuzz::resume::Resumption;
 pub use crate::shrink::ddmin::ddmin;
 pub use crate::text::{format_number, pluralize, printable};
 pub use crate::why::advice::{Advice, advise};
-pub use crate::why::single_run::{
-    apply_expectations_to_run, explain_single_run, explain_unless_contents_are_missing,
-};
+pub use crate::why::single_run::explain_unless_contents_are_missing;
 
 use crate::jobs::batch::Batch;
 use crate::recording::Recording;
 use crate::runner::fuzz::CauseCounts;
-use crate::runner::run::{RunEvent, RunOptions, run_batches};
+use crate::runner::run::{RunEvent, RunOptions, RunOrder, run_batches};
 use crate::runner::summary::Summary;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -23,7 +24,7 @@ use whitewater_scenario::internal::MeasureBound;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::RunDetails;
 use whitewater_sim::internal::{CapacitySample, ExpectationKind, Periods};
-use whitewater_sim::verdict::Verdict;
+use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
 /// The lags and queues of a run with `capacity`.
 #[must_use]
@@ -66,17 +67,57 @@ pub fn pooled_bounds(summary: &Summary) -> BTreeMap<usize, MeasureBound> {
     summary.pooled_bounds()
 }
 
-/// Like [`run_with_causes`](crate::run::run_with_causes). `on_verdict` sees each run with the index of its batch.
-/// `outline` receives the faults, elections and commits of the first run that ends. While no run ends, `on_wait` is
-/// called ten times per second with the virtual time and the `run_for` of the run that has the most time left.
+/// The keys of the expectations that fail the scenario although no run has failed because of them. A bound comes with its
+/// result over all runs.
+#[must_use]
+pub fn overall_misses(
+    summary: &Summary,
+    scenario: &Scenario,
+) -> Vec<(String, Option<(MeasureBound, ExpectationResult)>)> {
+    let bounds = summary.pooled_bounds();
+    let misses = summary.evaluate(scenario).overall_misses();
+    misses.map(|(key, miss)| (key, miss.map(|(position, result)| (bounds[&position], result)))).collect()
+}
+
+/// Completes a summary that was read from a saved report, whose first seed is `seed`.
+pub fn declare_saved_expectations(summary: &mut Summary, scenario: &Scenario, seed: u64) {
+    summary.declare_saved(scenario, seed);
+}
+
+/// Makes the verdict of a batch's only run that of the batch. With several seeds, it changes nothing.
+pub fn judge(batch: &Batch<'_>, verdict: &mut Verdict) {
+    batch.judge(verdict);
+}
+
+/// What the recording of a long run leaves out. `None` if it has the whole run.
+#[must_use]
+pub fn omitted(recording: &Recording) -> Option<&Omitted> {
+    recording.omitted.as_ref()
+}
+
+/// Like [`run_with_causes`](crate::run::run_with_causes). `outline` receives the faults, elections and commits of the
+/// first run that ends. While no run ends, `on_wait` is called ten times per second with the virtual time and the `run_for`
+/// of the run that has the most time left.
 pub fn run_with_outline(
+    batches: &[Batch<'_>],
+    options: &RunOptions,
+    abort: &AtomicBool,
+    on_event: &mut dyn FnMut(RunEvent<'_>),
+    on_wait: &mut dyn FnMut(Nanos, Nanos),
+    outline: Option<&OnceLock<RunDetails>>,
+) -> (Vec<Summary>, CauseCounts) {
+    run_batches(batches, options, abort, on_event, RunOrder::ByBatch, on_wait, outline)
+}
+
+/// Like [`run_with_outline`], but runs one seed of each batch in turn. After an abort, all batches have the results of
+/// equally many seeds, from their first one on. `on_verdict` sees each counted run with the index of its batch.
+pub fn run_in_rounds(
     batches: &[Batch<'_>],
     options: &RunOptions,
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
     on_verdict: &mut dyn FnMut(usize, &Verdict),
     on_wait: &mut dyn FnMut(Nanos, Nanos),
-    outline: Option<&OnceLock<RunDetails>>,
 ) -> (Vec<Summary>, CauseCounts) {
-    run_batches(batches, options, abort, on_event, on_verdict, on_wait, outline)
+    run_batches(batches, options, abort, on_event, RunOrder::InRounds(on_verdict), on_wait, None)
 }

@@ -128,6 +128,12 @@ impl History {
         if self.forgotten_count > 0 {
             ForgottenHistory::unwind();
         }
+        self.retained_operations()
+    }
+
+    /// The operations that a long run has not forgotten. Not part of the stable API.
+    #[doc(hidden)]
+    pub fn retained_operations(&self) -> impl ExactSizeIterator<Item = OperationRecord> {
         self.lifecycles
             .iter()
             .zip(&self.invocations)
@@ -273,6 +279,16 @@ impl History {
     #[inline]
     pub(crate) fn raise_completed_index(&mut self, index: Index) {
         self.highest_completed_index = self.highest_completed_index.max(index);
+    }
+
+    /// Like [`History::get`], but a forgotten operation is absent. Not part of the stable API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn get_retained(&self, command: Command) -> Option<OperationRecord> {
+        let positions = self.positions_by_session.get(command.client() as usize)?;
+        let offset = command.serial().checked_sub(1 + positions.start())?;
+        positions.retained().get(usize::try_from(offset).ok()?).filter(|position| **position != FORGOTTEN)?;
+        self.get(command)
     }
 
     #[inline]

@@ -7,13 +7,14 @@ use crate::input::batches::{PreparedScenario, load_variant, prepare_scenarios};
 use crate::input::limitations::declared_gaps;
 use crate::input::load::LoadedScenario;
 use crate::input::variants::{VariantChoice, axes, combinations};
+use crate::interrupt::keep_partial_results;
 use crate::output::eprint;
 use crate::output::progress::RunProgress;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
-use whitewater_campaign::internal::run_with_outline;
+use whitewater_campaign::internal::run_in_rounds;
 use whitewater_campaign::run::{RunEvent, RunOptions};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_report::failure::{TraceMode, all_failure_sections};
@@ -90,8 +91,9 @@ impl ComparisonRequest<'_> {
         };
         let on_verdict = &mut |variant: usize, verdict: &_| groups[variant].add(verdict);
         let on_wait = &mut |time, run_for| progress.borrow_mut().update_simulated_time(time, run_for);
+        keep_partial_results();
         let (summaries, causes) =
-            run_with_outline(&batches, &self.options, stop_flag, &mut on_event, on_verdict, on_wait, None);
+            run_in_rounds(&batches, &self.options, stop_flag, &mut on_event, on_verdict, on_wait);
         let gaps = declared_gaps(&rows);
         let mut report =
             TestReport::of_scenarios(rows.into_iter().map(|row| row.scenario_info).collect(), summaries);
@@ -146,13 +148,13 @@ impl ComparedRuns {
         self.report.status().into()
     }
 
-    /// Prints the failures and warnings to standard error, for an output that has room only for the table.
+    /// Prints the failures, notes and warnings to standard error, for an output that has room only for the table.
     pub(crate) fn print_failures(&self) {
         if self.exit() != Exit::Held {
             let mut text = all_failure_sections(&self.report.record.results(), TraceMode::Story);
             eprint(text.append(self.report.closing_lines()).to_string().trim());
         } else {
-            self.report.warnings().iter().for_each(|warning| eprint(format_args!("warning: {warning}")));
+            self.report.remarks().iter().for_each(|(label, text)| eprint(format_args!("{label}: {text}")));
         }
     }
 }

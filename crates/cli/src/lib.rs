@@ -17,6 +17,7 @@
 //! | `commands` | one module for each subcommand |
 //! | `campaign` | the driver of `fuzz` and `test`, with retries and shrinking |
 //! | `comparison` | running the variants of a scenario, for `run` and `report` |
+//! | `run` | running scenarios and printing each result, for `run` and `replay` |
 //! | `replay` | repeating a single run to check, explain or draw it |
 //! | `files`, `input` | finding and loading scenarios, and choosing their seeds and systems |
 //! | `project`, `startup` | the project file, and applying it before a command runs |
@@ -46,6 +47,7 @@ mod panics;
 mod program;
 mod project;
 mod replay;
+mod run;
 mod runner;
 mod source;
 mod startup;

@@ -5,10 +5,14 @@
 
 use allocation_counter::measure;
 use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicBool, Ordering};
+use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::debug::{Debugger, Input};
-use whitewater_campaign::internal::{RecordedDetail, record_lean};
+use whitewater_campaign::internal::{RecordedDetail, record_lean, record_window, run_in_rounds};
 use whitewater_campaign::recording::record;
+use whitewater_campaign::run::{RunEvent, RunOptions};
 use whitewater_campaign::seeds::SeedRange;
+use whitewater_campaign::why::{Explanation, explain};
 use whitewater_check::types::NodeId;
 use whitewater_report::debugger::response;
 use whitewater_report::html::recorded::RecordedRun;
@@ -16,9 +20,11 @@ use whitewater_report::html::run_page;
 use whitewater_report::internal::{LeanRun, RunOutput};
 use whitewater_report::subject::{CommandOptions, Subject};
 use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::internal::TraceWindow;
 use whitewater_sim::run::Settings;
 use whitewater_sim::scene::ClusterState;
 use whitewater_systems::SYSTEMS;
+use whitewater_systems::whitewater::bugs::BUGS;
 
 const NO_FAULTS: &str = "";
 const RESTARTS_WITH_SNAPSHOTS: &str = r#""system": { "whitewater": { "snapshot_every": 20 } },
@@ -133,4 +139,91 @@ fn last_trace_lines_are_those_of_the_whole_trace() {
             assert!(tail.lines().rev().take(count).eq(whole_trace.lines().rev().take(count)), "{tail}");
         }
     }
+}
+
+/// Windows of a few hundred steps cut off the causes of most violations, which a window of the usual size rarely does.
+#[test]
+fn window_has_the_states_of_the_whole_run_and_blames_no_other_step() {
+    let scenario =
+        Scenario::parse("combined.json", include_str!("../../../scenarios/campaign/combined.json")).unwrap();
+    let (mut runner, settings) = ((SYSTEMS[0].runner)(), Settings { history: true, ..Settings::default() });
+    let (mut window_count, mut blame_count, mut false_blames) = (0, 0, Vec::new());
+    runner.keep_outlines();
+    for (bug, seed) in BUGS.iter().flat_map(|bug| (1..=2).map(move |seed| (bug.name, seed))) {
+        let mut plan = scenario.plan(seed);
+        plan.system.bug = Some(bug.to_owned());
+        let Ok(mut verdict) = runner.run(plan.clone(), &settings) else { continue };
+        let Some(at) = verdict.violations().next().map(|violation| violation.at).filter(|at| at.step > 400)
+        else {
+            continue;
+        };
+        let (details, first_step) = (runner.take_details(), at.step - 300);
+        let window = TraceWindow {
+            first_step,
+            first_time: u64::MAX,
+            focus: at.time,
+            steps_after_focus: 60,
+            last_time: u64::MAX,
+            forgets: true,
+        };
+        let part = record_window(runner.as_mut(), &plan, &settings, &mut verdict, details, window).unwrap();
+        let (_, whole) = record(runner.as_mut(), plan, &settings).unwrap();
+        for (moment, info) in part.moments().iter().enumerate().skip(1) {
+            let Some((step, node)) = info.ended else { continue };
+            let same_moment = whole.step_end(step, node);
+            assert_eq!(
+                part.state(node, moment),
+                whole.state(node, same_moment),
+                "{bug}, seed {seed}, step {step}"
+            );
+            assert_eq!(
+                part.last_log_id(node, moment),
+                whole.last_log_id(node, same_moment),
+                "{bug}, seed {seed}, step {step}"
+            );
+        }
+        let blamed = |explanation: Explanation| {
+            Vec::from_iter(explanation.lines.into_iter().filter(|line| line.broken))
+        };
+        let true_blames = blamed(explain(&whole, &verdict));
+        for line in blamed(explain(&part, &verdict)) {
+            blame_count += 1;
+            if true_blames.iter().all(|other| other.at.step != line.at.step) {
+                false_blames.push(format!("{bug}, seed {seed}: {}", line.text));
+            }
+        }
+        window_count += 1;
+    }
+    assert!(false_blames.is_empty(), "{false_blames:#?}");
+    assert!(window_count >= 20 && blame_count >= 10, "{blame_count} blamed steps in {window_count} windows");
+}
+
+#[test]
+fn interrupted_comparison_has_the_same_seeds_for_every_variant() {
+    let (scenarios, overrides) = ([1, 3].map(|seconds| scenario(NO_FAULTS, seconds)), Overrides::default());
+    let seeds = SeedRange::new(1, 1_000).unwrap();
+    let batches = scenarios.each_ref().map(|scenario| Batch {
+        scenario,
+        seeds,
+        overrides: &overrides,
+        runner: SYSTEMS[0].runner,
+    });
+    let options = RunOptions { settings: Settings::default(), twice: false, tells_why: false, threads: 3 };
+    let (abort, mut counted_seeds) = (AtomicBool::new(false), [Vec::new(), Vec::new()]);
+    let mut on_event = |event: RunEvent<'_>| {
+        abort.store(matches!(event, RunEvent::Run { done: 5.., .. }), Ordering::Relaxed)
+    };
+    run_in_rounds(
+        &batches,
+        &options,
+        &abort,
+        &mut on_event,
+        &mut |batch, run| counted_seeds[batch].push(run.seed),
+        &mut |_, _| {},
+    );
+    assert!((3..1_000).contains(&counted_seeds[0].len()));
+    assert!(
+        counted_seeds.iter().all(|seeds| seeds.iter().copied().eq(1..=counted_seeds[0].len() as u64)),
+        "{counted_seeds:?}"
+    );
 }

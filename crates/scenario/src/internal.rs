@@ -9,6 +9,7 @@ pub use crate::model::annotations::{
     set_partial_writes, timeline_actions, timeline_entries,
 };
 pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
+pub use crate::model::claims::{Claim, claims_of, retain_claims};
 pub use crate::model::client_settings::{ClientRetries, ClientSettings};
 pub use crate::model::disruption::{DISRUPTION_OPTION, members_imply_check_quorum};
 pub use crate::model::geography::{ClientPlace, Geography};
@@ -20,10 +21,12 @@ pub use crate::scenario::from_plan::from_plan;
 pub use crate::scenario::overrides::VARIANT_PATH;
 pub use crate::validate::variants::MAX_VARIANTS;
 
+use crate::file::expect::Expectation;
 use crate::file::message::RaftMessageKind;
 use crate::file::preset::Preset;
 use crate::model::per_node::split_node_prefix;
-use crate::model::plan::SystemConfig;
+use crate::model::plan::{Plan, SystemConfig};
+use crate::predicate::Condition;
 use crate::scenario::Scenario;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;
@@ -59,12 +62,14 @@ impl SystemConfigExt for SystemConfig {
     }
 }
 
-/// What comparisons need of a [`Scenario`].
+/// What the commands need of a [`Scenario`].
 pub trait ScenarioExt {
     /// The names of the variants, in the file's order. Empty once one is selected.
     fn variants(&self) -> &[String];
     /// Whether an override set an option of the system by its short name.
     fn has_short_options(&self) -> bool;
+    /// The expectations of `plan`, which is one of this scenario's, in the file's order.
+    fn claims(&self, plan: &Plan) -> Vec<Claim>;
     /// How the clients look for the leader.
     fn client_retries(&self) -> ClientRetries;
     /// Records these measures too. The scenario's text stays as it is.
@@ -80,6 +85,12 @@ impl ScenarioExt for Scenario {
         self.has_short_options
     }
 
+    fn claims(&self, plan: &Plan) -> Vec<Claim> {
+        // A plan drops the expectations that its network rules out.
+        let planned = Vec::from_iter(claims_of(plan));
+        self.file.expect.iter().map(Expectation::claim).filter(|claim| planned.contains(claim)).collect()
+    }
+
     fn client_retries(&self) -> ClientRetries {
         self.file.retries()
     }
@@ -88,6 +99,18 @@ impl ScenarioExt for Scenario {
         self.file.measure.retain(|measure| !measures.contains(measure));
         self.file.measure.extend(measures);
     }
+}
+
+/// Returns true if the condition skips the term or the log of a node that is down, and so may hide that it lags.
+#[must_use]
+pub fn reads_terms_or_logs(condition: &Condition) -> bool {
+    condition.reads_terms_or_logs()
+}
+
+/// Returns true if the condition is about the configuration, or about the progress of a request.
+#[must_use]
+pub fn reads_members_or_requests(condition: &Condition) -> bool {
+    condition.reads_members_or_requests()
 }
 
 /// The name of the scenario's `preset`.

@@ -6,15 +6,17 @@ use whitewater_check::property::Property;
 
 pub use crate::action_reports::{ActionReport, ActionReports, NoEffect};
 pub use crate::capacity::series::CapacitySample;
-pub use crate::measures::bounds::{bound_key, check_measure_bound};
+pub use crate::measures::bounds::{bound_key, check_measure_bound, has_value_beyond};
 pub use crate::options::StandardOption;
 pub use crate::record::node_log::StagedValue;
 pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages, Periods};
 pub use crate::recovery::allowances::DESIGN_REASONS;
 pub use crate::recovery::stall_text::{capacity_heading, is_stalled_request, keeps_useless_leader};
 pub use crate::run::details::RunDetails;
+pub use crate::run::window::TraceWindow;
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
 pub use crate::verdict::measured::{EarlyEnd, is_known_failure, is_unmet_cause, read_unmet_fact, unmet_fact};
+pub use crate::world::expectations::claim_key;
 
 /// Functions that report whether a run ran out of memory, and whether there is enough memory to
 /// render a trace as text.

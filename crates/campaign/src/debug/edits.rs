@@ -6,11 +6,11 @@
 
 use crate::debug::causes::InFlightMessage;
 use crate::debug::command::MessageEdit;
+use crate::debug::judge;
 use crate::debug::recording::record_stops;
 use crate::debug::{Debugger, Response};
 use crate::failures::capsule::recorded_failure;
 use crate::recording::indexed_trace::sent_kind;
-use crate::why::apply_expectations_to_run;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::plan::{Action, Interference, MessageFilter, Plan, TimelineEntry, Trigger};
 use whitewater_scenario::scenario::Scenario;
@@ -196,7 +196,7 @@ impl Debugger {
         let (mut stop_table, log, hits) =
             record_stops(self.runner.as_mut(), plan.clone(), self.stop_on_invariant, &breakpoints)
                 .map_err(|error| error.to_string())?;
-        apply_expectations_to_run(&mut stop_table.verdict, self.fails_on_unmet_sometimes);
+        judge(self.scenario.as_ref(), &mut stop_table.verdict);
         self.breakpoints.iter_mut().zip(hits).for_each(|(breakpoint, hits)| breakpoint.hits = hits);
         (self.plan, self.stop_table, self.node_log, self.cached_cluster) = (plan, stop_table, log, None);
         self.refresh_conditional_breakpoints()

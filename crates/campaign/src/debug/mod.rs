@@ -34,22 +34,26 @@ use crate::debug::causes::{
 };
 use crate::debug::command::{Command, CommandSpec, GotoTarget};
 use crate::debug::edits::RunEdit;
-use crate::debug::paused::{PausedCluster, PausedNode};
+use crate::debug::paused::{Capture, PausedCluster, PausedNode};
 use crate::debug::recording::{
-    Stop, StopTable, find_hits, full_trace_settings, record_stops, rerun_settings, run_with_observer,
+    Stop, StopTable, find_hits, full_trace_settings, record_stops, rerun_settings,
 };
 use crate::jobs::batch::Batch;
-use crate::why::single_run::explain_single_run;
-use crate::why::{Explanation, apply_expectations_to_run};
-use std::ops::ControlFlow;
+use crate::runner::summary::judge_alone;
+use crate::why::{Explanation, record_and_explain};
+use std::rc::Rc;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
+use whitewater_check::property::Property;
 use whitewater_check::types::{Index, NodeId};
+use whitewater_scenario::internal::from_plan;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::predicate::Condition;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 use whitewater_sim::trace::NodeLog;
+use whitewater_sim::verdict::Verdict;
 
 #[doc(hidden)]
 pub use crate::compat::debug::*;
@@ -66,9 +70,8 @@ pub struct Debugger {
     stop_table: StopTable,
     node_log: NodeLog,
     exemptions: Exemptions,
-    /// Whether the run fails if a condition that the scenario expects to hold `sometimes` never does.
-    /// Normally, such a condition only has to hold for one of many seeds.
-    fails_on_unmet_sometimes: bool,
+    /// Decides which expectations over all seeds this run has to meet. `None` if the plan is no valid scenario.
+    scenario: Option<Scenario>,
     cursor: usize,
     breakpoints: Vec<NumberedBreakpoint>,
     conditional_breakpoints: Vec<ConditionBreak>,
@@ -156,6 +159,12 @@ pub enum StopReason {
     End,
 }
 
+fn judge(scenario: Option<&Scenario>, verdict: &mut Verdict) {
+    if let Some(scenario) = scenario {
+        judge_alone(scenario, verdict);
+    }
+}
+
 impl Debugger {
     /// Records a run of the plan and puts the cursor at its start. With `stop_on_invariant`, a protocol
     /// invariant violation ends the run.
@@ -163,13 +172,19 @@ impl Debugger {
     /// # Errors
     ///
     /// Returns an error if the system cannot run the plan.
-    pub fn new(
+    pub fn new(runner: Box<dyn Runner>, plan: Plan, stop_on_invariant: bool) -> Result<Self, Unsupported> {
+        let scenario = from_plan(&plan, "").ok();
+        Self::with_scenario(runner, plan, stop_on_invariant, scenario)
+    }
+
+    fn with_scenario(
         mut runner: Box<dyn Runner>,
         plan: Plan,
         stop_on_invariant: bool,
+        scenario: Option<Scenario>,
     ) -> Result<Self, Unsupported> {
         let (mut stop_table, log, _) = record_stops(runner.as_mut(), plan.clone(), stop_on_invariant, &[])?;
-        apply_expectations_to_run(&mut stop_table.verdict, false);
+        judge(scenario.as_ref(), &mut stop_table.verdict);
         Ok(Self {
             runner,
             original_plan: plan.clone(),
@@ -179,7 +194,7 @@ impl Debugger {
             stop_table,
             node_log: log,
             exemptions: Exemptions::default(),
-            fails_on_unmet_sometimes: false,
+            scenario,
             cursor: 0,
             breakpoints: Vec::new(),
             conditional_breakpoints: Vec::new(),
@@ -195,10 +210,9 @@ impl Debugger {
     ///
     /// Returns an error if the system cannot run the plan.
     pub fn from_batch(batch: &Batch<'_>, stop_on_invariant: bool) -> Result<Self, Unsupported> {
-        let mut debugger = Self::new(batch.new_runner(), batch.plan(batch.seeds.first()), stop_on_invariant)?;
-        let fails_on_unmet_sometimes = batch.scenario.single_run_can_fail();
-        apply_expectations_to_run(&mut debugger.stop_table.verdict, fails_on_unmet_sometimes);
-        Ok(Self { exemptions: batch.scenario.exemptions().clone(), fails_on_unmet_sometimes, ..debugger })
+        let (plan, scenario) = (batch.plan(batch.seeds.first()), Some(batch.scenario.clone()));
+        let debugger = Self::with_scenario(batch.new_runner(), plan, stop_on_invariant, scenario)?;
+        Ok(Self { exemptions: batch.scenario.exemptions().clone(), ..debugger })
     }
 
     /// The positions at which the debugger can stop in the current run, and the verdict of that run.
@@ -416,11 +430,11 @@ impl Debugger {
 
     /// Explains the whole run, regardless of the cursor.
     fn explain(&mut self) -> Response {
-        match explain_single_run(
+        match record_and_explain(
             self.runner.as_mut(),
             self.plan.clone(),
             &full_trace_settings(self.stop_on_invariant),
-            self.fails_on_unmet_sometimes,
+            &|verdict| judge(self.scenario.as_ref(), verdict),
         ) {
             Ok((_, explanation)) => Response::Why(explanation),
             Err(error) => Response::Cannot(error.to_string()),
@@ -432,32 +446,17 @@ impl Debugger {
     fn paused_cluster(&mut self) -> Result<&PausedCluster, String> {
         let cursor = self.cursor;
         if self.cached_cluster.as_ref().is_none_or(|(cached_cursor, _)| *cached_cursor != cursor) {
-            let state_number = self.current_stop().state_number;
-            let run_settings = rerun_settings(self.stop_on_invariant);
-            let count_and_cluster = (0, None);
-            let plan = self.plan.clone();
-            let (count_and_cluster, _) = run_with_observer(
-                self.runner.as_mut(),
-                plan,
-                &run_settings,
-                None,
-                count_and_cluster,
-                move |(seen_state_count, cluster), state| {
-                    *seen_state_count += 1;
-                    if *seen_state_count == state_number {
-                        *cluster = Some(PausedCluster::capture(state));
-                    }
-                    // Ask the simulator to stop at the cursor's cluster state and at every later one,
-                    // because it may report further states at the same virtual time before it stops.
-                    if *seen_state_count < state_number {
-                        ControlFlow::Continue(())
-                    } else {
-                        ControlFlow::Break(())
-                    }
-                },
-            )
-            .map_err(|error| error.to_string())?;
-            let cluster = count_and_cluster.1.ok_or("this system does not expose its state")?;
+            // A violation can end the run within a step, whose state only the end shows. After a panic, a node has none.
+            let is_at_end = cursor == self.stop_table.last()
+                && self.stop_table.verdict.failure_of(Property::Panicked).is_none();
+            let cluster = Rc::default();
+            let capture = Capture {
+                states_left: (!is_at_end).then(|| self.current_stop().state_number),
+                cluster: Rc::clone(&cluster),
+            };
+            let (plan, settings) = (self.plan.clone(), rerun_settings(self.stop_on_invariant));
+            self.runner.watched(plan, &settings, Box::new(capture)).map_err(|error| error.to_string())?;
+            let cluster = cluster.take().ok_or("this system does not expose its state")?;
             self.cached_cluster = Some((cursor, cluster));
         }
         let (_, cluster) = self.cached_cluster.as_ref().expect("it was just looked at");

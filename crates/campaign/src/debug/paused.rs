@@ -1,9 +1,13 @@
 //! A copy of the whole cluster's state at one position in a debugged run. The copy stays valid after
 //! the run ends.
 
+use std::cell::Cell;
+use std::ops::ControlFlow;
+use std::rc::Rc;
 use whitewater_check::observe::{Observation, Progress};
 use whitewater_check::types::{Entry, Index, Nanos, NodeId};
 use whitewater_sim::contract_types::HardState;
+use whitewater_sim::scene::RunObserver;
 use whitewater_sim::scene::{ClusterState, MessageInFlight, ProcessState};
 use whitewater_sim::trace::DiskState;
 
@@ -53,6 +57,30 @@ pub struct PausedNode {
     pub cut_off: u64,
 }
 
+/// Captures the cluster at one of a run's states, counted from 1, or else at its end.
+pub(crate) struct Capture {
+    pub(crate) states_left: Option<usize>,
+    pub(crate) cluster: Rc<Cell<Option<PausedCluster>>>,
+}
+
+impl RunObserver for Capture {
+    fn sees(&mut self, cluster: &dyn ClusterState) -> ControlFlow<()> {
+        let Some(states_left) = &mut self.states_left else { return ControlFlow::Continue(()) };
+        if *states_left == 1 {
+            self.cluster.set(Some(PausedCluster::capture(cluster)));
+        }
+        *states_left = states_left.saturating_sub(1);
+        // The simulator may report further states at the same virtual time before it stops.
+        if *states_left == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    }
+
+    fn ends(&mut self, cluster: &dyn ClusterState) {
+        if self.states_left.is_none() {
+            self.cluster.set(Some(PausedCluster::capture(cluster)));
+        }
+    }
+}
+
 impl PausedCluster {
     pub(crate) fn capture(cluster: &dyn ClusterState) -> Self {
         Self {
@@ -67,7 +95,7 @@ impl PausedCluster {
 impl PausedNode {
     fn capture(cluster: &dyn ClusterState, node: NodeId) -> Self {
         let (observation, process, disk_contents) =
-            (cluster.look(node), cluster.server(node), cluster.stored(node));
+            (cluster.look_mid_step(node), cluster.server(node), cluster.stored(node));
         let peers = || node_ids(cluster).filter(|peer| *peer != node);
         let read_memory_log = || (1..).map_while(|index| cluster.entry(node, index)).collect();
         let durable_log: Vec<Entry> = (1..).map_while(|index| cluster.stored_entry(node, index)).collect();

@@ -9,10 +9,12 @@ use crate::shrink::ShrinkResult;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
+use whitewater_scenario::internal::retain_claims;
 use whitewater_scenario::ladder::encode;
 use whitewater_scenario::plan::{LinkPlan, NetworkPlan, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::{RecordedFailure, ShrunkFrom};
+use whitewater_sim::internal::claim_key;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::Verdict;
@@ -33,9 +35,14 @@ pub fn capsule(
 ) -> String {
     let failure_record = recorded_failure(verdict, finding);
     if failure_record.is_unmet_expectation() {
+        // With its seed fixed, the capsule would also fail for what was expected only of all seeds together.
+        let mut plan = Plan { free: false, drawn: Vec::new(), ..plan.clone() };
+        let is_open =
+            |key: String| verdict.expected.iter().any(|result| result.over_seeds && result.what == key);
+        retain_claims(&mut plan, |claim| !is_open(claim_key(claim)));
         return add_schema_path(
             Scenario::format_plan_with(
-                &single_run_plan(plan),
+                &plan,
                 Some(&failure_record),
                 batch.scenario.about(),
                 batch.scenario.exemptions(),

@@ -17,7 +17,9 @@ pub use crate::compat::finding::*;
 
 /// Returns the violation, stall or unmet expectation that fails this run. If the run passed because
 /// its scenario expected a violation, returns that violation.
-pub(crate) fn failure_to_report(verdict: &Verdict) -> Option<Cow<'_, Finding>> {
+#[doc(hidden)]
+#[must_use]
+pub fn failure_to_report(verdict: &Verdict) -> Option<Cow<'_, Finding>> {
     match (verdict.outcome(), &verdict.stalled) {
         _ if unmet_expectation(verdict).is_some() => unmet_expectation_as_finding(verdict).map(Cow::Owned),
         (Outcome::Unmet, Some(stall)) => Some(Cow::Borrowed(stall)),

@@ -17,7 +17,7 @@ use whitewater_sim::verdict::Verdict;
 /// The result of a replay.
 #[derive(Clone, Debug)]
 pub struct Replay {
-    /// The verdict of the replayed run, including its full trace.
+    /// The verdict of the replayed run, with its trace. Of a long run, that is only the part around the failure.
     pub verdict: Verdict,
     /// Whether the replay violates the recorded property at the recorded step. Also true if the digests
     /// match and the replay violates that property several times, starting at an earlier step.

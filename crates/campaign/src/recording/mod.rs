@@ -12,14 +12,17 @@
 //! | the trace, indexed by step, and the path of each message | [`indexed_trace`] |
 //! | the observer that records the run | `recorder` |
 //! | recordings without redundant data, for long runs | `lean` |
+//! | the part of a long run that is around its failure | `window` |
 //! | the details for which a failing run is recorded again | `second_pass` |
 
 pub mod indexed_trace;
 pub(crate) mod lean;
+mod mirrored_log;
 pub mod node_history;
 pub(crate) mod node_log;
 mod recorder;
 mod second_pass;
+pub(crate) mod window;
 
 pub use crate::recording::node_log::run_with_log;
 
@@ -119,6 +122,8 @@ pub struct Recording {
     /// For each unmet expectation on a cluster condition, the time points at which the condition became
     /// true or false.
     condition_histories: Vec<ConditionHistory>,
+    /// `None` if the whole run is recorded.
+    pub(crate) omitted: Option<window::Omitted>,
 }
 
 /// Whether a recording holds the redundant data that the public API promises.
@@ -129,6 +134,8 @@ enum Footprint {
     Full,
     /// See [`lean::record_lean`].
     Lean,
+    /// Like `Lean`, and without the entries that all nodes had long before the recording began.
+    Window,
 }
 
 /// Runs `plan` and records the run. If the run fails and explaining the failure needs more detail,
@@ -231,7 +238,7 @@ fn run_and_record(
     let mut verdict = runner.watched(plan, &settings, Box::new(observer))?;
     let records = match footprint {
         Footprint::Full => verdict.trace.clone(),
-        Footprint::Lean => std::mem::take(&mut verdict.trace),
+        Footprint::Lean | Footprint::Window => std::mem::take(&mut verdict.trace),
     };
     let recording = recorder.take().into_recording(records);
     Ok((

@@ -138,7 +138,8 @@ impl LogHistory {
         let change_count = self.changes.partition_point(|log_change| log_change.moment <= moment);
         let mut entries = Vec::new();
         for log_change in &self.changes[..change_count] {
-            entries.truncate(log_change.from as usize - 1);
+            // The recording of a part of a run lacks the first entries, which are the same on all nodes.
+            entries.resize(log_change.from as usize - 1, Entry { term: 0, command: None });
             entries.extend_from_slice(&log_change.entries);
         }
         entries

@@ -6,7 +6,8 @@
 //! snapshot stay in the recording.
 
 use crate::recording::indexed_trace::IndexedTrace;
-use crate::recording::node_history::{LogChange, LogHistory, NodeFaults, NodeHistory, NodeState, Timers};
+use crate::recording::mirrored_log::MirroredLog;
+use crate::recording::node_history::{NodeFaults, NodeHistory, NodeState, Timers};
 use crate::recording::{Footprint, Moment, MomentInfo, Recording};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -26,6 +27,9 @@ use whitewater_sim::trace::{NodeLog, Record};
 /// How many of the entries in a snapshot a lean recording removes at a crash and adds again at the restart.
 /// An explanation can follow these entries through the restart.
 const COMPACTED_ENTRIES_PER_RESTART: Index = 256;
+
+/// How many entries a window has before the end of the shortest log. A long run forgets only much older ones.
+const ENTRIES_BEFORE_WINDOW: Index = 1_024;
 
 /// Feeds cluster states to the recorder, and stops the run after a given step.
 #[derive(Debug)]
@@ -135,8 +139,8 @@ struct NodeRecorder {
     last_seen_step: u32,
     /// Whether the node had finished its current step when it was last observed.
     was_step_finished: bool,
-    memory_log: Vec<Entry>,
-    disk_log: Vec<Entry>,
+    memory_log: MirroredLog,
+    disk_log: MirroredLog,
     disk_snapshot_index: Index,
     /// Whether `disk_log` has every compacted entry. With the safety checks disabled, it may not.
     is_disk_log_complete: bool,
@@ -160,6 +164,13 @@ impl Recorder {
         let time_point = self.time_points.len();
         let mut ended_step = None;
         for (node, node_recorder) in (0..).map(NodeId).zip(&mut self.node_recorders) {
+            if time_point == 0 && node_recorder.footprint == Footprint::Window {
+                let stored_logs = node_ids(cluster).map(|node| cluster.stored(node));
+                let shortest_len =
+                    stored_logs.map(|disk| disk.covered + disk.log.len() as Index).min().unwrap_or(0);
+                node_recorder.memory_log.base = shortest_len.saturating_sub(ENTRIES_BEFORE_WINDOW);
+                node_recorder.disk_log.base = node_recorder.memory_log.base;
+            }
             let old_snapshot_index = node_recorder.disk_snapshot_index;
             if let Some(step) = node_recorder.record_node_changes(cluster, node, time_point) {
                 ended_step = Some((step, node));
@@ -223,6 +234,7 @@ impl Recorder {
             inbox_length_changes,
             leader_clock_readings,
             condition_histories: self.condition_histories,
+            omitted: None,
         }
     }
 }
@@ -278,8 +290,12 @@ impl NodeRecorder {
             self.record_memory_log(cluster, node, &observation, &previous_state, time_point);
             self.record_match_indexes(cluster, node, time_point);
         } else if !process.up {
-            let kept_count = self.entries_kept_in_crash() as usize;
-            replace_suffix(&mut self.memory_log, kept_count, &[], time_point, &mut self.history.memory);
+            self.memory_log.replace_suffix(
+                self.entries_kept_in_crash(),
+                &[],
+                time_point,
+                &mut self.history.memory,
+            );
         }
         self.record_disk_log(cluster, node, &disk_contents, time_point);
         step_just_ended.then_some(process.step)
@@ -289,9 +305,9 @@ impl NodeRecorder {
     fn entries_kept_in_crash(&self) -> Index {
         match self.footprint {
             Footprint::Full => 0,
-            Footprint::Lean => {
+            Footprint::Lean | Footprint::Window => {
                 let old_entry_count = self.last_state.covered.saturating_sub(COMPACTED_ENTRIES_PER_RESTART);
-                old_entry_count.min(self.memory_log.len() as Index)
+                old_entry_count.min(self.memory_log.last_index())
             }
         }
     }
@@ -317,7 +333,7 @@ impl NodeRecorder {
         previous_state: &NodeState,
         time_point: Moment,
     ) {
-        let (old_len, new_len) = (self.memory_log.len() as u64, observation.last_index);
+        let (old_len, new_len) = (self.memory_log.last_index(), observation.last_index);
         let changed_from = observation.changed_from.unwrap_or(u64::MAX).max(1);
         let (has_restarted, snapshot_changed) =
             (self.last_state.life != previous_state.life, self.last_state.covered != previous_state.covered);
@@ -325,21 +341,15 @@ impl NodeRecorder {
             return;
         }
         let changed_from = if has_restarted { self.entries_kept_in_crash() + 1 } else { changed_from };
-        let from_index = changed_from.min(old_len.min(new_len) + 1);
+        let from_index = changed_from.min(old_len.min(new_len) + 1).max(self.memory_log.base + 1);
         let from_index = if snapshot_changed || has_restarted {
-            first_differing_index(&self.memory_log, from_index, |index| cluster.entry(node, index))
+            self.memory_log.first_differing_index(from_index, |index| cluster.entry(node, index))
         } else {
             from_index
         };
         let new_entries: Vec<Entry> =
             (from_index..=new_len).map_while(|index| cluster.entry(node, index)).collect();
-        replace_suffix(
-            &mut self.memory_log,
-            from_index as usize - 1,
-            &new_entries,
-            time_point,
-            &mut self.history.memory,
-        );
+        self.memory_log.replace_suffix(from_index - 1, &new_entries, time_point, &mut self.history.memory);
     }
 
     fn record_disk_log(
@@ -355,69 +365,19 @@ impl NodeRecorder {
         if self.is_disk_log_complete && !snapshot_changed {
             let unchanged_count = cluster.unchanged_stored_entries(node);
             let (prefix_len, new_entries) =
-                (snapshot_index as usize + unchanged_count, &log[unchanged_count..]);
-            return replace_suffix(
-                &mut self.disk_log,
-                prefix_len,
-                new_entries,
-                time_point,
-                &mut self.history.disk,
-            );
+                (snapshot_index + unchanged_count as Index, &log[unchanged_count..]);
+            return self.disk_log.replace_suffix(prefix_len, new_entries, time_point, &mut self.history.disk);
         }
         let entry_at = |index| cluster.stored_entry(node, index);
-        let from_index = snapshot_index.min(self.disk_log.len() as Index) + 1;
+        let from_index = snapshot_index.min(self.disk_log.last_index()) + 1;
         let from_index = if snapshot_changed {
-            first_differing_index(&self.disk_log, from_index, entry_at)
+            self.disk_log.first_differing_index(from_index, entry_at)
         } else {
             from_index
         };
         let new_entries: Vec<Entry> =
             (from_index..=snapshot_index).map_while(entry_at).chain(log.iter().copied()).collect();
-        replace_suffix(
-            &mut self.disk_log,
-            from_index as usize - 1,
-            &new_entries,
-            time_point,
-            &mut self.history.disk,
-        );
-        self.is_disk_log_complete = (self.disk_log.len() - log.len()) as Index == snapshot_index;
+        self.disk_log.replace_suffix(from_index - 1, &new_entries, time_point, &mut self.history.disk);
+        self.is_disk_log_complete = self.disk_log.last_index() == snapshot_index + log.len() as Index;
     }
-}
-
-/// Compares `log` with the entries that `entry_at` returns, going backwards from index `from_index` - 1
-/// for as long as they differ. Returns the lowest differing index found, or `from_index` if the first
-/// entries compared are equal.
-fn first_differing_index(
-    log: &[Entry],
-    from_index: Index,
-    entry_at: impl Fn(Index) -> Option<Entry>,
-) -> Index {
-    let entry_differs = |index: &Index| entry_at(*index) != log.get(*index as usize - 1).copied();
-    from_index - (1..from_index).rev().take_while(entry_differs).count() as Index
-}
-
-/// Replaces everything after the first `prefix_len` entries of `log` with `new_entries`. If the log
-/// changes as a result, appends the change to `history`.
-fn replace_suffix(
-    log: &mut Vec<Entry>,
-    prefix_len: usize,
-    new_entries: &[Entry],
-    time_point: Moment,
-    history: &mut LogHistory,
-) {
-    let unchanged_count = log[prefix_len..]
-        .iter()
-        .zip(new_entries)
-        .take_while(|(old_entry, new_entry)| old_entry == new_entry)
-        .count();
-    if unchanged_count == new_entries.len() && log.len() == prefix_len + unchanged_count {
-        return;
-    }
-    log.truncate(prefix_len + unchanged_count);
-    log.extend_from_slice(&new_entries[unchanged_count..]);
-    history.changes.push(LogChange {
-        moment: time_point,
-        from: (prefix_len + unchanged_count) as u64 + 1,
-        entries: new_entries[unchanged_count..].to_vec(),
-    });
 }

@@ -9,10 +9,11 @@ use crate::recording::indexed_trace::is_receipt_of;
 use crate::recording::recorder::OptionalDetail;
 use std::collections::BTreeSet;
 use whitewater_check::types::{Command, Entry, Index};
-use whitewater_scenario::plan::{Expect, Plan, Quantifier};
+use whitewater_scenario::internal::{Claim, claims_of};
+use whitewater_scenario::plan::{Plan, Quantifier};
 use whitewater_scenario::predicate::Condition;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, unexpected_stall};
+use whitewater_sim::internal::{claim_key, unexpected_stall};
 use whitewater_sim::verdict::Verdict;
 
 /// Returns the level of detail needed to explain this run. The result includes any log output and
@@ -37,20 +38,14 @@ pub(super) fn detail_to_explain_run(
 
 /// Returns the conditions of the expectations that the run failed. An unmet `sometimes` expectation
 /// is left out: its condition was never true, so there is no change to record.
-#[expect(clippy::wildcard_enum_match_arm, reason = "other expectations have no condition that was true")]
-fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Condition)> {
-    let predicate_conditions = plan.expect.iter().filter_map(|expectation| match expectation {
-        Expect::Finally(predicate) => Some((Quantifier::Finally, predicate.clone().into())),
-        Expect::Never(predicate) => Some((Quantifier::Never, predicate.clone().into())),
-        _ => None,
-    });
-    let is_unmet = |(quantifier, condition): &(Quantifier, Condition)| {
-        let condition_text = condition.to_string();
-        let kind = ExpectationKind::Condition(*quantifier, &condition_text);
-        *quantifier != Quantifier::Sometimes
-            && verdict.unmet().any(|unmet_expectation| unmet_expectation.kind() == kind)
+pub(super) fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Condition)> {
+    let unmet_claims =
+        claims_of(plan).filter(|claim| verdict.unmet().any(|result| result.what == claim_key(claim)));
+    let condition_of = |claim| {
+        let Claim::Condition(quantifier, condition) = claim else { return None };
+        (quantifier != Quantifier::Sometimes).then_some((quantifier, condition))
     };
-    predicate_conditions.chain(plan.expected_conditions().cloned()).filter(is_unmet).collect()
+    unmet_claims.filter_map(condition_of).collect()
 }
 
 /// Returns true if a node crashed, and some write in the run contained only

@@ -23,6 +23,7 @@ impl Batch<'_> {
     pub fn new_runner(&self) -> Box<dyn Runner> {
         let mut runner = (self.runner)();
         runner.exempt(self.scenario.exemptions());
+        runner.limit_ladders();
         runner
     }
 

@@ -4,20 +4,22 @@
 
 use crate::jobs::batch::Batch;
 use crate::jobs::schedule::SeedQueue;
+use crate::jobs::seeds::SeedRange;
 use crate::jobs::shard::Shard;
 use crate::runner::determinism::Difference;
 use crate::runner::exemptions::{CauseCounts, CauseLog};
 use crate::runner::finished::FinishedRun;
 use crate::runner::summary::Summary;
 use crate::runner::worker::{Worker, lock_ignoring_poison};
-use crate::why::{Explanation, Line, run_and_explain};
+use crate::why::run_and_explain;
+use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
-use whitewater_check::types::{At, Nanos, NodeId};
+use whitewater_check::types::Nanos;
 use whitewater_sim::internal::{EarlyEnd, RunDetails, memory};
 use whitewater_sim::run::{RunMonitor, Settings};
 use whitewater_sim::trace::TraceRetention;
@@ -25,10 +27,6 @@ use whitewater_sim::verdict::{Outcome, Verdict};
 
 #[doc(hidden)]
 pub use crate::compat::run::*;
-
-/// The maximum number of events in a failing run that is explained automatically. Explaining a run
-/// of this size takes a few seconds and a gigabyte of memory.
-const MAX_EVENTS_FOR_EXPLANATION: u64 = 4_000_000;
 
 /// The maximum number of finished runs that can wait in the channel to the thread that aggregates them.
 const MAX_PENDING_RESULTS: usize = 256;
@@ -93,7 +91,15 @@ pub fn run_with_causes(
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
 ) -> (Vec<Summary>, CauseCounts) {
-    run_batches(batches, options, abort, on_event, &mut |_, _| {}, &mut |_, _| {}, None)
+    run_batches(batches, options, abort, on_event, RunOrder::ByBatch, &mut |_, _| {}, None)
+}
+
+/// The order in which seeds run, and are counted.
+pub(crate) enum RunOrder<'a> {
+    /// One batch after another, so that results can be printed early.
+    ByBatch,
+    /// One seed of each batch in turn. Only whole rounds count, and the callback sees their runs.
+    InRounds(&'a mut dyn FnMut(usize, &Verdict)),
 }
 
 pub(crate) fn run_batches(
@@ -101,34 +107,42 @@ pub(crate) fn run_batches(
     options: &RunOptions,
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
-    on_verdict: &mut dyn FnMut(usize, &Verdict),
+    order: RunOrder<'_>,
     on_wait: &mut dyn FnMut(Nanos, Nanos),
     outline: Option<&OnceLock<RunDetails>>,
 ) -> (Vec<Summary>, CauseCounts) {
     let cause_log = CauseLog::default();
     let seed_queue = Mutex::new(SeedQueue::new(batches.iter().map(|batch| batch.seeds), Shard::WHOLE));
+    let take =
+        if matches!(order, RunOrder::ByBatch) { SeedQueue::take_in_scenario_order } else { SeedQueue::take };
+    let next_seed = || take(&mut lock_ignoring_poison(&seed_queue));
     let (result_sender, result_receiver) = sync_channel(MAX_PENDING_RESULTS);
     thread::scope(|scope| {
         let monitors: Vec<Arc<RunMonitor>> = (0..options.threads.max(1)).map(|_| Arc::default()).collect();
         let spawn_worker = |monitor: &Arc<RunMonitor>| {
-            let (seed_queue, result_sender, monitor) =
-                (&seed_queue, result_sender.clone(), Arc::clone(monitor));
+            let (next_seed, result_sender, monitor) =
+                (&next_seed, result_sender.clone(), Arc::clone(monitor));
             scope.spawn(move || {
                 let mut worker = Worker::new(options.settings, monitor, abort);
                 worker.outline = outline;
-                run_worker(worker, batches, seed_queue, options, &result_sender)
+                run_worker(worker, batches, next_seed, options, &result_sender)
             })
         };
         let workers: Vec<_> = monitors.iter().map(spawn_worker).collect();
         // Drop the original sender, so that the channel disconnects when the last worker exits.
         drop(result_sender);
         let finished_runs = ResultStream { receiver: result_receiver, abort, monitors: &monitors, on_wait };
-        let finished_runs = finished_runs.inspect(|run| {
-            if let Ok((verdict, _)) = &run.result {
-                on_verdict(run.job_index, verdict);
+        let summaries = match order {
+            RunOrder::ByBatch => collect_summaries(batches, options, finished_runs, &cause_log, on_event),
+            RunOrder::InRounds(on_verdict) => {
+                let counted_runs = whole_rounds(batches, finished_runs).inspect(|run| {
+                    if let Ok((verdict, _)) = &run.result {
+                        on_verdict(run.job_index, verdict);
+                    }
+                });
+                collect_summaries(batches, options, counted_runs, &cause_log, on_event)
             }
-        });
-        let summaries = collect_summaries(batches, options, finished_runs, &cause_log, on_event);
+        };
         for worker in workers {
             worker.join().unwrap_or_else(|panic| resume_unwind(panic));
         }
@@ -136,17 +150,34 @@ pub(crate) fn run_batches(
     })
 }
 
+/// Holds each run back until all runs of its round and of the earlier rounds have ended.
+fn whole_rounds(
+    batches: &[Batch<'_>],
+    runs: impl Iterator<Item = FinishedRun>,
+) -> impl Iterator<Item = FinishedRun> {
+    let (mut waiting_runs, mut round) = (BTreeMap::<u128, Vec<FinishedRun>>::new(), 1);
+    runs.flat_map(move |run| {
+        let run_round = batches[run.job_index].seeds.up_to(run.seed).map_or(0, SeedRange::count);
+        waiting_runs.entry(run_round).or_default().push(run);
+        let round_size = |round| batches.iter().filter(|batch| batch.seeds.count() >= round).count();
+        let mut counted_runs = Vec::new();
+        while waiting_runs.get(&round).is_some_and(|runs| runs.len() == round_size(round)) {
+            counted_runs.extend(waiting_runs.remove(&round).into_iter().flatten());
+            round += 1;
+        }
+        counted_runs
+    })
+}
+
 /// The loop of a worker thread: executes runs and sends their results until none is left.
 fn run_worker(
     mut worker: Worker<'_>,
     batches: &[Batch<'_>],
-    seed_queue: &Mutex<SeedQueue>,
+    next_seed: &dyn Fn() -> Option<(usize, u64)>,
     options: &RunOptions,
     result_sender: &SyncSender<FinishedRun>,
 ) {
-    while let Some((batch_index, seed)) =
-        worker.next_run(|| lock_ignoring_poison(seed_queue).take_in_scenario_order())
-    {
+    while let Some((batch_index, seed)) = worker.next_run(next_seed) {
         let batch = &batches[batch_index];
         let keep_trace = options.settings.keep == TraceRetention::All && batch.seeds.count() == 1;
         let mut run = worker.run(batch_index, batch, seed, options.twice);
@@ -239,7 +270,7 @@ fn collect_summaries(
     summaries
 }
 
-/// Reruns the failures that the summary reports, to get their full traces and explanations. If a rerun
+/// Reruns the failures that the summary reports, to get their traces and explanations. If a rerun
 /// differs from the original run, the summary records a determinism failure.
 fn explain_failures(batch: &Batch<'_>, options: &RunOptions, summary: &mut Summary) {
     if !options.tells_why {
@@ -250,10 +281,6 @@ fn explain_failures(batch: &Batch<'_>, options: &RunOptions, summary: &mut Summa
         // An explanation would look for the cause in the system, which has done nothing wrong.
         let has_reached_limit = EarlyEnd::of_run(failed_run).is_some_and(EarlyEnd::is_limit);
         if has_reached_limit && failed_run.failures().next().is_none() {
-            continue;
-        }
-        if failed_run.events > MAX_EVENTS_FOR_EXPLANATION {
-            _ = summary.stories.insert(failed_run.seed, run_too_long_notice(failed_run));
             continue;
         }
         let Ok((rerun, explanation)) = run_and_explain(batch, failed_run.seed, &options.settings) else {
@@ -269,14 +296,4 @@ fn explain_failures(batch: &Batch<'_>, options: &RunOptions, summary: &mut Summa
         }
     }
     determinism_failures.into_iter().for_each(|difference| summary.add_difference(difference));
-}
-
-/// The notice shown instead of an explanation for a run with too many events.
-fn run_too_long_notice(verdict: &Verdict) -> Explanation {
-    let text = format!(
-        "not explained, because the run has {} events; `why` explains it, with more time and memory",
-        verdict.events
-    );
-    let end_of_run = At { time: verdict.time, step: verdict.steps, node: NodeId(0) };
-    Explanation { lines: vec![Line { at: end_of_run, text, section: "".into(), broken: false }], needs: None }
 }

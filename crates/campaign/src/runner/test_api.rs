@@ -13,6 +13,7 @@ use crate::failures::finding::failure_to_report;
 use crate::failures::group::FailureGroup;
 use crate::jobs::batch::{Batch, Overrides, RunnerFactory};
 use crate::jobs::seeds::SeedRange;
+use crate::recording::window::{failure_step, trace_up_to};
 use crate::runner::run::{RunOptions, run};
 use crate::runner::summary::{ScenarioStatus, Summary};
 use std::env;
@@ -29,7 +30,6 @@ use whitewater_check::finding::specific_heading;
 use whitewater_scenario::scenario::encoding::decode;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::Settings;
-use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::Verdict;
 
 #[doc(hidden)]
@@ -153,14 +153,15 @@ impl<'a> Trial<'a> {
                 format_args!("  {} seeds were skipped: {reason}", summary.skipped_of(batch.seeds)),
             );
         }
-        for expectation_text in summary.evaluate_strictly(batch.scenario).never_met() {
-            push_line(&mut message, format_args!("  no run met `{expectation_text}`"));
+        for (key, bound) in summary.evaluate_strictly(batch.scenario).overall_misses() {
+            let line = bound.map_or_else(|| format!("no run met `{key}`"), |(_, result)| result.sentence());
+            push_line(&mut message, format_args!("  {line}"));
         }
         // Do not save a nondeterministic run, because it cannot be replayed reliably.
         let failed_verdict =
             summary.violation.as_ref().or(summary.missed.as_ref()).filter(|_| summary.difference.is_none());
         if let Some(failure_file_path) =
-            failed_verdict.and_then(|verdict| self.save_failing_run(batch, verdict.seed))
+            failed_verdict.and_then(|verdict| self.save_failing_run(batch, verdict))
         {
             push_line(
                 &mut message,
@@ -202,10 +203,13 @@ fn read_scenario(path_or_name: &str) -> io::Result<String> {
 impl Trial<'_> {
     /// Reruns a failing seed and writes it to a capsule (saved failing run). Returns the path of the file,
     /// or `None` on any error.
-    fn save_failing_run(&self, batch: &Batch<'_>, seed: u64) -> Option<PathBuf> {
-        let settings = Settings { keep: TraceRetention::All, ladder: true, ..Settings::default() };
-        let plan = batch.plan(seed);
-        let verdict = batch.new_runner().run(plan.clone(), &settings).ok()?;
+    fn save_failing_run(&self, batch: &Batch<'_>, failed_run: &Verdict) -> Option<PathBuf> {
+        let (plan, settings) =
+            (batch.plan(failed_run.seed), Settings { ladder: true, ..Settings::default() });
+        let mut verdict =
+            trace_up_to(batch.new_runner().as_mut(), plan.clone(), &settings, failure_step(failed_run))
+                .ok()?;
+        batch.judge(&mut verdict);
         let file_name = FailureGroup::from_verdict(self.scenario, &verdict)?.file_name(batch.scenario.name());
         let failure_file_text = capsule(batch, &plan, &verdict, failure_to_report(&verdict)?.as_ref(), None);
         let file = Path::new(self.capsules).join(file_name);

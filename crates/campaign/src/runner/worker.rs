@@ -5,14 +5,19 @@
 //! `run` returns. The threads of `fuzz` own their data, so the campaign can end even if a run hangs.
 
 use crate::jobs::batch::Batch;
+use crate::recording::window::MAX_EVENTS_RECORDED_WHOLE;
 use crate::runner::determinism::repeat_run;
 use crate::runner::finished::FinishedRun;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::internal::RunDetails;
+use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{RunMonitor, Runner, Settings};
+use whitewater_sim::trace::TraceRetention;
+use whitewater_sim::verdict::{Outcome, Verdict};
 
 /// One thread of a campaign.
 pub(crate) struct Worker<'a> {
@@ -53,7 +58,7 @@ impl<'a> Worker<'a> {
         runner.exempt(batch.scenario.exemptions());
         self.outline.iter().for_each(|_| runner.keep_outlines());
         let settings = Settings { ladder: check_determinism, ..self.settings };
-        let (verdict, details) = match runner.run(plan, &settings) {
+        let (verdict, details) = match run_once(runner.as_mut(), batch, plan, &settings) {
             Ok(verdict) => (verdict, runner.take_details()),
             // Do not read statistics from the runner here: they may be left over from its previous run.
             Err(reason) => return FinishedRun::rejected(job_index, seed, reason),
@@ -92,6 +97,34 @@ impl Drop for Worker<'_> {
         if thread::panicking() {
             self.is_stopped.store(true, Ordering::Relaxed);
         }
+    }
+}
+
+/// Runs and judges a plan. A long run that fails gets no trace here, because its explanation records one around the failure.
+fn run_once(
+    runner: &mut dyn Runner,
+    batch: &Batch<'_>,
+    plan: Plan,
+    settings: &Settings,
+) -> Result<Verdict, Unsupported> {
+    let mut run = |plan, settings: &Settings| {
+        let mut verdict = runner.run(plan, settings)?;
+        batch.judge(&mut verdict);
+        Ok(verdict)
+    };
+    if settings.keep == TraceRetention::Nothing || settings.max_events <= MAX_EVENTS_RECORDED_WHOLE {
+        return run(plan, settings);
+    }
+    let verdict = run(plan.clone(), &Settings { max_events: MAX_EVENTS_RECORDED_WHOLE, ..*settings })?;
+    if verdict.events < MAX_EVENTS_RECORDED_WHOLE {
+        return Ok(verdict);
+    }
+    drop(verdict);
+    let verdict = run(plan.clone(), &Settings { keep: TraceRetention::Nothing, ..*settings })?;
+    if verdict.outcome() == Outcome::Held && batch.seeds.count() == 1 {
+        run(plan, settings)
+    } else {
+        Ok(verdict)
     }
 }
 

@@ -220,13 +220,18 @@ impl Explainer<'_> {
     /// Returns the trace position of the first apply that skipped or repeated an index, between
     /// `node`'s last startup and position `pos`.
     fn find_out_of_order_apply(&self, node: NodeId, pos: usize) -> Option<usize> {
-        let start_pos = self.last_record_pos(node, RecordKind::Started, 0, pos).unwrap_or(0);
-        let mut applied_index = 0;
-        for (pos, record) in self.records(start_pos, pos + 1).filter(|(_, record)| record.node == node) {
-            if record.what == RecordKind::Applied && record.event().log_index() != applied_index + 1 {
+        let start_pos = self.last_record_pos(node, RecordKind::Started, 0, pos);
+        // If the node started before the recording did, its first recorded apply has nothing to be compared with.
+        let mut applied_index = start_pos.map(|_| 0);
+        for (pos, record) in
+            self.records(start_pos.unwrap_or(0), pos + 1).filter(|(_, record)| record.node == node)
+        {
+            if record.what == RecordKind::Applied
+                && applied_index.is_some_and(|index| record.event().log_index() != index + 1)
+            {
                 return Some(pos);
             } else if matches!(record.what, RecordKind::Applied | RecordKind::Restored) {
-                applied_index = record.event().log_index();
+                applied_index = Some(record.event().log_index());
             }
         }
         None

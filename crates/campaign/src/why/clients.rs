@@ -33,7 +33,8 @@ impl Explainer<'_> {
     /// Formats the client operation of `command` in parentheses, with a leading space. Returns an empty
     /// string if the client history lacks the command.
     pub(super) fn describe_operation(&self, command: Command) -> String {
-        let client_operation = self.verdict.history.as_ref().and_then(|history| history.get(command));
+        let client_operation =
+            self.verdict.history.as_ref().and_then(|history| history.get_retained(command));
         client_operation
             .map_or_else(String::new, |client_operation| format!(" ({})", client_operation.operation))
     }
@@ -44,7 +45,8 @@ impl Explainer<'_> {
         let time_point = self.recording.step_end(reply.step, node);
         let state = self.recording.state(node, time_point);
         let operation_text = self.describe_operation(command);
-        let client_operation = self.verdict.history.as_ref().and_then(|history| history.get(command));
+        let client_operation =
+            self.verdict.history.as_ref().and_then(|history| history.get_retained(command));
         let read_index = client_operation
             .and_then(|client_operation| client_operation.answer)
             .and_then(|response| response.read_at);

@@ -306,17 +306,22 @@ impl Explainer<'_> {
         self.recording.nodes() == 1 || self.trace_has_ack_fields()
     }
 
-    /// Returns true if, by `time_point`, `node` had received an AppendEntries reply or a custom message
-    /// that could be an acknowledgement.
+    /// Returns true if, between its last election and `time_point`, `node` received an AppendEntries reply or a custom
+    /// message that could be an acknowledgement.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only messages can be acknowledgements")]
     pub(super) fn may_have_received_ack(&self, node: NodeId, time_point: Moment) -> bool {
         let may_be_ack = |record: &Record| match record.what {
             RecordKind::Received(Kind::AppendEntriesReply | Kind::Other) => true,
-            RecordKind::Received(Kind::Named(_)) => AdminEvent::from_record(record).is_none(),
+            RecordKind::Received(kind @ Kind::Named(_)) => {
+                AdminEvent::from_record(record).is_none()
+                    && !matches!(kind.standard_name(), "PreVote" | "PreVoteReply")
+            }
             _ => false,
         };
-        self.records(0, self.recording.trace_len(time_point))
-            .any(|(_, record)| record.node == node && may_be_ack(record))
+        let end_pos = self.recording.trace_len(time_point);
+        let elected_pos =
+            self.last_record_pos(node, RecordKind::Became(Role::Leader), 0, end_pos).unwrap_or(0);
+        self.records(elected_pos, end_pos).any(|(_, record)| record.node == node && may_be_ack(record))
     }
 
     /// Blames the follower that sent `ack` if it did not hold the leader's entries up to `index` on
@@ -544,6 +549,8 @@ impl Explainer<'_> {
         let leader_entry = self.recording.entry(leader, index, send_time_point);
         let is_leader_up = self.recording.state(leader, send_time_point).up;
         let differs_from_leader = is_leader_up && leader_entry != Some(entry);
+        // A bare heartbeat is the one message whose sender answers for its commit index, by capping it at the matchIndex.
+        let is_verified_by_receiver = kind != Kind::AppendEntries && kind.standard_name() != "Heartbeat";
         if kind == Kind::AppendEntries && differs_from_leader && index > last_index && !is_blamed {
             let text = (
                 LineTopic::Commit,
@@ -556,15 +563,18 @@ impl Explainer<'_> {
                 ),
             );
             self.blame_record(pos, "figure 2", text);
-        } else if kind == Kind::InstallSnapshot && differs_from_leader && leader_entry.is_some() && !is_blamed
-        {
+        } else if is_verified_by_receiver && differs_from_leader && leader_entry.is_some() && !is_blamed {
             let (local_entry, leader_entry) =
                 (format_entry(index, entry), format_optional_entry(index, leader_entry));
             let text = format!(
                 "{node} commits its own {local_entry}{} without verifying it; {leader} has {leader_entry}",
                 format_trigger(record)
             );
-            self.blame_record(pos, "§7", (LineTopic::Commit, text));
+            self.blame_record(
+                pos,
+                if kind == Kind::InstallSnapshot { "§7" } else { "figure 2" },
+                (LineTopic::Commit, text),
+            );
         } else if let Some(sent_state) =
             self.finished_step_end(record.cause, leader).map(|end| self.recording.state(leader, end))
             && self

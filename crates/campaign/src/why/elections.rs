@@ -35,6 +35,16 @@ struct VoteReplies {
     has_unknown_result: bool,
 }
 
+/// Lists each text once, in the order of first appearance, with its count if it is repeated.
+fn count_repeats(texts: &[String]) -> impl Iterator<Item = String> {
+    let distinct_texts =
+        texts.iter().enumerate().filter(|(position, text)| !texts[..*position].contains(text));
+    distinct_texts.map(|(_, text)| match texts.iter().filter(|other| *other == text).count() {
+        1 => text.clone(),
+        count => format!("{text} ({count} times)"),
+    })
+}
+
 impl Explainer<'_> {
     pub(super) fn explain_election(&mut self, node: NodeId, term: Term) {
         let is_leader = |state: &crate::recording::node_history::NodeState| {
@@ -65,7 +75,7 @@ impl Explainer<'_> {
             let uncounted_clause = if replies.uncounted_reply_texts.is_empty() {
                 String::new()
             } else {
-                format!(", after receiving {}", join_list(&replies.uncounted_reply_texts))
+                format!(", after receiving {}", join_list(count_repeats(&replies.uncounted_reply_texts)))
             };
             let text = (
                 LineTopic::Election,

@@ -8,6 +8,7 @@ use crate::why::facts::Sentence;
 use crate::why::facts::verify::Place;
 use crate::why::format::{format_trigger, nodes_in_mask};
 use crate::why::priority::{Priority, line_weight};
+use crate::why::window::is_at_edge;
 use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeSet, VecDeque};
 use whitewater_check::types::{At, Command, Entry, Index, NodeId, Term};
@@ -291,6 +292,9 @@ impl<'a> Explainer<'a> {
         paper_section: &'static str,
         LineText(topic, Sentence { text, facts }): LineText,
     ) {
+        if is_at_edge(self.recording, pos) {
+            return;
+        }
         let place = Place::new(self.recording, pos, location);
         let false_fact = facts.into_iter().find(|fact| !place.supports(*fact));
         debug_assert_eq!(false_fact, None, "step {} of the run contradicts `{text}`", location.step);

@@ -10,10 +10,12 @@ use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use whitewater_check::finding::Finding;
 use whitewater_check::membership::Membership;
+use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::statement::{Changed, Evidence, Statement};
-use whitewater_check::types::{At, Index};
+use whitewater_check::types::{At, Index, NodeId};
 use whitewater_sim::decoded::TraceEvent;
+use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
     /// Explains a violated protocol invariant, unless the violating step is already blamed. A secondary
@@ -101,11 +103,31 @@ impl Explainer<'_> {
         messages.fold(0, |node_mask, (_, record)| node_mask | record.peer.bit())
     }
 
+    /// Returns true if the leader has received nothing but votes from `peer` between its election and the end of its step.
+    fn has_only_votes_from(&self, at: At, peer: NodeId) -> bool {
+        let end_pos = self.recording.trace_len(self.recording.step_end(at.step, at.node));
+        let elected_pos = self.last_record_pos(at.node, RecordKind::Became(Role::Leader), 0, end_pos);
+        let is_other_message = |record: &Record| {
+            (record.node, record.peer) == (at.node, peer)
+                && received_kind(record.what).is_some_and(|kind| kind != Kind::RequestVoteReply)
+        };
+        elected_pos.is_some_and(|pos| !self.records(pos, end_pos).any(|(_, record)| is_other_message(record)))
+    }
+
     /// Describes a commitIndex, matchIndex or nextIndex that is too low.
     fn describe_index_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(LineTopic, String)> {
         use Statement::{CommitIndex, MatchIndex, NextIndex};
         let (node, trigger_text) = (at.node, self.describe_trigger_at(at));
-        let text = match (evidence.first()?.says, evidence.last()?.says) {
+        let statement = match (evidence.first()?.says, evidence.last()?.says) {
+            // A nextIndex at or below the matchIndex is right if the matchIndex is too high.
+            (MatchIndex { term, index: index @ 1.., peer }, NextIndex { .. })
+                if self.has_only_votes_from(at, peer) =>
+            {
+                Statement::UnacknowledgedMatch { peer, term, index }
+            }
+            (_, statement) => statement,
+        };
+        let text = match (evidence.first()?.says, statement) {
             (CommitIndex { index: old_index }, CommitIndex { index }) => {
                 format!("{node} lowers commitIndex from {old_index} to {index}{trigger_text}")
             }

@@ -31,6 +31,7 @@
 //! adds violated protocol invariants. `line_selection` picks and orders the lines, including the
 //! relevant faults from `faults` and `network`. `reported_fields` detects which message fields the
 //! system under test omits, and `quorums` applies the quorum sizes that the system declares.
+//! `window` deals with a recording that has only a part of its run.
 //! `format` turns values into text. `priority` ranks the kinds of lines. `facts` has the reasons and counts that
 //! lines state, and verifies them.
 
@@ -67,12 +68,12 @@ mod snapshot_writes;
 mod snapshots;
 mod terms;
 mod transfer;
-
-pub(crate) use crate::why::liveness::expectations::apply_expectations_to_run;
+mod window;
 
 use crate::jobs::batch::Batch;
 use crate::recording::Recording;
-use crate::recording::lean::{RecordedDetail, record_lean};
+use crate::recording::lean::RecordedDetail;
+use crate::recording::window::record_around_failure;
 use crate::why::explainer::Explainer;
 use std::borrow::Cow;
 use whitewater_check::types::At;
@@ -124,11 +125,13 @@ fn build_explanation(recording: &Recording, verdict: &Verdict) -> (Explanation, 
     explainer.run_explain_tasks();
     explainer.finish_explanation();
     let lacks_contents = explainer.lacks_contents.get();
-    (Explanation { lines: explainer.select_lines(), needs: None }, lacks_contents)
+    let mut lines = explainer.select_lines();
+    window::add_notice(&mut lines, recording, verdict);
+    (Explanation { lines, needs: None }, lacks_contents)
 }
 
 /// Runs one seed of the batch's scenario and explains the result. Returns the verdict, which
-/// includes the whole trace, and the explanation.
+/// includes the trace, and the explanation. Of a run with a million events, only the part around the failure is traced.
 ///
 /// # Errors
 ///
@@ -138,7 +141,9 @@ pub fn run_and_explain(
     seed: u64,
     settings: &Settings,
 ) -> Result<(Verdict, Explanation), Unsupported> {
-    run_and_explain_plan(batch.new_runner().as_mut(), batch.plan(seed), settings)
+    record_and_explain(batch.new_runner().as_mut(), batch.plan(seed), settings, &|verdict| {
+        batch.judge(verdict)
+    })
 }
 
 /// Like [`run_and_explain`], but takes a runner and a plan instead of a batch and a seed.
@@ -151,19 +156,17 @@ pub fn run_and_explain_plan(
     plan: Plan,
     settings: &Settings,
 ) -> Result<(Verdict, Explanation), Unsupported> {
-    record_and_explain(runner, plan, settings, |_| ())
+    record_and_explain(runner, plan, settings, &|_| ())
 }
 
-fn record_and_explain(
+pub(crate) fn record_and_explain(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
-    adjust_verdict: impl FnOnce(&mut Verdict),
+    judge: &dyn Fn(&mut Verdict),
 ) -> Result<(Verdict, Explanation), Unsupported> {
-    let settings_with_history = Settings { history: true, ..*settings };
     let (mut verdict, recording) =
-        record_lean(runner, plan, &settings_with_history, u32::MAX, RecordedDetail::States)?;
-    adjust_verdict(&mut verdict);
+        record_around_failure(runner, plan, settings, RecordedDetail::States, false, judge)?;
     let explanation = explain(&recording, &verdict);
     verdict.trace = recording.into_records();
     verdict.history = verdict.history.filter(|_| settings.history);

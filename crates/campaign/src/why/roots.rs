@@ -8,6 +8,7 @@ use crate::why::format::{
     format_admin_request, format_entry_with_command, format_message, format_trigger, nodes_in_mask,
 };
 use crate::why::priority::Priority;
+use crate::why::window::has_start;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::statement::{Effect, Evidence, Statement};
@@ -71,7 +72,10 @@ impl Explainer<'_> {
             self.explain_invariant(violation, first_violation == Some(violation));
         }
         self.run_explain_tasks();
-        self.check_configurations();
+        // The entry that holds a configuration is usually much older than a window.
+        if has_start(self.recording) {
+            self.check_configurations();
+        }
         self.blame_first_mismatched_ack();
         let lacks_lines = self.lines.len() < 2;
         self.failing_nodes |= first_violation.map_or(0, |violation| violation.at.node.bit());
@@ -348,7 +352,7 @@ impl Explainer<'_> {
     fn explain_client_responses(&mut self, evidence: &[Evidence]) {
         let history = self.verdict.history.as_ref();
         let has_response = |command: &Command| {
-            let client_operation = history.and_then(|history| history.get(*command));
+            let client_operation = history.and_then(|history| history.get_retained(*command));
             client_operation.is_some_and(|client_operation| client_operation.answer.is_some())
         };
         let commands = evidence

@@ -6,6 +6,7 @@ use crate::why::facts::Fact::{After, AtEnd, Before, Does, NeverSince};
 use crate::why::facts::{Act, Sentence, State, say};
 use crate::why::format::format_entry_range;
 use crate::why::priority::Priority;
+use crate::why::window::has_start;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::decoded::TraceEvent;
@@ -100,7 +101,8 @@ impl<'a> Explainer<'a> {
         self.add_line(Priority::LAST_WRITE, write.pos, "§7", (LineTopic::Snapshot, text));
     }
 
-    /// The index of the last record of one of these kinds on `node` between two trace positions, or 0.
+    /// The index of the last record of one of these kinds on `node` between two trace positions. Without one, it is 0,
+    /// or what the node had applied before the recording began.
     pub(super) fn applied_index_between(
         &self,
         node: NodeId,
@@ -110,7 +112,9 @@ impl<'a> Explainer<'a> {
     ) -> Index {
         let mut records = self.records(from_pos, to_pos).map(|(_, record)| record);
         let last = records.rfind(|record| record.node == node && kinds.contains(&record.what));
-        last.map_or(0, |record| record.event().log_index())
+        let is_from_window_start = from_pos == 0 && !has_start(self.recording);
+        let initial_index = if is_from_window_start { self.recording.state(node, 0).last_applied } else { 0 };
+        last.map_or(initial_index, |record| record.event().log_index())
     }
 
     fn check_stored_index(&mut self, write: &SnapshotWrite<'_>) -> bool {

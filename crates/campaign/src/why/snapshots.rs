@@ -7,6 +7,7 @@ use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::say;
 use crate::why::format::{format_entry, format_optional_entry, join_list};
 use crate::why::priority::Priority;
+use crate::why::window::has_start;
 use std::collections::BTreeSet;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::admin_requests::AdminEvent;
@@ -241,11 +242,12 @@ impl Explainer<'_> {
             }
             (false, Some(send_pos)) => {
                 // The trace does not show the state in a message. It must have come from there if the node never had it.
-                let had_state = self.records(0, pos).any(|(_, record)| {
-                    let is_applied =
-                        record.what == RecordKind::Applied && record.event().log_index() == applied_index;
-                    record.node == node && (is_applied || snapshot_state_index(record) == applied_index)
-                });
+                let had_state = !has_start(self.recording)
+                    || self.records(0, pos).any(|(_, record)| {
+                        let is_applied =
+                            record.what == RecordKind::Applied && record.event().log_index() == applied_index;
+                        record.node == node && (is_applied || snapshot_state_index(record) == applied_index)
+                    });
                 let sent = format!("{sender} sends {node} a snapshot labelled index {index}");
                 if had_state {
                     let text =

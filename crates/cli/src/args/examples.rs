@@ -67,6 +67,7 @@ Examples:
 pub(super) const REPLAY_HELP: &str = "\
 Examples:
   whitewater replay
+  whitewater replay leader-in-minority --seed 18 --bug votes-twice
   whitewater replay reports/failures/election-safety-d167c7e8.json --to 5";
 
 pub(super) const SHRINK_HELP: &str = "\

@@ -20,7 +20,7 @@ mod vary;
 pub(crate) use component::{TestCommand, TestedPart};
 pub(crate) use explore::ExploreArgs;
 pub(crate) use github::GithubEnv;
-pub(crate) use groups::{OverrideArgs, RunSelector, SharedRunArgs, SingleRunArgs, ThreadArgs};
+pub(crate) use groups::{OverrideArgs, RunOutputArgs, RunSelector, SharedRunArgs, SingleRunArgs, ThreadArgs};
 pub(crate) use init::{DependencyArgs, InitArgs, parse_crate_name};
 pub(crate) use runs::{
     ExportArgs, ExportFormat, FuzzArgs, MergeArgs, ReplayArgs, ReportArgs, RunCommandArgs, ShrinkArgs,
@@ -128,7 +128,7 @@ pub(crate) enum CliCommand {
     /// Explain a failure: the steps that led to it and the rule that was broken
     #[command(after_help = examples::WHY_HELP, mut_arg("file", default_to_latest_failure))]
     Why(WhyArgs),
-    /// Reproduce a capsule; -i opens the debugger, also on any scenario and seed
+    /// Reproduce a capsule, or a seed of a scenario; -i opens the debugger
     #[command(after_help = examples::REPLAY_HELP, mut_arg("file", default_to_latest_failure))]
     Replay(Box<ReplayArgs>),
     /// Shrink a capsule in place, or a failing seed into a new capsule

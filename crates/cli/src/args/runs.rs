@@ -1,6 +1,6 @@
 //! The arguments of the commands that run scenarios or display a run.
 
-use crate::args::choices::{Debugger, JournalMode, RunFormat, ShrinkFormat, TraceDetail};
+use crate::args::choices::{Debugger, JournalMode, RunFormat, ShrinkFormat, StopCondition, TraceDetail};
 use crate::args::groups::{OutputArgs, RunOutputArgs, RunSelector, SharedRunArgs, SingleRunArgs, ThreadArgs};
 use crate::args::shard::parse_shard;
 use crate::args::values::{SeedSelection, parse_seeds, parse_wall_time};
@@ -44,6 +44,9 @@ pub(crate) struct RunCommandArgs {
     /// Check determinism by running every seed twice
     #[arg(long)]
     pub(crate) twice: bool,
+    /// Whether a scenario with variants runs without them, as in `fuzz`
+    #[arg(skip)]
+    pub(crate) ignores_variants: bool,
 }
 
 #[derive(Debug, ClapArgs)]
@@ -111,6 +114,12 @@ pub(crate) struct ReplayArgs {
     /// Show the trace of the run [default: the last steps]
     #[arg(long, value_enum, value_name = "FORM")]
     pub(crate) trace: Option<TraceDetail>,
+    /// For a scenario: when to stop the failing run, as with `run` and `fuzz`
+    #[arg(long, value_enum, value_name = "WHEN")]
+    pub(crate) stop: Option<StopCondition>,
+    /// For a scenario: also check the client history with a linearizability search, as with `run`
+    #[arg(long, conflicts_with_all = ["to", "break_at", "exec", "interactive", "pause_at"])]
+    pub(crate) judge: bool,
     /// Show the trace up to this step, and the state of every node there
     #[arg(long, value_name = "STEP", value_hint = ValueHint::Other)]
     pub(crate) to: Option<u32>,

@@ -21,12 +21,7 @@ use whitewater_campaign::shard::Shard;
 use whitewater_report::format::pluralize;
 use whitewater_report::test_report::{Suite, TestReport};
 use whitewater_sim::run::Settings;
-use whitewater_sim::trace::TraceRetention;
 use whitewater_systems::SystemEntry;
-
-/// The max number of events that one run of a campaign may simulate. It stops runaway runs, and
-/// is many times what the longest scenario needs.
-const MAX_EVENTS_PER_RUN: u64 = 50_000_000;
 
 /// A campaign that is ready to run.
 pub(crate) struct Campaign<'a> {
@@ -103,6 +98,9 @@ impl Campaign<'_> {
         let error = save(&report).err().map(print_error);
         let env = report_environment(threads, start_time);
         let kept_at_end = files.write(|store| store.folder.write_report(&report, &env, Predecessor::Own));
+        // Testing the regressions is the usual next step after a campaign has failed, and needs no folder of its own.
+        let tests_only_regressions = report.regressions.as_ref().is_some_and(|regressions| regressions.only);
+        let kept_at_start = kept_at_start.filter(|_| !tests_only_regressions);
         warn_of_replaced(kept_at_start.into_iter().chain(kept_at_end).flatten());
         let exit = files.error_exit_code.or(error).unwrap_or_else(|| report.status().into());
         CampaignOutput { report: &report, global_args, format, exit_code: exit, env }.print(output)?;
@@ -152,12 +150,7 @@ fn run_parts(
 
 fn fuzz_options(fuzz_args: &FuzzArgs, threads: usize) -> FuzzOptions {
     let stop_early = fuzz_args.runs.stop == StopCondition::Early;
-    let settings = Settings {
-        keep: TraceRetention::Nothing,
-        stop_early,
-        max_events: MAX_EVENTS_PER_RUN,
-        ..Settings::default()
-    };
+    let settings = Settings { stop_early, ..Settings::default() };
     FuzzOptions {
         settings,
         threads,

@@ -4,6 +4,7 @@
 use crate::atomic_file::write;
 use crate::error::CliError;
 use crate::input::load::{LoadedScenario, load_file};
+use crate::output::eprint;
 use crate::output::print_error;
 use crate::program::{CAMPAIGN_SHRINK_TIME_LIMIT, with_time_limit};
 use crate::replay::capsule::into_capsule;
@@ -13,6 +14,7 @@ use std::time::Duration;
 use whitewater_campaign::batch::{Overrides, RunnerFactory};
 use whitewater_campaign::capsule::{shrunk_capsule_with, small_capsule_with};
 use whitewater_campaign::group::FailureGroup;
+use whitewater_campaign::internal::MAX_EVENTS_RECORDED_WHOLE;
 use whitewater_campaign::replay::replay as replay_plan;
 use whitewater_campaign::shrink::{
     FailingCase, FailingRunSize, ShrinkOptions, ShrinkResult, needed_faults_with, shrink_with,
@@ -20,6 +22,7 @@ use whitewater_campaign::shrink::{
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_report::shrunk::summarize;
+use whitewater_report::subject::shell_quote;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::capsule::{RecordedFailure, ShrunkFrom};
 use whitewater_systems::SystemEntry;
@@ -60,6 +63,14 @@ pub(crate) fn shrink_failure_group(
 ) -> std::io::Result<()> {
     let file =
         group.capsule.clone().filter(|_| !group.is_unmet_expectation() && !stop_flag.load(Ordering::Relaxed));
+    // Shrinking keeps a record of every message, so the memory of a campaign would grow with the length of its runs.
+    if let Some(file) = file.as_ref().filter(|_| u64::from(group.step) >= MAX_EVENTS_RECORDED_WHOLE) {
+        eprint(format_args!(
+            "note: the run is too long to shrink at once; `{program} shrink {}` does that",
+            shell_quote(file)
+        ));
+        return Ok(());
+    }
     let capsule = file.as_ref().and_then(|file| {
         ShrinkableCapsule::read(Path::new(file), program, systems).map_err(print_error).ok()
     });

@@ -47,6 +47,8 @@ pub(crate) fn report(
 ) -> Result<Exit, CliError> {
     let file = args.output.clone().unwrap_or_else(|| default_output_file(&args.which));
     let run_args = SingleRunArgs { which: args.which.clone(), output: file };
+    // A comparison can take hours, so its file is checked first.
+    let mut output = Output::open(Some(&run_args.output), ColorMode::Never)?;
     let (html, exit) = match find_campaign_report(&run_args.which.file) {
         Some(_) if !args.vary.is_empty() || args.seeds.is_some() => {
             return Err(CliError::usage("--vary and --seeds need a scenario, not the folder of a campaign"));
@@ -67,7 +69,7 @@ pub(crate) fn report(
                 refuse_to_overwrite_input(Some(&run_args.output), slice::from_ref(&args.which.file))?;
                 let runs = compare(args, &base, global_args, program, systems, stop_flag)?;
                 runs.print_failures();
-                (runs.comparison().to_html(&runs.report.warnings()), runs.exit())
+                (runs.comparison().to_html(&runs.report.remarks()), runs.exit())
             }
             None => {
                 let (recorded_run, exit) =
@@ -76,7 +78,6 @@ pub(crate) fn report(
             }
         },
     };
-    let mut output = Output::open(Some(&run_args.output), ColorMode::Never)?;
     output.write_text(&html);
     if args.output.is_none() {
         output.write_text(&checksum_comment(&html));

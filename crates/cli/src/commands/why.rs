@@ -12,9 +12,8 @@ use crate::replay::capsule::{describe_required_faults, into_capsule};
 use crate::replay::selection::{SelectedRun, exemption_notes, exit_code_for_verdict};
 use std::slice;
 use whitewater_campaign::batch::Overrides;
-use whitewater_campaign::internal::explain_single_run;
 use whitewater_campaign::replay::replay as replay_plan;
-use whitewater_campaign::why::Explanation;
+use whitewater_campaign::why::{Explanation, run_and_explain};
 use whitewater_report::explanation::ExplainedRun as WhyReport;
 use whitewater_report::replay::ReplayReport;
 use whitewater_report::styled::StyledText;
@@ -102,10 +101,8 @@ fn explain_scenario_run(
     systems: &[SystemEntry],
 ) -> Result<ExplainedRun, CliError> {
     let batch = selection.prepare_run(program, systems)?;
-    let (plan, can_fail_in_single_run) = (batch.plan(selection.seed), batch.scenario.single_run_can_fail());
-    let (verdict, explanation) =
-        explain_single_run(batch.new_runner().as_mut(), plan, &Settings::default(), can_fail_in_single_run)
-            .map_err(|unsupported| selection.unsupported_error(unsupported, &batch, program))?;
+    let (verdict, explanation) = run_and_explain(&batch, selection.seed, &Settings::default())
+        .map_err(|unsupported| selection.unsupported_error(unsupported, &batch, program))?;
     let scenario_info = single_run::scenario_info(
         &selection.loaded_scenario,
         selection.seed,

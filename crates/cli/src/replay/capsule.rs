@@ -59,7 +59,8 @@ pub(crate) fn into_capsule(
     let Some(failure) = loaded_scenario.scenario.recorded_failure().cloned() else {
         let file = &loaded_scenario.file;
         return Err(invalid_file_error(&format!(
-            "not a capsule: it has no `found` section; add -i to debug it, or run it: `{program} run {file}`"
+            "not a capsule: it has no `found` section; to replay a seed of this scenario, name it with the options of its run: \
+             `{program} replay {file} --seed N`"
         )));
     };
     let (Seeds::Fixed(seed) | Seeds::Free(Some(seed))) = loaded_scenario.scenario.seeds() else {

@@ -4,6 +4,9 @@
 use crate::output::eprint;
 use crate::program::has_written_to_stderr;
 use whitewater_campaign::batch::Batch;
+use whitewater_campaign::internal::{
+    MAX_EVENTS_RECORDED_WHOLE, RecordedDetail, judge, record_around_failure,
+};
 use whitewater_campaign::recording::run_with_log;
 use whitewater_check::property::Property;
 use whitewater_sim::run::Settings;
@@ -19,12 +22,25 @@ pub(crate) fn collect_node_logs(batch: &Batch<'_>, verdict: &Verdict, stop_early
     if verdict.trace.is_empty() || may_hang && !has_written_to_stderr() {
         return NodeLog::default();
     }
-    match run_with_log(batch.new_runner().as_mut(), plan, &Settings { stop_early, ..Settings::default() }) {
-        Ok((rerun_verdict, node_log))
-            if rerun_verdict.trace == verdict.trace || node_log.lines().next().is_none() =>
-        {
-            node_log
-        }
+    let (mut runner, settings) = (batch.new_runner(), Settings { stop_early, ..Settings::default() });
+    let rerun = if verdict.events < MAX_EVENTS_RECORDED_WHOLE {
+        run_with_log(runner.as_mut(), plan, &settings).map(|(rerun, log)| (rerun.trace == verdict.trace, log))
+    } else {
+        // The trace is only a window, unless it is that of a passing seed.
+        let (is_whole, judge) =
+            (batch.scenario.recorded_failure().is_none(), |verdict: &mut Verdict| judge(batch, verdict));
+        let rerun = record_around_failure(
+            runner.as_mut(),
+            plan,
+            &settings,
+            RecordedDetail::NodeLog,
+            is_whole,
+            &judge,
+        );
+        rerun.map(|(_, recording)| (recording.trace().records() == verdict.trace, recording.log().clone()))
+    };
+    match rerun {
+        Ok((is_same_run, node_log)) if is_same_run || node_log.lines().next().is_none() => node_log,
         Ok(_) | Err(_) => {
             eprint(
                 "warning: log lines are not shown, because two runs of this seed differ; see `run --twice`",

@@ -208,11 +208,11 @@ fn diagrams_of_a_passing_run_show_its_faults_elections_and_commits() {
 #[test]
 fn svg_diagram_shows_the_terms_of_a_node_in_increasing_order() {
     let svg = export_run("svg", ("partition/split-brain.json", &["--set", "client_retries=on_timeout"]));
-    let (_, n2_lane) = svg.split_once(">n2</text>").unwrap();
-    let (n2_lane, _) = n2_lane.split_once(">n3</text>").unwrap();
-    let terms: Vec<&str> = n2_lane.split("term ").skip(1).filter_map(|rest| rest.split('<').next()).collect();
-    // Term 4 is labelled twice: once where n2 enters the term, and once at the election.
-    assert_eq!(terms, ["0", "1", "2", "4", "4"]);
+    let (_, n1_lane) = svg.split_once(">n1</text>").unwrap();
+    let (n1_lane, _) = n1_lane.split_once(">n2</text>").unwrap();
+    let terms: Vec<&str> = n1_lane.split("term ").skip(1).filter_map(|rest| rest.split('<').next()).collect();
+    // Terms 1 and 3 are labelled twice: once where n1 enters the term, and once at the election.
+    assert_eq!(terms, ["0", "1", "1", "2", "3", "3"]);
 }
 
 #[test]

@@ -80,9 +80,14 @@ const CRASH: &str = r#"clients: [{ count: 1, every: "100ms" }], election_timeout
     timeline: [{ at: "3s", do: { crash: { node: "leader" } } }], measure: ["downtime", "leader_changes"],
     expect: [{ measured: { what: "downtime", at_most: "200ms" } }]"#;
 
+/// The same scenario with a bound that only all runs together can miss.
+fn crash_with_pooled_bound() -> String {
+    CRASH.replace("at_most", "percent: 90, at_most")
+}
+
 #[test]
 fn missed_bound_names_the_worst_seed_and_its_command_reproduces_the_value() {
-    let folder = folder_with("measures-worst-seed", CRASH);
+    let folder = folder_with("measures-worst-seed", &crash_with_pooled_bound());
     let downtime = |seed| {
         let json: Value =
             serde_json::from_str(&run_in(&folder, &format!("run a.json --seed {seed} --format json")).1)
@@ -97,8 +102,8 @@ fn missed_bound_names_the_worst_seed_and_its_command_reproduces_the_value() {
             .lines()
             .find_map(|line| line.trim().strip_prefix(&format!("worst is seed {worst_seed}, with ")))
             .expect(&text);
-        let (code, replay, _) =
-            run_in(&folder, text.lines().find(|line| line.contains("whitewater run")).unwrap());
+        let (value, command) = value.trim_start_matches("a p90 of ").split_once(": ").expect(&text);
+        let (code, replay, _) = run_in(&folder, &format!("{command} --set min_runs=1"));
         assert!(code == 3 && replay.contains(&format!("measured {value}")), "{replay}");
     }
 }
@@ -129,7 +134,7 @@ fn page_and_explanation_of_a_missed_bound_give_the_measured_outage() {
 
 #[test]
 fn merged_shards_have_the_measures_and_the_bounds_of_the_whole_campaign() {
-    let folder = folder_with("measures-shards", CRASH);
+    let folder = folder_with("measures-shards", &crash_with_pooled_bound());
     for shard in [1, 2] {
         assert_eq!(
             run_in(&folder, &format!("fuzz a.json --seeds 6 --shard {shard}/2 --report-dir shards/{shard}"))

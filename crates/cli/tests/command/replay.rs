@@ -309,7 +309,7 @@ fn replaying_a_file_that_is_not_a_saved_failure_exits_with_2() {
     let (exit_code, printed, errors) = run_replay("no-capsule", FAULT_FREE_JSON, &[]);
     assert_eq!((exit_code, printed.as_str()), (Some(2), ""));
     assert!(errors.contains("not a capsule: it has no `found` section"), "{errors}");
-    assert!(errors.contains("`whitewater run "), "{errors}");
+    assert!(errors.contains("`whitewater replay ") && errors.contains(" --seed N`"), "{errors}");
     let capsule_json = figure_8_failure(Settings::default()).to_json(|_| ());
     let seedless_json = capsule_json.replace("  \"seed\": 8,\n", "").replace("  \"seeds\": \"fixed\",\n", "");
     let (exit_code, _, errors) = run_replay("no-seed", &seedless_json, &[]);

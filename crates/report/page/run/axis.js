@@ -9,7 +9,7 @@ class Axis {
     this.mode = mode;
     this.pos = new Float64Array(run.records);
     if (mode === "time") {
-      for (let place = 0; place < run.records; place++) this.pos[place] = run.c.time[place] / 1e6;
+      for (let place = 0; place < run.records; place++) this.pos[place] = (run.c.time[place] - run.c.time[0]) / 1e6;
     } else {
       this.sum(this.weights(mode === "focus" && lit, folded));
     }

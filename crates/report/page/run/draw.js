@@ -202,14 +202,14 @@ class Diagram {
     g.strokeRect(x, y, width, height);
   }
 
-  // The messages that can be seen, heartbeats left out if they are folded.
+  // The messages that can be seen, heartbeats left out if they are folded and did not lead to the failure.
   visibleFlights() {
     const { sent, end, reach } = this.run.flights;
     const found = [];
     for (let block = 0; block < reach.length; block++) {
       if (reach[block] < this.low || sent[block << 8] > this.high) continue;
       for (let i = block << 8; i < Math.min((block + 1) << 8, sent.length); i++) {
-        if (end[i] < this.low || sent[i] > this.high || this.folding && this.run.folded[sent[i]]) continue;
+        if (end[i] < this.low || sent[i] > this.high || this.folding && this.run.folded[sent[i]] && !this.isLit(i) && !this.isBlamed(i)) continue;
         found.push(i);
       }
     }
@@ -227,6 +227,13 @@ class Diagram {
     flights = flights.slice(0, MOST_ARROWS);
     this.omitted = wanted - flights.length;
     flights.forEach((i) => this.drawArrow(i, this.lit ? 1 : 0.75));
+  }
+
+  // Whether a message began a step that broke a rule.
+  isBlamed(i) {
+    const { end, fate } = this.run.flights;
+    this.blamedSteps ??= new Set(this.run.head.story.filter(({ broken }) => broken).map(({ step }) => step));
+    return fate[i] === 0 && this.blamedSteps.has(this.run.c.step[end[i]]);
   }
 
   // Of what led there: messages from one lit step to another, and lost ones that a lit step sent.

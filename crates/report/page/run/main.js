@@ -30,8 +30,9 @@ class Page {
     this.panels.fillAftermath(this.labels.all);
     $("legend").innerHTML = this.legend();
     // The table of the nodes must be there before the diagram is measured.
-    const hasPassed = run.head.standing === "held" && !run.head.finding;
-    const opensOverview = location.hash === "#overview" || hasPassed && !document.documentElement.classList.contains("embedded");
+    // Without a violation or a stall there is no step to start at, and a missed bound is about a stretch of time.
+    const hasNoCulprit = !run.head.finding && (run.head.standing === "held" || !run.head.stall && run.head.outages.length > 0);
+    const opensOverview = location.hash === "#overview" || hasNoCulprit && !document.documentElement.classList.contains("embedded");
     if (location.hash === "#overview" || !this.followAddress()) {
       this.select(this.opening(), false);
       this.show(opensOverview ? "overview" : "diagram");

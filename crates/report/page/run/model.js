@@ -11,7 +11,8 @@ class Run {
     this.c = columns;
     this.records = columns.template.length;
     this.count = columns.moment_noted.length;
-    columns.time = columns.micros.map((micros) => micros * 1000);
+    // A window begins with the partitions that were already in effect, however old they are.
+    columns.time = columns.micros.map((micros) => Math.max(micros * 1000, head.window?.start ?? 0));
     columns.moment_time = columns.moment_noted.map((noted) => columns.time[Math.max(0, noted - 1)]);
     this.whats = Array.from(columns.template, (code) => head.whats[head.templates[code].what]);
     for (const name of ["kind", "peer", "folded"]) {

@@ -37,13 +37,15 @@ class Overview {
     this.readout = part("#readout");
     this.showAll = part("#show-all");
     this.selection = part("#selection");
-    this.end = Math.max(head.time_ns, time.at(-1) ?? 0, 1e6);
+    this.start = head.window?.start ?? 0;
+    this.end = Math.max(head.window?.end ?? head.time_ns, time.at(-1) ?? 0, 1e6);
     /** The period in view. */
-    this.period = { start: 0, end: this.end };
+    this.period = { start: this.start, end: this.end };
     this.recoveryStart = time[whats.indexOf("settling")] ?? Infinity;
     // Without clients, the only requests are the few probes of the recovery check.
     const operations = clients.operations.some(({ from }) => time[from] < this.recoveryStart) ? clients.operations : [];
-    this.requests = operations.map(({ from, to, isAnswered }) => ({ start: time[from], end: isAnswered ? time[to] : Infinity }));
+    // A request at the edge of a window may have had its answer outside it.
+    this.requests = operations.filter(({ isAnswered }) => isAnswered || !head.window).map(({ from, to, isAnswered }) => ({ start: time[from], end: isAnswered ? time[to] : Infinity }));
     this.answered = this.requests.filter(({ end }) => end < Infinity);
     /** What the readout says about each bar that was drawn last. @type {(Box & {text: string})[]} */
     this.bars = [];
@@ -63,6 +65,7 @@ class Overview {
     else if (!this.requests.length) heading.textContent = "no client requests";
     else if (!this.answered.length) heading.textContent = "no request was answered";
     else heading.textContent = this.recoveryStart < Infinity ? "no outage before the recovery check" : "no outage";
+    if (this.page.run.head.window) heading.textContent += " in the recorded part of the run";
     heading.classList.toggle("outage", outages.length > 0);
     const longest = outages.toSorted((a, b) => b.end - b.start - (a.end - a.start)).slice(0, MAX_LINKED_OUTAGES);
     longest.forEach(({ start, end }, position) => {
@@ -97,13 +100,13 @@ class Overview {
       anchor = undefined;
       selection.style.width = "0";
     };
-    this.showAll.onclick = () => this.zoom({ start: 0, end: this.end });
+    this.showAll.onclick = () => this.zoom({ start: this.start, end: this.end });
   }
 
   /** @param {Period} period @returns {void} */
   zoom(period) {
     this.period = period;
-    this.showAll.toggleAttribute("disabled", period.end - period.start === this.end);
+    this.showAll.toggleAttribute("disabled", period.start === this.start && period.end === this.end);
     this.draw();
   }
 

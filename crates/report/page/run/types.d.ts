@@ -15,6 +15,7 @@ interface RunData {
     configurations: { text: string; voters: number[]; learners: number[] }[];
     finding: { time: number } | null;
     time_ns: number;
+    window?: Period;
     outages: Period[];
     faults: Fault[];
     bands: Band[];

@@ -16,7 +16,7 @@ use whitewater_campaign::replay::Replay;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
-use whitewater_scenario::ladder::Divergence;
+use whitewater_scenario::ladder::{Divergence, LIMITED_STEPS};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 
 #[doc(hidden)]
@@ -149,7 +149,10 @@ impl ReplayReport<'_> {
         let describe_no_violation =
             || format!("no violation in {}", pluralize(self.replay.verdict.steps, "step"));
         let describe_violation = |violation: &Finding| {
-            format!("{} at step {}", violation.property.name(), format_number(violation.at.step))
+            let is_unmet = self.found.is_unmet_expectation()
+                && matching_finding(&self.replay.verdict, self.found).is_some();
+            let name = if is_unmet { "unmet expectation" } else { violation.property.name() };
+            format!("{name} at step {}", format_number(violation.at.step))
         };
         self.matching_or_first_violation().as_deref().map_or_else(describe_no_violation, describe_violation)
     }
@@ -178,6 +181,12 @@ impl ReplayReport<'_> {
             (None, true) => "The events are identical, but the checks give a different result.".to_owned(),
             (None, false) if self.found.ladder.is_none() => {
                 "The digests differ. The capsule has no per-step digests to locate the difference.".to_owned()
+            }
+            (None, false) if self.replay.verdict.ladder.len() == LIMITED_STEPS => {
+                format!(
+                    "The first {} steps are identical, but the final digests differ.",
+                    format_number(LIMITED_STEPS as u64)
+                )
             }
             (None, false) => "Every step is identical, but the final digests differ.".to_owned(),
         };

@@ -41,9 +41,6 @@ const COLUMNS: [Column; 6] = [
     Column { measure: LEADER_CHANGES, percent: None },
 ];
 
-/// The number of groups into which the seeds are dealt.
-const GROUP_COUNT: u128 = 20;
-
 /// A histogram gives a percentile only to within this fraction.
 const PERCENTILE_RESOLUTION: f64 = 1.0 / 64.0;
 
@@ -58,7 +55,7 @@ impl SeedGroups {
     /// Empty groups for these seeds.
     #[must_use]
     pub fn new(seeds: SeedRange) -> Self {
-        Self { seeds, groups: vec![BTreeMap::new(); seeds.count().min(GROUP_COUNT) as usize] }
+        Self { seeds, groups: vec![BTreeMap::new(); seeds.count().min(noise::GROUP_COUNT as u128) as usize] }
     }
 
     /// Adds the measures of a run.
@@ -145,10 +142,11 @@ impl Row<'_> {
         if self.variant.choices.is_empty() { self.name.clone() } else { self.variant.choices.join(", ") }
     }
 
-    /// A violation ends its run early, which would make an unsafe variant look available.
+    /// A failed variant is no candidate, and a violation ends its run early, which would make it look available. The
+    /// variants of an interrupted comparison have all run the same seeds.
     fn is_comparable(&self) -> bool {
-        matches!(self.status, ScenarioStatus::Held | ScenarioStatus::Unmet)
-            && self.variant.summary.is_complete()
+        matches!(self.status, ScenarioStatus::Held | ScenarioStatus::Unfinished)
+            && self.variant.summary.totals.runs > 0
     }
 
     /// The run with the most downtime or, if none has any, with the longest outage.
@@ -219,6 +217,11 @@ impl<'a> Comparison<'a> {
 
     fn seeds(&self) -> SeedRange {
         self.rows[0].variant.subject.seeds
+    }
+
+    /// The number of seeds that have run, which is lower than requested after an interruption.
+    fn run_count(&self) -> u64 {
+        self.rows[0].variant.summary.totals.runs
     }
 }
 

@@ -12,9 +12,19 @@ pub(super) const MIN_GROUPS: usize = 5;
 /// The chance that noise alone exceeds a margin, or makes any variant of a column look worse than another.
 const ERROR_RATE: f64 = 0.05;
 
-/// Half the width of the 95% confidence interval of the mean of `values`.
+/// A margin needs this many groups. With fewer, a skewed measure such as downtime misses its margin too often.
+pub(super) const GROUP_COUNT: usize = 20;
+
+/// A margin also needs this many groups whose value is not the most common one. This is the usual condition for a
+/// proportion: with fewer outages, the spread of the groups is itself mostly chance.
+const MIN_VARYING_GROUPS: usize = 10;
+
+/// Half the width of the 95% confidence interval of the mean of `values`, if they are enough to estimate it.
 pub(super) fn margin(values: &[f64]) -> Option<f64> {
-    (values.len() >= MIN_GROUPS).then(|| critical_t(ERROR_RATE, values.len() - 1) * standard_error(values))
+    let mode_count =
+        values.iter().map(|value| values.iter().filter(|other| *other == value).count()).max()?;
+    (values.len() >= GROUP_COUNT && values.len() - mode_count >= MIN_VARYING_GROUPS)
+        .then(|| critical_t(ERROR_RATE, values.len() - 1) * standard_error(values))
 }
 
 /// Returns true if the mean of the paired `differences` is above zero by more than noise. The best of several
@@ -89,6 +99,38 @@ mod tests {
         };
         assert!((1..=20).contains(&count_above_noise(0.0)), "{}", count_above_noise(0.0));
         assert!(count_above_noise(600.0) > 380);
+    }
+
+    #[test]
+    fn margin_is_rarely_wrong_however_rare_the_outages_are() {
+        let key = Key::new(2, KeyPurpose::Scenario, 0);
+        for (seeds, percent) in
+            [(5, 20), (10, 20), (20, 20), (20, 100), (60, 20), (100, 5), (100, 20), (400, 5)]
+        {
+            let (mut printed_count, mut wrong_count) = (0, 0);
+            for trial in 0..1_000 {
+                // An outage takes 200 to 400 ms.
+                let downtime = |seed| key.draw_pair(trial, seed);
+                let downtime =
+                    |seed| if downtime(seed) % 100 < percent { 200 + downtime(seed) / 100 % 201 } else { 0 };
+                let group_count = seeds.min(GROUP_COUNT);
+                let group = |first| {
+                    Vec::from_iter(
+                        (first..seeds).step_by(group_count).map(|seed| downtime(seed as u64) as f64),
+                    )
+                };
+                let values = Vec::from_iter((0..group_count).map(|first| mean(&group(first))));
+                if let Some(margin) = margin(&values) {
+                    printed_count += 1;
+                    wrong_count += u32::from((mean(&values) - 3.0 * percent as f64).abs() > margin);
+                }
+            }
+            assert!(wrong_count <= 70, "{wrong_count} of 1,000 with {seeds} seeds and {percent}%");
+            assert!(
+                printed_count > 900 || seeds as u64 * percent < 2_000,
+                "{printed_count} with {seeds} seeds"
+            );
+        }
     }
 
     #[test]

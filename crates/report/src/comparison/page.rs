@@ -71,7 +71,7 @@ impl Axis {
 impl Comparison<'_> {
     /// The whole page, as one file.
     #[must_use]
-    pub fn to_html(&self, warnings: &[String]) -> String {
+    pub fn to_html(&self, remarks: &[(&str, String)]) -> String {
         let about = escape_xml(self.rows[0].variant.subject.scenario.about());
         let mut body = format!(
             "<h1>{}</h1>\n<p class=\"dim\">{about}</p>\n{}",
@@ -79,7 +79,7 @@ impl Comparison<'_> {
             self.table_html()
         );
         body.extend(self.notes().into_iter().map(|(_, note)| format!("<p>{}</p>\n", escape_xml(&note))));
-        body.extend(warnings.iter().map(|text| format!("<p>warning: {}</p>\n", escape_xml(text))));
+        body.extend(remarks.iter().map(|(label, text)| format!("<p>{label}: {}</p>\n", escape_xml(text))));
         let measures = BTreeSet::from_iter(self.columns.iter().map(|column| column.measure));
         body += &format!(
             "<main>\n{}</main>\n",

@@ -5,6 +5,7 @@ use crate::comparison::{COLUMNS, Cell, Column, Comparison, DOWNTIME, Row, noise}
 use crate::sections::measures::{format_short, measure_warnings, omissions};
 use crate::sections::preset::describe_preset;
 use crate::sections::scenario_line::status_label;
+use crate::text::format::format_number;
 use crate::text::format::{pad_to_width, pluralize, printable};
 use crate::text::markdown_table::{self, Align};
 use crate::text::styled::{Style, StyledText, Wrap};
@@ -104,10 +105,24 @@ impl Comparison<'_> {
         text
     }
 
+    /// Formats the notes and warnings of the result, to follow the table.
+    #[must_use]
+    pub fn markdown_remarks(remarks: &[(&str, String)]) -> String {
+        let format = |(label, text): &(&str, String)| {
+            let (initial, rest) = label.split_at(1);
+            format!("\n**{}{rest}:** {}\n", initial.to_uppercase(), printable(text))
+        };
+        remarks.iter().map(format).collect()
+    }
+
     pub(super) fn title(&self) -> String {
         let paths = Vec::from_iter(self.axes.iter().map(String::as_str));
         let subject = if paths.is_empty() { String::new() } else { format!(" by {}", paths.join(", ")) };
-        format!("{}{subject}, {}", self.name, self.seeds())
+        let finished = match self.rows[0].variant.summary.is_complete() {
+            true => String::new(),
+            false => format!(" (only the first {})", format_number(self.run_count())),
+        };
+        format!("{}{subject}, {}{finished}", self.name, self.seeds())
     }
 
     /// The headings and the cells of a table that has no limit on its width.
@@ -140,6 +155,16 @@ impl Comparison<'_> {
             notes.push((
                 Style::Dim,
                 "* best in its column, or within the noise of the best (95% confidence)".to_owned(),
+            ));
+        }
+        if self
+            .rows
+            .iter()
+            .any(|row| row.cells[0].value.is_some_and(|value| value > 0.0) && row.cells[0].margin.is_none())
+        {
+            notes.push((
+                Style::Dim,
+                "A margin needs at least 20 seeds, and more than ten different downtimes.".to_owned(),
             ));
         }
         let settings = Vec::from_iter(
@@ -183,6 +208,8 @@ impl Comparison<'_> {
                 warnings.insert(
                     "a violation ends its run early, so such a variant's numbers are not compared".to_owned(),
                 );
+            } else if self.rows.len() > 1 && row.status == ScenarioStatus::Unmet {
+                warnings.insert("a variant that failed is not compared".to_owned());
             } else if row.measurements.details.is_some_and(|details| !details.had_requests) {
                 warnings.insert("outages and latency need `clients`".to_owned());
             }
@@ -193,7 +220,7 @@ impl Comparison<'_> {
     }
 
     fn conclusion(&self) -> Option<String> {
-        if self.rows.len() > 1 && self.seeds().count() < noise::MIN_GROUPS as u128 {
+        if self.rows.len() > 1 && self.run_count() < noise::MIN_GROUPS as u64 {
             return Some(format!(
                 "Telling a difference from noise takes at least {} seeds.",
                 noise::MIN_GROUPS
@@ -205,6 +232,11 @@ impl Comparison<'_> {
         let (_, _, lowest) =
             ranked.iter().min_by(|a, b| a.0.value.partial_cmp(&b.0.value).expect("values are finite"))?;
         let tie_count = ranked.iter().filter(|(_, is_best, _)| *is_best).count() - 1;
+        let lowest = if ranked.len() < self.rows.len() {
+            format!("{lowest}, of those compared")
+        } else {
+            (*lowest).clone()
+        };
         Some(match tie_count {
             _ if ranked.iter().all(|(cell, ..)| cell.value == Some(0.0)) => {
                 let others = if ranked.len() < self.rows.len() { " that is compared" } else { "" };
@@ -225,7 +257,9 @@ impl Comparison<'_> {
     /// Equal digests suggest an override that the system ignores.
     fn identical_variants(&self) -> Option<String> {
         let digests = Vec::from_iter(
-            self.rows.iter().map(|row| row.is_comparable().then_some(row.variant.summary.digest)),
+            self.rows
+                .iter()
+                .map(|row| (row.variant.summary.totals.runs > 0).then_some(row.variant.summary.digest)),
         );
         let mut repeats = (1..digests.len()).filter_map(|second| {
             let first =

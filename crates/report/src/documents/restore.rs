@@ -30,6 +30,7 @@ use std::collections::BTreeMap;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::determinism::Difference;
 use whitewater_campaign::group::{FailureGroup, ShrinkSummary};
+use whitewater_campaign::internal::declare_saved_expectations;
 use whitewater_campaign::internal::set_action_effects;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
@@ -315,6 +316,7 @@ fn restore_scenario(
     summary.missed = json.failures.into_iter().next().map(|failure| Box::new(restore_unmet_verdict(failure)));
     summary.measures = restore_measures(&json.measures, &document.histograms, details)?;
     summary.per_run = document.per_run.restore()?;
+    declare_saved_expectations(&mut summary, &subject.scenario, seeds.first());
     Ok((subject, summary))
 }
 

@@ -18,6 +18,7 @@ use crate::subject::{Subject, SystemUnderTest};
 use crate::timeline::trace::lines;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use whitewater_campaign::internal::pooled_bounds;
 use whitewater_campaign::summary::{ExpectationCounts, ScenarioStatus, Summary};
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::{Property, PropertyClass};
@@ -401,11 +402,13 @@ fn expectations_json(subject: &Subject, summary: &Summary) -> Vec<ExpectationJso
     let mut quantile_results: BTreeMap<usize, ExpectationResult> =
         summary.evaluate(&subject.scenario).bound_results().collect();
     let never_met_expectations: Vec<&str> = summary.evaluate(&subject.scenario).never_met().collect();
+    let bounds = pooled_bounds(summary);
     let expectation_json =
         |((expectation_index, description), counts): (&(usize, String), &ExpectationCounts)| {
             let bound_result = quantile_results.remove(expectation_index);
             let met_in_all_runs = (!counts.over_seeds).then_some(counts.unmet == 0);
-            let met_in_some_run = (counts.over_seeds && counts.met > 0).then_some(true);
+            let is_bound = bounds.contains_key(expectation_index);
+            let met_in_some_run = (counts.over_seeds && counts.met > 0 && !is_bound).then_some(true);
             let met_in_no_run = never_met_expectations.contains(&description.as_str()).then_some(false);
             let is_met = bound_result
                 .as_ref()
@@ -417,7 +420,7 @@ fn expectations_json(subject: &Subject, summary: &Summary) -> Vec<ExpectationJso
                 place: *expectation_index,
                 what: description.clone(),
                 over_seeds: counts.over_seeds,
-                held: is_met.filter(|_| summary.is_complete()),
+                held: is_met.filter(|_| summary.is_complete() && counts.met + counts.unmet > 0),
                 measured: bound_result.map(|bound_result| bound_result.measured),
                 met: counts.met,
                 unmet: counts.unmet,

@@ -34,9 +34,10 @@ impl ViolationHighlights {
             run.story.lines.iter().filter(|line| line.broken).map(|line| line.text.as_str());
         let described_operations = run.verdict.history.iter().flat_map(|history| {
             let latest_operations = history
-                .operations()
-                .skip(history.operations().len().saturating_sub(MAX_DESCRIBED_OPERATIONS));
-            latest_operations.chain(involved_commands.iter().filter_map(|command| history.get(*command)))
+                .retained_operations()
+                .skip(history.retained_operations().len().saturating_sub(MAX_DESCRIBED_OPERATIONS));
+            latest_operations
+                .chain(involved_commands.iter().filter_map(|command| history.get_retained(*command)))
         });
         Self {
             contested_index: violation_details.chain(rule_violation_lines).find_map(highest_log_index_in),

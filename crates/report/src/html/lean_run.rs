@@ -8,13 +8,14 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::mem::discriminant;
 use whitewater_campaign::batch::{Batch, RunnerFactory};
 use whitewater_campaign::internal::{
-    RecordedDetail, apply_expectations_to_run, discard_explanation_data, explain_unless_contents_are_missing,
-    record_lean,
+    RecordedDetail, discard_explanation_data, explain_unless_contents_are_missing, judge, omitted,
+    record_around_failure, record_lean,
 };
 use whitewater_campaign::recording::Recording;
 use whitewater_campaign::shrink::needed_faults_of_capsule;
 use whitewater_campaign::why::{Explanation, explain};
 use whitewater_sim::replica::Unsupported;
+use whitewater_sim::run::Settings;
 use whitewater_sim::trace::Record;
 use whitewater_sim::verdict::Verdict;
 
@@ -50,7 +51,9 @@ impl LeanRun {
         let Subject { scenario, seeds, asked: options, .. } = &subject;
         let batch = Batch { scenario, seeds: *seeds, overrides: &options.overrides, runner };
         let (mut verdict, mut recording, mut explanation) = record_and_explain(&batch, output)?;
+        // A window already extends past its violation as far as the run does, and another pass would take as long as the run.
         if output == RunOutput::Diagram
+            && omitted(&recording).is_none()
             && let Some((plan, settings, last_step)) = plan_past_violation(&batch, &verdict)
         {
             let records = recording.trace().records();
@@ -98,15 +101,17 @@ fn record_and_explain(
     output: RunOutput,
 ) -> Result<(Verdict, Recording, Explanation), Unsupported> {
     let record = |detail| {
-        let (mut verdict, recording) =
-            record_run(batch, batch.scenario.recorded_failure(), |runner, plan, settings| {
-                record_lean(runner, plan, settings, u32::MAX, detail)
-            })?;
-        // `run` fails this seed for a missed bound, so its page must not look like a pass.
-        if output == RunOutput::Diagram && batch.scenario.min_runs() == 1 {
-            apply_expectations_to_run(&mut verdict, false);
-        }
-        Ok::<_, Unsupported>((verdict, recording))
+        record_run(batch, batch.scenario.recorded_failure(), |runner, plan, settings| {
+            if output == RunOutput::Diagram {
+                let settings = Settings { history: false, ..*settings };
+                return record_around_failure(runner, plan, &settings, detail, true, &|verdict| {
+                    judge(batch, verdict)
+                });
+            }
+            let (mut verdict, recording) = record_lean(runner, plan, settings, u32::MAX, detail)?;
+            judge(batch, &mut verdict);
+            Ok((verdict, recording))
+        })
     };
     // The contents take more memory than the trace, and few explanations need them.
     if output != RunOutput::Events {

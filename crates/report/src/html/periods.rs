@@ -3,19 +3,22 @@
 use crate::html::records::node_numbers;
 use crate::timeline::faults::fault_label;
 use serde::Serialize;
-use whitewater_campaign::internal::periods;
+use whitewater_campaign::internal::{omitted, periods};
 use whitewater_campaign::recording::Recording;
 use whitewater_check::types::Nanos;
 use whitewater_sim::internal::FaultEffect;
 
 #[derive(Serialize)]
 pub(super) struct PeriodsJson {
-    outages: Vec<OutageJson>,
+    outages: Vec<PeriodJson>,
     faults: Vec<FaultJson>,
+    /// The time that is recorded, if that is not the whole run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    window: Option<PeriodJson>,
 }
 
 #[derive(Serialize)]
-struct OutageJson {
+struct PeriodJson {
     start: Nanos,
     end: Nanos,
 }
@@ -34,7 +37,7 @@ impl PeriodsJson {
     pub(super) fn new(recording: &Recording) -> Self {
         let periods = periods(recording);
         let outages =
-            periods.outages.iter().map(|outage| OutageJson { start: outage.start, end: outage.end });
+            periods.outages.iter().map(|outage| PeriodJson { start: outage.start, end: outage.end });
         let faults = periods.faults.iter().map(|fault| FaultJson {
             start: fault.start,
             end: fault.end,
@@ -43,6 +46,8 @@ impl PeriodsJson {
             needs_band: fault.end > fault.start
                 && !matches!(fault.effect, FaultEffect::Crash | FaultEffect::Partition(..)),
         });
-        Self { outages: outages.collect(), faults: faults.collect() }
+        let window = omitted(recording)
+            .map(|omitted| PeriodJson { start: omitted.times.start, end: omitted.times.end });
+        Self { outages: outages.collect(), faults: faults.collect(), window }
     }
 }

@@ -4,6 +4,7 @@
 use crate::html::RunView;
 use crate::subject::Subject;
 use whitewater_campaign::batch::{Batch, RunnerFactory};
+use whitewater_campaign::internal::judge;
 use whitewater_campaign::recording::{Recording, record_until, record_with_contents};
 use whitewater_campaign::shrink::needed_faults_of_capsule;
 use whitewater_campaign::why::{Explanation, explain};
@@ -44,7 +45,8 @@ impl RecordedRun {
             Batch { scenario, seeds: *seeds, overrides: &options.overrides, runner: runner_factory },
             scenario.recorded_failure(),
         );
-        let (verdict, recording) = record_run(&batch, recorded_failure, record_with_contents)?;
+        let (mut verdict, recording) = record_run(&batch, recorded_failure, record_with_contents)?;
+        judge(&batch, &mut verdict);
         let is_reproduced = recorded_failure.is_none_or(|failure| failure.digest == verdict.digest);
         let explanation = explain(&recording, &verdict);
         let required_faults = recorded_failure

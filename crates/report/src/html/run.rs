@@ -13,6 +13,7 @@ use crate::html::{RunView, failed_property, seed_label};
 use crate::sections::headline::{property_heading, violation_heading};
 use crate::sections::no_effect::no_effect_warnings;
 use crate::sections::shrunk::{describe_faults, result_without_fault};
+use crate::sections::unchecked::unchecked_in_run;
 use crate::timeline::highlights::{KeyEvent, elections_as_explanation, select_key_events};
 use crate::timeline::messages::{Delivery, message_trips};
 use crate::timeline::slice::relevant_steps;
@@ -24,11 +25,11 @@ use whitewater_campaign::recording::node_history::{LogChange, NodeHistory, NodeS
 use whitewater_campaign::why::Line;
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::membership::Membership;
+use whitewater_check::observe::Role;
 use whitewater_check::types::{At, Entry, NodeId};
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::trace::{LogLine, Record, RecordKind};
-use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
+use whitewater_sim::verdict::{ExpectationResult, Outcome};
 
 #[derive(Serialize)]
 struct RunHeaderJson<'a> {
@@ -228,7 +229,7 @@ fn build_header<'a>(
         unmet: unmet_expectations.collect(),
         notes: notes(subject.scenario.exemptions())
             .into_iter()
-            .chain(skipped_check_notes(verdict))
+            .chain(unchecked_in_run(subject, verdict))
             .chain(no_effect_warnings(subject, &ActionEffects::of_run(&periods(recording).actions)))
             .collect(),
         stall: verdict.stalled.as_ref().map(|stall| property_heading(stall.property)),
@@ -241,7 +242,7 @@ fn build_header<'a>(
         needs: required_faults(run),
         spared: failed_property(run).map(result_without_fault),
         lit: if key_events.is_empty() {
-            relevant_steps(recording, verdict, explanation)
+            &relevant_steps(recording, verdict, explanation) | &candidacies_behind_miss(run)
         } else {
             relevant_steps(
                 recording,
@@ -260,22 +261,25 @@ fn build_header<'a>(
     }
 }
 
-/// Returns notes on the checks that were skipped or that a single run cannot decide.
-fn skipped_check_notes(verdict: &Verdict) -> impl Iterator<Item = String> {
-    let is_skipped_check = |result: &&ExpectationResult| {
-        matches!(result.kind(), ExpectationKind::RecoverySkipped | ExpectationKind::ProbeOmitted)
+/// The steps that started elections while an expectation was being missed. Its explanation has only each node's last one.
+fn candidacies_behind_miss(run: &RunView<'_>) -> BTreeSet<u32> {
+    const MAX_CANDIDACIES: usize = 20;
+    let ([first, .., last], None) = (&run.story.lines[..], run.verdict.failures().next()) else {
+        return BTreeSet::new();
     };
-    let unmet_cross_seed_expectations = verdict
-        .expected
+    let is_candidacy = |record: &&Record| {
+        record.what == RecordKind::Became(Role::Candidate)
+            && (first.at.time..=last.at.time).contains(&record.time)
+    };
+    run.film
+        .trace()
+        .records()
         .iter()
-        .filter(|result| result.over_seeds && !result.held)
-        .map(|result| format!("`{}`", result.what));
-    let unmet_expectation_list = Some(Vec::from_iter(unmet_cross_seed_expectations).join(", "))
-        .filter(|expectation_list| !expectation_list.is_empty());
-    let cross_seed_note = unmet_expectation_list.map(|expectation_list| {
-        format!("not met in this run, and judged only over many seeds: {expectation_list}")
-    });
-    verdict.expected.iter().filter(is_skipped_check).map(ExpectationResult::sentence).chain(cross_seed_note)
+        .rev()
+        .filter(is_candidacy)
+        .take(MAX_CANDIDACIES)
+        .map(|record| record.step)
+        .collect()
 }
 
 fn violation_json(violation: &Finding) -> ViolationJson<'_> {

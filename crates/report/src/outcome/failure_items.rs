@@ -7,8 +7,8 @@
 use crate::outcome::status::Status;
 use crate::sections::exemptions::{failure_group_hint, waiver_hint};
 use crate::sections::failure::describe_divergence;
-use crate::sections::failure::{MissedBound, missed_bounds};
-use crate::sections::headline::{failure_group_details, failure_name, unmet_heading};
+use crate::sections::failure::{OverallMiss, describe_overall_misses};
+use crate::sections::headline::{failure_group_details, failure_name, short_property_heading, unmet_heading};
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use whitewater_campaign::determinism::Difference;
@@ -17,6 +17,7 @@ use whitewater_campaign::summary::{RunCount, Summary};
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_components::internal::ComponentScenario;
+use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
 /// A distinct failure of one scenario, or a problem with the whole CLI invocation, such as a missing
@@ -27,8 +28,8 @@ pub(crate) struct FailureItem {
     pub(crate) status: Status,
     /// What went wrong, in a few words.
     pub(crate) title: String,
-    /// The kinds of events that led to the failure, latest first. Empty if the events are unknown.
-    pub(crate) causal_events: String,
+    /// What follows the title to tell the failure from others with that title, such as ` after request_vote`.
+    pub(crate) qualifier: String,
     /// The failure rate as text, such as "3 of 100 runs". Empty if the item is not about a scenario.
     pub(crate) failure_rate: String,
     /// The seed and step of an example run. In a campaign, the example is the smallest failing run.
@@ -47,11 +48,11 @@ pub(crate) struct FailureItem {
 impl FailureItem {
     /// Creates a failure item that is not tied to a run.
     pub(crate) fn new(status: Status, title: String, detail: String) -> Self {
-        let (causal_events, failure_rate, example_run) = Default::default();
+        let (qualifier, failure_rate, example_run) = Default::default();
         Self {
             status,
             title,
-            causal_events,
+            qualifier,
             failure_rate,
             example_run,
             details: vec![detail],
@@ -72,10 +73,7 @@ impl FailureItem {
 
     /// Returns a name for the failure that is unique within the scenario and stable across campaigns.
     pub(crate) fn name(&self) -> String {
-        match self.causal_events.as_str() {
-            "" => self.title.clone(),
-            causal_events => format!("{} after {causal_events}", self.title),
-        }
+        format!("{}{}", self.title, self.qualifier)
     }
 
     /// Returns the failure details, the example run and the reproduction command, one per line.
@@ -121,22 +119,11 @@ pub(crate) fn failure_items(
     let has_failure_group = |expectation: &str| {
         groups.iter().filter(is_in_scenario).any(|group| group.reports_unmet_expectation(expectation))
     };
-    let unmet_expectation_runs = summary
-        .missed
-        .iter()
-        .filter(|verdict| !verdict.unmet().all(|result| has_failure_group(&result.what)));
-    items.extend(unmet_expectation_runs.map(|verdict| builder.unmet_expectation_item(verdict)));
-    let results = summary.evaluate(&subject.scenario);
-    items.extend(results.never_met().map(|expectation| {
-        builder.cross_seed_expectation_item(expectation.to_owned(), "no run met this expectation".to_owned())
-    }));
-    items.extend(missed_bounds(subject, summary).into_iter().map(
-        |MissedBound { result, worst_run, command }| {
-            let item = builder.cross_seed_expectation_item(result.what.clone(), result.sentence());
-            let details = item.details.iter().cloned().chain(worst_run).collect();
-            FailureItem { details, replay_command: Some(command), ..item }
-        },
-    ));
+    let ungrouped_misses = summary.missed_by.iter().filter(|(key, _)| !has_failure_group(key));
+    items.extend(ungrouped_misses.map(|(key, count)| builder.unmet_expectation_item(key, *count)));
+    items.extend(
+        describe_overall_misses(subject, summary).into_iter().map(|miss| builder.overall_miss_item(miss)),
+    );
     items
 }
 
@@ -164,7 +151,11 @@ impl FailureItemBuilder<'_> {
         FailureItem {
             status: Status::of_failure(group.property),
             title: failure_name(group.property, &group.facts),
-            causal_events: group.trail.join(", "),
+            qualifier: match &group.trail[..] {
+                [_, kind] if group.is_unmet_expectation() => format!(": {kind}"),
+                labels if labels.is_empty() || group.is_unmet_expectation() => String::new(),
+                labels => format!(" after {}", labels.join(", ")),
+            },
             failure_rate: self.format_failure_rate(group.runs),
             example_run: format_seed_and_step(group.seed, group.step),
             details: failure_group_details(group)
@@ -225,16 +216,23 @@ impl FailureItemBuilder<'_> {
         }
     }
 
-    fn unmet_expectation_item(&self, verdict: &Verdict) -> FailureItem {
+    fn unmet_expectation_item(&self, key: &str, count: RunCount) -> FailureItem {
+        // The summary has the results of only one run.
+        let example =
+            self.summary.missed.as_deref().filter(|verdict| verdict.unmet().any(|result| result.what == key));
+        let results = example.into_iter().flat_map(Verdict::unmet).filter(|result| result.what == key);
+        let mut details = Vec::from_iter(results.map(ExpectationResult::sentence));
+        let (kind, title) = (ExpectationKind::from_key(key), ExpectationResult::title_for_key(key));
+        details.extend(details.is_empty().then(|| format!("expected: {title}")));
+        let seed = example.map_or(count.seed, |verdict| verdict.seed);
         FailureItem {
-            title: unmet_heading(verdict.unmet().map(ExpectationResult::sentence)),
-            details: verdict.unmet().map(ExpectationResult::sentence).collect(),
-            ..self.base_item(
-                Status::Unmet,
-                self.summary.unmet,
-                verdict.seed,
-                self.subject.reproduce_command(verdict.seed),
-            )
+            title: match kind == ExpectationKind::Recovery {
+                true => short_property_heading(Property::Progress),
+                false => unmet_heading(&details),
+            },
+            qualifier: if kind == ExpectationKind::Recovery { String::new() } else { format!(": {title}") },
+            details,
+            ..self.base_item(Status::Unmet, count.runs, seed, self.subject.reproduce_command(seed))
         }
     }
 
@@ -257,7 +255,7 @@ impl FailureItemBuilder<'_> {
         FailureItem {
             status,
             title: String::new(),
-            causal_events: String::new(),
+            qualifier: String::new(),
             failure_rate: self.format_failure_rate(runs),
             example_run: format!("seed {seed}"),
             details: Vec::new(),
@@ -267,14 +265,16 @@ impl FailureItemBuilder<'_> {
         }
     }
 
-    /// Creates an item for an expectation that is evaluated over all runs together.
-    fn cross_seed_expectation_item(&self, title: String, detail: String) -> FailureItem {
+    fn overall_miss_item(&self, OverallMiss { key, sentence, worst_run }: OverallMiss) -> FailureItem {
         let totals = &self.summary.totals;
         FailureItem {
-            title,
-            failure_rate: format!("all {}", pluralize(totals.runs, "run")),
+            title: key,
+            failure_rate: format!("{} together", pluralize(totals.runs, "run")),
             example_run: String::new(),
-            details: vec![detail],
+            details: [sentence]
+                .into_iter()
+                .chain(worst_run.map(|(text, command)| format!("{text}: {command}")))
+                .collect(),
             ..self.base_item(
                 Status::Unmet,
                 totals.runs,

@@ -106,6 +106,13 @@ fn convert_to_campaign_report(report: &mut TestReport) {
     if report.interrupted || is_incomplete {
         report.record.shards.done.clear();
     }
+    // Each shard gets through its own number of seeds in the time, so a campaign wants their sum.
+    if report.record.timed {
+        let unfinished_runs = Vec::from_iter(report.unfinished_runs());
+        for (summary, unfinished_count) in report.record.summaries.iter_mut().zip(unfinished_runs) {
+            summary.wanted = u128::from(summary.totals.runs) + unfinished_count;
+        }
+    }
     (report.assigned_shard, report.interrupted) = (Shard::WHOLE, false);
 }
 

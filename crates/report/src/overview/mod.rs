@@ -337,12 +337,9 @@ impl<'a> RunOverview<'a> {
     }
 
     fn expectation_lines(&self, lists_unseen: bool) -> StyledText {
-        let evaluation = self.summary.evaluate(&self.subject.scenario);
         let mut unseen_conditions = Vec::new();
         let describe = |result: &'a ExpectationResult| {
-            let fails_scenario = !result.over_seeds
-                || evaluation.never_met().any(|key| key == result.what)
-                || evaluation.bound_results().any(|(_, bound)| bound.what == result.what && !bound.held);
+            let fails_scenario = !result.over_seeds;
             let (style, status) = match (result.held, fails_scenario) {
                 (true, _) if is_known_failure(result) => (Style::Notice, "unmet"),
                 (true, _) => (Style::Plain, "ok"),

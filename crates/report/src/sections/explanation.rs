@@ -7,10 +7,12 @@ use crate::sections::headline::{
     violation_detail_lines, violation_heading,
 };
 use crate::sections::shrunk::{required_faults_text, scenario_seed_caption};
+use crate::sections::unchecked::unchecked_in_run;
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::{Style, StyledText, Wrap};
 use serde::{Deserialize, Serialize};
+use whitewater_campaign::finding::failure_to_report;
 use whitewater_campaign::why::{Explanation, Line};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
@@ -53,6 +55,8 @@ struct ExplanationJson {
     facts: Vec<String>,
     why: Vec<ExplanationLineJson>,
     needs: Option<Vec<String>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
     replay: String,
     exit: u8,
 }
@@ -76,6 +80,9 @@ impl ExplainedRun<'_> {
         let seed_caption = scenario_seed_caption(&self.subject.scenario, self.verdict.seed, self.story);
         output.append(explanation_with_caption(self.verdict, self.story, seed_caption));
         if run_passed(self.verdict) {
+            for note in unchecked_in_run(self.subject, self.verdict) {
+                output.add(Style::Notice, "note: ").plain(note).end_line();
+            }
             return output;
         }
         output.append(replay_line(&self.subject.reproduce_command(self.verdict.seed)));
@@ -104,7 +111,9 @@ impl ExplainedRun<'_> {
     }
 
     fn json_document(&self, exit_code: u8) -> ExplanationJson {
-        let violation = violation_to_explain(self.verdict);
+        // A capsule records a stall or an unmet expectation under `progress` too.
+        let failure = failure_to_report(self.verdict);
+        let violation = failure.as_deref();
         let violation_details = violation
             .into_iter()
             .flat_map(|violation| violation.facts.iter().map(|detail| detail.text.clone()));
@@ -119,6 +128,7 @@ impl ExplainedRun<'_> {
             facts: violation_details.collect(),
             why: explanation_lines_json(self.story),
             needs: self.story.needs.clone(),
+            notes: unchecked_in_run(self.subject, self.verdict),
             replay: self.subject.reproduce_command(self.verdict.seed),
             exit: exit_code,
         }

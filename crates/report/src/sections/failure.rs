@@ -10,17 +10,17 @@ use crate::sections::headline::{
 use crate::sections::shrunk::scenario_seed_caption;
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
-use crate::text::styled::{Style, StyledText, labeled_list};
+use crate::text::styled::{Style, StyledText, Wrap, labeled_list};
 use crate::timeline::excerpt::{TraceExcerpt, last_log_lines};
 use crate::timeline::trace::{LogSource, TRACE_COLUMN_HEADINGS, TraceStyle, lines, styled_trace};
 use whitewater_campaign::determinism::Difference;
-use whitewater_campaign::internal::pooled_bounds;
+use whitewater_campaign::internal::overall_misses;
 use whitewater_campaign::summary::Summary;
 use whitewater_campaign::why::Explanation;
 use whitewater_check::finding::InvariantViolation;
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::Measurements;
-use whitewater_sim::internal::unexpected_stall;
+use whitewater_scenario::internal::{MeasureBound, Measurements};
+use whitewater_sim::internal::{ExpectationKind, unexpected_stall};
 use whitewater_sim::trace::NodeLog;
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
@@ -190,13 +190,28 @@ impl ScenarioFailures<'_> {
             Some(stall) => (Severity::Liveness, property_heading(stall.property)),
             None => (Severity::Expectation, unmet_heading(verdict.unmet().map(ExpectationResult::sentence))),
         };
-        let stalled_runs = self.summary.totals.stalled.min(self.summary.unmet);
+        let stalled_runs = self.summary.missed_by.get(&ExpectationKind::Recovery.to_string());
+        let stalled_runs =
+            stalled_runs.map_or(self.summary.totals.stalled.min(self.summary.unmet), |count| count.runs);
         let runs = if stall.is_some() { stalled_runs } else { self.summary.unmet };
         let mut output = fail_line(&title, &self.run_count_suffix(runs));
         output.append(unmet_expectation_lines(verdict));
         output
             .append(scenario_seed_caption(&self.subject.scenario, verdict.seed, explanation))
             .append(explanation::explanation_table(explanation));
+        // The example need not have missed what the other runs have. If it has stalled, the heading counts only stalls.
+        let is_shown = |key: &str| match stall {
+            Some(_) => {
+                self.summary.wanted == 1 || ExpectationKind::from_key(key) == ExpectationKind::Recovery
+            }
+            None => {
+                verdict.unmet().any(|result| result.what == key) && self.summary.missed_by[key].runs == runs
+            }
+        };
+        for (key, count) in self.summary.missed_by.iter().filter(|(key, _)| !is_shown(key)) {
+            let (runs, title) = (pluralize(count.runs, "run"), ExpectationResult::title_for_key(key));
+            output.append(detail_line(format!("Not met in {runs} (first seed {}): {title}", count.seed)));
+        }
         if trace_mode != TraceMode::Story {
             output.append(random_parameters(verdict));
         }
@@ -219,13 +234,8 @@ impl ScenarioFailures<'_> {
     }
 
     fn unmet_cross_seed_section(&self) -> Option<(Severity, StyledText)> {
-        let evaluation = self.summary.evaluate(&self.subject.scenario);
-        let unmet_coverage_messages = evaluation
-            .never_met()
-            .map(|expectation| format!("no run met `{expectation}`; this coverage goal may need more seeds"));
-        let messages = Vec::from_iter(unmet_coverage_messages);
-        let missed_bounds = missed_bounds(self.subject, self.summary);
-        if messages.is_empty() && missed_bounds.is_empty() {
+        let misses = describe_overall_misses(self.subject, self.summary);
+        if misses.is_empty() {
             return None;
         }
         let title = if self.summary.wanted > 1 {
@@ -234,15 +244,16 @@ impl ScenarioFailures<'_> {
             UNMET_EXPECTATION_HEADING
         };
         let mut output = fail_line(title, &self.run_count_suffix(self.summary.totals.runs));
-        messages.iter().for_each(|message| _ = output.append(detail_line(message)));
-        let mut commands = Vec::from_iter((!messages.is_empty()).then(|| self.subject.rerun_all_command()));
-        for MissedBound { result, worst_run, command } in missed_bounds {
-            output.append(detail_line(result.sentence()));
-            worst_run.into_iter().for_each(|text| _ = output.append(detail_line(format!("  {text}"))));
-            commands.retain(|earlier| *earlier != command);
-            commands.push(command);
+        for OverallMiss { sentence, worst_run, .. } in misses {
+            output.append(detail_line(sentence));
+            if let Some((text, command)) = worst_run {
+                output
+                    .plain(format!("    {text}: "))
+                    .add_with_wrap(Style::Plain, Wrap::Whole, command)
+                    .end_line();
+            }
         }
-        commands.iter().for_each(|command| _ = output.append(replay_line(command)));
+        output.append(replay_line(&self.subject.rerun_all_command()));
         Some((Severity::Expectation, output))
     }
 
@@ -265,41 +276,35 @@ impl ScenarioFailures<'_> {
     }
 }
 
-/// A bound that the runs together do not meet.
-pub(crate) struct MissedBound {
-    pub(crate) result: ExpectationResult,
-    /// Names the run that is furthest from the bound, if there are several.
-    pub(crate) worst_run: Option<String>,
-    /// The command that repeats that run, or else all of them.
-    pub(crate) command: String,
+/// An expectation that the runs together do not meet, although none of them has failed because of it.
+pub(crate) struct OverallMiss {
+    pub(crate) key: String,
+    pub(crate) sentence: String,
+    /// Names the run that is furthest from a bound, if there are several, and gives the command that shows it. That run
+    /// alone may pass.
+    pub(crate) worst_run: Option<(String, String)>,
 }
 
-pub(crate) fn missed_bounds(subject: &Subject, summary: &Summary) -> Vec<MissedBound> {
-    let (bounds, measurements) = (pooled_bounds(summary), Measurements::new(&summary.measures));
-    let describe = |(index, result): (usize, ExpectationResult)| {
-        let bound = bounds[&index];
-        let run = measurements.worst_run(bound.statistic()).filter(|_| summary.wanted > 1);
-        MissedBound {
-            result,
-            worst_run: run.map(|run| {
-                let percentile =
-                    if bound.percent < 100 { format!("a p{} of ", bound.percent) } else { String::new() };
-                format!(
-                    "worst is seed {}, with {percentile}{}",
-                    run.seed,
-                    bound.measure.format_value(run.value)
-                )
-            }),
-            command: run
-                .map_or_else(|| subject.rerun_all_command(), |run| subject.rerun_command(run.seed, "")),
+pub(crate) fn describe_overall_misses(subject: &Subject, summary: &Summary) -> Vec<OverallMiss> {
+    let measurements = Measurements::new(&summary.measures);
+    let worst_run = |bound: MeasureBound| {
+        let run = measurements.worst_run(bound.statistic()).filter(|_| summary.wanted > 1)?;
+        let percentile =
+            if bound.percent < 100 { format!("a p{} of ", bound.percent) } else { String::new() };
+        let text =
+            format!("worst is seed {}, with {percentile}{}", run.seed, bound.measure.format_value(run.value));
+        Some((text, subject.rerun_command(run.seed, "")))
+    };
+    let describe = |(key, bound): (String, Option<(MeasureBound, ExpectationResult)>)| match bound {
+        Some((bound, result)) => {
+            OverallMiss { key, sentence: result.sentence(), worst_run: worst_run(bound) }
+        }
+        None => {
+            let sentence = format!("no run met `{key}`; this coverage goal may need more seeds");
+            OverallMiss { key, sentence, worst_run: None }
         }
     };
-    summary
-        .evaluate(&subject.scenario)
-        .bound_results()
-        .filter(|(_, result)| !result.held)
-        .map(describe)
-        .collect()
+    overall_misses(summary, &subject.scenario).into_iter().map(describe).collect()
 }
 
 /// Describes where two runs with the same seed diverge.

@@ -175,10 +175,7 @@ fn ungrouped_failures(
         // A campaign saves a storm or a livelock, so that has a group.
         if ExpectationKind::from_key(expectation) == ExpectationKind::Termination {
             output.append(detail_line(
-                "a run that exceeds the simulator's memory or a campaign's events is not saved;",
-            ));
-            output.append(detail_line(
-                "shorten `run_for`, reduce the load, or use `run`, which allows more events",
+                "a run that is out of memory is not saved; shorten `run_for` or reduce the load",
             ));
         }
         output.append(replay_line(&scenario.subject.rerun_command(count.seed, "")));

@@ -153,14 +153,12 @@ pub(crate) fn violation_detail_lines(violation: &Finding, explanation: &Explanat
     output
 }
 
-/// Lists the unmet expectations of a run. If the cluster failed to recover, only that expectation
-/// is listed, because the stall also causes the other expectations to fail.
+/// Lists the unmet expectations of a run. A stall comes first, because the heading is about it.
 pub(crate) fn unmet_expectation_lines(verdict: &Verdict) -> StyledText {
-    let failed_to_recover = verdict.unmet().any(|result| result.kind() == ExpectationKind::Recovery);
+    let mut results = Vec::from_iter(verdict.unmet());
+    results.sort_by_key(|result| result.kind() != ExpectationKind::Recovery);
     let mut output = StyledText::new();
-    for result in
-        verdict.unmet().filter(|result| !failed_to_recover || result.kind() == ExpectationKind::Recovery)
-    {
+    for result in results {
         output.append(detail_line(printable(&result.sentence())));
     }
     output

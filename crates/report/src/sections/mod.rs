@@ -16,3 +16,4 @@ pub mod scenario;
 pub mod scenario_line;
 pub mod shrunk;
 pub mod totals;
+pub(crate) mod unchecked;

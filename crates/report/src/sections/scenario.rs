@@ -86,7 +86,7 @@ pub fn scenario_result_with_logs(
     log_source: LogSource<'_>,
 ) -> StyledText {
     let mut output = StyledText::new();
-    // A failed run's trace is in its failure section. A missed bound fails the scenario, but not the run.
+    // A failed run's trace is in its failure section.
     if let Some(verdict) = summary.only.as_ref().filter(|verdict| verdict.outcome() == Outcome::Held) {
         output.append(passed_run_trace(subject, verdict, trace_mode, log_source));
     }
@@ -117,7 +117,7 @@ pub fn scenario_result_with_logs(
         passed_run.for_each(|verdict| {
             _ = output.append(random_parameters_with_label("     drawn values: ", verdict))
         });
-        output.append(expectation_lines(subject, summary));
+        output.append(expectation_lines(summary));
     }
     output
 }
@@ -173,26 +173,18 @@ fn expectation_label(expectation: &str) -> String {
 
 /// Formats the verbose details of a scenario: the result of each expectation, the properties that
 /// were waived or had nothing to check, and the digest (hash) of the runs.
-fn expectation_lines(subject: &Subject, summary: &Summary) -> StyledText {
+fn expectation_lines(summary: &Summary) -> StyledText {
     let mut output = StyledText::new();
     let mut add_line = |text: String| _ = output.plain(format!("     {text}")).end_line();
     let bound_results: BTreeMap<usize, ExpectationResult> = summary.bound_results().collect();
     let is_measure = |key: &str| matches!(ExpectationKind::from_key(key), ExpectationKind::Measurement(_));
     match &summary.only {
-        Some(verdict) => verdict
-            .expected
-            .iter()
-            .enumerate()
-            .filter(|(_, result)| !is_measure(&result.what))
-            .for_each(|(expectation_index, result)| {
-                let has_enough_runs = !result.over_seeds
-                    || result.held
-                        && matches!(ExpectationKind::from_key(&result.what), ExpectationKind::Condition(..))
-                    || bound_results.contains_key(&expectation_index)
-                    || subject.scenario.single_run_can_fail();
-                let suffix = if has_enough_runs { "" } else { " (needs more seeds)" };
+        Some(verdict) => {
+            verdict.expected.iter().filter(|result| !is_measure(&result.what)).for_each(|result| {
+                let suffix = if result.over_seeds && !result.held { " (needs more seeds)" } else { "" };
                 add_line(format!("{}: {}{suffix}", expectation_label(&result.what), result.measured));
-            }),
+            })
+        }
         None => summary.expectations.iter().filter(|((_, key), _)| !is_measure(key)).for_each(
             |((expectation_index, name), counts)| match bound_results.get(expectation_index) {
                 Some(bound) => add_line(format!("expect {name}: {}", bound.measured)),

@@ -200,8 +200,12 @@ fn junit_output_is_valid_with_one_case_per_failure() {
     };
     assert_eq!(case_names_of("held"), ["passing runs"]);
     assert_eq!(case_names_of("bad"), [&format!("{FAILURE_HEADING} after vote, crash"), FAILURE_HEADING]);
-    let expected_names =
-        ["nondeterministic", "expectation not met", "election time p50 at most 0.0ms", "passing runs"];
+    let expected_names = [
+        "nondeterministic",
+        "expectation not met: finally logs equal",
+        "election time p50 at most 0.0ms",
+        "passing runs",
+    ];
     assert_eq!(case_names_of("odd"), expected_names);
     assert_eq!(case_names_of("refused"), ["runs"]);
     assert!(text.contains(&format!(r#"message="{FAILURE_HEADING}, 3 of 4 runs""#)), "{text}");

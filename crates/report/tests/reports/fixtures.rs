@@ -131,7 +131,7 @@ pub(crate) fn summary_with_election_bound(seeds: SeedRange, bound: Bound, verdic
     let plan = Plan { expect: vec![expectation], free: true, ..test_subject("a", seeds).scenario.plan(1) };
     let mut summary = Summary::for_plan(seeds, &plan);
     for mut verdict in verdicts {
-        let description = "election time p50 bounded".to_owned();
+        let (_, description) = summary.expectations.keys().next().expect("the plan has a bound").clone();
         verdict.expected = vec![ExpectationResult {
             what: description,
             measured: String::new(),

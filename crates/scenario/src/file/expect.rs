@@ -6,6 +6,7 @@ use crate::duration::DurationSpec;
 use crate::file::condition::ConditionSpec;
 use crate::file::names::PropertyName;
 use crate::model::capacity::CapacityMeasure;
+use crate::model::claims::Claim;
 use crate::model::measure::catalog::{MeasureBound, MeasureName, Quantity};
 use crate::model::plan;
 use crate::model::plan::{Action, AnnotatedAction, Bound, Quantifier, TimelineEntry, Trigger};
@@ -130,6 +131,16 @@ impl Expectation {
         let expectation = Some((quantifier, condition.parsed_condition().clone()));
         let action = AnnotatedAction { expectation, ..AnnotatedAction::new(Action::Nothing) }.into_action();
         Some(TimelineEntry { due: Trigger::At(0), act: action, lasts: None, standing: false, note: None })
+    }
+
+    pub(crate) fn claim(&self) -> Claim {
+        if let Some((quantifier, condition)) =
+            self.quantifier_and_condition().filter(|_| self.resolve().is_none())
+        {
+            return Claim::Condition(quantifier, condition.parsed_condition().clone());
+        }
+        let claim = self.measure_bound().map(Claim::Bound).or_else(|| Some(Claim::from(&self.resolve()?)));
+        claim.expect("`Expect` represents all other expectations")
     }
 
     pub(crate) fn measure_bound(&self) -> Option<MeasureBound> {

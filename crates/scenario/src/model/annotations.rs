@@ -6,8 +6,8 @@ use crate::model::capacity::CapacityPlan;
 use crate::model::client_settings::ClientSettings;
 use crate::model::geography::Geography;
 use crate::model::plan::{
-    Action, AdminRequest, AnnotatedAction, Chaos, ChaosTrigger, Expect, FaultChoice, Plan, Quantifier,
-    TimelineEntry, TrafficAction, Trigger,
+    Action, AdminRequest, AnnotatedAction, Chaos, ChaosTrigger, FaultChoice, Plan, Quantifier, TimelineEntry,
+    TrafficAction, Trigger,
 };
 use crate::predicate::{Condition, StateDependencies};
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 pub enum DecodedEntry<'a> {
     /// A scripted action, such as a fault or a client request.
     Action(DecodedAction<'a>),
-    /// An expectation that is stored in the timeline because [`Expect`] cannot represent its condition.
+    /// An expectation that is stored in the timeline because [`Expect`](crate::plan::Expect) cannot represent its condition.
     Expectation(Quantifier, &'a Condition),
     /// A setting such as `capacity`, which is stored in the timeline because [`Plan`] has no field for it.
     Setting,
@@ -199,53 +199,16 @@ impl Plan {
         self.timeline.iter().filter(|timeline_entry| timeline_entry.runs_action())
     }
 
-    /// Iterates over the expectations that [`Expect`] cannot represent. A run's verdict lists their
+    /// Iterates over the expectations that [`Expect`](crate::plan::Expect) cannot represent. A run's verdict lists their
     /// results after the results of [`Plan::expect`].
     pub fn expected_conditions(&self) -> impl Iterator<Item = &(Quantifier, Condition)> {
         self.timeline.iter().filter_map(TimelineEntry::expectation)
     }
 
-    /// Returns true if the plan has any expectation, either in [`Plan::expect`] or stored in the timeline.
-    #[must_use]
-    pub fn has_expectations(&self) -> bool {
-        !self.expect.is_empty()
-            || self.expected_conditions().next().is_some()
-            || capacity_of(self).is_some_and(|capacity| !capacity.bounds.is_empty())
-            || !client_settings_of(self).bounds.is_empty()
-    }
-
-    /// Removes all expectations.
-    #[must_use]
-    pub fn without_expectations(mut self) -> Self {
-        self.expect.clear();
-        let capacities =
-            self.actions_mut().filter_map(|action| action.as_annotated_action_mut()?.capacity.as_mut());
-        capacities.for_each(|capacity| capacity.bounds.clear());
-        self.timeline.retain(|timeline_entry| timeline_entry.expectation().is_none());
-        self.remove_per_run_bounds();
-        self
-    }
-
-    fn remove_per_run_bounds(&mut self) {
-        let settings = client_settings_of(self);
-        if !settings.bounds.is_empty() {
-            set_client_settings(self, ClientSettings { bounds: Vec::new(), ..settings });
-        }
-    }
-
-    /// Removes the `sometimes` and `measured` expectations of a multi-seed plan, which are evaluated over
-    /// all runs together. A plan with a fixed seed is unchanged.
-    #[must_use]
-    pub fn without_cross_seed_expectations(mut self) -> Self {
-        if self.free {
-            self.expect
-                .retain(|expectation| !matches!(expectation, Expect::Sometimes(_) | Expect::Measured { .. }));
-            self.timeline.retain(|timeline_entry| {
-                !matches!(timeline_entry.expectation(), Some((Quantifier::Sometimes, _)))
-            });
-            self.remove_per_run_bounds();
-        }
-        self
+    /// Keeps only the scripted actions for which `keep` returns true. Unlike `timeline.retain`, this leaves the
+    /// expectations and settings that the timeline stores.
+    pub fn retain_actions(&mut self, mut keep: impl FnMut(&TimelineEntry) -> bool) {
+        self.timeline.retain(|timeline_entry| !timeline_entry.runs_action() || keep(timeline_entry));
     }
 
     /// Removes all annotations (IDs, extended trigger conditions, and expectations and settings in the
@@ -414,6 +377,14 @@ mod tests {
         assert_eq!(Scenario::parse("a.json", &text).expect("the scenario is valid").plan(1), plan);
         set_partial_writes(&mut plan, false);
         assert_eq!(plan, original_plan);
+    }
+
+    #[test]
+    fn removing_the_actions_keeps_expectations_and_settings() {
+        let mut plan = plan_with_annotations();
+        set_partial_writes(&mut plan, true);
+        plan.retain_actions(|_| false);
+        assert!(plan.actions().next().is_none() && plan.has_expectations() && has_partial_writes(&plan));
     }
 
     #[test]

@@ -4,6 +4,7 @@ pub(crate) mod action;
 pub(crate) mod annotations;
 mod bound;
 pub(crate) mod capacity;
+pub(crate) mod claims;
 pub(crate) mod client_settings;
 pub(crate) mod disruption;
 pub(crate) mod geography;

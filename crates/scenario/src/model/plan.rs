@@ -55,13 +55,16 @@ pub struct Plan {
     pub stored: Vec<InitialState>,
     /// The client workload.
     pub clients: Vec<ClientPlan>,
-    /// The scripted actions.
+    /// The scripted actions, followed by entries that only store the expectations and settings for which a plan has no
+    /// field, such as `always` and `capacity`. Clearing or replacing this list deletes those too. To remove only actions,
+    /// use [`Plan::retain_actions`].
     pub timeline: Vec<TimelineEntry>,
     /// The sources of random faults, each with its own trigger and weighted choice of faults.
     pub chaos: Vec<Chaos>,
     /// The metrics to record.
     pub measures: Vec<Measure>,
-    /// The expectations: assertions about the run, checked in addition to Raft's safety properties.
+    /// The expectations: assertions about the run, checked in addition to Raft's safety properties. Some are stored in
+    /// [`Plan::timeline`] instead, so use [`Plan::without_expectations`] to remove all.
     pub expect: Vec<Expect>,
     /// Whether the scenario may run with any seed. If true, `sometimes` expectations are evaluated over
     /// all runs together instead of in each run.

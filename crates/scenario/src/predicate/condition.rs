@@ -95,6 +95,49 @@ impl Condition {
         dependencies
     }
 
+    pub(crate) fn reads_terms_or_logs(&self) -> bool {
+        self.has_subexpression(|subexpression| match subexpression {
+            Expression::SimplePredicate(predicate) => {
+                predicate.dependencies().intersects(StateDependencies::TERMS_AND_LOGS)
+            }
+            Expression::Comparison(left, _, right) => [left, right].iter().any(|operand| {
+                !matches!(
+                    operand.quantity,
+                    Quantity::Number(_) | Quantity::NodeCount(_) | Quantity::MemberCount(_)
+                )
+            }),
+            Expression::HasMemberRole { .. }
+            | Expression::IsLeader { .. }
+            | Expression::InJointConsensus
+            | Expression::RequestFinished { .. }
+            | Expression::Not(_)
+            | Expression::All(_)
+            | Expression::Any(_) => false,
+        })
+    }
+
+    pub(crate) fn reads_members_or_requests(&self) -> bool {
+        self.has_subexpression(|subexpression| match subexpression {
+            Expression::HasMemberRole { .. }
+            | Expression::InJointConsensus
+            | Expression::RequestFinished { .. } => true,
+            Expression::Comparison(left, _, right) => {
+                [left, right].iter().any(|operand| matches!(operand.quantity, Quantity::MemberCount(_)))
+            }
+            Expression::SimplePredicate(_)
+            | Expression::IsLeader { .. }
+            | Expression::Not(_)
+            | Expression::All(_)
+            | Expression::Any(_) => false,
+        })
+    }
+
+    fn has_subexpression(&self, is_match: impl Fn(&Expression) -> bool) -> bool {
+        let mut has_match = false;
+        self.0.visit(&mut |subexpression| has_match |= is_match(subexpression));
+        has_match
+    }
+
     /// The highest node ID that the condition mentions, or `None` if it mentions no node.
     #[must_use]
     pub fn highest_node(&self) -> Option<NodeId> {

@@ -12,7 +12,19 @@ pub fn bound_key(MeasureBound { measure, percent, bound }: MeasureBound) -> Stri
         Bound::AtMost(max) => format!("at most {}", measure.format_value(max)),
         Bound::AtLeast(min) => format!("at least {}", measure.format_value(min)),
     };
+    // Saved results have the keys, so those of `capacity` keep their underscores.
+    if matches!(measure, MeasureName::Capacity(_)) {
+        return format!("{} p{percent} {limit}", measure.name());
+    }
     ExpectationKind::Percentile(measure, &format!("{percent} {limit}")).to_string()
+}
+
+/// Returns true if a measured value misses a bound that limits every value.
+#[must_use]
+pub fn has_value_beyond(bound: MeasureBound, measurements: &Measurements<'_>) -> bool {
+    bound.limits_every_value()
+        && measurements.histograms.get(&bound.measure).is_some_and(|histogram| histogram.count() > 0)
+        && !check_measure_bound(bound, measurements, true).held
 }
 
 /// Evaluates a bound. It is missed if nothing was measured, so that it cannot pass vacuously.

@@ -244,7 +244,7 @@ impl RunMetrics {
     }
 }
 
-fn basic_bounds(plan: &Plan) -> impl Iterator<Item = MeasureBound> {
+pub(crate) fn basic_bounds(plan: &Plan) -> impl Iterator<Item = MeasureBound> {
     plan.expect.iter().filter_map(|expectation| {
         let &Expect::Measured { measure, percent, bound } = expectation else { return None };
         Some(MeasureBound { measure: MeasureName::Basic(measure), percent, bound })

@@ -2,11 +2,14 @@
 
 use crate::capacity::series::CapacitySample;
 use crate::environment::Environment;
+use crate::measures::bounds::bound_key;
 use crate::queue::event::ScheduledEvent;
 use crate::verdict::ExpectationResult;
+use crate::verdict::kind::ExpectationKind;
 use crate::view::ClusterView;
 use std::collections::BTreeMap;
 use whitewater_check::types::{Index, Nanos, NodeId};
+use whitewater_scenario::internal::MeasureBound;
 use whitewater_scenario::internal::{CapacityMeasure, MeasureName, format_bytes};
 use whitewater_scenario::measure::Histogram;
 use whitewater_scenario::plan::Bound;
@@ -134,22 +137,20 @@ impl CapacityMonitor {
             measurements.last().filter(|last| !last.is_final && matches!(bound, Some(Bound::AtMost(_))));
         let found = unfinished.or(measurements.get(rank.saturating_sub(1)));
         let is_time = measure == CapacityMeasure::CatchUpTime;
-        let format = if is_time { format_duration } else { format_bytes };
         // Without a value the bound is not met, so that it cannot pass vacuously.
-        let (held, bound_text) = match bound {
-            None => (true, String::new()),
-            Some(Bound::AtMost(max)) => (
-                found.is_some_and(|found| found.is_final && found.value <= max),
-                format!(" at most {}", format(max)),
-            ),
-            Some(Bound::AtLeast(min)) => {
-                (found.is_some_and(|found| found.value >= min), format!(" at least {}", format(min)))
-            }
+        let held = match bound {
+            None => true,
+            Some(Bound::AtMost(max)) => found.is_some_and(|found| found.is_final && found.value <= max),
+            Some(Bound::AtLeast(min)) => found.is_some_and(|found| found.value >= min),
         };
+        let measure = MeasureName::Capacity(measure);
         let absence =
             if is_time { "no samples (no node fell behind)" } else { "no samples (nothing was sent)" };
         ExpectationResult {
-            what: format!("{} p{percent}{bound_text}", measure.name()),
+            what: match bound {
+                Some(bound) => bound_key(MeasureBound { measure, percent, bound }),
+                None => ExpectationKind::Measurement(measure).to_string(),
+            },
             measured: found.map_or(absence, |found| &found.text).to_owned(),
             held,
             over_seeds: false,

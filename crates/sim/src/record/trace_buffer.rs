@@ -15,12 +15,15 @@ pub(crate) struct Trace {
     pub(crate) fault_log: Option<FaultLog>,
     /// Whether `records` or `outline` is kept, so that a run that keeps neither tests one flag per event.
     is_enabled: bool,
+    /// Whether the window has ended, after which no record is added.
+    is_closed: bool,
 }
 
 impl Trace {
     /// Clears the records, keeping their allocation, and sets the retention for the next run.
     pub(crate) fn reset(&mut self, retention: TraceRetention) {
         self.outline = None;
+        self.is_closed = false;
         self.fault_log = (retention == TraceRetention::All).then(FaultLog::default);
         self.set_retention(retention);
         self.records.clear();
@@ -46,7 +49,29 @@ impl Trace {
         std::mem::replace(&mut self.retention, retention)
     }
 
-    /// Returns true if records are kept.
+    /// Starts the trace in the middle of a run that keeps its outline. The trace begins with the records that say which
+    /// partitions are in effect.
+    pub(crate) fn keep_records_from_now(&mut self) {
+        let outline = self.outline.as_ref().map_or(&[][..], |outline| &outline.records);
+        let last_heal = outline.iter().rposition(|record| record.event().remaining_partitions() == Some(0));
+        let is_of_partition =
+            |record: &&Record| matches!(record.what, RecordKind::Partitioned(_) | RecordKind::Healed);
+        self.records
+            .extend(outline[last_heal.map_or(0, |position| position + 1)..].iter().filter(is_of_partition));
+        self.set_retention(TraceRetention::All);
+    }
+
+    /// Ends the trace before the run ends.
+    pub(crate) fn keep_no_more_records(&mut self) {
+        self.is_closed = true;
+    }
+
+    #[inline]
+    pub(crate) fn keeps_records(&self) -> bool {
+        self.retention == TraceRetention::All
+    }
+
+    /// Returns true if records or an outline are kept.
     pub(crate) fn is_enabled(&self) -> bool {
         self.is_enabled
     }
@@ -77,7 +102,7 @@ impl Trace {
         if let Some(outline) = &mut self.outline {
             outline.offer(record);
         }
-        if self.retention == TraceRetention::All {
+        if self.keeps_records() && !self.is_closed {
             self.records.push(record);
         }
     }

@@ -38,10 +38,8 @@ pub(crate) trait Controls {
 
     /// Reports each wiped voter that should have halted. Returns true if some still has time to.
     fn check_wiped_voters_halt(&mut self) -> bool;
-    /// Returns true if the scenario expects something of the final state that a probe could change.
+    /// Returns true if the scenario expects a final configuration or a finished request, which a probe could bring about.
     fn has_fragile_expectations(&self) -> bool;
-    /// Returns true if the run would miss an expectation about its final state or its commits if it ended now.
-    fn has_unmet_expectation(&self) -> bool;
     fn announce(&mut self, milestone: Milestone);
 }
 

@@ -146,11 +146,6 @@ impl Recovery {
         if self.excuse.is_none() {
             cluster.announce(Milestone::FinalState);
             self.excuse = Some(reason);
-            // The run fails anyway, and its explanation needs this state.
-            if cluster.has_unmet_expectation() {
-                self.outcome = Some(RecoveryOutcome::Impossible);
-                return;
-            }
         }
         let view = &cluster.view();
         if self.awaits_only_wiped_followers(view) {

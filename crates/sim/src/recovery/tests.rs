@@ -163,9 +163,6 @@ impl Controls for FakeCluster {
     fn check_wiped_voters_halt(&mut self) -> bool {
         false
     }
-    fn has_unmet_expectation(&self) -> bool {
-        false
-    }
     fn has_fragile_expectations(&self) -> bool {
         false
     }

@@ -5,6 +5,7 @@ use crate::record::periods::Periods;
 use crate::record::trace::Record;
 use whitewater_check::exemptions::Cause;
 use whitewater_check::internal::exercised::ExercisedChecks;
+use whitewater_check::types::Nanos;
 
 /// What a runner knows about its last run besides the verdict. A new result of a run becomes a field here.
 #[derive(Debug, Default)]
@@ -22,4 +23,6 @@ pub struct RunDetails {
     pub periods: Periods,
     /// The options to which the system gave another value than the scenario, each with that value.
     pub overridden_options: Vec<(String, u64)>,
+    /// When a `never` or `always` expectation was first missed.
+    pub first_miss: Option<Nanos>,
 }

@@ -6,6 +6,7 @@ use crate::record::trace::RecordKind;
 use crate::recovery::Recovery;
 use crate::replica::System;
 use crate::run::limits::{event_limit, holds_too_much};
+use crate::run::window::WindowKeeper;
 use crate::run::{RunMonitor, Settings};
 use crate::world::{DriverEvent, World};
 use whitewater_check::finding::Findings;
@@ -24,9 +25,15 @@ pub(super) struct Driver {
     pub(super) recovery: Option<Recovery>,
     /// The last result of [`event_limit`], which never falls.
     event_limit: u64,
+    /// `None` if the whole run is recorded, or nothing.
+    window: Option<WindowKeeper>,
 }
 
 impl Driver {
+    pub(super) fn new(window: Option<WindowKeeper>) -> Self {
+        Self { window, ..Self::default() }
+    }
+
     pub(super) fn run<S: System>(
         &mut self,
         world: &mut World<S>,
@@ -36,6 +43,9 @@ impl Driver {
     ) -> Result<(), OutOfMemory> {
         let mut memory_guard = MemoryGuard::new(world.observer.as_deref());
         let mut next_upkeep = EVENTS_PER_UPKEEP;
+        if let Some(window) = &mut self.window {
+            window.update(world);
+        }
         world.start();
         while !self.must_abort(world, settings)
             && !self.is_finished(world)
@@ -44,11 +54,17 @@ impl Driver {
             if let Some(event) = world.dispatch(event) {
                 self.handle(world, event);
             }
+            if let Some(window) = &mut self.window {
+                window.update(world);
+            }
             let environment = &mut world.environment;
             if environment.counters.event_count >= next_upkeep {
                 next_upkeep = environment.counters.event_count + EVENTS_PER_UPKEEP;
-                // The results of the recovery phase depend on which operations were invoked in it.
-                if let Some(forgetting) = forgetting.as_mut().filter(|_| self.recovery.is_none()) {
+                // The results of the recovery phase depend on which operations were invoked in it, and an explanation
+                // describes those of its window.
+                let may_forget =
+                    self.recovery.is_none() && !self.window.as_ref().is_some_and(WindowKeeper::is_open);
+                if let Some(forgetting) = forgetting.as_mut().filter(|_| may_forget) {
                     forgetting.forget_old_history(environment);
                 }
                 if !memory_guard.has_memory_to_grow(environment) {

@@ -4,6 +4,7 @@ pub(crate) mod details;
 mod driver;
 mod limits;
 mod outcome;
+pub(crate) mod window;
 
 use crate::environment::Environment;
 use crate::explore::{Bounds, Exploration, Explorer, Granularity};
@@ -19,6 +20,7 @@ use crate::replica::{Ability, Limitation, Message, System, Unsupported};
 use crate::run::details::RunDetails;
 use crate::run::driver::{Driver, OutOfMemory};
 use crate::run::outcome::{Ending, build_verdict};
+use crate::run::window::{TraceWindow, WindowKeeper};
 use crate::verdict::{RecoveryOutcome, Verdict};
 use crate::world::World;
 use crate::world::failures::expects_violation;
@@ -33,6 +35,7 @@ use whitewater_check::internal::exercised::{ExercisedChecks, OptionalCheck};
 use whitewater_check::internal::window::ForgottenHistory;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::ladder::LIMITED_STEPS;
 use whitewater_scenario::plan::{Expect, Plan};
 
 #[doc(hidden)]
@@ -235,6 +238,14 @@ pub trait Runner {
     #[doc(hidden)]
     fn keep_outlines(&mut self) {}
 
+    /// Limits the trace and the observer of the next run to a window. By default, the whole run is recorded anyway.
+    #[doc(hidden)]
+    fn record_only(&mut self, _window: TraceWindow) {}
+
+    /// Makes later runs keep the digests of only their first [`LIMITED_STEPS`] steps.
+    #[doc(hidden)]
+    fn limit_ladders(&mut self) {}
+
     /// Takes the outline of the last run. Empty by default.
     #[doc(hidden)]
     fn take_outline(&mut self) -> Vec<Record> {
@@ -276,6 +287,8 @@ pub struct Simulation<S: System> {
     monitor: Option<Arc<RunMonitor>>,
     exemptions: Exemptions,
     keeps_outlines: bool,
+    max_ladder_len: usize,
+    next_window: Option<TraceWindow>,
     last_run: RunDetails,
 }
 
@@ -292,6 +305,8 @@ impl<S: System> Simulation<S> {
             monitor: None,
             exemptions: Exemptions::default(),
             keeps_outlines: false,
+            max_ladder_len: usize::MAX,
+            next_window: None,
             last_run: RunDetails::default(),
         }
     }
@@ -311,10 +326,10 @@ impl<S: System> Default for Simulation<S> {
 
 impl<S: System> Runner for Simulation<S> {
     fn run(&mut self, plan: Plan, settings: &Settings) -> Result<Verdict, Unsupported> {
-        let keeps_history =
-            settings.history || settings.judge || settings.story || settings.keep == TraceRetention::All;
-        if let Some(forgetting) = Forgetting::for_run(&plan).filter(|_| settings.checks && !keeps_history) {
-            let attempt = AssertUnwindSafe(|| self.simulate(plan.clone(), settings, None, Some(forgetting)));
+        let window = self.next_window.take();
+        if let Some(forgetting) = forgetting_for(&plan, settings, window) {
+            let attempt =
+                AssertUnwindSafe(|| self.simulate(plan.clone(), settings, None, window, Some(forgetting)));
             match catch_unwind(attempt) {
                 Ok(result) => return result,
                 // A check needs something that was forgotten. The run is deterministic, so it can start over.
@@ -322,7 +337,7 @@ impl<S: System> Runner for Simulation<S> {
                 Err(payload) => resume_unwind(payload),
             }
         }
-        self.simulate(plan, settings, None, None)
+        self.simulate(plan, settings, None, window, None)
     }
 
     fn refusal(&mut self, plan: &Plan) -> Option<Unsupported> {
@@ -339,7 +354,9 @@ impl<S: System> Runner for Simulation<S> {
         settings: &Settings,
         observer: Box<dyn RunObserver>,
     ) -> Result<Verdict, Unsupported> {
-        self.simulate(plan, settings, Some(observer), None)
+        let window = self.next_window.take();
+        let forgetting = window.and_then(|_| forgetting_for(&plan, settings, window));
+        self.simulate(plan, settings, Some(observer), window, forgetting)
     }
 
     fn explorer(
@@ -384,6 +401,14 @@ impl<S: System> Runner for Simulation<S> {
         self.keeps_outlines = true;
     }
 
+    fn record_only(&mut self, window: TraceWindow) {
+        self.next_window = Some(window);
+    }
+
+    fn limit_ladders(&mut self) {
+        self.max_ladder_len = LIMITED_STEPS;
+    }
+
     fn take_outline(&mut self) -> Vec<Record> {
         std::mem::take(&mut self.last_run.outline)
     }
@@ -411,6 +436,7 @@ impl<S: System> Simulation<S> {
         mut plan: Plan,
         settings: &Settings,
         observer: Option<Box<dyn RunObserver>>,
+        window: Option<TraceWindow>,
         forgetting: Option<Forgetting>,
     ) -> Result<Verdict, Unsupported> {
         self.last_run = RunDetails::default();
@@ -435,10 +461,9 @@ impl<S: System> Simulation<S> {
         {
             world.environment.checks.ignore_replies();
         }
-        self.prepare_recording(&mut world, settings, observer);
+        let mut driver = Driver::new(self.prepare_recording(&mut world, settings, observer, window));
         // A panic in the system under test is a result of the run, not a reason to abort the campaign.
         let monitor = self.monitor.as_deref();
-        let mut driver = Driver::default();
         let result_or_panic =
             catch_unwind(AssertUnwindSafe(|| driver.run(&mut world, settings, monitor, forgetting)));
         if let Some(monitor) = monitor {
@@ -479,6 +504,7 @@ impl<S: System> Simulation<S> {
                 }
             },
             overridden_options,
+            first_miss: world.expectation_watcher.first_miss(),
         };
         self.reusable_buffers = Some((world.environment, world.payloads));
         Ok(verdict)
@@ -489,27 +515,48 @@ impl<S: System> Simulation<S> {
         world: &mut World<S>,
         settings: &Settings,
         observer: Option<Box<dyn RunObserver>>,
-    ) {
-        world.environment.trace.reset(settings.keep);
-        if self.keeps_outlines {
+        window: Option<TraceWindow>,
+    ) -> Option<WindowKeeper> {
+        world.environment.trace.reset(if window.is_some() { TraceRetention::Nothing } else { settings.keep });
+        if self.keeps_outlines || window.is_some() {
             world.environment.trace.keep_outline();
         }
         if world.environment.trace.is_enabled() || observer.is_some() {
             world.environment.metrics.keep_periods();
         }
-        let wants_message_contents = observer.as_ref().is_some_and(|observer| observer.wants_contents());
-        // Recorded message contents are indexed by trace position, so they need the full trace.
-        world
-            .environment
-            .trace_contents
-            .reset(wants_message_contents && settings.keep == TraceRetention::All);
-        if let Some(observer) = &observer {
-            world.environment.node_log = observer.wants_log().then(Box::default);
-            world.environment.breakpoint = observer.breakpoint().unwrap_or(world.environment.breakpoint);
-        }
         world.environment.action_log = settings.story.then(Box::default);
-        (world.step_digests, world.observer) = (settings.ladder.then(Vec::new), observer);
+        world.step_digests = settings.ladder.then(|| (Vec::new(), self.max_ladder_len));
+        let Some(window) = window else {
+            begin_recording(world, settings.keep, observer);
+            return None;
+        };
+        world.environment.trace_contents.reset(false);
+        Some(WindowKeeper::new(window, observer))
     }
+}
+
+/// Attaches the observer, and keeps what it asks for from now on.
+fn begin_recording<S: System>(
+    world: &mut World<S>,
+    keep: TraceRetention,
+    observer: Option<Box<dyn RunObserver>>,
+) {
+    let wants_message_contents = observer.as_ref().is_some_and(|observer| observer.wants_contents());
+    // Recorded message contents are indexed by trace position, so they need the trace.
+    world.environment.trace_contents.reset(wants_message_contents && keep == TraceRetention::All);
+    if let Some(observer) = &observer {
+        world.environment.node_log = observer.wants_log().then(Box::default);
+        world.environment.breakpoint = observer.breakpoint().unwrap_or(world.environment.breakpoint);
+    }
+    world.observer = observer;
+}
+
+/// `None` if the run has no use for forgetting, or its caller wants what it would forget.
+fn forgetting_for(plan: &Plan, settings: &Settings, window: Option<TraceWindow>) -> Option<Forgetting> {
+    let records_everything = settings.history || settings.keep == TraceRetention::All;
+    let keeps_history =
+        settings.judge || settings.story || window.map_or(records_everything, |window| !window.forgets);
+    Forgetting::for_run(plan).filter(|_| settings.checks && !keeps_history)
 }
 
 /// Replaces the drawn value of each overridden option with the value in force, which is the one to report.

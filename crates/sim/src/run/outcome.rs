@@ -104,7 +104,7 @@ pub(super) fn build_verdict<S: System>(
         events: environment.counters.event_count,
         time: environment.now,
         digest: environment.digest.value(),
-        ladder: world.step_digests.take().unwrap_or_default(),
+        ladder: world.step_digests.take().unwrap_or_default().0,
         faults: environment.action_reports.faults_by_kind.iter().sum(),
         families: environment.action_reports.faults_by_kind,
         commits: environment.counters.commits,

@@ -101,6 +101,20 @@ impl<'a> ExpectationKind<'a> {
                 .unwrap_or(Self::Other(key)),
         }
     }
+
+    /// Returns true for what a scenario can expect, and false for the simulator's own checks and measurements.
+    #[must_use]
+    pub fn is_declared(self) -> bool {
+        matches!(
+            self,
+            Self::Violation(_)
+                | Self::LeaderWithin(_)
+                | Self::CommittedAtLeast(_)
+                | Self::Condition(..)
+                | Self::Percentile(..)
+                | Self::Other(_)
+        )
+    }
 }
 
 impl fmt::Display for ExpectationKind<'_> {

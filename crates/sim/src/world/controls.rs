@@ -15,9 +15,8 @@ use crate::world::faults::FollowUp;
 use crate::world::faults::lifetime;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Command, Nanos, NodeId};
-use whitewater_scenario::plan::Expect;
+use whitewater_scenario::internal::reads_members_or_requests;
 use whitewater_scenario::plan::{Action, MembershipChange, Target};
-use whitewater_scenario::predicate::Predicate;
 
 /// How long the simulator waits for a response to its own write before retrying at the next node,
 /// in nanoseconds.
@@ -167,6 +166,7 @@ impl<S: System> Controls for World<S> {
     }
 
     fn send_test_write(&mut self) -> Command {
+        self.expectation_watcher.test_write_count += 1;
         let environment = &mut self.environment;
         // A stage lasts a number of election timeouts, which must be enough for several attempts.
         let timeout = TEST_WRITE_TIMEOUT.min(self.plan.timing.election_timeout_max);
@@ -220,24 +220,8 @@ impl<S: System> Controls for World<S> {
 
     fn has_fragile_expectations(&self) -> bool {
         self.expectation_watcher.expectations.iter().any(|expectation| {
-            expectation.depends_on_final_state()
-                && !matches!(expectation.condition.as_predicate(), Some(Predicate::LogsEqual))
+            expectation.depends_on_final_state() && reads_members_or_requests(&expectation.condition)
         })
-    }
-
-    fn has_unmet_expectation(&self) -> bool {
-        let commits = self.environment.counters.commits;
-        let mut final_results = self
-            .expectation_watcher
-            .expectations
-            .iter()
-            .filter_map(|watched| watched.result_before_probes.as_ref());
-        final_results.any(|result| !result.held)
-            || self
-                .plan
-                .expect
-                .iter()
-                .any(|expect| matches!(expect, Expect::CommittedAtLeast(min) if commits < *min))
     }
 
     fn announce(&mut self, milestone: Milestone) {

@@ -3,7 +3,8 @@
 pub use crate::verdict::{RECOVERY_EXPECTATION_KEY, RECOVERY_SKIPPED_KEY, SEARCH_FINISHES_KEY};
 pub use whitewater_scenario::text::format_duration;
 
-use crate::measures::bounds::check_measure_bound;
+use crate::measures::basic_bounds;
+use crate::measures::bounds::{bound_key, check_measure_bound, has_value_beyond};
 use crate::recovery::diagnosis::RecoveryReport;
 use crate::replica::System;
 use crate::verdict::ExpectationResult;
@@ -13,13 +14,28 @@ use crate::world::World;
 use crate::world::failures::expects_violation;
 use crate::world::watch::WatchedExpectation;
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::{MeasureBound, MeasureName, Measurements};
+use whitewater_scenario::internal::{Claim, MeasureBound, MeasureName, Measurements};
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::{Bound, Expect, Quantifier};
 use whitewater_scenario::predicate::Condition;
 
 #[doc(hidden)]
 pub use crate::compat::expectations::*;
+
+/// The key of the results of this expectation.
+#[doc(hidden)]
+#[must_use]
+pub fn claim_key(claim: &Claim) -> String {
+    match claim {
+        Claim::Violates(property) => ExpectationKind::Violation(property.name()).to_string(),
+        Claim::LeaderWithin(time) => ExpectationKind::LeaderWithin(&format_duration(*time)).to_string(),
+        Claim::CommittedAtLeast(count) => ExpectationKind::CommittedAtLeast(&count.to_string()).to_string(),
+        Claim::Condition(quantifier, condition) => {
+            ExpectationKind::Condition(*quantifier, &condition.to_string()).to_string()
+        }
+        Claim::Bound(bound) => bound_key(*bound),
+    }
+}
 
 impl<S: System> World<S> {
     /// Evaluates the plan's expectations and two built-in ones: that every timeline action ran (only if
@@ -85,6 +101,16 @@ impl<S: System> World<S> {
             );
         }
         results
+    }
+
+    /// Makes the run fail for each bound of which it has a value beyond the limit.
+    pub(crate) fn enforce_limits(&self, results: &mut [ExpectationResult], measurements: &Measurements<'_>) {
+        let bounds = basic_bounds(&self.plan).chain(self.environment.metrics.settings.bounds.iter().copied());
+        for key in bounds.filter(|bound| has_value_beyond(*bound, measurements)).map(bound_key) {
+            for result in results.iter_mut().filter(|result| !result.held && result.what == key) {
+                result.over_seeds = false;
+            }
+        }
     }
 
     /// The safety property whose violation ended the run.
@@ -229,7 +255,7 @@ impl<S: System> World<S> {
         } else if *quantifier == Quantifier::Never {
             (first_true_time.is_none(), describe_first_true_time("at"))
         } else if *quantifier == Quantifier::Always {
-            let counterexample = expectation.counterexample.clone();
+            let counterexample = expectation.counterexample.clone().map(|(_, text)| text);
             (counterexample.is_none(), counterexample.unwrap_or_else(|| "true throughout run_for".to_owned()))
         } else if *quantifier == Quantifier::Eventually {
             self.evaluate_eventual_condition(expectation)

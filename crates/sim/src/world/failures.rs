@@ -94,6 +94,8 @@ impl<S: System> World<S> {
                 result.measured += if result.held { KNOWN_FAILURE_SUFFIX } else { "" };
             }
         }
+        // A bound is also judged over all runs, where no known failure applies, so it gets no cause.
+        self.enforce_limits(&mut expectations, measurements);
         // An expected violation is not a failure, and must not enter the list of known failures.
         if expects_violation(&self.plan) {
             causes.clear();

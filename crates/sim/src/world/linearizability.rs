@@ -51,8 +51,10 @@ fn search_outcome_to_result(
             before: linearized_operations,
             stuck: unorderable_operations,
         } => {
-            let operations: Vec<_> = history.operations().collect();
-            let describe_by_index = |index: &usize| describe_operation(&operations[*index]);
+            // A long history is not worth copying for a few of its operations.
+            let describe_by_index = |index: &usize| {
+                describe_operation(&history.operations().nth(*index).expect("the search read this history"))
+            };
             let mut details: Vec<Evidence> =
                 linearized_operations.iter().chain(&unorderable_operations).map(describe_by_index).collect();
             // Sort the operations chronologically for the failure report.

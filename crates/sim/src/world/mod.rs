@@ -97,9 +97,9 @@ pub(crate) struct World<S: System> {
     pub is_in_system_code: bool,
     /// The node that handles the current step.
     pub current_node: NodeId,
-    /// The run's digest (a hash of its events so far) after each step. `None` unless the settings
-    /// request per-step digests.
-    pub step_digests: Option<Vec<StepDigest>>,
+    /// The run's digest (a hash of its events so far) after each step, and how many to keep. `None` unless the
+    /// settings request per-step digests.
+    pub step_digests: Option<(Vec<StepDigest>, usize)>,
     pub observer: Option<Box<dyn RunObserver>>,
     /// Whether the observer has stopped the run.
     pub stop_requested: bool,
@@ -629,7 +629,9 @@ impl<S: System> World<S> {
         if self.environment.lost_state.lost_nodes() != 0 {
             self.check_lost_nodes(at);
         }
-        if let Some(step_digests) = &mut self.step_digests {
+        if let Some((step_digests, max_len)) = &mut self.step_digests
+            && step_digests.len() < *max_len
+        {
             step_digests.push(StepDigest { step: at.step, digest: self.environment.digest.value() as u32 });
         }
         self.after_event();

@@ -89,6 +89,12 @@ pub trait ClusterState {
     /// for a node that is down.
     fn look(&self, node: NodeId) -> Observation;
 
+    /// Like [`ClusterState::look`], but includes a step that is waiting for the disk. Not part of the stable API.
+    #[doc(hidden)]
+    fn look_mid_step(&self, node: NodeId) -> Observation {
+        self.look(node)
+    }
+
     /// The entry at `index` in a live node's log, even in the middle of a step. Returns `None` if the
     /// index is beyond the end of the log or the node is down. A compacted entry is returned if the
     /// checkers saw the entry before it was compacted.
@@ -306,6 +312,14 @@ impl<R: Replica> ClusterState for LiveClusterView<'_, R> {
 
     fn look(&self, node: NodeId) -> Observation {
         self.environment.observations[node.slot()]
+    }
+
+    fn look_mid_step(&self, node: NodeId) -> Observation {
+        let is_mid_step = self.environment.processes[node.slot()].is_blocked_on_sync;
+        self.replicas[node.slot()]
+            .as_ref()
+            .filter(|_| is_mid_step)
+            .map_or_else(|| self.look(node), Observe::look)
     }
 
     fn entry(&self, node: NodeId, index: Index) -> Option<Entry> {

@@ -1,7 +1,8 @@
 //! Tests that the generator writes everything that a scenario can contain.
 
 use crate::generate;
-use crate::run::{Run, runner_for};
+use crate::generator::runner_for;
+use crate::run::Run;
 use proptest::strategy::ValueTree;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

@@ -1,12 +1,27 @@
-//! Writes random scenario files from `grammar.txt`.
+//! Writes random scenario files from `grammar.txt`. The tests of the command use this module too.
 
-use crate::run::runner_for;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use whitewater_scenario::draws::{mix, uniform_between};
+use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::run::Runner;
+use whitewater_systems::SYSTEMS;
+
+/// Every file asks for these: five of its clients, and four of its leaders.
+const MEASURES: [&str; 9] = [
+    "downtime",
+    "longest_outage",
+    "commit_latency",
+    "unavailability",
+    "throughput",
+    "leader_changes",
+    "election_time",
+    "failover_time",
+    "replacement_time",
+];
 
 /// The alternatives of each rule, repeated according to their weights.
 static RULES: LazyLock<BTreeMap<&str, Vec<&str>>> = LazyLock::new(|| {
@@ -22,15 +37,17 @@ static RULES: LazyLock<BTreeMap<&str, Vec<&str>>> = LazyLock::new(|| {
     rules
 });
 
-/// Valid files that their system accepts. A file shrinks by losing parts and nodes.
-pub(crate) fn scenario_files() -> impl Strategy<Value = Value> {
+/// Valid files that their system accepts, each with up to `expectation_count` more expectations. A file shrinks by losing
+/// parts and nodes.
+pub(crate) fn scenario_files(expectation_count: u64) -> impl Strategy<Value = Value> {
     let seed = || any::<u64>().no_shrink();
     let node_count = prop_oneof![1..=9_u64, 3..=5_u64];
-    (prop::collection::vec(seed(), 0..32), node_count, seed())
-        .prop_map(|(part_seeds, node_count, seed)| write_file(node_count, seed, &part_seeds))
+    (prop::collection::vec(seed(), 0..32), node_count, seed()).prop_map(
+        move |(part_seeds, node_count, seed)| write_file(node_count, seed, &part_seeds, expectation_count),
+    )
 }
 
-fn write_file(node_count: u64, seed: u64, part_seeds: &[u64]) -> Value {
+fn write_file(node_count: u64, seed: u64, part_seeds: &[u64], expectation_count: u64) -> Value {
     let mut writer = Writer { state: seed, node_count, time_scale: 1, system: "whitewater".to_owned() };
     let mut file = writer.write("<cluster>");
     if let Some(system) = file["system"].as_object().and_then(|system| system.keys().next()) {
@@ -41,11 +58,13 @@ fn write_file(node_count: u64, seed: u64, part_seeds: &[u64]) -> Value {
         &mut file,
         writer.write("{version: 1, name: generated, nodes: <N..N>, seed: <1..9999>, run_for: 3000t}"),
     );
-    merge(&mut file, json!({ "measure": crate::measures::NAMES }));
+    merge(&mut file, json!({ "measure": MEASURES }));
     let mut parts = Vec::from_iter(part_seeds.iter().map(|seed| {
         writer.state = *seed;
         writer.write("<part>")
     }));
+    writer.state = seed;
+    parts.extend((0..expectation_count).map(|_| writer.write("{expect: [<expectation>]}")));
     // Actions and clients can depend on settings, and expectations on actions.
     parts.sort_by_key(|part| {
         ["expect", "chaos", "timeline", "clients"].map(|field| part.get(field).is_some())
@@ -61,7 +80,13 @@ fn write_file(node_count: u64, seed: u64, part_seeds: &[u64]) -> Value {
     file
 }
 
-fn is_accepted(file: &Value) -> bool {
+pub(crate) fn runner_for(plan: &Plan) -> Box<dyn Runner> {
+    let system =
+        SYSTEMS.iter().find(|system| system.name == plan.system.name).expect("the system is built in");
+    (system.runner)()
+}
+
+pub(crate) fn is_accepted(file: &Value) -> bool {
     Scenario::parse("generated.json", &file.to_string()).is_ok_and(|scenario| {
         let plan = scenario.plan(file["seed"].as_u64().expect("every file has a seed"));
         // No Raft is safe from an initial state that no Raft can reach.

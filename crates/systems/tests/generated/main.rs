@@ -43,7 +43,7 @@ struct Finding {
 
 fn generate(number: u64) -> impl ValueTree<Value = Value> {
     let mut runner = TestRunner::new(Config { rng_seed: RngSeed::Fixed(number), ..Config::default() });
-    scenario_files().new_tree(&mut runner).expect("no file is rejected")
+    scenario_files(0).new_tree(&mut runner).expect("no file is rejected")
 }
 
 fn judge(file: &Value) -> Vec<Finding> {

@@ -9,19 +9,6 @@ use whitewater_scenario::measure::Histogram;
 use whitewater_scenario::plan::Action;
 use whitewater_sim::trace::{Record, RecordKind};
 
-/// Every file asks for these: five of its clients, and four of its leaders.
-pub(crate) const NAMES: [&str; 9] = [
-    "downtime",
-    "longest_outage",
-    "commit_latency",
-    "unavailability",
-    "throughput",
-    "leader_changes",
-    "election_time",
-    "failover_time",
-    "replacement_time",
-];
-
 pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     if !has_reference(run) {
         return Ok(());

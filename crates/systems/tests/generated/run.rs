@@ -1,5 +1,6 @@
 //! Runs a file, and keeps all that the oracles read.
 
+use crate::generator::runner_for;
 use serde_json::Value;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::internal::ClientRetries;
@@ -7,10 +8,9 @@ use whitewater_scenario::internal::client_settings_of;
 use whitewater_scenario::plan::{Plan, TimelineEntry};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::RunDetails;
-use whitewater_sim::run::{Runner, Settings};
+use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{Record, RecordKind, TraceRetention};
 use whitewater_sim::verdict::Verdict;
-use whitewater_systems::SYSTEMS;
 
 /// A run with more events counts as hung. Requests that poll for a leader through a long outage take millions.
 const MAX_EVENTS: u64 = 30_000_000;
@@ -34,13 +34,21 @@ impl Run {
         let mut runner = runner_for(&plan);
         runner.keep_outlines();
         let verdict = runner.run(plan.clone(), &settings).expect("the system accepts the file");
+        let mut details = runner.take_details();
+        // A run that expects a violation lists no causes, and the oracles tell stalls apart by them.
+        if verdict.expects_violation() && verdict.stalled.is_some() {
+            runner
+                .run(plan.clone().without_expectations(), &Settings::default())
+                .expect("the system accepts the file");
+            details.causes = runner.causes();
+        }
         Self {
             backs_off: client_settings_of(&plan).retries != ClientRetries::OnTimeout
                 || client_settings_of(&plan).geography.clients.iter().any(|place| place.node.is_some()),
             outage_threshold: client_settings_of(&plan).outage_threshold,
             plan: plan.without_annotations(),
             verdict,
-            details: runner.take_details(),
+            details,
         }
     }
 
@@ -54,10 +62,4 @@ impl Run {
         let mut phases = self.verdict.trace.split(|record| record.what == RecordKind::Settling);
         phases.next().expect("a split yields at least one part")
     }
-}
-
-pub(crate) fn runner_for(plan: &Plan) -> Box<dyn Runner> {
-    let system =
-        SYSTEMS.iter().find(|system| system.name == plan.system.name).expect("the system is built in");
-    (system.runner)()
 }

@@ -1,14 +1,57 @@
-//! Evaluates the expectations that apply to all seeds together, unless there are too few runs for a
-//! conclusive result.
+//! The judge: decides which expectations fail a scenario. A command that shows one seed asks it too, for a campaign of one.
 //!
 //! Evaluation does not modify the summary, so a resumed or merged campaign can be evaluated again on
 //! all of its runs.
 
+use crate::jobs::batch::Batch;
+use crate::jobs::seeds::SeedRange;
 use crate::runner::summary::{ScenarioStatus, Summary};
-use whitewater_scenario::internal::{MeasureBound, Measurements};
-use whitewater_scenario::plan::Bound;
+use whitewater_scenario::internal::{Claim, Measurements, ScenarioExt};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::verdict::ExpectationResult;
+use whitewater_sim::internal::{claim_key, has_value_beyond};
+use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
+
+impl Batch<'_> {
+    /// If the batch has only one seed, makes the run fail for every expectation that fails the batch.
+    pub(crate) fn judge(&self, verdict: &mut Verdict) {
+        if self.seeds.count() == 1 {
+            judge_alone(self.scenario, verdict);
+        }
+    }
+}
+
+/// Judges a run as the only one of its scenario. Afterwards, its outcome is that of the scenario, and its results are in
+/// the scenario's order.
+pub(crate) fn judge_alone(scenario: &Scenario, verdict: &mut Verdict) {
+    let (mut summary, plan) = (Summary::new(SeedRange::single(verdict.seed)), scenario.plan(verdict.seed));
+    let claims = scenario.claims(&plan);
+    // The capsule of a violation or a stall fixes its seed, but keeps the expectations that were written for many seeds.
+    if scenario.recorded_failure().is_some_and(|failure| !failure.is_unmet_expectation()) {
+        let measurements = Measurements::of_run(&verdict.measures);
+        let is_conclusive =
+            |claim: &Claim| matches!(claim, Claim::Bound(bound) if has_value_beyond(*bound, &measurements));
+        let keys = Vec::from_iter(
+            claims.iter().filter(|claim| claim.spans_seeds() && !is_conclusive(claim)).map(claim_key),
+        );
+        verdict.expected.iter_mut().for_each(|result| result.over_seeds |= keys.contains(&result.what));
+    }
+    summary.declare(claims, plan.free);
+    summary.sort_results(verdict);
+    // A violation ends the run early, which says nothing about its expectations.
+    if verdict.outcome() == Outcome::Violated {
+        return;
+    }
+    summary.totals.runs = 1;
+    summary.count_results(verdict);
+    summary.measures.extend(verdict.measures.iter().cloned());
+    let evaluation = summary.evaluate(scenario);
+    let missed_bounds =
+        evaluation.bound_results().filter(|(_, result)| !result.held).map(|(_, result)| result.what);
+    let missed = Vec::from_iter(evaluation.never_met().map(str::to_owned).chain(missed_bounds));
+    for result in verdict.expected.iter_mut().filter(|result| !result.held && missed.contains(&result.what)) {
+        result.over_seeds = false;
+    }
+}
 
 /// A view of a [`Summary`] that takes into account the minimum number of runs (`min_runs`) that the
 /// scenario requires before a statistical expectation can fail.
@@ -87,12 +130,18 @@ impl<'a> Evaluation<'a> {
     /// Returns true if missing this quantile bound fails the scenario. That requires enough runs, except
     /// for an upper bound on the maximum or a lower bound on the minimum: more runs cannot undo such a miss.
     fn is_miss_conclusive(self, expectation_index: usize) -> bool {
-        let MeasureBound { measure, percent, bound } = self.summary.pooled_bounds()[&expectation_index];
-        let measurements = Measurements::new(&self.summary.measures);
-        let has_samples =
-            measurements.histograms.get(&measure).is_some_and(|histogram| histogram.count() > 0);
-        self.has_enough_runs
-            || has_samples && matches!((percent, bound), (100, Bound::AtMost(_)) | (0, Bound::AtLeast(_)))
+        let bound = self.summary.pooled_bounds()[&expectation_index];
+        self.has_enough_runs || has_value_beyond(bound, &Measurements::new(&self.summary.measures))
+    }
+
+    /// The expectations that fail the scenario although no run has failed because of them. A bound has its position and
+    /// its result over all runs.
+    pub(crate) fn overall_misses(self) -> impl Iterator<Item = (String, Option<(usize, ExpectationResult)>)> {
+        let bounds = self.bound_results().filter(|(_, result)| !result.held);
+        let misses = self.never_met().map(|key| (key.to_owned(), None));
+        let misses =
+            misses.chain(bounds.map(|(position, result)| (result.what.clone(), Some((position, result)))));
+        misses.filter(move |(key, _)| !self.summary.missed_by.contains_key(key))
     }
 
     /// The result of the scenario.
@@ -107,10 +156,7 @@ impl<'a> Evaluation<'a> {
         } else if summary.refused.is_some() && summary.totals.runs == 0 {
             // Report the scenario as unsupported by the system only if none of its seeds could run.
             ScenarioStatus::Refused
-        } else if summary.unmet > 0
-            || self.never_met().next().is_some()
-            || self.bound_results().any(|(_, bound_result)| !bound_result.held)
-        {
+        } else if summary.unmet > 0 || self.overall_misses().next().is_some() {
             ScenarioStatus::Unmet
         } else if summary.is_complete() {
             ScenarioStatus::Held

@@ -4,9 +4,11 @@
 //! minimums, maximums, and the results of the lowest seed.
 
 mod evaluation;
+mod expectations;
 mod totals;
 
 pub use evaluation::Evaluation;
+pub(crate) use evaluation::judge_alone;
 pub use totals::{PerRunHistograms, Totals};
 
 use crate::jobs::batch::Batch;
@@ -16,9 +18,9 @@ use crate::why::Explanation;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::property::Property;
 use whitewater_scenario::draws::mix;
-use whitewater_scenario::internal::{MeasureBound, MeasureName, Measurements};
+use whitewater_scenario::internal::{MeasureBound, MeasureName, Measurements, ScenarioExt, claims_of};
 use whitewater_scenario::measure::{Histogram, Measure};
-use whitewater_scenario::plan::{Bound, Expect, Plan};
+use whitewater_scenario::plan::{Bound, Plan};
 use whitewater_sim::admin_requests::AdminCounts;
 use whitewater_sim::internal::{ExpectationKind, bound_key, check_measure_bound};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
@@ -56,17 +58,6 @@ pub struct ExpectationCounts {
     pub first_met: Option<u64>,
     /// The lowest seed whose run did not meet the expectation.
     pub first_unmet: Option<u64>,
-}
-
-impl ExpectationCounts {
-    /// Adds the results of other runs for the same expectation.
-    fn merge(&mut self, other: &Self) {
-        let min_seed = |a: Option<u64>, b: Option<u64>| a.into_iter().chain(b).min();
-        self.met += other.met;
-        self.unmet += other.unmet;
-        self.first_met = min_seed(self.first_met, other.first_met);
-        self.first_unmet = min_seed(self.first_unmet, other.first_unmet);
-    }
 }
 
 /// The number of runs with a given failure, and the lowest seed of those runs.
@@ -140,7 +131,7 @@ pub struct Summary {
     /// The verdict of an example run with a violation. A safety violation is preferred to a panic, and a
     /// panic to a protocol invariant violation. Ties go to the lowest seed.
     pub violation: Option<Box<Verdict>>,
-    /// The result of the lowest seed that failed only by not meeting an expectation of the scenario.
+    /// The result of the lowest seed that stalled or, if none did, that missed an expectation without a violation.
     pub missed: Option<Box<Verdict>>,
     /// For each expectation, keyed by its text, the runs that missed the expectation but had no violation.
     pub missed_by: BTreeMap<String, RunCount>,
@@ -162,7 +153,8 @@ impl Summary {
     /// An empty summary for the runs of a batch.
     #[must_use]
     pub fn for_batch(batch: &Batch<'_>) -> Self {
-        let mut summary = Self::for_plan(batch.seeds, &batch.plan(batch.seeds.first()));
+        let (mut summary, plan) = (Self::new(batch.seeds), batch.plan(batch.seeds.first()));
+        summary.declare(batch.scenario.claims(&plan), plan.free);
         summary.waive(&Vec::from_iter(batch.exemptions().waived_properties()));
         summary
     }
@@ -171,20 +163,9 @@ impl Summary {
     /// seed, its quantile bounds apply to the measurements of all runs together.
     #[must_use]
     pub fn for_plan(seeds: SeedRange, plan: &Plan) -> Self {
-        let to_quantile_bound = |(expectation_index, expectation): (usize, &Expect)| match *expectation {
-            Expect::Measured { measure, percent, bound } => {
-                Some((expectation_index, QuantileBound { measure, percent, bound }))
-            }
-            Expect::Violates(_)
-            | Expect::LeaderWithin(_)
-            | Expect::CommittedAtLeast(_)
-            | Expect::Finally(_)
-            | Expect::Sometimes(_)
-            | Expect::Never(_) => None,
-        };
-        let bounds = plan.expect.iter().enumerate().filter_map(to_quantile_bound);
-        // A scenario with a fixed seed has only one run, and that run's own verdict checks the bounds.
-        Self { bounds: bounds.filter(|_| plan.free).collect(), ..Self::new(seeds) }
+        let mut summary = Self::new(seeds);
+        summary.declare(claims_of(plan), plan.free);
+        summary
     }
 
     /// An empty summary.
@@ -237,9 +218,7 @@ impl Summary {
             1 => verdict.digest,
             _ => self.digest.wrapping_add(mix(verdict.seed, verdict.digest)),
         };
-        for (expectation_index, expectation_result) in verdict.expected.iter().enumerate() {
-            self.count_expectation_result(expectation_index, expectation_result, verdict.seed);
-        }
+        self.count_results(&verdict);
         for (measure, histogram) in &verdict.measures {
             self.measures.entry(*measure).or_default().merge(histogram);
         }
@@ -284,12 +263,12 @@ impl Summary {
         self.orders.merge(&other.orders);
         self.per_run.merge(&other.per_run);
         self.digest = self.digest.wrapping_add(other.digest);
-        for (expectation_key, counts) in &other.expectations {
-            match self.expectations.get_mut(expectation_key) {
-                Some(existing_counts) => existing_counts.merge(counts),
-                None => _ = self.expectations.insert(expectation_key.clone(), counts.clone()),
-            }
-        }
+        self.add_counts(
+            other
+                .expectations
+                .iter()
+                .map(|((position, key), counts)| (*position, key.as_str(), counts.clone())),
+        );
         for (measure, histogram) in &other.measures {
             self.measures.entry(*measure).or_default().merge(histogram);
         }
@@ -375,7 +354,10 @@ impl Summary {
         let is_never_met = move |expectation_index: &usize, counts: &ExpectationCounts| {
             // Exclude quantile bounds. They also apply to all seeds together, but `bound_results`
             // evaluates them.
-            counts.over_seeds && counts.met == 0 && !bounds.contains_key(expectation_index)
+            counts.over_seeds
+                && counts.met == 0
+                && counts.unmet > 0
+                && !bounds.contains_key(expectation_index)
         };
         let unmet_sometimes = self
             .expectations
@@ -400,10 +382,9 @@ impl Summary {
         });
         let mut bounds = BTreeMap::from_iter(basic_bounds);
         for &bound in Measurements::new(&self.measures).details.iter().flat_map(|details| &details.bounds) {
-            // A run that ended early lists fewer expectations, so the last position is the usual one.
             let key = bound_key(bound);
             let is_free = |(index, text): &&(usize, String)| *text == key && !bounds.contains_key(index);
-            if let Some((index, _)) = self.expectations.keys().rfind(is_free) {
+            if let Some((index, _)) = self.expectations.keys().find(is_free) {
                 bounds.insert(*index, bound);
             }
         }
@@ -417,31 +398,6 @@ impl Summary {
         Evaluation::new(self, 0).status()
     }
 
-    fn count_expectation_result(
-        &mut self,
-        expectation_index: usize,
-        expectation_result: &ExpectationResult,
-        seed: u64,
-    ) {
-        let zero_counts = ExpectationCounts {
-            over_seeds: expectation_result.over_seeds,
-            met: 0,
-            unmet: 0,
-            first_met: None,
-            first_unmet: None,
-        };
-        let counts = self
-            .expectations
-            .entry((expectation_index, expectation_result.what.clone()))
-            .or_insert(zero_counts);
-        let (count, first_seed) = match expectation_result.held {
-            true => (&mut counts.met, &mut counts.first_met),
-            false => (&mut counts.unmet, &mut counts.first_unmet),
-        };
-        *count += 1;
-        *first_seed = Some(first_seed.map_or(seed, |first_seed| first_seed.min(seed)));
-    }
-
     fn record_violations(&mut self, verdict: &Verdict) {
         for failure in verdict.violations() {
             RunCount { runs: 1, seed: verdict.seed }.merge_into(&mut self.found, failure.property);
@@ -449,9 +405,9 @@ impl Summary {
     }
 
     fn record_unmet_expectations(&mut self, verdict: &Verdict) {
-        for expectation_result in verdict.unmet() {
-            RunCount { runs: 1, seed: verdict.seed }
-                .merge_into(&mut self.missed_by, expectation_result.what.clone());
+        // A stall has one result for each of its facts.
+        for key in BTreeSet::from_iter(verdict.unmet().map(|result| &result.what)) {
+            RunCount { runs: 1, seed: verdict.seed }.merge_into(&mut self.missed_by, key.clone());
         }
     }
 
@@ -468,7 +424,10 @@ impl Summary {
 
     /// Stores the verdict as the example of a failed run if it is the most severe one with its outcome.
     /// If only one run was requested, also stores the verdict in `only`.
-    fn keep_worst_run(&mut self, outcome: Outcome, verdict: Verdict) {
+    fn keep_worst_run(&mut self, outcome: Outcome, mut verdict: Verdict) {
+        if outcome != Outcome::Held || self.wanted == 1 {
+            self.sort_results(&mut verdict);
+        }
         let example_verdict = match outcome {
             Outcome::Held => None,
             Outcome::Unmet => Some(&mut self.missed),
@@ -489,11 +448,15 @@ fn extend_sorted(sorted_properties: &mut Vec<Property>, properties: &[Property])
 }
 
 /// Replaces `most_severe_verdict` with `verdict` if `verdict` is more severe. Safety violations rank
-/// first, then panics, then other failures. Ties go to the lowest seed.
+/// first, then panics, then stalls, then other failures. Ties go to the lowest seed.
 fn keep_most_severe(most_severe_verdict: &mut Option<Box<Verdict>>, verdict: &Verdict) {
     let severity_rank = |verdict: &Verdict| {
         let property = verdict.violation.as_ref().map(|failure| failure.property);
-        (property.is_none(), property == Some(Property::Panicked), verdict.seed)
+        let has_stalled = verdict.outcome() == Outcome::Unmet
+            && verdict
+                .unmet()
+                .any(|result| ExpectationKind::from_key(&result.what) == ExpectationKind::Recovery);
+        (property.is_none(), property == Some(Property::Panicked), !has_stalled, verdict.seed)
     };
     if most_severe_verdict
         .as_ref()

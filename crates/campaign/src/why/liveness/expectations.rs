@@ -4,39 +4,25 @@
 //! An expectation is not a Raft rule, so these explanation lines blame no step.
 
 use crate::recording::ConditionHistory;
+use crate::recording::window::measure_behind;
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_admin_request, format_log_end, format_millis, format_ordinal};
+use crate::why::liveness::outage::describe_outage;
 use crate::why::network::describe_partition;
 use crate::why::priority::Priority;
+use crate::why::window::has_start;
 use whitewater_check::observe::Role;
-use whitewater_scenario::internal::{MeasureName, RunMeasure};
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
-use whitewater_sim::verdict::Verdict;
 
 /// The maximum number of faults and elections that an explanation shows for one range of the trace.
 const MAX_SHOWN_EVENTS: usize = 8;
 
 /// A range of the trace, as `(start position, end position)`.
 type TraceRange = (usize, usize);
-
-/// Makes expectations that are normally evaluated across all seeds, such as percentile bounds,
-/// apply to this run alone, as in `whitewater run` with one seed. A `sometimes` expectation applies
-/// only if `enforce_sometimes` is set.
-pub fn apply_expectations_to_run(verdict: &mut Verdict, enforce_sometimes: bool) {
-    for expectation in &mut verdict.expected {
-        expectation.over_seeds &= !enforce_sometimes && percentile_metric(expectation.kind()).is_none();
-    }
-}
-
-/// Returns the metric, such as commit latency, that a percentile expectation bounds. Returns `None`
-/// for other kinds of expectation.
-fn percentile_metric(kind: ExpectationKind<'_>) -> Option<MeasureName> {
-    if let ExpectationKind::Percentile(measure, _) = kind { Some(measure) } else { None }
-}
 
 impl Explainer<'_> {
     pub(in crate::why) fn explain_unmet_expectations(&mut self) {
@@ -47,19 +33,9 @@ impl Explainer<'_> {
                 if let Some(history) = self.recording.condition_history(&unmet_expectation.what) {
                     self.show_invariant_false_from_start(history) || self.show_unmet_condition(history)
                 } else if matches!(kind, ExpectationKind::LeaderWithin(_)) {
-                    self.show_late_first_election()
-                } else if matches!(kind, ExpectationKind::CommittedAtLeast(_)) {
-                    self.show_longest(Measure::Unavailability)
+                    has_start(self.recording) && self.show_late_first_election()
                 } else {
-                    match percentile_metric(kind) {
-                        Some(
-                            MeasureName::Basic(Measure::Throughput)
-                            | MeasureName::PerRun(RunMeasure::Downtime | RunMeasure::LongestOutage),
-                        ) => self.show_longest(Measure::Unavailability),
-                        Some(MeasureName::Basic(measure)) => self.show_longest(measure),
-                        Some(MeasureName::PerRun(RunMeasure::LeaderChanges) | MeasureName::Capacity(_))
-                        | None => false,
-                    }
+                    measure_behind(kind).is_some_and(|measure| self.show_longest(measure))
                 };
             // If the expected event never happened, there is no step to point at, so summarize the run instead.
             if !is_explained && self.lines.is_empty() {
@@ -86,7 +62,9 @@ impl Explainer<'_> {
     fn show_invariant_false_from_start(&mut self, history: &ConditionHistory) -> bool {
         let first_true_time =
             history.truth_changes.first().map(|(time_point, _)| self.recording.moments()[*time_point].time);
-        let applies = history.quantifier == Quantifier::Always && first_true_time != Some(0);
+        let applies = history.quantifier == Quantifier::Always
+            && first_true_time != Some(0)
+            && has_start(self.recording);
         if applies {
             let text = format!("`{}` is false from the start", history.condition);
             self.add_line(Priority::UNMET_EXPECTATION, 0, "", (LineTopic::ExpectationOutcome, text));
@@ -117,7 +95,8 @@ impl Explainer<'_> {
         else {
             if !expects_never {
                 self.show_run_overview();
-                let text = format!("`{condition}` was not true at any time so far");
+                let times = if self.recording.omitted.is_some() { "recorded time" } else { "time so far" };
+                let text = format!("`{condition}` was not true at any {times}");
                 self.add_line(
                     Priority::UNMET_EXPECTATION,
                     end_pos.saturating_sub(1),
@@ -179,24 +158,31 @@ impl Explainer<'_> {
     /// Shows the longest sample of a measure, as the simulator took it. Returns false if there is none.
     fn show_longest(&mut self, measure: Measure) -> bool {
         let Some(period) = self.recording.periods.longest.get(&measure) else { return false };
+        if self.recording.omitted.as_ref().is_some_and(|omitted| !omitted.times.contains(&period.start)) {
+            return false;
+        }
         let (records, end_pos) = (self.recording.trace().records(), self.measurement_end_pos());
         let position = |time| records.partition_point(|record| record.time < time).min(end_pos);
         let (range, length) =
             ((position(period.start), position(period.end)), format_millis(period.end - period.start));
         let text = match measure {
             Measure::Unavailability | Measure::Throughput => {
-                format!("from here on, a client waits and no write is acknowledged for {length}")
+                format!(
+                    "from here on, a client waits and no write is acknowledged for {length}: {}",
+                    describe_outage(self.recording, period)
+                )
             }
-            Measure::CommitLatency => format!("a client sends the slowest request, and waits {length}"),
+            Measure::CommitLatency => format!(
+                "a client sends the slowest request, and waits {length}: {}",
+                describe_outage(self.recording, period)
+            ),
             Measure::ElectionTime | Measure::FailoverTime | Measure::ReplacementTime => {
                 format!("the longest wait for a new leader begins here, and takes {length}")
             }
         };
         self.add_line(Priority::UNMET_EXPECTATION, range.0, "", (LineTopic::ExpectationOutcome, text));
         self.show_events_in_range(range);
-        if matches!(measure, Measure::ElectionTime | Measure::FailoverTime | Measure::ReplacementTime) {
-            self.show_candidacies((range.0, range.1 + 1));
-        }
+        self.show_candidacies((range.0, range.1 + 1));
         true
     }
 

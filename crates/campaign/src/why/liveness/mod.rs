@@ -13,13 +13,15 @@
 //! | a node that is correct but slow | `slow_nodes` |
 //! | the crashes that the simulator causes after fault injection ends | `recovery_phase` |
 //! | an unmet expectation | `expectations` |
+//! | where the time of an outage went | `outage` |
 
 mod capacity;
-pub(super) mod expectations;
+mod expectations;
 mod final_state;
 mod leaders;
 mod lost_request;
 mod no_leader;
+mod outage;
 mod recovery_phase;
 mod rejections;
 mod removed_node;

@@ -245,8 +245,17 @@ impl Explainer<'_> {
         let Some((first_pos, _)) = drops().next() else { return };
         let links: BTreeSet<(NodeId, NodeId)> =
             drops().map(|(_, record)| (record.node, record.peer)).collect();
+        let kinds =
+            BTreeSet::from_iter(drops().filter_map(|(_, record)| Some(record.what.message()?.name())));
+        // If nothing else gets through, the kinds only show what the nodes happened to send.
+        let is_on_link = |record: &Record| links.contains(&(record.node, record.peer));
+        let is_filtered = kinds.len() == 1
+            || self
+                .records(since_pos, usize::MAX)
+                .any(|(_, record)| matches!(record.what, RecordKind::Sent(_)) && is_on_link(record));
+        let kinds = if is_filtered { format!("{} ", join_list(kinds)) } else { String::new() };
         let links = links.into_iter().map(|(from, to)| format!("from {from} to {to}"));
-        let text = format!("the scenario keeps dropping messages {}", join_list(links));
+        let text = format!("the scenario keeps dropping {kinds}messages {}", join_list(links));
         self.add_line(Priority::PERMANENT_FAULT, first_pos, "", text);
     }
 

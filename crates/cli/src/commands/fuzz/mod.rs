@@ -3,7 +3,7 @@
 
 mod selection;
 
-use crate::args::{FuzzArgs, GlobalArgs, SharedRunArgs};
+use crate::args::{FuzzArgs, GlobalArgs, SeedSelection, SharedRunArgs};
 use crate::campaign::component::ComponentPart;
 use crate::campaign::engine::Campaign;
 use crate::campaign::part::Part;
@@ -44,6 +44,13 @@ pub(crate) fn fuzz(
         Vec::new()
     };
     let seeds = seed_range(fuzz_args);
+    let is_sharded = fuzz_args.shard.is_some_and(|shard| shard != Shard::WHOLE);
+    if is_sharded && matches!(fuzz_args.seeds, Some(SeedSelection::StartingAt(_))) {
+        eprint(
+            "warning: with `--seeds new`, each shard draws its own seeds, so `merge` will refuse the shards",
+        );
+        eprint("help: draw the first seed once, and give every shard the same range, such as the one above");
+    }
     let rows = prepare_scenarios(&scenarios, Some(seeds), &command_options, systems)?;
     let components =
         start_components(&selection.kinds(), tests_cluster && names_raft, global_args, stop_flag)?;

@@ -1,12 +1,12 @@
-//! `replay`: reruns a capsule (saved failing run) and checks that it behaves identically, or opens
-//! any run in a debugger.
+//! `replay`: reruns a capsule (saved failing run) and checks that it behaves identically, reruns one seed of a scenario, or
+//! opens either in a debugger.
 
 pub(crate) mod completion;
 pub(crate) mod debugger;
 mod pause;
 
-use crate::args::choices::{OutputFormat, select_trace_mode};
-use crate::args::{GlobalArgs, ReplayArgs};
+use crate::args::choices::{OutputFormat, RunFormat, StopCondition, select_trace_mode};
+use crate::args::{GlobalArgs, ReplayArgs, RunCommandArgs, RunOutputArgs, SharedRunArgs, ThreadArgs};
 use crate::commands::replay::debugger::{DebuggerScript, DebuggerSession, wants_debugger};
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -16,10 +16,13 @@ use crate::output::{Output, refuse_to_overwrite_input};
 use crate::replay::capsule::{FailureCapsule, describe_required_faults, into_capsule};
 use crate::replay::node_logs::{collect_node_logs, print_hidden_stderr_note};
 use crate::replay::selection::{SelectedRun, exemption_notes, exit_code_for_verdict};
+use crate::run::run_loaded;
 use std::slice;
+use std::sync::atomic::AtomicBool;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::debug::Debugger;
 use whitewater_campaign::replay::{Replay as ReplayResult, replay as replay_plan};
+use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
 use whitewater_report::debugger::result;
 use whitewater_report::failure::{TraceMode, failure_sections_with_logs};
@@ -46,6 +49,12 @@ pub(crate) fn replay(
     }
     refuse_to_overwrite_input(file, slice::from_ref(&args.which.file))?;
     let selection = SelectedRun::load(&args.which, global_args.quiet, systems)?;
+    if selection.is_capsule() && (args.stop.is_some() || args.judge) {
+        return Err(single_run::usage_error(
+            &selection.loaded_scenario,
+            "a capsule records one run; remove --stop and --judge",
+        ));
+    }
     if let Some(step) = args.pause_at {
         let batch = selection.prepare_run(program, systems)?;
         return pause::run_with_pause(
@@ -59,27 +68,40 @@ pub(crate) fn replay(
     if is_debugging && !selection.is_capsule() {
         return debug_scenario(args, &selection, global_args, program, systems);
     }
+    // Without a seed or an option, the file is more likely the wrong one than a scenario whose default run is meant.
+    if !selection.is_capsule() && args.which.has_overrides() {
+        return replay_seed(args, selection, global_args, program, systems);
+    }
     let capsule = into_capsule(selection.loaded_scenario, true, program)?;
+    replay_capsule(args, &capsule, global_args, program, systems)
+}
+
+fn replay_capsule(
+    args: &ReplayArgs,
+    capsule: &FailureCapsule,
+    global_args: &GlobalArgs,
+    program: &str,
+    systems: &[SystemEntry],
+) -> Result<Exit, CliError> {
     let overrides = Overrides::default();
     let batch = capsule.prepare_run(&overrides, program, systems)?;
     let script = DebuggerScript::parse(args, batch.plan(capsule.seed).nodes)?;
-    let mut output = Output::open(file, global_args.color)?;
+    let mut output = Output::open(args.results.output.as_deref(), global_args.color)?;
     let replay_result = replay_plan(&batch, &capsule.failure, capsule.step_digests.as_ref());
     let unsupported_error = |unsupported| {
         single_run::usage_error(&capsule.loaded_scenario, &unsupported_message(unsupported, &batch, program))
     };
     let mut replay_result = replay_result.map_err(unsupported_error)?;
-    replay_result.story.needs = describe_required_faults(&capsule, &batch);
+    replay_result.story.needs = describe_required_faults(capsule, &batch);
     let exit = if replay_result.is_identical() {
         Exit::of_failure(capsule.failure.property)
     } else {
         Exit::NotReproduced
     };
-    if is_debugging {
+    if wants_debugger(args) {
         let debugger = Debugger::from_batch(&batch, replay_result.ended_early).map_err(unsupported_error)?;
         output.write_styled(&exemption_notes(&batch));
-        output
-            .write_styled(&build_report(&capsule, &capsule.scenario_info(program), &replay_result).render());
+        output.write_styled(&build_report(capsule, &capsule.scenario_info(program), &replay_result).render());
         DebuggerSession::new(debugger, &mut output, &args.which.file).run(&script);
         return output.finish().map(|()| exit);
     }
@@ -99,12 +121,49 @@ pub(crate) fn replay(
         args,
         global_args,
         output,
-        build_report(&capsule, &scenario_info, &replay_result),
+        build_report(capsule, &scenario_info, &replay_result),
         &batch,
         &summary,
         exit,
     )?;
     Ok(exit)
+}
+
+/// Runs one seed of a scenario. This is `run`, so that the two cannot disagree.
+fn replay_seed(
+    args: &ReplayArgs,
+    selection: SelectedRun,
+    global_args: &GlobalArgs,
+    program: &str,
+    systems: &[SystemEntry],
+) -> Result<Exit, CliError> {
+    selection.prepare_run(program, systems)?;
+    let format = match args.results.format {
+        OutputFormat::Human => RunFormat::Human,
+        OutputFormat::Json => RunFormat::Json,
+        OutputFormat::Ndjson => RunFormat::Ndjson,
+    };
+    let run_args = RunCommandArgs {
+        runs: SharedRunArgs {
+            scenarios: vec![args.which.file.clone()],
+            only: Vec::new(),
+            changes: args.which.changes.clone(),
+            stop: args.stop.unwrap_or(StopCondition::Outcome),
+            threads: ThreadArgs::default(),
+            results: RunOutputArgs { format, output: args.results.output.clone() },
+        },
+        seed: Some(selection.seed),
+        seeds: None,
+        vary: Vec::new(),
+        trace: args.trace,
+        events: None,
+        history: None,
+        judge: args.judge,
+        twice: false,
+        ignores_variants: true,
+    };
+    let (scenarios, seeds) = ([selection.loaded_scenario], Some(SeedRange::single(selection.seed)));
+    run_loaded(&scenarios, seeds, &run_args, global_args, program, systems, &AtomicBool::new(false))
 }
 
 fn build_report<'a>(
@@ -131,7 +190,7 @@ fn debug_scenario(
     let batch = selection.prepare_run(program, systems)?;
     let script = DebuggerScript::parse(args, batch.plan(selection.seed).nodes)?;
     let mut output = Output::open(args.results.output.as_deref(), global_args.color)?;
-    let debugger = Debugger::from_batch(&batch, false)
+    let debugger = Debugger::from_batch(&batch, args.stop == Some(StopCondition::Early))
         .map_err(|unsupported| selection.unsupported_error(unsupported, &batch, program))?;
     let exit = exit_code_for_verdict(&debugger.stop_table().verdict);
     output.write_styled(&exemption_notes(&batch));

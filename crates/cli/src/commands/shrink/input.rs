@@ -12,9 +12,11 @@ use std::fs::create_dir_all;
 use std::path::{Path, PathBuf};
 use std::slice;
 use whitewater_campaign::capsule::capsule;
+use whitewater_campaign::internal::judge;
 use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::internal::unexpected_stall;
 use whitewater_sim::run::Settings;
-use whitewater_sim::verdict::Outcome;
+use whitewater_sim::verdict::{ExpectationResult, Outcome};
 use whitewater_systems::SystemEntry;
 
 /// The default output folder when `shrink` is given a scenario and a seed.
@@ -75,10 +77,20 @@ pub(super) fn record_failure(
     let batch = selection.prepare_run(program, systems)?;
     let plan = batch.plan(*seed);
     let verdict = batch.new_runner().run(plan.clone(), &Settings { ladder: true, ..Settings::default() });
-    let verdict = verdict.map_err(|unsupported| selection.unsupported_error(unsupported, &batch, program))?;
+    let mut verdict =
+        verdict.map_err(|unsupported| selection.unsupported_error(unsupported, &batch, program))?;
+    judge(&batch, &mut verdict);
     let violation = match verdict.outcome() {
         Outcome::Unmet => {
-            verdict.stalled.as_ref().ok_or_else(|| unmet_expectation_error(&loaded_scenario.file))?
+            let error = || {
+                let sentences = Vec::from_iter(verdict.unmet().map(ExpectationResult::sentence));
+                unmet_expectation_error(&format!(
+                    "{}: seed {seed} fails: {}",
+                    loaded_scenario.file,
+                    sentences.join("; ")
+                ))
+            };
+            unexpected_stall(&verdict).ok_or_else(error)?
         }
         Outcome::Held | Outcome::Violated => verdict.failures().next().ok_or_else(|| {
             usage_error(
@@ -101,8 +113,8 @@ pub(super) fn save_unshrunk_capsule(path: &Path, text: &str) -> Result<(), CliEr
 
 /// Returns the usage error for an attempt to shrink a run whose only failure is an unmet
 /// expectation.
-pub(super) fn unmet_expectation_error(file: &str) -> CliError {
+pub(super) fn unmet_expectation_error(failure: &str) -> CliError {
     let help =
         "the expectation was written for this scenario, and a correct Raft could miss it in a smaller one";
-    CliError::usage(format!("{file}: an unmet expectation cannot be shrunk")).with_help(help)
+    CliError::usage(format!("{failure}: an unmet expectation cannot be shrunk")).with_help(help)
 }

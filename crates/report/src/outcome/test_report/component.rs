@@ -63,7 +63,7 @@ pub(crate) fn component_failure_item(results: &ComponentResults, failure: &Compo
         status: Status::Violated,
         title: format!("{}: {}", results.kind().noun, component_failure_name(failure)),
         component_scenario: Some(failure.scenario),
-        causal_events: String::new(),
+        qualifier: String::new(),
         failure_rate: format!(
             "{} of {}",
             format_number(failure.runs),

@@ -18,10 +18,10 @@ use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText};
 use serde::Serialize;
 use std::collections::BTreeSet;
-use whitewater_campaign::internal::{action_effects, pooled_bounds};
+use whitewater_campaign::internal::{action_effects, overall_misses, pooled_bounds};
 use whitewater_campaign::shard::Shard;
-use whitewater_campaign::summary::{ScenarioStatus, Summary};
-use whitewater_sim::internal::DESIGN_REASONS;
+use whitewater_campaign::summary::{ExpectationCounts, ScenarioStatus, Summary};
+use whitewater_sim::internal::{DESIGN_REASONS, ExpectationKind};
 
 /// The overall conclusion of a test command, serialized as the JSON field `result`.
 #[derive(Debug, Serialize)]
@@ -163,9 +163,7 @@ impl TestReport {
     /// Returns the details that the command's final result line prints after the run counts.
     fn result_line_details(&self, runs: &RunCounts) -> impl Iterator<Item = String> {
         let count_unmet_expectations = |(subject, summary): &(&Subject, &Summary)| {
-            let evaluation = summary.evaluate(&subject.scenario);
-            (evaluation.never_met().count()
-                + evaluation.bound_results().filter(|(_, bound)| !bound.held).count()) as u64
+            overall_misses(summary, &subject.scenario).len() as u64
         };
         let results = self.record.results();
         let passed_scenarios = results.iter().filter(|(subject, summary)| {
@@ -220,6 +218,20 @@ impl TestReport {
             notes.extend(inconclusive_expectations.map(|expectation| {
                 format!("not checked in {} (needs {min_runs}): {expectation}", subject.name)
             }));
+            // Only a condition has a time at which it is due. One that a failure has cut short needs no mention.
+            let passed_without =
+                |counts: &ExpectationCounts| summary.held.saturating_sub(counts.met + counts.unmet);
+            for ((_, key), counts) in &summary.expectations {
+                if passed_without(counts) > 0
+                    && matches!(ExpectationKind::from_key(key), ExpectationKind::Condition(..))
+                {
+                    let runs = pluralize(passed_without(counts), "run");
+                    notes.push(format!(
+                        "not checked in {runs} of {}, which ended before it was due: `{key}`",
+                        subject.name
+                    ));
+                }
+            }
         }
         notes.extend(
             (self.record.timed && !self.failed_fast)
@@ -326,6 +338,10 @@ pub trait TestReportExt {
     /// In a checkpoint: the job index and seed of each run that was in progress.
     fn cancelled_runs(&mut self) -> &mut Vec<(usize, u64)>;
 
+    /// The notes and warnings that come with the result, each with its label, for a format that shows only a table.
+    #[must_use]
+    fn remarks(&self) -> Vec<(&'static str, String)>;
+
     /// Records that the campaign left out a part of the project.
     fn add_untested_part(&mut self, what: &str, remedy: &str);
 }
@@ -350,6 +366,12 @@ impl TestReportExt for TestReport {
             Some(suite) => suite.add_coverage_gap(what, remedy),
             None => self.not_tested.push(CoverageGap { what: what.to_owned(), remedy: remedy.to_owned() }),
         }
+    }
+
+    fn remarks(&self) -> Vec<(&'static str, String)> {
+        let details = Vec::from_iter(self.result_line_details(&self.run_counts()));
+        let notes = self.notes().into_iter().chain(details).map(|note| ("note", note));
+        notes.chain(self.warnings().into_iter().map(|warning| ("warning", warning))).collect()
     }
 
     fn cancelled_runs(&mut self) -> &mut Vec<(usize, u64)> {

@@ -5,7 +5,6 @@ use crate::encoding::exemptions::KnownFailureJson;
 use crate::outcome::test_report::component::ComponentReportExt;
 use crate::outcome::test_report::{Suite, TestReport};
 use crate::sections::exemptions::{known_failure_note, known_failure_toml, waiver_note};
-use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::StyledText;
 use serde::Serialize;
@@ -14,7 +13,6 @@ use whitewater_campaign::fuzz::CauseOccurrences;
 use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::{Cause, ExemptionSource, KnownFailure, Waiver};
 use whitewater_check::property::{Property, PropertyClass};
-use whitewater_scenario::plan::{Expect, Quantifier};
 
 /// The maximum number of suggested `[[known_failure]]` entries printed without `-v`.
 const MAX_SUGGESTED_KNOWN_FAILURES: usize = 10;
@@ -29,15 +27,6 @@ pub(super) struct KnownFailureResult {
     /// The maximum number of runs that may match this known failure.
     #[serde(skip_serializing_if = "Option::is_none")]
     limit: Option<u64>,
-}
-
-fn expects_violation_and_final_state(subject: &Subject) -> bool {
-    let plan = subject.scenario.plan(subject.seeds.first());
-    let has_final_condition = plan.expect.iter().any(|expectation| matches!(expectation, Expect::Finally(_)))
-        || plan
-            .expected_conditions()
-            .any(|(quantifier, _)| matches!(quantifier, Quantifier::Finally | Quantifier::Eventually));
-    has_final_condition && plan.expect.iter().any(|expectation| matches!(expectation, Expect::Violates(_)))
 }
 
 impl TestReport {
@@ -194,8 +183,7 @@ impl TestReport {
         let mut notes: Vec<String> = self.waivers().iter().map(waiver_note).collect();
         let accepts_stalls = self.waivers().iter().any(|waiver| waiver.property == Property::Progress)
             || self.known_failures().iter().any(|known| known.cause.property() == Property::Progress);
-        let mut stalled = self.executed_scenarios().filter(|(_, summary)| summary.totals.stalled > 0);
-        if stalled.any(|(subject, _)| accepts_stalls || expects_violation_and_final_state(subject)) {
+        if accepts_stalls && self.executed_scenarios().any(|(_, summary)| summary.totals.stalled > 0) {
             notes.push(
                 "a run that stalls need not meet all expectations, such as `finally` and `eventually`"
                     .to_owned(),

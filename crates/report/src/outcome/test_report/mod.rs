@@ -147,6 +147,12 @@ impl TestReport {
         let scenarios = subjects.iter_mut().zip(summaries).zip(&mut self.skipped_runs);
         for (((subject, summary), skipped_runs), started_seed_range) in scenarios.zip(started_ranges) {
             (summary.wanted, *skipped_runs) = match started_seed_range {
+                // The other shards' seeds are wanted too, or this shard would judge what is expected of all seeds.
+                Some(seeds) if summary.totals.runs > 0 => {
+                    let all_shards =
+                        self.assigned_shard.count(seeds) * u128::from(self.assigned_shard.total());
+                    (all_shards.min(subject.seeds.count()).saturating_sub(*skipped_runs), *skipped_runs)
+                }
                 Some(seeds) => {
                     (self.assigned_shard.count(seeds).saturating_sub(*skipped_runs), *skipped_runs)
                 }
@@ -177,7 +183,9 @@ impl TestReport {
     pub(crate) fn unfinished_runs(&self) -> impl Iterator<Item = u128> {
         self.record.results().into_iter().zip(&self.skipped_runs).map(
             |((subject, summary), &skipped_runs)| {
-                let requested_run_count = match self.record.timed || self.assigned_shard == Shard::WHOLE {
+                let has_only_own_seeds =
+                    self.assigned_shard == Shard::WHOLE || self.record.timed && summary.totals.runs == 0;
+                let requested_run_count = match has_only_own_seeds {
                     true => summary.wanted,
                     false => self.assigned_shard.count(subject.seeds).saturating_sub(skipped_runs),
                 };

@@ -152,6 +152,13 @@ pub struct MeasureBound {
 }
 
 impl MeasureBound {
+    /// Returns true for an upper bound on the max or a lower bound on the min. One value beyond it is a miss that no
+    /// other run can undo.
+    #[must_use]
+    pub fn limits_every_value(self) -> bool {
+        matches!((self.percent, self.bound), (100, Bound::AtMost(_)) | (0, Bound::AtLeast(_)))
+    }
+
     /// What the bound limits.
     #[must_use]
     pub fn statistic(self) -> Statistic {

@@ -96,18 +96,18 @@ impl Recovery {
         assert!(!self.probes.is_active(), "only one probe runs at a time");
         let view = &cluster.view();
         let Some((leader, term)) = view.leader_and_term() else { return false };
-        // Probes change the leader, the membership and the log, which must not affect end-of-run
-        // (`finally`) expectations. Save their results first, or postpone the probes to the last stage.
+        // Probes change the leader and the membership, which must not meet the scenario's expectations for it. Save
+        // their results first, or postpone those probes to the last stage.
         if is_last_stage {
             cluster.announce(Milestone::FinalState);
-        } else if cluster.has_fragile_expectations() {
-            return false;
         }
+        let may_administer = is_last_stage || !cluster.has_fragile_expectations();
         let view = &cluster.view();
         let min_term = if is_last_stage { 0 } else { term };
         let mut probe = None;
         if !self.probes.is_defeated && !self.allows(view, Allowance::BlockedRequests(leader)) {
             probe = joint_config_probe(view)
+                .filter(|_| may_administer)
                 .map(LivenessProbe::MembershipChange)
                 .or_else(|| {
                     self.read_probe_if_needed(view, view.nodes_available_to(leader), min_term, term)
@@ -119,9 +119,14 @@ impl Recovery {
                 })
                 .or_else(|| {
                     self.membership_change_probe(view, min_term, leader, is_last_stage)
+                        .filter(|_| may_administer)
                         .map(LivenessProbe::MembershipChange)
                 })
-                .or_else(|| transfer_probe_if_needed(view, min_term, leader).map(LivenessProbe::Transfer));
+                .or_else(|| {
+                    transfer_probe_if_needed(view, min_term, leader)
+                        .filter(|_| may_administer)
+                        .map(LivenessProbe::Transfer)
+                });
             if is_last_stage {
                 probe = probe.or_else(|| {
                     self.start_starved_read_probe(cluster, leader).map(LivenessProbe::StarvedRead)

@@ -10,10 +10,12 @@ use crate::replica::{Replica, System};
 use crate::verdict::ExpectationResult;
 use crate::world::World;
 use completions::CompletionTracker;
+use eventually::RecoveredState;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observe, Role};
-use whitewater_check::types::{Command, Nanos, NodeId, Term};
-use whitewater_scenario::plan::{Expect, Plan, Quantifier};
+use whitewater_check::types::{Command, Index, Nanos, NodeId};
+use whitewater_scenario::internal::{Claim, claims_of};
+use whitewater_scenario::plan::{Plan, Quantifier};
 use whitewater_scenario::predicate::{ClusterView, Condition, NodeView, StateDependencies};
 
 /// The evaluation state of a run's condition-based expectations.
@@ -28,8 +30,9 @@ pub(crate) struct ExpectationWatcher {
     /// the last check.
     seen_coverage_markers: u32,
     pub completions: CompletionTracker,
-    /// The leader and term with which the cluster recovered, before the recovery check forced any election.
-    recovered_leader: Option<(NodeId, Term)>,
+    /// The number of writes that the recovery check's own client has sent.
+    pub test_write_count: u64,
+    recovered: Option<RecoveredState>,
 }
 
 /// An expectation that a condition on the cluster state holds, and its evaluation so far.
@@ -42,8 +45,8 @@ pub(crate) struct WatchedExpectation {
     /// The time at which the condition was first true. Recorded only for `sometimes`, `never` and
     /// `eventually` expectations.
     pub first_true_at: Option<Nanos>,
-    /// For an `always` expectation, when the condition was first false and which values it read.
-    pub counterexample: Option<String>,
+    /// For an `always` expectation, when the condition was first false, and a description of the values that it read.
+    pub counterexample: Option<(Nanos, String)>,
     /// For an end-of-run or pre-recovery expectation, the result at the end of the fault phase.
     pub result_before_recovery: Option<ExpectationResult>,
     /// For an end-of-run expectation, the result before the probes of the last recovery stage.
@@ -66,38 +69,41 @@ impl ExpectationWatcher {
     /// Creates a watcher for the plan's expectations. Call before `Plan::without_annotations`, which
     /// removes some of the conditions.
     pub(crate) fn new(plan: &Plan) -> Self {
-        let plan_conditions = plan.expect.iter().map(|expectation| match expectation {
-            Expect::Finally(predicate) => Some((Quantifier::Finally, Condition::from(predicate.clone()))),
-            Expect::Sometimes(predicate) => Some((Quantifier::Sometimes, predicate.clone().into())),
-            Expect::Never(predicate) => Some((Quantifier::Never, predicate.clone().into())),
-            Expect::Violates(_)
-            | Expect::LeaderWithin(_)
-            | Expect::CommittedAtLeast(_)
-            | Expect::Measured { .. } => None,
-        });
-        let all_conditions = plan_conditions.chain(plan.expected_conditions().cloned().map(Some)).enumerate();
-        let expectations = Vec::from_iter(all_conditions.filter_map(|(expectation_index, expectation)| {
-            let (quantifier, condition) = expectation?;
-            let is_watched = !matches!(quantifier, Quantifier::Finally | Quantifier::BeforeRecovery);
-            let dependencies = if is_watched { condition.dependencies() } else { StateDependencies::NOTHING };
-            Some(WatchedExpectation {
-                expectation_index,
-                quantifier,
-                condition,
-                first_true_at: None,
-                counterexample: None,
-                result_before_recovery: None,
-                result_before_probes: None,
-                dependencies,
-            })
-        }));
+        let expectations =
+            Vec::from_iter(claims_of(plan).enumerate().filter_map(|(expectation_index, claim)| {
+                let Claim::Condition(quantifier, condition) = claim else { return None };
+                let is_watched = !matches!(quantifier, Quantifier::Finally | Quantifier::BeforeRecovery);
+                let dependencies =
+                    if is_watched { condition.dependencies() } else { StateDependencies::NOTHING };
+                Some(WatchedExpectation {
+                    expectation_index,
+                    quantifier,
+                    condition,
+                    first_true_at: None,
+                    counterexample: None,
+                    result_before_recovery: None,
+                    result_before_probes: None,
+                    dependencies,
+                })
+            }));
         Self {
             dependencies: combined_dependencies(&expectations),
             expectations,
             seen_coverage_markers: 0,
-            recovered_leader: None,
+            test_write_count: 0,
+            recovered: None,
             completions: CompletionTracker::new(plan),
         }
+    }
+
+    /// When a `never` or `always` expectation was first missed.
+    pub(crate) fn first_miss(&self) -> Option<Nanos> {
+        let miss_time = |expectation: &WatchedExpectation| {
+            let first_true_at =
+                expectation.first_true_at.filter(|_| expectation.quantifier == Quantifier::Never);
+            first_true_at.or(expectation.counterexample.as_ref().map(|(time, _)| *time))
+        };
+        self.expectations.iter().filter_map(miss_time).min()
     }
 }
 
@@ -166,7 +172,8 @@ impl<S: System> World<S> {
             if expectation.quantifier == Quantifier::Always {
                 // Nodes start one after another, and have no state to judge until they do.
                 if !holds && self.environment.processes.iter().all(|process| process.incarnation > 0) {
-                    expectation.counterexample = Some(self.describe_condition_now(&expectation.condition));
+                    expectation.counterexample =
+                        Some((self.environment.now, self.describe_condition_now(&expectation.condition)));
                     expectation.dependencies = StateDependencies::NOTHING;
                 }
             } else if holds {
@@ -187,7 +194,7 @@ impl<S: System> World<S> {
             committed_config: self.membership.committed_configs.members(),
             completions: &self.expectation_watcher.completions,
             admin_requests: &self.admin_requests,
-            assumed_leader: None,
+            recovered: None,
         }
     }
 }
@@ -200,8 +207,8 @@ pub(crate) struct LiveClusterView<'a, R: Replica> {
     pub committed_config: Membership,
     completions: &'a CompletionTracker,
     admin_requests: &'a AdminRequestLog,
-    /// Shows the roles and terms as if there had been no election after this one.
-    assumed_leader: Option<(NodeId, Term)>,
+    /// Hides what the recovery check itself has caused.
+    recovered: Option<&'a RecoveredState>,
 }
 
 impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
@@ -211,19 +218,20 @@ impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
 
     fn node(&self, node_index: usize) -> NodeView {
         let observation = &self.environment.observations[node_index];
-        let (role, term) = match self.assumed_leader {
+        let (role, term) = match self.recovered.and_then(|state| state.leader) {
             Some((leader, term)) if observation.term > term => {
                 (if leader.slot() == node_index { Role::Leader } else { Role::Follower }, term)
             }
             _ => (observation.role, observation.term),
         };
+        let max_index = self.recovered.map_or(Index::MAX, |state| state.max_index);
         NodeView {
             up: self.environment.processes[node_index].is_up,
             role,
             term,
-            commit_index: observation.commit_index,
-            last_applied: observation.last_applied,
-            last_index: observation.last_index,
+            commit_index: observation.commit_index.min(max_index),
+            last_applied: observation.last_applied.min(max_index),
+            last_index: observation.last_index.min(max_index),
         }
     }
 
@@ -283,6 +291,8 @@ impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
     }
 
     fn marker(&self, marker_index: usize) -> u64 {
-        self.environment.checks.markers().count_at(marker_index)
+        self.recovered
+            .map_or(self.environment.checks.markers(), |state| &state.markers)
+            .count_at(marker_index)
     }
 }

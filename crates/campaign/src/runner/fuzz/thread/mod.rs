@@ -180,10 +180,13 @@ impl FuzzThread<'_> {
     fn run_or_verify_seed(
         &mut self,
         ClaimedSeed { job_index, seed, .. }: ClaimedSeed,
-        interleaved_run: Option<FinishedRun>,
+        mut interleaved_run: Option<FinishedRun>,
     ) -> Option<FinishedRun> {
         if self.worker.is_cancelled() {
             return None;
+        }
+        if let Some(FinishedRun { result: Ok((verdict, _)), .. }) = &mut interleaved_run {
+            self.shared.jobs[job_index].batch().judge(verdict);
         }
         let needs_determinism_check =
             is_sampled_for_determinism_check(&self.shared.jobs[job_index].batch(), seed);

@@ -5,6 +5,7 @@ use crate::failures::capsule::capsule;
 use crate::failures::finding::failure_to_report;
 use crate::failures::group::{ExampleDecision, FailureGroup};
 use crate::jobs::batch::Batch;
+use crate::recording::window::{failure_step, trace_up_to};
 use crate::runner::determinism::Difference;
 use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::Job;
@@ -37,7 +38,7 @@ impl FuzzThread<'_> {
         let outcome = verdict.outcome();
         let needs_rerun = match outcome {
             // Violations are grouped by the chain of events that caused them. Computing that chain
-            // needs a full trace, which only a rerun records.
+            // needs a trace, which only a rerun records.
             Outcome::Violated => true,
             // Do not save a run that hit the campaign's event limit. A replay has a higher limit, so
             // it would not end at the same step.
@@ -49,7 +50,11 @@ impl FuzzThread<'_> {
         };
         if needs_rerun {
             let rerun = self.with_seed_monitored(job_index, seed, |thread| {
-                thread.rerun_to_end(&batch, seed, outcome == Outcome::Violated)
+                thread.rerun_to_end(
+                    &batch,
+                    seed,
+                    (outcome == Outcome::Violated).then(|| failure_step(verdict)),
+                )
             });
             match rerun {
                 Some((plan, rerun)) => {
@@ -125,18 +130,26 @@ impl FuzzThread<'_> {
         }
     }
 
-    /// Runs a seed to the end of its plan. `with_trace` keeps the full trace, which is needed only to find
-    /// the chain of events that caused a violation.
-    fn rerun_to_end(&self, batch: &Batch<'_>, seed: u64, with_trace: bool) -> Option<(Plan, Verdict)> {
-        let trace_retention = if with_trace { TraceRetention::All } else { TraceRetention::Nothing };
+    /// Runs a seed to the end of its plan. Keeps the trace that leads to `traced_step`, which is needed only to find the
+    /// chain of events that caused a violation.
+    fn rerun_to_end(
+        &self,
+        batch: &Batch<'_>,
+        seed: u64,
+        traced_step: Option<u32>,
+    ) -> Option<(Plan, Verdict)> {
         let settings = Settings {
-            keep: trace_retention,
+            keep: TraceRetention::Nothing,
             ladder: true,
             stop_early: false,
             ..self.shared.options.settings
         };
-        let plan = batch.plan(seed);
-        let verdict = self.worker.new_runner(batch).run(plan.clone(), &settings).ok()?;
+        let (mut runner, plan) = (self.worker.new_runner(batch), batch.plan(seed));
+        let mut verdict = match traced_step {
+            Some(step) => trace_up_to(runner.as_mut(), plan.clone(), &settings, step).ok()?,
+            None => runner.run(plan.clone(), &settings).ok()?,
+        };
+        batch.judge(&mut verdict);
         // A rerun that was cancelled or ran out of memory is incomplete, so it cannot be saved for replay.
         (!self.worker.is_cancelled() && !memory::ran_out_of_memory(&verdict)).then_some((plan, verdict))
     }
@@ -145,7 +158,8 @@ impl FuzzThread<'_> {
     /// run) again.
     pub(super) fn restore_failure_group(&self, job_index: usize, group: FailureGroup) {
         let batch = self.shared.jobs[job_index].batch();
-        let rerun = self.rerun_to_end(&batch, group.seed, !group.is_unmet_expectation());
+        let rerun =
+            self.rerun_to_end(&batch, group.seed, (!group.is_unmet_expectation()).then_some(group.step));
         let is_same_failure = |rerun_group: FailureGroup| {
             (rerun_group.property, rerun_group.step) == (group.property, group.step)
         };

@@ -2,7 +2,7 @@
 //! or the handshake reply of an external program.
 
 use super::{assert_contains, assert_exit, run_in_process, text_after_prefix};
-use crate::common::{FAULT_FREE_JSON, temp_dir, temp_dir_with};
+use crate::common::{FAULT_FREE_JSON, temp_dir, temp_dir_with, unwrapped};
 use std::fs;
 use whitewater_check::exemptions::{ExemptionSource, Exemptions, Waiver};
 use whitewater_check::property::Property;
@@ -170,7 +170,8 @@ fn accepted_stall_names_what_it_skips_and_explains_no_other_failure() {
     );
     for (quantifier, is_skipped) in [("finally", true), ("eventually", true), ("never", false)] {
         let args = format!(r#"--set 'expect=[{{"violates":"progress"}},{{"{quantifier}":"term>500"}}]'"#);
-        assert_eq!(run(0, &args).contains("need not meet"), is_skipped, "{quantifier}");
+        let note = format!("ended before it was due: `{quantifier} term > 500`");
+        assert_eq!(unwrapped(&run(0, &args)).contains(&note), is_skipped, "{quantifier}");
     }
     for args in [
         r#"--waive progress --set 'expect=[{"never":"term>0"}]'"#,

@@ -1,4 +1,4 @@
-//! `run`: runs scenarios and prints the result of each.
+//! Runs loaded scenarios and prints the result of each, for `run` and for `replay` with a seed.
 
 pub(crate) mod event_files;
 pub(crate) mod printer;
@@ -6,21 +6,19 @@ mod table;
 
 use crate::args::choices::{RunFormat, StopCondition, TraceDetail};
 use crate::args::{GlobalArgs, RunCommandArgs};
-use crate::commands::run::event_files::RunExportFiles;
-use crate::commands::run::printer::ResultPrinter;
-use crate::commands::run::table::print_comparison;
 use crate::comparison::ComparisonRequest;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::input::batches::{
-    DEFAULT_SEED_COUNT, PreparedScenario, load_scenarios, prepare_scenarios, requested_seeds,
-};
+use crate::input::batches::{PreparedScenario, prepare_scenarios};
 use crate::input::limitations::declared_gaps;
 use crate::input::load::LoadedScenario;
 use crate::output::campaign::report_environment;
 use crate::output::progress::RunProgress;
-use crate::output::{Output, eprint, print_and_silence, print_error};
+use crate::output::{Output, eprint, print_error};
 use crate::replay::node_logs;
+use crate::run::event_files::RunExportFiles;
+use crate::run::printer::ResultPrinter;
+use crate::run::table::print_comparison;
 use std::cell::RefCell;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -40,8 +38,10 @@ use whitewater_sim::run::Settings;
 use whitewater_sim::trace::TraceRetention;
 use whitewater_systems::SystemEntry;
 
-/// Runs the `whitewater run` subcommand.
-pub(crate) fn run_scenarios(
+/// Runs scenarios that are already loaded, and prints their results.
+pub(crate) fn run_loaded(
+    scenarios: &[LoadedScenario],
+    seeds: Option<SeedRange>,
     args: &RunCommandArgs,
     global_args: &GlobalArgs,
     program: &str,
@@ -50,19 +50,13 @@ pub(crate) fn run_scenarios(
 ) -> Result<Exit, CliError> {
     let start_time = Instant::now();
     let command_options = CommandOptions { judge: args.judge, ..args.runs.command_options(program) };
-    // Print a load error now but return it later, so that a randomly chosen first seed is still
-    // printed.
-    let scenarios = load_scenarios(&args.runs, global_args, program, systems).map_err(print_and_silence);
-    let seeds =
-        args.seed.map(SeedRange::single).or_else(|| requested_seeds(args.seeds, Some(DEFAULT_SEED_COUNT)));
-    let scenarios = scenarios?;
     let options = RunOptions {
         settings: run_settings(args),
         twice: args.twice,
         tells_why: args.trace != Some(TraceDetail::None),
         threads: args.runs.threads.count(),
     };
-    if let Some(base) = compared_scenario(args, &scenarios)? {
+    if let Some(base) = compared_scenario(args, scenarios)? {
         let output = Output::open(args.runs.results.output.as_deref(), global_args.color)?;
         let request = ComparisonRequest {
             changes: &args.runs.changes,
@@ -80,7 +74,7 @@ pub(crate) fn run_scenarios(
             start_time,
         );
     }
-    let rows = prepare_scenarios(&scenarios, seeds, &command_options, systems)?;
+    let rows = prepare_scenarios(scenarios, seeds, &command_options, systems)?;
     let export_files = RunExportFiles::open(args, &rows)?;
     let output = Output::open(args.runs.results.output.as_deref(), global_args.color)?;
     let outline = shows_overview(args, global_args, &rows).then(OnceLock::new);
@@ -131,6 +125,7 @@ fn compared_scenario<'a>(
 ) -> Result<Option<&'a LoadedScenario>, CliError> {
     let is_requested = !args.vary.is_empty() || args.runs.results.format.is_table();
     match scenarios {
+        _ if args.ignores_variants => Ok(None),
         [scenario] if !is_requested && scenario.scenario.variants().is_empty() => Ok(None),
         [_] if args.events.is_some() || args.history.is_some() => {
             Err(CliError::usage("--events and --history need a single run, not a comparison")
@@ -210,8 +205,7 @@ fn run_batches(
         }
     };
     let on_wait = &mut |time, run_for| progress.borrow_mut().update_simulated_time(time, run_for);
-    let (summaries, causes) =
-        run_with_outline(&batches, options, stop_flag, &mut on_event, &mut |_, _| {}, on_wait, outline);
+    let (summaries, causes) = run_with_outline(&batches, options, stop_flag, &mut on_event, on_wait, outline);
     drop(progress);
     let mut summaries = summaries.into_iter();
     let summary_of = |row: &PreparedScenario<'_>| match &row.batch {

@@ -7,6 +7,7 @@ use crate::exit::Exit;
 use crate::input::batches::PreparedScenario;
 use crate::output::{Output, eprint, print_and_silence, refuse_to_overwrite_input};
 use std::path::Path;
+use whitewater_campaign::internal::judge;
 use whitewater_campaign::internal::{RecordedDetail, record_lean};
 use whitewater_campaign::summary::Summary;
 use whitewater_check::history::History;
@@ -119,13 +120,16 @@ fn write_events(
         let plan = batch.plan(verdict.seed);
         record_lean(batch.new_runner().as_mut(), plan, settings, u32::MAX, RecordedDetail::Contents).ok()
     });
-    let Some((rerun_verdict, recording)) = recorded_rerun else {
+    let Some((mut rerun_verdict, recording)) = recorded_rerun else {
         return write_lines(output, events::lines(&row.scenario_info, verdict));
     };
     if rerun_verdict.digest != verdict.digest {
         eprint(
             "warning: two runs of this seed differ; --events has the second run (compare them with --twice)",
         );
+    }
+    if let Ok(batch) = &row.batch {
+        judge(batch, &mut rerun_verdict);
     }
     write_lines(output, events::lines_with_state(&row.scenario_info, &rerun_verdict, &recording))
 }

@@ -2,14 +2,14 @@
 
 use crate::args::choices::{RunFormat, select_trace_mode};
 use crate::args::{GlobalArgs, RunCommandArgs};
-use crate::commands::run::printer::final_summary;
 use crate::comparison::ComparedRuns;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::Output;
 use crate::output::campaign::{finish_report, report_environment};
+use crate::run::printer::final_summary;
 use std::time::Instant;
-use whitewater_report::internal::TestReportExt;
+use whitewater_report::internal::{Comparison, TestReportExt};
 use whitewater_report::junit;
 use whitewater_report::run_json::{CommandSummary, end_line, scenario_line};
 use whitewater_report::scenario::{Verbosity, scenario_result};
@@ -53,9 +53,7 @@ pub(super) fn print_comparison(
         RunFormat::Csv => output.write_text(&comparison.to_csv()),
         RunFormat::Markdown => {
             output.write_text(&comparison.to_markdown());
-            for warning in report.warnings() {
-                output.write_text(&format!("\n**Warning:** {warning}\n"));
-            }
+            output.write_text(&Comparison::markdown_remarks(&report.remarks()));
         }
     }
     if format.is_table() {

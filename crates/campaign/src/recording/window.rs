@@ -1,0 +1,213 @@
+//! Records only the part of a long run that is around its failure.
+//!
+//! A first run, which keeps only an outline, finds the failure. A second one records the window, and ends with it.
+
+use crate::recording::lean::{RecordedDetail, record_lean};
+use crate::recording::recorder::OptionalDetail;
+use crate::recording::{Footprint, Recording, run_and_record, second_pass};
+use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use whitewater_check::internal::window::ForgottenHistory;
+use whitewater_check::observe::Role;
+use whitewater_check::types::Nanos;
+use whitewater_scenario::internal::{MeasureName, RunMeasure};
+use whitewater_scenario::measure::Measure;
+use whitewater_scenario::plan::{Plan, Quantifier};
+use whitewater_sim::internal::{
+    ExpectationKind, HasExpectationKind, RunDetails, TraceWindow, unexpected_stall,
+};
+use whitewater_sim::replica::Unsupported;
+use whitewater_sim::run::{Runner, Settings};
+use whitewater_sim::trace::{RecordKind, TraceRetention};
+use whitewater_sim::verdict::{Outcome, Verdict};
+
+/// A run with this many events or more gets a window. A whole recording of that size takes about 200 MB.
+pub const MAX_EVENTS_RECORDED_WHOLE: u64 = 1_000_000;
+
+/// Most runs have fewer events, and are recorded at the first attempt. For a longer one, that attempt is wasted.
+const MAX_EVENTS_OF_FIRST_ATTEMPT: u64 = 100_000;
+
+/// The number of steps that a window has before a violation or the end of the run, and at most after the start of an outage.
+const WINDOW_STEPS: u32 = 50_000;
+
+/// The number of steps that a window has after a violation.
+const STEPS_AFTER_VIOLATION: u32 = 60;
+
+/// The number of max election timeouts that a window has before and after the period in which an expectation is missed.
+const TIMEOUTS_AROUND_MISS: u64 = 10;
+
+/// What a window leaves out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Omitted {
+    /// The times that are recorded.
+    pub times: Range<Nanos>,
+    /// The number of faults that began at other times.
+    pub faults: usize,
+    /// The number of leaders that were elected at other times.
+    pub elections: usize,
+}
+
+/// Like [`record_lean`], but records only a window of a long run. `judge` sees the verdict before the window is chosen.
+/// The verdict has the history of the recorded operations. A passing run is recorded whole if `draws_pass` is set.
+///
+/// # Errors
+///
+/// Returns an error if the system cannot run the plan.
+pub fn record_around_failure(
+    runner: &mut dyn Runner,
+    plan: Plan,
+    settings: &Settings,
+    detail: RecordedDetail,
+    draws_pass: bool,
+    judge: &dyn Fn(&mut Verdict),
+) -> Result<(Verdict, Recording), Unsupported> {
+    let record_whole = |runner: &mut dyn Runner, max_events: u64| {
+        let settings =
+            Settings { history: true, max_events: max_events.min(settings.max_events), ..*settings };
+        let (mut verdict, recording) = record_lean(runner, plan.clone(), &settings, u32::MAX, detail)?;
+        judge(&mut verdict);
+        Ok((verdict, recording))
+    };
+    let first_attempt = record_whole(runner, MAX_EVENTS_OF_FIRST_ATTEMPT)?;
+    if first_attempt.0.events < MAX_EVENTS_OF_FIRST_ATTEMPT {
+        return Ok(first_attempt);
+    }
+    drop(first_attempt);
+    runner.keep_outlines();
+    let mut verdict = runner.run(plan.clone(), &Settings { keep: TraceRetention::Nothing, ..*settings })?;
+    judge(&mut verdict);
+    let is_passing = verdict.outcome() == Outcome::Held && verdict.failures().next().is_none();
+    if verdict.events < MAX_EVENTS_RECORDED_WHOLE || is_passing && draws_pass {
+        return record_whole(runner, u64::MAX);
+    }
+    let details = runner.take_details();
+    let window = window_around_failure(&plan, &verdict, &details);
+    let recording = record_window(runner, &plan, settings, &mut verdict, details, window)?;
+    Ok((verdict, recording))
+}
+
+/// Records a window of the run that gave `verdict` and `details`, and adds its history to the verdict.
+///
+/// # Errors
+///
+/// Returns an error if the system cannot run the plan.
+pub fn record_window(
+    runner: &mut dyn Runner,
+    plan: &Plan,
+    settings: &Settings,
+    verdict: &mut Verdict,
+    details: RunDetails,
+    window: TraceWindow,
+) -> Result<Recording, Unsupported> {
+    // The details cost little in a window, and finding out whether they are needed would cost another run.
+    let detail = OptionalDetail {
+        include_node_log: true,
+        include_record_contents: true,
+        tracked_conditions: second_pass::unmet_conditions(plan, verdict),
+    };
+    let settings = Settings { history: true, ladder: false, judge: false, ..*settings };
+    let mut record = |forgets| {
+        runner.record_only(TraceWindow { forgets, ..window });
+        run_and_record(runner, plan.clone(), &settings, u32::MAX, detail.clone(), Footprint::Window)
+    };
+    let (partial_verdict, mut recording) = match catch_unwind(AssertUnwindSafe(|| record(true))) {
+        Ok(result) => result?,
+        Err(payload) if payload.is::<ForgottenHistory>() => record(false)?,
+        Err(payload) => resume_unwind(payload),
+    };
+    verdict.history = verdict.history.take().or(partial_verdict.history);
+    let times = recording.moments().first().map_or(0, |moment| moment.time)..partial_verdict.time + 1;
+    let RunDetails { mut periods, outline, .. } = details;
+    let elections = outline.iter().filter(|record| record.what == RecordKind::Became(Role::Leader));
+    recording.omitted = Some(Omitted {
+        faults: periods.faults.iter().filter(|fault| !times.contains(&fault.start)).count(),
+        elections: elections.filter(|record| !times.contains(&record.time)).count(),
+        times: times.clone(),
+    });
+    periods.faults.retain(|fault| fault.end >= times.start && fault.start < times.end);
+    periods.outages.retain(|outage| outage.end >= times.start && outage.start < times.end);
+    recording.periods = periods;
+    Ok(recording)
+}
+
+/// Chooses the window for the failure that an explanation starts with.
+fn window_around_failure(plan: &Plan, verdict: &Verdict, details: &RunDetails) -> TraceWindow {
+    if let Some(violation) = verdict.violations().next() {
+        let at = violation.at;
+        return TraceWindow {
+            focus: at.time,
+            steps_after_focus: STEPS_AFTER_VIOLATION,
+            ..window_before(at.step)
+        };
+    }
+    let margin = plan.timing.election_timeout_max.saturating_mul(TIMEOUTS_AROUND_MISS);
+    let unmet_expectation = verdict.unmet().next().filter(|_| unexpected_stall(verdict).is_none());
+    let missed_period = unmet_expectation.and_then(|result| {
+        let kind = result.kind();
+        if let ExpectationKind::Condition(Quantifier::Never | Quantifier::Always, _) = kind {
+            details.first_miss.map(|time| time..time)
+        } else if let ExpectationKind::LeaderWithin(_) = kind {
+            Some(0..Nanos::MAX)
+        } else {
+            details.periods.longest.get(&measure_behind(kind)?).cloned()
+        }
+    });
+    match missed_period {
+        Some(period) => TraceWindow {
+            first_time: period.start.saturating_sub(margin),
+            focus: period.start,
+            steps_after_focus: WINDOW_STEPS,
+            last_time: period.end.saturating_add(margin),
+            first_step: u32::MAX,
+            forgets: true,
+        },
+        // The explanation of a stall counts events from the end of the faults on.
+        None => {
+            TraceWindow { first_time: plan.run_for.saturating_sub(margin), ..window_before(verdict.steps) }
+        }
+    }
+}
+
+/// A window that opens well before `step`, and never closes.
+fn window_before(step: u32) -> TraceWindow {
+    TraceWindow {
+        first_step: step.saturating_sub(WINDOW_STEPS),
+        first_time: Nanos::MAX,
+        focus: Nanos::MAX,
+        steps_after_focus: 0,
+        last_time: Nanos::MAX,
+        forgets: true,
+    }
+}
+
+/// The measure whose longest sample shows why an expectation was missed.
+pub(crate) fn measure_behind(kind: ExpectationKind<'_>) -> Option<Measure> {
+    if let ExpectationKind::Percentile(measure, _) = kind {
+        return match measure {
+            MeasureName::Basic(Measure::Throughput)
+            | MeasureName::PerRun(RunMeasure::Downtime | RunMeasure::LongestOutage) => {
+                Some(Measure::Unavailability)
+            }
+            MeasureName::Basic(measure) => Some(measure),
+            MeasureName::PerRun(RunMeasure::LeaderChanges) | MeasureName::Capacity(_) => None,
+        };
+    }
+    matches!(kind, ExpectationKind::CommittedAtLeast(_)).then_some(Measure::Unavailability)
+}
+
+/// The step of the failure that a run is grouped by.
+pub(crate) fn failure_step(verdict: &Verdict) -> u32 {
+    verdict.failures().next().map_or(verdict.steps, |failure| failure.at.step)
+}
+
+/// Runs a plan to its end, and keeps the trace that leads to `step`.
+pub(crate) fn trace_up_to(
+    runner: &mut dyn Runner,
+    plan: Plan,
+    settings: &Settings,
+    step: u32,
+) -> Result<Verdict, Unsupported> {
+    // After a violation of a protocol invariant, the run can go on for hours.
+    runner.record_only(TraceWindow { focus: 0, steps_after_focus: 2 * WINDOW_STEPS, ..window_before(step) });
+    runner.run(plan, &Settings { keep: TraceRetention::All, ..*settings })
+}

@@ -1,0 +1,106 @@
+//! Counts the results of each expectation under its position in the scenario.
+//!
+//! A run lists its results in another order, and leaves out those that it could not evaluate. So a result is found by its
+//! key, never by its position in the run.
+
+use crate::runner::summary::{ExpectationCounts, QuantileBound, Summary};
+use whitewater_scenario::internal::{Claim, MeasureBound, ScenarioExt};
+use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::internal::{ExpectationKind, claim_key};
+use whitewater_sim::verdict::Verdict;
+
+impl ExpectationCounts {
+    fn none(over_seeds: bool) -> Self {
+        Self { over_seeds, met: 0, unmet: 0, first_met: None, first_unmet: None }
+    }
+
+    /// Adds the results of other runs for the same expectation.
+    fn merge(&mut self, other: &Self) {
+        let min_seed = |a: Option<u64>, b: Option<u64>| a.into_iter().chain(b).min();
+        self.met += other.met;
+        self.unmet += other.unmet;
+        self.first_met = min_seed(self.first_met, other.first_met);
+        self.first_unmet = min_seed(self.first_unmet, other.first_unmet);
+    }
+}
+
+impl Summary {
+    /// Gives each expectation its position, before any result is counted. With a fixed seed, the only run's own verdict
+    /// decides them all.
+    pub(super) fn declare(&mut self, claims: impl IntoIterator<Item = Claim>, has_free_seed: bool) {
+        for (position, claim) in claims.into_iter().enumerate() {
+            let over_seeds = has_free_seed && claim.spans_seeds();
+            self.expectations.insert((position, claim_key(&claim)), ExpectationCounts::none(over_seeds));
+            if let (Claim::Bound(MeasureBound { measure, percent, bound }), true) = (claim, over_seeds)
+                && let Some(measure) = measure.basic()
+            {
+                self.bounds.insert(position, QuantileBound { measure, percent, bound });
+            }
+        }
+    }
+
+    /// Moves the counts of a saved summary to the positions in the scenario. Earlier releases saved those in a run.
+    pub(crate) fn declare_saved(&mut self, scenario: &Scenario, seed: u64) {
+        // A scenario that was skipped lists no expectations.
+        if self.refused.is_some() && self.expectations.is_empty() {
+            return;
+        }
+        let (plan, saved) = (scenario.plan(seed), std::mem::take(&mut self.expectations));
+        // `test` and the run of a capsule leave out expectations that the saved text has.
+        let is_saved =
+            |claim: &Claim| saved.is_empty() || saved.keys().any(|(_, key)| *key == claim_key(claim));
+        if self.totals.runs == 0 || !saved.is_empty() {
+            self.bounds.clear();
+            self.declare(scenario.claims(&plan).into_iter().filter(is_saved), plan.free);
+        }
+        self.add_counts(
+            saved.iter().map(|((position, key), counts)| (*position, key.as_str(), counts.clone())),
+        );
+    }
+
+    pub(super) fn count_results(&mut self, verdict: &Verdict) {
+        self.add_counts(verdict.expected.iter().enumerate().map(|(position, result)| {
+            let none = ExpectationCounts::none(result.over_seeds);
+            let counts = match result.held {
+                true => ExpectationCounts { met: 1, first_met: Some(verdict.seed), ..none },
+                false => ExpectationCounts { unmet: 1, first_unmet: Some(verdict.seed), ..none },
+            };
+            (position, result.what.as_str(), counts)
+        }));
+    }
+
+    /// Adds the counts of one run or one summary, each with its position there and its key.
+    pub(super) fn add_counts<'a>(&mut self, list: impl Iterator<Item = (usize, &'a str, ExpectationCounts)>) {
+        let mut earlier_keys = Vec::new();
+        for (position, key, counts) in list {
+            // A scenario may have equal expectations, and bounds that differ only beyond the digits of their keys.
+            let repeats = earlier_keys.iter().filter(|earlier| **earlier == key).count();
+            earlier_keys.push(key);
+            match self.expectations.iter_mut().filter(|((_, other), _)| other == key).take(repeats + 1).last()
+            {
+                Some((_, existing))
+                    if existing.over_seeds || ExpectationKind::from_key(key).is_declared() =>
+                {
+                    existing.merge(&counts)
+                }
+                // The simulator's own checks follow the scenario's expectations.
+                Some(_) | None => {
+                    let is_declared =
+                        |(_, key): &&(usize, String)| ExpectationKind::from_key(key).is_declared();
+                    let position = position.max(self.expectations.keys().filter(is_declared).count());
+                    let none = ExpectationCounts::none(counts.over_seeds);
+                    self.expectations.entry((position, key.to_owned())).or_insert(none).merge(&counts);
+                }
+            }
+        }
+    }
+
+    /// Puts the results of a run into the scenario's order.
+    pub(super) fn sort_results(&self, verdict: &mut Verdict) {
+        verdict.expected.sort_by_cached_key(|result| {
+            let is_declared = ExpectationKind::from_key(&result.what).is_declared();
+            let entry = self.expectations.keys().find(|(_, key)| is_declared && *key == result.what);
+            entry.map_or(usize::MAX, |(position, _)| *position)
+        });
+    }
+}

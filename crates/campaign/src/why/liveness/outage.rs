@@ -1,0 +1,127 @@
+//! Says where the time of an outage went. The cluster's state at each moment decides what it was waiting for then.
+
+use crate::recording::{Moment, Recording};
+use crate::text::pluralize;
+use crate::why::format::format_millis;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use whitewater_check::observe::Role;
+use whitewater_check::types::{Nanos, NodeId};
+use whitewater_sim::decoded::LinkState;
+use whitewater_sim::trace::{Record, RecordKind};
+
+/// What the cluster is waiting for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Wait {
+    /// No running node has two-way links to a quorum of running nodes.
+    Quorum,
+    /// No leader has such a quorum, and no election has begun since one had.
+    Timeout,
+    FailedElections,
+    WonElection,
+    /// A leader has a quorum, and entries that it has not applied.
+    Commit,
+    /// A leader has a quorum, and nothing to do.
+    Client,
+    /// The recording has ended.
+    Unrecorded,
+}
+
+/// The faults that the states of the nodes do not show.
+#[derive(Default)]
+struct Faults {
+    links: LinkState,
+    cut_links: BTreeSet<(NodeId, NodeId)>,
+    paused_nodes: u64,
+}
+
+impl Faults {
+    fn apply(&mut self, pos: usize, record: &Record) {
+        if record.what == RecordKind::Paused {
+            self.paused_nodes |= record.node.bit();
+        } else if matches!(record.what, RecordKind::Resumed | RecordKind::Crashed) {
+            self.paused_nodes &= !record.node.bit();
+        } else if matches!(
+            record.what,
+            RecordKind::Partitioned(_) | RecordKind::Healed | RecordKind::Settling
+        ) {
+            self.links.apply(pos, record);
+            self.cut_links = self.links.cut_links();
+        }
+    }
+
+    /// `None` if there is a quorum without a leader.
+    fn wait_at(&self, recording: &Recording, moment: Moment) -> Option<Wait> {
+        let states = recording.node_ids().map(|node| (node, recording.state(node, moment)));
+        let running =
+            Vec::from_iter(states.filter(|(node, state)| state.up && self.paused_nodes & node.bit() == 0));
+        let mut has_quorum = false;
+        for &(node, state) in &running {
+            let peers = |max_term| {
+                let is_linked =
+                    |peer| !self.cut_links.contains(&(node, peer)) && !self.cut_links.contains(&(peer, node));
+                let linked =
+                    running.iter().filter(|(peer, state)| is_linked(*peer) && state.term <= max_term);
+                linked.fold(0, |nodes, (peer, _)| nodes | peer.bit())
+            };
+            if state.role == Role::Leader
+                && recording.quorum_sizes.is_commit_quorum(state.members, peers(state.term))
+            {
+                return Some(if state.last_applied < state.last_index { Wait::Commit } else { Wait::Client });
+            }
+            has_quorum |= recording.quorum_sizes.can_elect_and_commit(state.members, peers(u64::MAX));
+        }
+        (!has_quorum).then_some(Wait::Quorum)
+    }
+}
+
+/// Lists what the cluster waited for during `period`, each with its total time.
+pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> String {
+    let (records, moments) = (recording.trace().records(), recording.moments());
+    let is_leader = |record: &&Record| record.what == RecordKind::Became(Role::Leader);
+    let winners =
+        BTreeSet::from_iter(records.iter().filter(is_leader).map(|record| (record.node, record.term)));
+    let (mut faults, mut election, mut failed_count) = (Faults::default(), Wait::Timeout, 0);
+    let (mut times, mut next_pos) = (BTreeMap::<Wait, Nanos>::new(), 0);
+    let first_moment = moments.partition_point(|moment| moment.time <= period.start).saturating_sub(1);
+    for (moment, info) in
+        moments.iter().enumerate().skip(first_moment).take_while(|(_, info)| info.time < period.end)
+    {
+        let mut failed_candidacies = 0;
+        for (pos, record) in records.iter().enumerate().take(info.noted).skip(next_pos) {
+            faults.apply(pos, record);
+            if record.what == RecordKind::Became(Role::Candidate) && record.time >= period.start {
+                let is_won = winners.contains(&(record.node, record.term));
+                failed_candidacies += u64::from(!is_won);
+                election = if is_won { Wait::WonElection } else { Wait::FailedElections };
+            }
+        }
+        next_pos = info.noted;
+        let wait = faults.wait_at(recording, moment);
+        match wait {
+            Some(_) => election = Wait::Timeout,
+            None => failed_count += failed_candidacies,
+        }
+        // The state after the last moment is known only if the run has ended there.
+        let last_known_time = recording.omitted.as_ref().map_or(Nanos::MAX, |omitted| omitted.times.end);
+        let end = moments.get(moment + 1).map_or(last_known_time, |next| next.time).min(period.end);
+        *times.entry(wait.unwrap_or(election)).or_default() += end - info.time.max(period.start);
+    }
+    let recorded_time: Nanos = times.values().sum();
+    times.insert(Wait::Unrecorded, period.end - period.start - recorded_time);
+    let describe = |(wait, time): (Wait, Nanos)| {
+        let time = format_millis(time);
+        match wait {
+            Wait::Quorum => format!("{time} without a quorum"),
+            Wait::Timeout => format!("{time} waiting for an election timeout"),
+            Wait::FailedElections => format!("{time} in {}", pluralize(failed_count, "failed election")),
+            Wait::WonElection => format!("{time} electing a leader"),
+            Wait::Commit => format!("{time} with a leader that has entries to commit or apply"),
+            Wait::Client => format!("{time} with an idle leader, in the client's own timeouts and retries"),
+            Wait::Unrecorded => format!("{time} not recorded"),
+        }
+    };
+    // A part of less than a hundredth is not where the time went.
+    let parts = times.into_iter().filter(|(_, time)| *time > (period.end - period.start) / 100);
+    Vec::from_iter(parts.map(describe)).join(", ")
+}

@@ -1,0 +1,29 @@
+//! Lists what one run has left unchecked, for the commands that show a single run.
+
+use crate::subject::Subject;
+use whitewater_scenario::internal::claims_of;
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, claim_key};
+use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
+
+/// One note for each check that was skipped, and for each expectation that this run does not decide.
+pub(crate) fn unchecked_in_run(subject: &Subject, verdict: &Verdict) -> Vec<String> {
+    let is_skipped_check = |result: &&ExpectationResult| {
+        matches!(result.kind(), ExpectationKind::RecoverySkipped | ExpectationKind::ProbeOmitted)
+    };
+    let mut notes =
+        Vec::from_iter(verdict.expected.iter().filter(is_skipped_check).map(ExpectationResult::sentence));
+    let undecided = verdict.expected.iter().filter(|result| result.over_seeds && !result.held);
+    let undecided = Vec::from_iter(undecided.map(|result| format!("`{}`", result.what)));
+    if !undecided.is_empty() {
+        notes.push(format!("not met in this run, and judged only over many seeds: {}", undecided.join(", ")));
+    }
+    if verdict.outcome() == Outcome::Held {
+        let plan = subject.scenario.plan(verdict.seed);
+        let is_missing = |key: &String| verdict.expected.iter().all(|result| result.what != *key);
+        let missing_keys = claims_of(&plan).map(|claim| claim_key(&claim)).filter(is_missing);
+        notes.extend(
+            missing_keys.map(|key| format!("not checked, because the run ended before it was due: `{key}`")),
+        );
+    }
+    notes
+}
