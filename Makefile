@@ -103,6 +103,7 @@ test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how
 	$(STEP) variants $(CARGO_TEST) --test simulations correct_variants
 test-generated: ## many generated scenarios; FIRST_SCENARIO selects other ones
 	$(STEP) 'generated scenarios' env SCENARIOS=$(call size,2000,50000) $(CARGO_TEST) --test generated
+	$(STEP) 'agreement of the commands' env SCENARIOS=$(call size,60,1000) $(CARGO_TEST) --test command agreement::
 test-noraft: build-tests ## every scenario on another Raft
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds $(call size,10,50) --system noraft --report-dir $(TARGET)/ci/reports
 test-libraries: ## the adapters for other Rust libraries, and what was found in them

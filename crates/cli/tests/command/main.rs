@@ -2,6 +2,7 @@
 //!
 //! `make test-slow` runs the tests that are ignored as slow.
 
+mod agreement;
 mod bad_input;
 mod basics;
 mod campaigns;
@@ -46,4 +47,5 @@ mod store;
 mod terminal;
 mod usability;
 mod utility_commands;
+mod verdicts;
 mod why;

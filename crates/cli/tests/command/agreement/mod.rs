@@ -1,0 +1,65 @@
+//! Gives generated scenarios, with planted bugs and random expectations, to every command, and compares what they say.
+//!
+//! `SCENARIOS=5000` sets how many files are tried, and `FIRST_SCENARIO` the number of the first. `WHITEWATER` names another
+//! build of the command.
+
+/// Returns a finding of this kind unless the two values are equal.
+macro_rules! require_equal {
+    ($left:expr, $right:expr, $kind:expr) => {{
+        let (left, right) = ($left, $right);
+        if left != right {
+            return Err(($kind.to_string(), format!("{left:?} against {right:?}")));
+        }
+    }};
+}
+
+mod case;
+#[path = "../../../../systems/tests/generated/generator.rs"]
+mod generator;
+mod oracles;
+
+use case::Case;
+use proptest::strategy::{Strategy, ValueTree};
+use proptest::test_runner::{Config, RngSeed, TestRunner};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use whitewater_scenario::draws::mix;
+use whitewater_systems::whitewater::bugs::BUGS;
+
+const SAMPLE_SIZE: u64 = 12;
+
+fn generate(number: u64) -> Value {
+    let mut runner = TestRunner::new(Config { rng_seed: RngSeed::Fixed(number), ..Config::default() });
+    let mut file =
+        generator::scenario_files(number % 4).new_tree(&mut runner).expect("no file is rejected").current();
+    // With variants, `run` compares them, and the other commands leave them out.
+    file.as_object_mut().expect("a scenario is an object").remove("variants");
+    if mix(number, 0).is_multiple_of(3) || !file["system"]["whitewater"].is_object() {
+        return file;
+    }
+    // Most bugs need a feature that the file may lack.
+    let with_bug = |attempt| {
+        let mut planted = file.clone();
+        planted["system"]["whitewater"]["bug"] = json!(BUGS[mix(number, attempt) as usize % BUGS.len()].name);
+        Some(planted).filter(generator::is_accepted)
+    };
+    (1..10).find_map(with_bug).unwrap_or(file)
+}
+
+#[test]
+#[expect(clippy::print_stdout, reason = "a long run shows each finding at once")]
+fn all_commands_agree_on_generated_scenarios() {
+    let setting = |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
+    let (first, mut counts, mut exit_codes) =
+        (setting("FIRST_SCENARIO", 0), BTreeMap::<_, u32>::new(), BTreeMap::<_, u32>::new());
+    for number in first..first + setting("SCENARIOS", SAMPLE_SIZE) {
+        let case = Case::new(generate(number));
+        *exit_codes.entry(case.campaign.exit).or_default() += 1;
+        for (kind, details) in oracles::ALL.iter().filter_map(|check| check(&case).err()) {
+            println!("scenario {number}: {kind}: {details}\n  {}", case.file);
+            *counts.entry(kind).or_default() += 1;
+        }
+    }
+    println!("scenarios by exit code: {exit_codes:?}");
+    assert!(counts.is_empty(), "{counts:#?}");
+}

@@ -1,0 +1,182 @@
+//! The oracles. They read only what the commands print, and know no rule by which a run fails.
+
+use super::case::{Case, Output};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The kind of a disagreement, and its details.
+type Check = Result<(), (String, String)>;
+
+pub(super) const ALL: [fn(&Case) -> Check; 4] = [
+    commands_agree_on_a_seed,
+    campaigns_agree,
+    order_of_expectations_is_irrelevant,
+    expectation_hides_no_failure,
+];
+
+/// The exit code, the counts of runs, and what was not checked.
+fn conclusion(output: &Output) -> (i32, Value, Value) {
+    let result = &output.json()["result"];
+    (output.exit, result["runs"].clone(), result["notes"].clone())
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// In how many runs each property was violated and each expectation was missed. Zero means that all runs together miss it.
+fn failures(output: &Output) -> BTreeMap<String, u64> {
+    let scenario = &output.json()["scenarios"][0];
+    let violations =
+        items(&scenario["found"]).map(|found| (found["property"].to_string(), found["runs"].as_u64()));
+    let misses = items(&scenario["expectations"]).filter(|expectation| expectation["held"] == false);
+    let misses = misses.map(|miss| {
+        (miss["what"].to_string(), miss["unmet"].as_u64().filter(|_| miss["over_seeds"] == false))
+    });
+    violations.chain(misses).map(|(name, runs)| (name, runs.unwrap_or(0))).collect()
+}
+
+/// The expectations that the notes name.
+fn unchecked(notes: &Value) -> BTreeSet<String> {
+    let notes = items(notes).filter_map(Value::as_str).filter(|note| !note.starts_with("recovery"));
+    notes.flat_map(|note| note.split('`').skip(1).step_by(2)).map(str::to_owned).collect()
+}
+
+fn commands_agree_on_a_seed(case: &Case) -> Check {
+    let with_seed = |command: &str| case.whitewater(&format!("{command} a.json --seed {}", case.seed));
+    let run = with_seed("run --format json");
+    let (json, is_failure) = (run.json(), matches!(run.exit, 1 | 3));
+    let standing = &json["scenarios"][0]["standing"];
+    require_equal!(json["result"]["runs"]["failed"] == 1, is_failure, "the failed seed is not counted");
+    require_equal!(conclusion(&with_seed("replay --format json")), conclusion(&run), "`replay` differs");
+    require_equal!(
+        conclusion(&with_seed("fuzz --no-shrink --format json --report-dir one")),
+        conclusion(&run),
+        "`fuzz` differs"
+    );
+    require_equal!(with_seed("replay --exec quit").exit, run.exit, "the debugger differs");
+    let why = with_seed("why --format json");
+    require_equal!(why.exit, run.exit, "`why` differs");
+    require_equal!(is_failure && why.json()["property"].is_null(), false, "`why` names no property");
+    require_equal!(&with_seed("report -o -").page_header()["standing"], standing, "`report` differs");
+    let export = with_seed("export ndjson").stdout;
+    let verdict: Value = serde_json::from_str(export.lines().last().unwrap_or_default()).unwrap_or_default();
+    require_equal!(&verdict["outcome"], standing, "`export` differs");
+    // A run that passes with the violation that it expects can be shrunk too.
+    let says_pass = with_seed("shrink --budget 1000 -j 1 -o small.json").stderr.contains("passes");
+    require_equal!(says_pass, !is_failure && why.json()["property"].is_null(), "`shrink` differs");
+    // `run` shortens a long list.
+    if !is_failure && !json["result"]["notes"].to_string().contains("such as") {
+        require_equal!(
+            unchecked(&why.json()["notes"]),
+            unchecked(&json["result"]["notes"]),
+            "`why` checks other things"
+        );
+    }
+    printed_commands_fail(case, &case.read("one/latest/junit.xml"))
+}
+
+fn campaigns_agree(case: &Case) -> Check {
+    let fuzz = |options: &str| {
+        case.whitewater(&format!("fuzz a.json {} --no-shrink --format json {options}", case.seeds))
+    };
+    let whole = fuzz("--report-dir whole");
+    let summary =
+        |output: &Output| (conclusion(output), output.json()["scenarios"][0]["expectations"].clone());
+    require_equal!(summary(&whole), summary(&case.campaign), "`fuzz` differs on many seeds");
+    let shard_exits =
+        [1, 2].map(|shard| fuzz(&format!("--shard {shard}/2 --report-dir shards/{shard}")).exit);
+    require_equal!(whole.exit == 0 && shard_exits != [0, 0], false, "only a shard fails");
+    require_equal!(
+        summary(&case.whitewater("merge shards --report-dir merged --format json")),
+        summary(&whole),
+        "`merge` differs"
+    );
+    let junit = case.read("whole/latest/junit.xml");
+    require_equal!(
+        &case.read("merged/latest/junit.xml").replace("merged/", "whole/"),
+        &junit,
+        "the merged JUnit report differs"
+    );
+    printed_commands_fail(case, &junit)?;
+    let junit = case.whitewater(&format!("run a.json {} --format junit", case.seeds)).stdout;
+    require_equal!(junit.contains("<failure"), whole.exit != 0, "JUnit differs");
+    printed_commands_fail(case, &junit)
+}
+
+/// Each failure of a JUnit report ends with a command, which must fail in the same way.
+fn printed_commands_fail(case: &Case, junit: &str) -> Check {
+    let report = roxmltree::Document::parse(junit)
+        .map_err(|error| ("no JUnit report".to_owned(), error.to_string()))?;
+    for failure in report.descendants().filter(|node| node.has_tag_name("failure")) {
+        let command = failure.text().and_then(|text| text.rsplit_once("replay: ")?.1.split_once(' '));
+        let command = command.map_or("", |(_, arguments)| arguments);
+        let output = case.whitewater(&format!("{} --format json", command.replace("--trace short", "")));
+        // An expectation over all seeds is repeated with all of them, and another run may then have a violation.
+        let expected_exit = match failure.attribute("type") {
+            _ if command.contains("--seeds") => case.campaign.exit,
+            Some("violated") => 1,
+            _ => 3,
+        };
+        let is_together_with_violation =
+            failure.attribute("message").is_some_and(|text| text.ends_with("together")) && output.exit == 1;
+        require_equal!(
+            (command, output.exit == expected_exit || is_together_with_violation),
+            (command, true),
+            "a printed command ends otherwise"
+        );
+        let heading = failure.attribute("message").and_then(|text| text.rsplit_once(')')?.0.rsplit_once('('));
+        if let (1, Some((_, property))) =
+            (expected_exit, heading.filter(|_| failure.attribute("type") == Some("violated")))
+        {
+            require_equal!(
+                (property, output.stdout.contains(property)),
+                (property, true),
+                "a printed command has another violation"
+            );
+        }
+    }
+    Ok(())
+}
+
+fn run_with_expectations(case: &Case, expectations: Vec<&Value>) -> Output {
+    let mut file = case.file.clone();
+    file["expect"] = json!(expectations);
+    case.write("b.json", &file);
+    case.whitewater(&format!("run b.json {} --format json --trace none", case.seeds))
+}
+
+fn order_of_expectations_is_irrelevant(case: &Case) -> Check {
+    let mut expectations = Vec::from_iter(items(&case.file["expect"]));
+    if expectations.len() < 2 {
+        return Ok(());
+    }
+    expectations.reverse();
+    let reversed = run_with_expectations(case, expectations);
+    let verdict = |output: &Output| (output.exit, output.json()["result"]["runs"].clone(), failures(output));
+    require_equal!(verdict(&reversed), verdict(&case.campaign), "the order of the expectations matters");
+    Ok(())
+}
+
+fn expectation_hides_no_failure(case: &Case) -> Check {
+    let expectations = Vec::from_iter(items(&case.file["expect"]));
+    let all_failures = failures(&case.campaign);
+    for position in
+        (0..expectations.len()).filter(|position| expectations[*position].get("violates").is_none())
+    {
+        let mut others = expectations.clone();
+        others.remove(position);
+        let without = run_with_expectations(case, others);
+        // Some files choose their clients by what they expect, and then have other runs.
+        let has_other_clients =
+            case.file["seeds"] == "fixed" && expectations[position].get("sometimes").is_some();
+        for (name, runs) in failures(&without).into_iter().filter(|_| !has_other_clients) {
+            require_equal!(
+                (&name, all_failures.get(&name) >= Some(&runs)),
+                (&name, true),
+                "an expectation hides a failure"
+            );
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,236 @@
+//! Examples of what the commands must agree on, and of what an explanation must name.
+
+use crate::common::{cli_command, stderr, stdout, temp_dir_with, unwrapped};
+use serde_json::Value;
+use std::path::PathBuf;
+
+const CLIENT: &str = r#""clients": [{ "count": 1, "every": "50ms" }]"#;
+
+/// The leader hears nothing for three seconds. Seed 147 has a long outage.
+const DEAF_LEADER: &str = r#""run_for": "6s", "clients": [{ "count": 1, "every": "50ms" }], "measure": ["longest_outage"],
+    "system": { "whitewater": { "check_quorum": true } },
+    "timeline": [{ "at": "1s", "do": { "isolate": { "node": "leader", "one_way": "in" } }, "for": "3s" }]"#;
+
+/// A folder with the file `a.json`.
+struct Folder(PathBuf);
+
+impl Folder {
+    fn new(name: &str, fields: &str) -> Self {
+        let nodes = if fields.contains(r#""nodes""#) { "" } else { r#""nodes": 3,"# };
+        let text = format!(r#"{{ "version": 1, "name": "a", {nodes} {fields} }}"#);
+        Self(temp_dir_with(&format!("verdicts-{name}"), &[("a.json", &text)]))
+    }
+
+    /// Returns both streams, with their lines joined.
+    #[track_caller]
+    fn expect(&self, exit_code: i32, arguments: &str, parts: &[&str]) -> String {
+        let arguments = shlex::split(arguments).expect("the quotes match");
+        let output =
+            cli_command(&[]).args(&arguments).current_dir(&self.0).output().expect("the command starts");
+        let text = unwrapped(&(stdout(&output) + &stderr(&output)));
+        assert_eq!(output.status.code(), Some(exit_code), "{arguments:?}: {text}");
+        for part in parts {
+            assert!(text.contains(part), "{arguments:?} lacks `{part}`: {text}");
+        }
+        text
+    }
+
+    fn json(&self, arguments: &str) -> Value {
+        let output = cli_command(&[])
+            .args(shlex::split(arguments).expect("the quotes match"))
+            .current_dir(&self.0)
+            .output()
+            .expect("the command starts");
+        serde_json::from_slice(&output.stdout).expect("the output is JSON")
+    }
+}
+
+fn bound(what: &str, percent: u8, at_most: &str) -> String {
+    format!(r#"{{ "measured": {{ "what": "{what}", "percent": {percent}, "at_most": "{at_most}" }} }}"#)
+}
+
+#[test]
+fn replay_takes_a_scenario_and_a_seed() {
+    let folder = Folder::new("replay", r#""run_for": "1s", "variants": { "lossy": { "loss": 0.5 } }"#);
+    folder.expect(
+        1,
+        "replay leader-in-minority --seed 18 --bug votes-twice",
+        &["two leaders", "breaks §5.2"],
+    );
+    folder.expect(1, "replay leader-in-minority --seed 18 --bug votes-twice --stop early", &["voted twice"]);
+    folder.expect(0, "replay a.json --seed 3", &["PASS a seed 3", "1 run passed"]);
+    folder.expect(2, "replay a.json", &["replay a.json --seed N"]);
+}
+
+#[test]
+fn stall_that_leaves_out_one_result_drops_no_other() {
+    let (latency, downtime) = (bound("commit_latency", 50, "10s"), bound("downtime", 90, "10ms"));
+    let fields = format!(
+        r#""run_for": "2s", "settle_within": "10ms", {CLIENT}, "measure": ["downtime", "commit_latency"],
+        "timeline": [{{ "at": "1s", "do": {{ "crash": {{ "node": "all" }} }} }}],
+        "expect": [{{ "violates": "progress" }}, {{ "finally": "logs equal" }}, {latency}, {downtime}]"#
+    );
+    let parts = [
+        "expected downtime p90",
+        "not checked in 5 runs of a, which ended before it was due: `finally logs equal`",
+    ];
+    Folder::new("dropped", &fields).expect(3, "fuzz a.json --seeds 5", &parts);
+}
+
+#[test]
+fn expectations_are_listed_in_the_order_of_the_file() {
+    let fields = format!(
+        r#""run_for": "1s", {CLIENT}, "measure": ["downtime"],
+        "expect": [{}, {{ "always": "term < 50" }}, {{ "never": "term >= 50" }}]"#,
+        bound("downtime", 100, "1s")
+    );
+    let scenario = &Folder::new("order", &fields).json("run a.json --format json")["scenarios"][0];
+    for list in [&scenario["expectations"], &scenario["run"]["expected"]] {
+        let first_words =
+            list.as_array().unwrap().iter().map(|result| result["what"].as_str().unwrap().split(' ').next());
+        assert!(first_words.flatten().eq(["downtime", "always", "never"]), "{list}");
+    }
+}
+
+#[test]
+fn undecided_bound_is_named_in_every_format_and_a_missed_one_fails_again() {
+    let fields = format!(
+        r#""run_for": "3s", {CLIENT}, "measure": ["commit_latency"], "expect": [{}],
+        "chaos": [{{ "every": "1s", "pick": [{{ "do": {{ "crash": {{ "node": "all" }} }}, "for": "500ms" }}] }}]"#,
+        bound("commit_latency", 99, "50ms")
+    );
+    let folder = Folder::new("undecided", &fields);
+    for command in ["human", "json", "ndjson", "junit", "github", "csv", "markdown"]
+        .map(|format| format!("run --format {format}"))
+    {
+        folder.expect(0, &format!("{command} a.json --seeds 3"), &["not checked in a (needs 20 runs)"]);
+    }
+    folder.expect(0, "report a.json --seeds 3 -o -", &["not checked in a (needs 20 runs)"]);
+    folder.expect(0, "why a.json", &["judged only over many seeds"]);
+    folder.expect(3, "run a.json --seeds 20", &["worst is seed", "run a.json --seeds 1..20 FAILED"]);
+}
+
+#[test]
+fn stalls_and_missed_expectations_are_both_reported() {
+    let folder = Folder::new("both", r#""run_for": "2s", "expect": [{ "leader_within": "100ms" }]"#);
+    let command = "run a.json --bug votes-once-and-for-all --seeds 3..20";
+    folder.expect(
+        3,
+        command,
+        &["cluster did not make progress", "Not met in 18 runs (first seed 3): leader within"],
+    );
+    folder.expect(
+        3,
+        &format!("{command} --format junit"),
+        &["(progress)", "expectation not met: leader within"],
+    );
+    assert_eq!(
+        folder.json("why a.json --bug votes-once-and-for-all --seed 4 --format json")["property"],
+        "progress"
+    );
+}
+
+#[test]
+fn shard_leaves_a_percentile_to_merge_and_warns_of_random_seeds() {
+    let fields = format!(r#"{DEAF_LEADER}, "expect": [{}]"#, bound("longest_outage", 50, "1ms"));
+    let folder = Folder::new("shards", &fields);
+    for shard in [1, 2] {
+        let command = format!("fuzz a.json --seeds 5 --shard {shard}/2 --for 1h --report-dir s/{shard}");
+        folder.expect(0, &command, &["`merge` the shards"]);
+    }
+    folder.expect(3, "merge s", &["expectation over all seeds not met, 5 runs"]);
+    folder.expect(0, "fuzz a.json --seeds new --shard 1/500", &["`merge` will refuse the shards"]);
+}
+
+#[test]
+fn run_beyond_a_bound_on_the_max_fails_and_is_explained() {
+    let fields = format!(r#"{DEAF_LEADER}, "expect": [{}]"#, bound("longest_outage", 100, "1500ms"));
+    let folder = Folder::new("max", &fields);
+    folder.expect(
+        3,
+        "fuzz a.json --seeds 145..149",
+        &["4 runs passed, 1 failed", "replay reports/failures/"],
+    );
+    folder.expect(3, "run a.json --seeds 145..149 --format junit", &["1 of 5 runs"]);
+    folder.expect(
+        3,
+        "why a.json --seed 147",
+        &["waiting for an election timeout", "in 5 failed elections", "n1 becomes candidate"],
+    );
+}
+
+#[test]
+fn eventually_ignores_an_unrelated_node_and_the_recovery_checks_own_doing() {
+    let fields = format!(
+        r#""nodes": 5, "run_for": "3s", {CLIENT}, "expect": [{{ "eventually": "leader == n1" }}],
+        "timeline": [{{ "at": "0s", "do": {{ "timeout": {{ "node": "n1" }} }} }},
+            {{ "at": "1s", "do": {{ "isolate": {{ "node": "n4" }} }} }}, {{ "at": "1s", "do": {{ "crash": {{ "node": "n5" }} }} }}]"#
+    );
+    Folder::new("unrelated", &fields).expect(0, "run a.json --seeds 10", &[]);
+    for condition in ["commit >= 2", "crashes"] {
+        let fields = format!(r#""run_for": "1s", "expect": [{{ "eventually": "{condition}" }}]"#);
+        Folder::new("own-doing", &fields).expect(
+            3,
+            "run a.json",
+            &["only after the recovery check's own writes or crashes"],
+        );
+    }
+}
+
+#[test]
+fn failed_variant_is_never_the_best() {
+    let command = "run leader-in-minority --vary nodes=3,5 --seeds 20 --format json";
+    let variants = &Folder::new("best", r#""run_for": "1s""#).json(command)["comparison"]["variants"];
+    assert!(
+        variants[0].to_string().contains("FAIL") && !variants[0].to_string().contains(r#""best":true"#),
+        "{variants}"
+    );
+}
+
+#[test]
+fn gaps_between_requests_that_succeed_are_no_downtime() {
+    let fields = r#""preset": "etcd", "run_for": "12s", "measure": ["downtime", "longest_outage"],
+        "clients": [{ "count": 1, "every": "200ms", "reads": 0, "timeout": "5s", "node": "n2" }],
+        "timeline": [{ "at": "0s", "do": { "timeout": { "node": "n1" } } }, { "at": "5s", "do": { "kill": { "node": "n1" } } }]"#;
+    Folder::new("gaps", fields).expect(0, "run a.json", &["1 in all"]);
+}
+
+#[test]
+fn debugger_shows_the_state_of_a_step_that_waits_for_its_disk() {
+    let fields = r#""run_for": "1s", "network": { "latency": "1ms" }, "timeline": [
+        { "at": "0s", "do": { "timeout": { "node": "n1" } } }, { "at": "20ms", "do": { "isolate": { "node": "n1" } }, "for": "55ms" },
+        { "at": "21ms", "do": { "request": { "node": "n1" } } }, { "at": "25ms", "do": { "timeout": { "node": "n3" } } }]"#;
+    let command = "replay a.json --bug commits-past-new-entries --exec 'g violation; p'";
+    Folder::new("mid-step", fields).expect(1, command, &["n1 follower term 2 commit 2 applied 2"]);
+}
+
+#[test]
+fn commit_without_any_ack_is_blamed_after_a_pre_vote() {
+    let fields =
+        r#""preset": "etcd", "run_for": "5s", "clients": [{ "count": 2, "every": "50ms", "reads": 0 }]"#;
+    Folder::new("no-ack", fields).expect(
+        1,
+        "why a.json --bug half-is-a-majority-of-copies",
+        &["breaks §5.3"],
+    );
+}
+
+#[test]
+#[ignore = "slow"]
+fn regressions_after_a_failed_test_get_no_advice_on_folders() {
+    let folder = Folder::new("regressions", r#""run_for": "1s""#);
+    folder.expect(1, "test --bug forgets-vote --fail-fast", &[]);
+    assert!(!folder.expect(0, "test --regressions", &[]).contains("another campaign"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn failure_late_in_a_long_run_is_saved_and_explained_from_a_window() {
+    let fields = r#""run_for": "3h", "clients": [{ "count": 10, "every": "1s", "reads": 0.8, "keys": 1 }],
+        "timeline": [{ "at": "2h", "do": { "isolate": { "node": "leader" } }, "for": "30s" }]"#;
+    let folder = Folder::new("late", fields);
+    let parts = ["only the time from here", "a partition", "breaks"];
+    folder.expect(1, "why a.json --bug reads-locally", &parts);
+    folder.expect(1, "fuzz a.json --bug reads-locally --seeds 1 --no-shrink", &["reports/failures/"]);
+    folder.expect(1, "replay --trace none", &["Reproduced: linearizability"]);
+}
