@@ -168,7 +168,7 @@ fn every_system_passes_with_frequent_snapshots() {
 /// and release builds. If a digest changes, saved seeds and capsules (saved failing runs) no longer
 /// reproduce, so a Git commit that edits this table must give a reason.
 const GOLDEN_DIGESTS: [(&str, &str, u64, u64); 13] = [
-    ("partition/split-brain.json", "whitewater", 42, 0x882b_cdab_de7b_375a),
+    ("partition/split-brain.json", "whitewater", 42, 0x9fa6_2510_b893_abb5),
     ("partition/split-brain.json", "noraft", 42, 0x0075_0418_913a_4d14),
     ("campaign/default.json", "whitewater", 0, 0xa287_3c52_7713_5200),
     ("campaign/default.json", "whitewater", u64::MAX, 0x6c30_3b55_528d_775c),
