@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_scenario::internal::{
-    MeasureName, Measurements, RunMeasure, RunValue, Statistic, VARIANT_PATH,
+    MeasureName, Measurements, Quantity, RunMeasure, RunValue, Statistic, VARIANT_PATH,
 };
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_sim::verdict::Verdict;
@@ -239,6 +239,9 @@ fn compare_column(rows: &[Row<'_>], column: Column) -> Vec<Cell> {
         Vec::from_iter(pairs.filter_map(|(value, other_value)| Some(sign * (value? - other_value?))))
     };
     let is_best = |row: &Row<'_>| {
+        if row.status == ScenarioStatus::Unmet && column.has_noise() {
+            return Some(false);
+        }
         let (cost, &(_, best_row)) = cost(row).zip(best)?;
         let resolution = if column.percent.is_some() { PERCENTILE_RESOLUTION * cost.abs() } else { 0.0 };
         // The best row may be so noisy that only another one shows this row to be worse.
@@ -248,10 +251,17 @@ fn compare_column(rows: &[Row<'_>], column: Column) -> Vec<Cell> {
         });
         (differences(row, best_row).len() >= noise::MIN_GROUPS).then_some(!is_worse)
     };
+    let margin = |row: &Row<'_>| {
+        let values = Vec::from_iter(row.group_values(column).flatten());
+        if column.measure.quantity() == Quantity::Count {
+            noise::margin_of_count(&values, row.variant.summary.totals.runs)
+        } else {
+            noise::margin(&values)
+        }
+    };
     let cell = |row: &Row<'_>| Cell {
         value: row.value(column),
-        margin: noise::margin(&Vec::from_iter(row.group_values(column).flatten()))
-            .filter(|_| column.has_noise()),
+        margin: margin(row).filter(|_| column.has_noise()),
         is_best: is_best(row),
     };
     rows.iter().map(cell).collect()

@@ -12,19 +12,23 @@ pub(super) const MIN_GROUPS: usize = 5;
 /// The chance that noise alone exceeds a margin, or makes any variant of a column look worse than another.
 const ERROR_RATE: f64 = 0.05;
 
-/// A margin needs this many groups. With fewer, a skewed measure such as downtime misses its margin too often.
+/// The number of groups into which the seeds are dealt.
 pub(super) const GROUP_COUNT: usize = 20;
 
-/// A margin also needs this many groups whose value is not the most common one. This is the usual condition for a
-/// proportion: with fewer outages, the spread of the groups is itself mostly chance.
-const MIN_VARYING_GROUPS: usize = 10;
-
-/// Half the width of the 95% confidence interval of the mean of `values`, if they are enough to estimate it.
+/// Half the width of the 95% confidence interval of the mean of `values`, if they are enough to estimate it. With only a
+/// few outages, the spread of the groups is itself mostly chance.
 pub(super) fn margin(values: &[f64]) -> Option<f64> {
-    let mode_count =
-        values.iter().map(|value| values.iter().filter(|other| *other == value).count()).max()?;
-    (values.len() >= GROUP_COUNT && values.len() - mode_count >= MIN_VARYING_GROUPS)
-        .then(|| critical_t(ERROR_RATE, values.len() - 1) * standard_error(values))
+    (values.iter().filter(|value| **value != 0.0).count() >= MIN_GROUPS).then(|| t_margin(values))
+}
+
+/// Like [`margin`], for the number of events in each of `runs` runs. An event that no run shows may still happen in 3 of
+/// that many (the rule of three), so a few events are enough.
+pub(super) fn margin_of_count(values: &[f64], runs: u64) -> Option<f64> {
+    (values.len() >= MIN_GROUPS).then(|| t_margin(values).max(3.0 / runs as f64))
+}
+
+fn t_margin(values: &[f64]) -> f64 {
+    critical_t(ERROR_RATE, values.len() - 1) * standard_error(values)
 }
 
 /// Returns true if the mean of the paired `differences` is above zero by more than noise. The best of several

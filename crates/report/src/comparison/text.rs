@@ -151,7 +151,7 @@ impl Comparison<'_> {
     /// Says what the table shows about downtime, and what it leaves out.
     pub(super) fn notes(&self) -> Vec<(Style, String)> {
         let mut notes = Vec::from_iter(self.conclusion().map(|text| (Style::Plain, text)));
-        if self.rows.iter().flat_map(|row| &row.cells).any(|cell| cell.is_best.is_some()) {
+        if self.rows.iter().flat_map(|row| &row.cells).any(|cell| cell.is_best == Some(true)) {
             notes.push((
                 Style::Dim,
                 "* best in its column, or within the noise of the best (95% confidence)".to_owned(),
@@ -162,10 +162,7 @@ impl Comparison<'_> {
             .iter()
             .any(|row| row.cells[0].value.is_some_and(|value| value > 0.0) && row.cells[0].margin.is_none())
         {
-            notes.push((
-                Style::Dim,
-                "A margin needs at least 20 seeds, and more than ten different downtimes.".to_owned(),
-            ));
+            notes.push((Style::Dim, "A margin needs at least five seeds with downtime.".to_owned()));
         }
         let settings = Vec::from_iter(
             self.rows
@@ -227,7 +224,10 @@ impl Comparison<'_> {
             ));
         }
         let ranked = Vec::from_iter(
-            self.rows.iter().filter_map(|row| Some((row.cells[0], row.cells[0].is_best?, &row.name))),
+            self.rows
+                .iter()
+                .filter(|row| row.is_comparable())
+                .filter_map(|row| Some((row.cells[0], row.cells[0].is_best?, &row.name))),
         );
         let (_, _, lowest) =
             ranked.iter().min_by(|a, b| a.0.value.partial_cmp(&b.0.value).expect("values are finite"))?;
