@@ -26,3 +26,4 @@ pub fn format_time(time: Nanos) -> String {
 pub fn component_line(results: &ComponentResults) -> String {
     crate::documents::campaign_lines::component_line(results)
 }
+pub use crate::sections::unchecked::unchecked_in_run;

@@ -10,7 +10,7 @@ use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::{Record, RecordKind};
 
-const NANOS_PER_MILLI: Nanos = 1_000_000;
+pub(super) const NANOS_PER_MILLI: Nanos = 1_000_000;
 
 /// Joins items to a list such as `n1, n2 and n3`. Returns `none` for an empty list.
 pub(super) fn join_list<T: Display>(items: impl IntoIterator<Item = T>) -> String {

@@ -39,6 +39,13 @@ impl Explainer<'_> {
                 self.explain_unmet_expectations();
             }
             None if verdict.stalled.is_some() => self.explain_stall(),
+            // The check went on after its excuse, so the final state is not the one in which the expectation was missed.
+            None if verdict.outcome() == Outcome::Unmet
+                && verdict.settling == RecoveryOutcome::Impossible
+                && self.last_recovery_check_crash().is_some() =>
+            {
+                self.explain_unmet_expectations();
+            }
             None if verdict.outcome() == Outcome::Unmet => {
                 if verdict.settling != RecoveryOutcome::Settled {
                     self.explain_stall();

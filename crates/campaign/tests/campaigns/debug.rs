@@ -67,7 +67,8 @@ fn expected_stop_states(plan: &Plan) -> (Vec<ClusterStateAtStop>, u64) {
     let break_condition =
         Predicate::parse("count(leaders) > 0 and commit > 3", &[]).expect("it is a predicate");
     let observer = move |cluster: &dyn ClusterState| {
-        let observations = (0..cluster.nodes()).map(|node_id| cluster.look(NodeId(node_id))).collect();
+        let observations =
+            (0..cluster.nodes()).map(|node_id| cluster.look_mid_step(NodeId(node_id))).collect();
         let state = ClusterStateAtStop {
             step: cluster.step(),
             time: cluster.time(),

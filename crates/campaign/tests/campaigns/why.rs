@@ -512,7 +512,7 @@ fn long_leaderless_run_is_explained() {
 /// Recording a failing run of 20 simulated minutes takes a gigabyte of memory, so a campaign does not
 /// record and explain such a run automatically.
 #[test]
-fn campaign_skips_automatic_explanation_of_very_long_run() {
+fn campaign_explains_a_very_long_run_from_a_window() {
     let long_scenario = parse_scenario(
         r#"{ "version": 1, "name": "long", "about": "More is asked than can be.", "nodes": 5, "seed": 1,
              "run_for": "20m", "clients": [{ "count": 5, "every": "10ms" }],
@@ -525,9 +525,8 @@ fn campaign_skips_automatic_explanation_of_very_long_run() {
     let summaries = run(&[batch], &options, &AtomicBool::new(false), &mut |_| {});
     let explanation_text = render_lines(&summaries[0].stories[&1]);
     assert!(
-        explanation_text.len() == 1
-            && explanation_text[0].contains(" events")
-            && explanation_text[0].contains("why`"),
+        explanation_text[0].contains("only the time from here to")
+            && explanation_text[1].contains("is leader of term 1"),
         "{explanation_text:#?}"
     );
 }

@@ -83,6 +83,17 @@ const EXPLANATION_CASES: &[ExplanationCase] = &[
             { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
             { "at": "100ms", "do": { "isolate": { "node": "n1", "one_way": "in" } }, "standing": true } ],
             "expect": [{ "committed_at_least": 1000 }]"#,
+        required_phrases: &["a partition blocks all messages to n1", "n1 is leader of term 1"],
+        forbidden_phrases: &[" breaks ", "term 2"],
+    },
+    ExplanationCase {
+        name: "a leader hears nobody for good, and cannot be replaced",
+        bug: None,
+        schedule_json: r#""nodes": 3, "run_for": "1s", "timeline": [
+            { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
+            { "at": "100ms", "do": { "isolate": { "node": "n1", "one_way": "in" } }, "standing": true },
+            { "at": "200ms", "do": { "crash": { "node": "n3" } }, "standing": true } ],
+            "expect": [{ "committed_at_least": 1000 }]"#,
         required_phrases: &["a partition blocks messages to n1 from n2 and n3", "and it last acked index 2"],
         forbidden_phrases: &[" breaks "],
     },

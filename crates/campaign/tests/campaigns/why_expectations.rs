@@ -2,7 +2,8 @@
 //! that the final recovery (liveness) check injects.
 
 use crate::why::{assert_consistent_with_trace, parse_scenario, render_lines};
-use whitewater_campaign::internal::explain_single_run;
+use whitewater_campaign::why::run_and_explain_plan;
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Outcome;
 use whitewater_systems::SYSTEMS;
@@ -25,9 +26,10 @@ fn explain_if_unmet(system: &str, timeline: &str, expectation: &str, seed: u64) 
              "timeline": [{timeline}], "expect": [{expectation}] }}"#
     ));
     let system_entry = SYSTEMS.iter().find(|system_entry| system_entry.name == system).expect("it is listed");
+    // With a fixed seed, this one run must meet every expectation.
+    let plan = Plan { free: false, ..scenario.plan(seed) };
     let (verdict, explanation) =
-        explain_single_run((system_entry.runner)().as_mut(), scenario.plan(seed), &Settings::default(), true)
-            .expect("it runs");
+        run_and_explain_plan((system_entry.runner)().as_mut(), plan, &Settings::default()).expect("it runs");
     assert_consistent_with_trace(expectation, &verdict, &explanation);
     (verdict.outcome() == Outcome::Unmet).then(|| render_lines(&explanation).join("\n"))
 }
@@ -115,7 +117,7 @@ fn explanation_reports_follower_that_falls_behind_under_load() {
              "expect": [{ "measured": { "what": "commit_latency", "percent": 100, "at_most": "200ms" } }] }"#,
     );
     let (_, explanation) =
-        explain_single_run((SYSTEMS[0].runner)().as_mut(), scenario.plan(1), &Settings::default(), false)
+        run_and_explain_plan((SYSTEMS[0].runner)().as_mut(), scenario.plan(1), &Settings::default())
             .expect("it runs");
     let text = render_lines(&explanation).join("\n");
     assert!(

@@ -4,11 +4,11 @@ use crate::args::choices::ColorMode;
 use crate::args::{ExportArgs, ExportFormat, GlobalArgs};
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::Output;
+use crate::output::{Output, eprint};
 use crate::replay::recorded_run::record_run;
-use whitewater_report::events;
 use whitewater_report::export::{chrome, mermaid, svg};
-use whitewater_report::internal::RunOutput;
+use whitewater_report::internal::{RunOutput, unchecked_in_run};
+use whitewater_report::{events, exemptions};
 use whitewater_systems::SystemEntry;
 
 /// Runs the `whitewater export` subcommand.
@@ -36,5 +36,12 @@ pub(crate) fn export(
         ExportFormat::Mermaid => output.write_text(&mermaid::diagram(&view)),
     }
     output.finish()?;
+    // These formats have no place for what the run has left unchecked.
+    if !global_args.quiet {
+        let exemptions = exemptions::notes(view.subject.scenario.exemptions());
+        for note in exemptions.into_iter().chain(unchecked_in_run(view.subject, view.verdict)) {
+            eprint(format_args!("note: {note}"));
+        }
+    }
     Ok(exit)
 }

@@ -234,3 +234,39 @@ fn failure_late_in_a_long_run_is_saved_and_explained_from_a_window() {
     folder.expect(1, "fuzz a.json --bug reads-locally --seeds 1 --no-shrink", &["reports/failures/"]);
     folder.expect(1, "replay --trace none", &["Reproduced: linearizability"]);
 }
+
+const WRITERS: &str = r#""run_for": "3s", "clients": [{ "count": 2, "every": "50ms", "reads": 0 }]"#;
+
+#[test]
+fn outage_names_the_fault_and_what_it_blocked() {
+    for (number, (time, fault, cause)) in [
+        ("1s", r#""isolate": { "node": "leader", "one_way": "in" }"#, "with a leader that gets no replies"),
+        ("0s", r#""stall_disk": { "node": "all" }"#, "without a quorum"),
+        ("1s", r#""drop": { "kind": "append_entries_reply" }"#, "the scenario drops AppendEntries"),
+        ("0s", r#""straggle": { "kind": "request_vote", "takes": "2s" }"#, "the scenario delays RequestVote"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let fields = format!(
+            r#"{WRITERS}, "timeline": [{{ "at": "{time}", "do": {{ {fault} }}, "for": "1500ms" }}],
+            "measure": ["downtime"], "expect": [{{ "measured": {{ "what": "downtime", "at_most": "10ms" }} }}]"#
+        );
+        Folder::new(&format!("outage-{number}"), &fields).expect(3, "why a.json --seed 1", &[cause]);
+    }
+}
+
+#[test]
+fn passing_run_names_its_gaps_in_every_command() {
+    let fields = format!(
+        r#"{WRITERS}, "timeline": [{{ "at": "200ms", "do": {{ "crash": {{ "node": "majority" }} }} }}],
+        "expect": [{{ "committed_at_least": 50 }}, {{ "finally": "term > 0" }}]"#
+    );
+    let case = Folder::new("named-gaps", &fields);
+    case.expect(0, "run a.json", &["before the recovery check"]);
+    let stall = r#"a.json --seed 1 --bug waits-for-everybody --waive progress --set 'timeline[0].do.crash.node=n1'
+        --set 'timeline[0].standing=true' --set 'expect[0].committed_at_least=0'"#;
+    for command in ["why", "export ndjson -o a.ndjson"] {
+        case.expect(0, &format!("{command} {stall}"), &["progress", "before it was due: `finally term > 0`"]);
+    }
+}

@@ -18,6 +18,7 @@ use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId};
 use whitewater_sim::internal::unexpected_stall;
+use whitewater_sim::verdict::Outcome;
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
 #[doc(hidden)]
@@ -79,10 +80,12 @@ impl ExplainedRun<'_> {
         let mut output = system_line(self.subject);
         let seed_caption = scenario_seed_caption(&self.subject.scenario, self.verdict.seed, self.story);
         output.append(explanation_with_caption(self.verdict, self.story, seed_caption));
-        if run_passed(self.verdict) {
+        if self.verdict.outcome() == Outcome::Held {
             for note in unchecked_in_run(self.subject, self.verdict) {
                 output.add(Style::Notice, "note: ").plain(note).end_line();
             }
+        }
+        if run_passed(self.verdict) {
             return output;
         }
         output.append(replay_line(&self.subject.reproduce_command(self.verdict.seed)));

@@ -6,7 +6,8 @@ use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, claim_key};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
 /// One note for each check that was skipped, and for each expectation that this run does not decide.
-pub(crate) fn unchecked_in_run(subject: &Subject, verdict: &Verdict) -> Vec<String> {
+#[must_use]
+pub fn unchecked_in_run(subject: &Subject, verdict: &Verdict) -> Vec<String> {
     let is_skipped_check = |result: &&ExpectationResult| {
         matches!(result.kind(), ExpectationKind::RecoverySkipped | ExpectationKind::ProbeOmitted)
     };
@@ -18,6 +19,12 @@ pub(crate) fn unchecked_in_run(subject: &Subject, verdict: &Verdict) -> Vec<Stri
         notes.push(format!("not met in this run, and judged only over many seeds: {}", undecided.join(", ")));
     }
     if verdict.outcome() == Outcome::Held {
+        notes.extend(verdict.failures().next().map(|failure| {
+            format!(
+                "the run passes, because its failure ({}) is expected or accepted",
+                failure.property.name()
+            )
+        }));
         let plan = subject.scenario.plan(verdict.seed);
         let is_missing = |key: &String| verdict.expected.iter().all(|result| result.what != *key);
         let missing_keys = claims_of(&plan).map(|claim| claim_key(&claim)).filter(is_missing);

@@ -149,7 +149,8 @@ pub(crate) struct ScenarioFile {
     #[schemars(extend("examples" = [{"plain": {}, "pre-vote": {"pre_vote": true}}]))]
     pub(crate) variants: BTreeMap<String, BTreeMap<String, serde_json::Value>>,
     /// How many runs it takes for a missed `sometimes` or `measured` to fail the scenario. With fewer, it is
-    /// reported as not checked. Ignored for a fixed seed. Default: 20 with `chaos`; otherwise 2 for
+    /// reported as not checked. Ignored for a fixed seed, and for a bound on the max or the min.
+    /// Default: 20 with `chaos`; otherwise 2 for
     /// `sometimes` and 1 for `measured`.
     #[schemars(extend("minimum" = 1, "maximum" = 1_000_000))]
     pub(crate) min_runs: Option<u64>,

@@ -91,7 +91,7 @@ pub(crate) struct Recovery {
     /// How the recovery phase ended. `None` while the phase is in progress.
     outcome: Option<RecoveryOutcome>,
     /// Why the first excused stage could not pass.
-    excuse: Option<String>,
+    pub(crate) excuse: Option<String>,
     /// Whether the stage has not been compared with the cluster's state yet.
     is_stage_new: bool,
     passive_stages: PassiveStageState,

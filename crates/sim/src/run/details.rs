@@ -25,4 +25,6 @@ pub struct RunDetails {
     pub overridden_options: Vec<(String, u64)>,
     /// When a `never` or `always` expectation was first missed.
     pub first_miss: Option<Nanos>,
+    /// Why the first excused stage of the recovery check could not pass, even if a later stage has stalled.
+    pub excuse: Option<String>,
 }

@@ -481,6 +481,7 @@ impl<S: System> Simulation<S> {
             Err(payload) if payload.is::<ForgottenHistory>() => resume_unwind(payload),
             Err(panic_payload) => Ending::Panicked(world.panic_to_violation(panic_payload)),
         };
+        let excuse = driver.recovery.as_ref().and_then(|recovery| recovery.excuse.clone());
         let recovery =
             driver.recovery.map_or(RecoveryReport::NOT_REACHED, |recovery| recovery.report(&world.view()));
         let (verdict, causes) = build_verdict(&mut world, &ending, &recovery, settings, exemptions);
@@ -505,6 +506,7 @@ impl<S: System> Simulation<S> {
             },
             overridden_options,
             first_miss: world.expectation_watcher.first_miss(),
+            excuse,
         };
         self.reusable_buffers = Some((world.environment, world.payloads));
         Ok(verdict)

@@ -43,7 +43,10 @@ impl<S: System> World<S> {
         assert!(self.recovery.is_none(), "the faults end only once");
         self.nemesis.stop();
         self.delivery_times = DeliveryTimes::new_enabled(self.plan.nodes);
-        self.recovery = Some(RecoveryPhase::default());
+        self.recovery = Some(RecoveryPhase {
+            earlier_commits: self.environment.counters.commits,
+            ..RecoveryPhase::default()
+        });
         self.environment.network.stop_random_faults();
         // The check needs clients that can reach whichever nodes it keeps up.
         self.environment.client_routes.clear();

@@ -173,10 +173,16 @@ impl<S: System> World<S> {
                     .started_at
                     .map_or(0, |time| self.environment.checks.count_commands_not_invoked_before(time));
                 let commits = counters.commits.saturating_sub(later_commits);
+                let in_time = self.recovery.map_or(commits, |recovery| recovery.earlier_commits);
+                let measured = if in_time < *min_commits && commits >= *min_commits {
+                    format!("{commits}, but only {in_time} before the recovery check")
+                } else {
+                    commits.to_string()
+                };
                 make_result(
                     commits >= *min_commits,
                     ExpectationKind::CommittedAtLeast(&min_commits.to_string()),
-                    commits.to_string(),
+                    measured,
                 )
             }
             &Expect::Measured { measure, percent, bound } => {

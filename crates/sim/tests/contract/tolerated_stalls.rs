@@ -7,7 +7,7 @@
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Entry, Index, NodeId};
-use whitewater_scenario::plan::{Expect, SystemConfig};
+use whitewater_scenario::plan::SystemConfig;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::contract_types::HardState;
 use whitewater_sim::effects::Effects;
@@ -142,8 +142,8 @@ impl Observe for BuggyNode {
 }
 
 /// Runs three nodes with the given system options, and injects `faults` at 300 ms. Every fault except a
-/// disk wipe stays in effect while the simulator waits for the cluster to recover.
-fn run_buggy_system(options: &[(&str, u64)], faults: &[&str]) -> Verdict {
+/// disk wipe stays in effect while the simulator waits for the cluster to recover. Also returns the first excuse.
+fn run_buggy_system(options: &[(&str, u64)], faults: &[&str]) -> (Verdict, Option<String>) {
     let timeline_entry_json = |fault: &&str| {
         format!(r#"{{ "at": "300ms", "do": {{ {fault} }}, "standing": {} }},"#, !fault.contains("wipe"))
     };
@@ -159,15 +159,14 @@ fn run_buggy_system(options: &[(&str, u64)], faults: &[&str]) -> Verdict {
     plan.system
         .options
         .extend([("members", 3)].iter().chain(options).map(|(name, value)| ((*name).to_owned(), *value)));
-    plan.expect.extend(options.contains(&ENDS_AT_EXCUSE).then_some(Expect::CommittedAtLeast(1000)));
-    Simulation::<BuggySystem>::new()
-        .run(plan, &Settings { checks: false, ..Settings::default() })
-        .expect("the plan is supported")
+    let mut simulation = Simulation::<BuggySystem>::new();
+    let verdict = simulation.run(plan, &Settings { checks: false, ..Settings::default() });
+    (verdict.expect("the plan is supported"), simulation.take_details().excuse)
 }
 
 #[track_caller]
 fn assert_stalls(options: &[(&str, u64)], faults: &[&str], expected_reason: &str) {
-    let verdict = run_buggy_system(options, faults);
+    let (verdict, _) = run_buggy_system(options, faults);
     assert_eq!(
         (verdict.settling, verdict.outcome(), verdict.liveness_skip_reason()),
         (RecoveryOutcome::Stalled, Outcome::Unmet, None)
@@ -178,7 +177,7 @@ fn assert_stalls(options: &[(&str, u64)], faults: &[&str], expected_reason: &str
 
 #[track_caller]
 fn assert_stall_tolerated(options: &[(&str, u64)], faults: &[&str], expected_reason: &str) {
-    let verdict = run_buggy_system(options, faults);
+    let (verdict, _) = run_buggy_system(options, faults);
     assert_eq!(verdict.settling, RecoveryOutcome::Impossible, "{:?}", verdict.expected);
     assert!(
         verdict.liveness_skip_reason().unwrap_or_default().contains(expected_reason),
@@ -193,8 +192,18 @@ fn assert_stalls_only_in_failover(options: &[(&str, u64)], faults: &[&str]) {
     assert_stalls(options, faults, "there is no leader");
 }
 
-/// An unmet expectation ends the check at its first excuse.
-const ENDS_AT_EXCUSE: (&str, u64) = ("ends_at_excuse", 1);
+#[track_caller]
+fn assert_first_excuse(options: &[(&str, u64)], faults: &[&str], expected_reason: &str) {
+    let (_, excuse) = run_buggy_system(options, faults);
+    assert!(excuse.as_ref().is_some_and(|reason| reason.contains(expected_reason)), "{excuse:?}");
+}
+
+#[track_caller]
+fn assert_stalls_without_excuse(options: &[(&str, u64)], faults: &[&str], expected_reason: &str) {
+    assert_stalls(options, faults, expected_reason);
+    assert_eq!(run_buggy_system(options, faults).1, None);
+}
+
 const NEVER_LEADS: (&str, u64) = ("never_leads", 1);
 const NEVER_ANSWERS: (&str, u64) = ("never_answers", 1);
 const CRASH_N3: &str = r#""crash": { "node": "n3" }"#;
@@ -229,7 +238,7 @@ fn node_that_halts_without_an_injected_fault_fails_liveness() {
         "{n1, n2} halted without an injected fault",
     );
     assert_stalls(&[("halts", 0b100)], &[], "but n3 did not catch up, and n3 halted");
-    assert_eq!(run_buggy_system(&[], &[CRASH_N3]).settling, RecoveryOutcome::Settled);
+    assert_eq!(run_buggy_system(&[], &[CRASH_N3]).0.settling, RecoveryOutcome::Settled);
 }
 
 #[test]
@@ -262,18 +271,14 @@ fn stall_under_dropped_vote_requests_is_tolerated_only_without_a_leader() {
 fn stall_under_a_faulty_leader_is_tolerated_only_if_its_heartbeats_arrive() {
     let stall_leader_disk = [r#""stall_disk": { "node": "n1" }"#];
     assert_stalls_only_in_failover(&[NEVER_ANSWERS], &stall_leader_disk);
-    assert_stall_tolerated(
-        &[NEVER_ANSWERS, ENDS_AT_EXCUSE],
+    assert_first_excuse(&[NEVER_ANSWERS], &stall_leader_disk, "leader n1 has a stalled disk");
+    assert_first_excuse(
+        &[NEVER_ANSWERS, ("skips", 0b100)],
         &stall_leader_disk,
         "leader n1 has a stalled disk",
     );
-    assert_stall_tolerated(
-        &[NEVER_ANSWERS, ENDS_AT_EXCUSE, ("skips", 0b100)],
-        &stall_leader_disk,
-        "leader n1 has a stalled disk",
-    );
-    assert_stalls(
-        &[NEVER_ANSWERS, ENDS_AT_EXCUSE, ("skips", 0b110)],
+    assert_stalls_without_excuse(
+        &[NEVER_ANSWERS, ("skips", 0b110)],
         &stall_leader_disk,
         "although {n2, n3} are up",
     );
@@ -284,13 +289,9 @@ fn stall_under_a_faulty_leader_is_tolerated_only_if_its_heartbeats_arrive() {
 fn stall_with_an_unreachable_leader_is_tolerated_only_without_check_quorum() {
     let inbound_cut = [r#""isolate": { "node": "n1", "one_way": "in" }"#];
     assert_stalls_only_in_failover(&[NEVER_ANSWERS], &inbound_cut);
-    assert_stall_tolerated(
-        &[NEVER_ANSWERS, ENDS_AT_EXCUSE],
-        &inbound_cut,
-        "messages from n2 to n1 are blocked",
-    );
-    assert_stalls(
-        &[NEVER_ANSWERS, ENDS_AT_EXCUSE, ("check_quorum", 1)],
+    assert_first_excuse(&[NEVER_ANSWERS], &inbound_cut, "messages from n2 to n1 are blocked");
+    assert_stalls_without_excuse(
+        &[NEVER_ANSWERS, ("check_quorum", 1)],
         &inbound_cut,
         "although {n2, n3} are up",
     );
@@ -299,9 +300,9 @@ fn stall_with_an_unreachable_leader_is_tolerated_only_without_check_quorum() {
 #[test]
 fn follower_that_ignores_a_candidate_for_an_unreachable_leader_fails_liveness() {
     let inbound_cut = [r#""isolate": { "node": "n1", "one_way": "in" }"#];
-    let options = [NEVER_ANSWERS, ENDS_AT_EXCUSE, ("claims", 0b111), ("term_of_n2", 3), ("campaigns", 1)];
-    assert_stall_tolerated(&options[..4], &inbound_cut, "its heartbeats keep the others");
-    assert_stalls(&options, &inbound_cut, "ignore");
+    let options = [NEVER_ANSWERS, ("claims", 0b111), ("term_of_n2", 3), ("campaigns", 1)];
+    assert_first_excuse(&options[..3], &inbound_cut, "its heartbeats keep the others");
+    assert_stalls_without_excuse(&options, &inbound_cut, "ignore");
 }
 
 #[test]
@@ -320,7 +321,7 @@ fn wiped_node_must_catch_up_if_the_system_supports_wipe_recovery() {
     let wipe_n3 = [r#""wipe": { "node": "n3" }"#];
     // The wipe does not excuse n2, which this system loses once its leader has restarted.
     assert_stalls(&[("abandons", 0b100)], &wipe_n3, "but {n2, n3} did not catch up,");
-    assert_stall_tolerated(&[("abandons", 0b100), ENDS_AT_EXCUSE], &wipe_n3, "a wipe erased the log of n3");
+    assert_first_excuse(&[("abandons", 0b100)], &wipe_n3, "a wipe erased the log of n3");
     assert_stalls(&[("abandons", 0b100), ("recover_wiped", 1)], &wipe_n3, "but n3 did not catch up,");
 }
 

@@ -7,7 +7,11 @@ use crate::runner::summary::{ExpectationCounts, QuantileBound, Summary};
 use whitewater_scenario::internal::{Claim, MeasureBound, ScenarioExt};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::{ExpectationKind, claim_key};
-use whitewater_sim::verdict::Verdict;
+use whitewater_sim::verdict::{ExpectationResult, Verdict};
+
+fn is_declared(key: &str) -> bool {
+    ExpectationKind::from_key(key).is_declared()
+}
 
 impl ExpectationCounts {
     fn none(over_seeds: bool) -> Self {
@@ -59,7 +63,12 @@ impl Summary {
     }
 
     pub(super) fn count_results(&mut self, verdict: &Verdict) {
-        self.add_counts(verdict.expected.iter().enumerate().map(|(position, result)| {
+        // A stall has one result for each of its facts.
+        let is_counted = |(position, result): &(usize, &ExpectationResult)| {
+            is_declared(&result.what)
+                || verdict.expected[..*position].iter().all(|earlier| earlier.what != result.what)
+        };
+        self.add_counts(verdict.expected.iter().enumerate().filter(is_counted).map(|(position, result)| {
             let none = ExpectationCounts::none(result.over_seeds);
             let counts = match result.held {
                 true => ExpectationCounts { met: 1, first_met: Some(verdict.seed), ..none },
@@ -76,30 +85,30 @@ impl Summary {
             // A scenario may have equal expectations, and bounds that differ only beyond the digits of their keys.
             let repeats = earlier_keys.iter().filter(|earlier| **earlier == key).count();
             earlier_keys.push(key);
-            match self.expectations.iter_mut().filter(|((_, other), _)| other == key).take(repeats + 1).last()
-            {
-                Some((_, existing))
-                    if existing.over_seeds || ExpectationKind::from_key(key).is_declared() =>
-                {
-                    existing.merge(&counts)
-                }
-                // The simulator's own checks follow the scenario's expectations.
-                Some(_) | None => {
-                    let is_declared =
-                        |(_, key): &&(usize, String)| ExpectationKind::from_key(key).is_declared();
-                    let position = position.max(self.expectations.keys().filter(is_declared).count());
-                    let none = ExpectationCounts::none(counts.over_seeds);
-                    self.expectations.entry((position, key.to_owned())).or_insert(none).merge(&counts);
-                }
+            let entries = self.expectations.iter_mut().filter(|((_, other), _)| other == key);
+            if let Some((_, existing)) = entries.take(repeats + 1).last() {
+                existing.merge(&counts);
+            } else {
+                self.expectations.insert((position, key.to_owned()), counts);
+                self.put_own_checks_last();
             }
         }
+    }
+
+    /// Gives the simulator's own checks the position after the scenario's expectations, whichever run had them first.
+    fn put_own_checks_last(&mut self) {
+        let declared = self.expectations.keys().filter(|(_, key)| is_declared(key));
+        let end = declared.map(|(position, _)| position + 1).max().unwrap_or(0);
+        let place = |((position, key), counts): ((usize, String), ExpectationCounts)| {
+            ((if is_declared(&key) { position } else { end }, key), counts)
+        };
+        self.expectations = std::mem::take(&mut self.expectations).into_iter().map(place).collect();
     }
 
     /// Puts the results of a run into the scenario's order.
     pub(super) fn sort_results(&self, verdict: &mut Verdict) {
         verdict.expected.sort_by_cached_key(|result| {
-            let is_declared = ExpectationKind::from_key(&result.what).is_declared();
-            let entry = self.expectations.keys().find(|(_, key)| is_declared && *key == result.what);
+            let entry = self.expectations.keys().find(|(_, key)| *key == result.what && is_declared(key));
             entry.map_or(usize::MAX, |(position, _)| *position)
         });
     }

@@ -7,7 +7,7 @@ use crate::recording::ConditionHistory;
 use crate::recording::window::measure_behind;
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_admin_request, format_log_end, format_millis, format_ordinal};
-use crate::why::liveness::outage::describe_outage;
+use crate::why::liveness::outage::{describe_interference, describe_outage};
 use crate::why::network::describe_partition;
 use crate::why::priority::Priority;
 use crate::why::window::has_start;
@@ -183,6 +183,12 @@ impl Explainer<'_> {
         self.add_line(Priority::UNMET_EXPECTATION, range.0, "", (LineTopic::ExpectationOutcome, text));
         self.show_events_in_range(range);
         self.show_candidacies((range.0, range.1 + 1));
+        let faults = self.recording.periods.faults.iter();
+        for fault in faults.filter(|fault| fault.start < period.end && fault.end > period.start) {
+            if let Some(text) = describe_interference(fault) {
+                self.add_line(Priority::EVENT_IN_FAILING_PERIOD, position(fault.start), "", text);
+            }
+        }
         true
     }
 

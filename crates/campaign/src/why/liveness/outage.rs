@@ -2,19 +2,23 @@
 
 use crate::recording::{Moment, Recording};
 use crate::text::pluralize;
-use crate::why::format::format_millis;
+use crate::why::format::{NANOS_PER_MILLI, format_millis, format_node_list};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
+use whitewater_scenario::plan::Interference;
 use whitewater_sim::decoded::LinkState;
-use whitewater_sim::trace::{Record, RecordKind};
+use whitewater_sim::internal::{FaultEffect, FaultPeriod};
+use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 /// What the cluster is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Wait {
-    /// No running node has two-way links to a quorum of running nodes.
+    /// No node has two-way links to a quorum of running nodes whose disks work.
     Quorum,
+    /// A leader reaches a quorum, which therefore starts no election, but does not hear from one.
+    DeafLeader,
     /// No leader has such a quorum, and no election has begun since one had.
     Timeout,
     FailedElections,
@@ -33,6 +37,7 @@ struct Faults {
     links: LinkState,
     cut_links: BTreeSet<(NodeId, NodeId)>,
     paused_nodes: u64,
+    stalled_disks: u64,
 }
 
 impl Faults {
@@ -41,6 +46,10 @@ impl Faults {
             self.paused_nodes |= record.node.bit();
         } else if matches!(record.what, RecordKind::Resumed | RecordKind::Crashed) {
             self.paused_nodes &= !record.node.bit();
+        } else if record.what == RecordKind::Disk(DiskState::Stalled) {
+            self.stalled_disks |= record.node.bit();
+        } else if record.what == RecordKind::Disk(DiskState::Works) {
+            self.stalled_disks &= !record.node.bit();
         } else if matches!(
             record.what,
             RecordKind::Partitioned(_) | RecordKind::Healed | RecordKind::Settling
@@ -55,23 +64,29 @@ impl Faults {
         let states = recording.node_ids().map(|node| (node, recording.state(node, moment)));
         let running =
             Vec::from_iter(states.filter(|(node, state)| state.up && self.paused_nodes & node.bit() == 0));
-        let mut has_quorum = false;
+        let (mut has_quorum, mut has_deaf_leader) = (false, false);
         for &(node, state) in &running {
-            let peers = |max_term| {
-                let is_linked =
-                    |peer| !self.cut_links.contains(&(node, peer)) && !self.cut_links.contains(&(peer, node));
+            let peers = |max_term, needs_replies: bool| {
+                let is_linked = |peer| {
+                    !(self.cut_links.contains(&(node, peer))
+                        || needs_replies && self.cut_links.contains(&(peer, node)))
+                };
                 let linked =
                     running.iter().filter(|(peer, state)| is_linked(*peer) && state.term <= max_term);
                 linked.fold(0, |nodes, (peer, _)| nodes | peer.bit())
             };
-            if state.role == Role::Leader
-                && recording.quorum_sizes.is_commit_quorum(state.members, peers(state.term))
-            {
+            let leads = |nodes| {
+                state.role == Role::Leader && recording.quorum_sizes.is_commit_quorum(state.members, nodes)
+            };
+            if leads(peers(state.term, true) & !self.stalled_disks) {
                 return Some(if state.last_applied < state.last_index { Wait::Commit } else { Wait::Client });
             }
-            has_quorum |= recording.quorum_sizes.can_elect_and_commit(state.members, peers(u64::MAX));
+            has_deaf_leader |= leads(peers(state.term, false));
+            has_quorum |= recording
+                .quorum_sizes
+                .can_elect_and_commit(state.members, peers(u64::MAX, true) & !self.stalled_disks);
         }
-        (!has_quorum).then_some(Wait::Quorum)
+        if has_quorum { has_deaf_leader.then_some(Wait::DeafLeader) } else { Some(Wait::Quorum) }
     }
 }
 
@@ -113,6 +128,7 @@ pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> S
         let time = format_millis(time);
         match wait {
             Wait::Quorum => format!("{time} without a quorum"),
+            Wait::DeafLeader => format!("{time} with a leader that gets no replies from a quorum"),
             Wait::Timeout => format!("{time} waiting for an election timeout"),
             Wait::FailedElections => format!("{time} in {}", pluralize(failed_count, "failed election")),
             Wait::WonElection => format!("{time} electing a leader"),
@@ -122,6 +138,33 @@ pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> S
         }
     };
     // A part of less than a hundredth is not where the time went.
-    let parts = times.into_iter().filter(|(_, time)| *time > (period.end - period.start) / 100);
-    Vec::from_iter(parts.map(describe)).join(", ")
+    let (parts, small_parts): (Vec<_>, Vec<_>) =
+        times.into_iter().partition(|(_, time)| *time > (period.end - period.start) / 100);
+    let rest: Nanos = small_parts.iter().map(|(_, time)| time).sum();
+    let rest = (rest >= NANOS_PER_MILLI).then(|| format!("{} in shorter waits", format_millis(rest)));
+    Vec::from_iter(parts.into_iter().map(describe).chain(rest)).join(", ")
+}
+
+/// Describes a fault that interferes with messages, of which the trace has no record of its own.
+pub(super) fn describe_interference(fault: &FaultPeriod) -> Option<String> {
+    let (verb, messages) = if let FaultEffect::Intercept(messages, interference) = &fault.effect {
+        match interference {
+            Interference::Drop => ("drops", Some(messages)),
+            Interference::Hold => ("holds", Some(messages)),
+            Interference::Delay(_) => ("delays", Some(messages)),
+            Interference::Duplicate(_) => return None,
+        }
+    } else if let FaultEffect::Straggle(messages, _) = &fault.effect {
+        ("delays", Some(messages))
+    } else if let FaultEffect::Clog(_) = fault.effect {
+        ("holds", None)
+    } else if let FaultEffect::SlowLinks(_) = fault.effect {
+        ("delays or loses", None)
+    } else {
+        return None;
+    };
+    let kind =
+        messages.and_then(|messages| messages.kind).map_or(String::new(), |kind| format!("{} ", kind.name()));
+    let (nodes, length) = (format_node_list(fault.nodes), format_millis(fault.end - fault.start));
+    Some(format!("the scenario {verb} {kind}messages of {nodes} for {length}"))
 }

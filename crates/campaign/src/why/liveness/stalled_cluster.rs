@@ -15,9 +15,11 @@ use crate::why::quorums::QuorumKind;
 use std::collections::BTreeSet;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
+use whitewater_scenario::plan::Interference;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
+use whitewater_sim::internal::{FaultEffect, FaultPeriod};
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
@@ -247,12 +249,12 @@ impl Explainer<'_> {
             drops().map(|(_, record)| (record.node, record.peer)).collect();
         let kinds =
             BTreeSet::from_iter(drops().filter_map(|(_, record)| Some(record.what.message()?.name())));
-        // If nothing else gets through, the kinds only show what the nodes happened to send.
-        let is_on_link = |record: &Record| links.contains(&(record.node, record.peer));
-        let is_filtered = kinds.len() == 1
-            || self
-                .records(since_pos, usize::MAX)
-                .any(|(_, record)| matches!(record.what, RecordKind::Sent(_)) && is_on_link(record));
+        // Without a filter by kind, the kinds only show what the nodes happened to send.
+        let drops_every_kind = |fault: &FaultPeriod| {
+            fault.end >= self.record_at(first_pos).time
+                && matches!(&fault.effect, FaultEffect::Intercept(messages, Interference::Drop) if messages.kind.is_none())
+        };
+        let is_filtered = !self.recording.periods.faults.iter().any(drops_every_kind);
         let kinds = if is_filtered { format!("{} ", join_list(kinds)) } else { String::new() };
         let links = links.into_iter().map(|(from, to)| format!("from {from} to {to}"));
         let text = format!("the scenario keeps dropping {kinds}messages {}", join_list(links));
@@ -550,13 +552,13 @@ impl Explainer<'_> {
                 continue;
             }
             let step_pos = self.recording.trace().step_start(record.step).map_or(pos, |(pos, _)| pos);
-            let log_end =
-                State::LogEnd(self.recording.last_log_id(peer, self.recording.moment_before(step_pos)));
-            let text = say!(
-                "{leader} sends its last {} to {peer}; {peer}'s log {}{last_ack_clause}",
-                format_message(record),
-                Meanwhile(peer, log_end)
-            );
+            let (moment, message) = (self.recording.moment_before(step_pos), format_message(record));
+            let text = if self.recording.state(peer, moment).up {
+                let log_end = Meanwhile(peer, State::LogEnd(self.recording.last_log_id(peer, moment)));
+                say!("{leader} sends its last {message} to {peer}; {peer}'s log {}{last_ack_clause}", log_end)
+            } else {
+                say!("{leader} sends its last {message} to {peer}, which is down")
+            };
             self.add_line(Priority::STALLED_REPLICATION, pos, "§5.3", text);
         }
     }

@@ -96,7 +96,7 @@ fn performance_bounds_are_evaluated_across_all_seeds() {
     assert_eq!(run_with_bound("1ms", &["--seed", "3", "--set", "expect[0].measured.percent=100"]).0, Some(3));
     let (exit_code, printed) = run_with_bound("1ms", &["--seed", "3", "--set", "min_runs=1"]);
     assert_eq!(exit_code, Some(3), "one seed is judged by its own values: {printed}");
-    assert!(printed.contains("\n     drawn values: nodes = "), "{printed}");
+    assert!(printed.contains("\n  Drawn values: nodes = "), "{printed}");
 }
 
 #[test]

@@ -104,8 +104,10 @@ impl<S: System> World<S> {
             lifetime::begin(self, active);
         }
         // Whether a slowdown blocks the first election shows only in how late that comes.
-        let is_slowdown =
-            matches!(applied.fault, Some(Fault { kind: FaultKind::SlowLinks | FaultKind::SlowDisk, .. }));
+        let is_slowdown = matches!(
+            applied.fault,
+            Some(Fault { kind: FaultKind::SlowLinks | FaultKind::SlowDisk | FaultKind::Straggle, .. })
+        );
         if family.is_some()
             && self.environment.metrics.is_starting_up()
             && (is_slowdown || !self.view().has_quorum_despite_faults())
