@@ -57,6 +57,8 @@ class Diagram {
       if (last) last.to = place;
       segments.push({ from: place, to: this.run.records - 1, up, role, term, standing });
     }
+    // In a window, the first start of a node is a restart.
+    if (this.run.head.window?.start) return segments;
     // Before its first step, a node has shown no term yet.
     const start = this.run.whats.findIndex((what, place) => what === "started" && this.run.c.node[place] === node);
     const shown = start < 0 ? -1 : this.run.placeOf(this.run.momentOf(this.run.c.step[start]));
