@@ -35,7 +35,9 @@ impl Explainer<'_> {
         };
         let is_step_mentioned = self.lines_of_step(location.step).next().is_some();
         let has_blamed_step = self.has_blamed_step();
-        if self.lines_of_step(location.step).any(|ranked_line| ranked_line.line.broken)
+        // A wrong matchIndex is the cause of a wrong commit in the same step.
+        let is_cause = self.unacknowledged_match(evidence, location).is_some();
+        if !is_cause && self.lines_of_step(location.step).any(|ranked_line| ranked_line.line.broken)
             || !is_primary_failure && has_blamed_step && !is_step_mentioned
         {
             return;
@@ -114,19 +116,21 @@ impl Explainer<'_> {
         elected_pos.is_some_and(|pos| !self.records(pos, end_pos).any(|(_, record)| is_other_message(record)))
     }
 
+    /// A nextIndex at or below the matchIndex is right if the matchIndex is too high. Returns that statement instead.
+    fn unacknowledged_match(&self, evidence: &[Evidence], at: At) -> Option<Statement> {
+        let (Statement::MatchIndex { term, index: index @ 1.., peer }, Statement::NextIndex { .. }) =
+            (evidence.first()?.says, evidence.last()?.says)
+        else {
+            return None;
+        };
+        self.has_only_votes_from(at, peer).then_some(Statement::UnacknowledgedMatch { peer, term, index })
+    }
+
     /// Describes a commitIndex, matchIndex or nextIndex that is too low.
     fn describe_index_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(LineTopic, String)> {
         use Statement::{CommitIndex, MatchIndex, NextIndex};
         let (node, trigger_text) = (at.node, self.describe_trigger_at(at));
-        let statement = match (evidence.first()?.says, evidence.last()?.says) {
-            // A nextIndex at or below the matchIndex is right if the matchIndex is too high.
-            (MatchIndex { term, index: index @ 1.., peer }, NextIndex { .. })
-                if self.has_only_votes_from(at, peer) =>
-            {
-                Statement::UnacknowledgedMatch { peer, term, index }
-            }
-            (_, statement) => statement,
-        };
+        let statement = self.unacknowledged_match(evidence, at).unwrap_or(evidence.last()?.says);
         let text = match (evidence.first()?.says, statement) {
             (CommitIndex { index: old_index }, CommitIndex { index }) => {
                 format!("{node} lowers commitIndex from {old_index} to {index}{trigger_text}")
