@@ -51,7 +51,7 @@ struct ChainBuilder<'a> {
     calls: &'a [Call],
     /// The calls that read a value, sorted by that value. Among the readers of one value, those that
     /// also overwrite it come last.
-    readers: Vec<ValueAccess>,
+    readers: Vec<&'a ValueAccess>,
     /// For each of `readers`, whether it is already in a chain.
     is_chained: Vec<bool>,
     /// The positions of the calls in all chains, concatenated chain by chain.
@@ -60,9 +60,9 @@ struct ChainBuilder<'a> {
 }
 
 impl<'a> ChainBuilder<'a> {
-    fn new(calls: &'a [Call], accesses: &[ValueAccess]) -> Self {
-        let mut readers: Vec<ValueAccess> =
-            accesses.iter().filter(|access| access.read_value.is_some()).copied().collect();
+    fn new(calls: &'a [Call], accesses: &'a [ValueAccess]) -> Self {
+        let mut readers: Vec<&ValueAccess> =
+            accesses.iter().filter(|access| access.read_value.is_some()).collect();
         // Readers that leave the value unchanged must come before the one that overwrites it.
         readers.sort_by_key(|access| {
             (access.read_value, access.written_value.is_some(), calls[access.position].invoked)
