@@ -29,6 +29,8 @@ pub(super) const NO_FLOW_CONTROL_REASON: &str =
     "the cluster did not keep up on slow links or nodes; declare flow control to make that a failure";
 pub(super) const NARROW_MARGIN_REASON: &str =
     "a node stayed behind, but its links, disk or state machine had little capacity to spare";
+pub(super) const RETRY_STORM_REASON: &str =
+    "a retry storm used up the spare capacity; raise the timeout of the clients";
 pub(super) const TOO_LONG_REASON: &str =
     "a node was still catching up when the capacity check ended; lengthen run_for";
 pub(super) const NO_QUORUM_REASON: &str =

@@ -118,6 +118,20 @@ fn an_honest_overload_gets_a_note() {
 }
 
 #[test]
+fn retries_that_saturate_the_disks_get_a_note() {
+    let text = r#"{ version: 1, name: "storm", nodes: 3, run_for: "5s", client_retries: "next_node", system: { whitewater: { forward: true } },
+        capacity: { command_size: "8KB", disk_rate: "1MiB/s" }, clients: [{ count: 1, every: "60ms", reads: 0, timeout: "100ms" }],
+        timeline: [{ at: "2s", do: { stall_disk: { node: "all" } } }] }"#;
+    let verdict = run(Scenario::parse("storm.json", text).unwrap().plan(1));
+    assert_eq!(verdict.outcome(), Outcome::Held, "{:?}", verdict.expected);
+    assert!(
+        verdict.omitted_probe().is_some_and(|note| note.contains("retry storm")),
+        "{:?}",
+        verdict.expected
+    );
+}
+
+#[test]
 fn a_leader_keeps_no_more_entries_than_its_limit() {
     let mut plan = plan(r#"command_size: "10KB", restore_time: "5s""#, "", "");
     assert_fully_passes(&run(plan.clone()));

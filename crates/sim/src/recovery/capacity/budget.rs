@@ -83,6 +83,15 @@ impl Recovery {
                 || capacity.hosts[node.slot()].inbound.overflow_count == 0)
     }
 
+    /// Returns true if the cluster has applied more entries than the node can take in half of the time. Under a light load,
+    /// only retries can cause that. A Raft that fails to commit applies too few to get this excuse.
+    pub(super) fn is_saturated(&self, view: &ClusterView<'_>, node: NodeId) -> bool {
+        let applied_count =
+            view.environment.counters.max_applied_index - self.capacity_check.initial_applied_index;
+        let elapsed = view.environment.now - self.capacity_check.started_at;
+        self.time_per_entry(view, node).saturating_mul(applied_count) > elapsed / 2
+    }
+
     /// Returns true if duplicates are most of what the node was sent, and enough to keep its link busy half of the time.
     pub(super) fn is_flooded(&self, view: &ClusterView<'_>, node: NodeId) -> bool {
         let traffic = &view.environment.capacity.hosts[node.slot()].inbound;

@@ -13,7 +13,7 @@ use crate::monitors::capacity::{LagSample, SAMPLES_PER_TIMEOUT};
 use crate::recovery::Recovery;
 use crate::recovery::allowances::{
     Allowance, MANY_SNAPSHOTS_REASON, NARROW_MARGIN_REASON, NO_FLOW_CONTROL_REASON, NO_QUORUM_REASON,
-    STANDING_FAULT_REASON, TOO_LONG_REASON, WIPED_FOLLOWER_REASON,
+    RETRY_STORM_REASON, STANDING_FAULT_REASON, TOO_LONG_REASON, WIPED_FOLLOWER_REASON,
 };
 use crate::recovery::capacity::budget::{base_time_limit, operation_count, queued_time};
 use crate::recovery::controls::Controls;
@@ -60,6 +60,7 @@ pub(crate) struct CapacityCheck {
     initial_event_count: u64,
     initial_action_count: u32,
     initial_operation_count: u64,
+    initial_applied_index: Index,
     /// The latest leader, and a bitmask of all nodes that have led.
     leader: Option<(NodeId, Term)>,
     leaders: u64,
@@ -90,6 +91,7 @@ impl Recovery {
             initial_event_count: view.environment.counters.event_count,
             initial_action_count: view.environment.counters.action_count,
             initial_operation_count: operation_count(view),
+            initial_applied_index: view.environment.counters.max_applied_index,
             lags: vec![None; usize::from(view.plan.nodes)],
             commit_lag: next_lag(view, None, Some(view.environment.counters.max_applied_index)),
             ..CapacityCheck::default()
@@ -255,9 +257,19 @@ impl Recovery {
             && (2 * check.forced_change_count > check.leader_change_count
                 || !view.can_commit_with(leader, members & able_nodes & !lagging_nodes));
         let lacks_leader = is_unstable || view.leader().is_none() && check.leader_change_count <= 1;
+        let saturated_nodes = view.nodes_where(|node| self.is_saturated(view, node));
+        let is_overloaded = match overdue_node {
+            Some((node, _)) => saturated_nodes & node.bit() != 0,
+            None => !view.can_commit_with(leader, members & able_nodes & !saturated_nodes),
+        };
         // Leaders that fill a link with duplicates have slowed their quorum down themselves.
-        if lacks_leader && !nodes_in_mask(members & able_nodes).any(|node| self.is_flooded(view, node)) {
-            self.end_capacity_check(cluster, Some(NO_QUORUM_REASON));
+        if (lacks_leader || is_overloaded)
+            && !nodes_in_mask(members & able_nodes).any(|node| self.is_flooded(view, node))
+        {
+            self.end_capacity_check(
+                cluster,
+                Some(if lacks_leader { NO_QUORUM_REASON } else { RETRY_STORM_REASON }),
+            );
         } else {
             self.fail_capacity_check(cluster, failure);
         }
