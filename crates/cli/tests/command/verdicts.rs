@@ -12,10 +12,10 @@ const DEAF_LEADER: &str = r#""run_for": "6s", "clients": [{ "count": 1, "every":
     "timeline": [{ "at": "1s", "do": { "isolate": { "node": "leader", "one_way": "in" } }, "for": "3s" }]"#;
 
 /// A folder with the file `a.json`.
-struct Folder(PathBuf);
+pub(crate) struct Folder(PathBuf);
 
 impl Folder {
-    fn new(name: &str, fields: &str) -> Self {
+    pub(crate) fn new(name: &str, fields: &str) -> Self {
         let nodes = if fields.contains(r#""nodes""#) { "" } else { r#""nodes": 3,"# };
         let text = format!(r#"{{ "version": 1, "name": "a", {nodes} {fields} }}"#);
         Self(temp_dir_with(&format!("verdicts-{name}"), &[("a.json", &text)]))
@@ -23,7 +23,7 @@ impl Folder {
 
     /// Returns both streams, with their lines joined.
     #[track_caller]
-    fn expect(&self, exit_code: i32, arguments: &str, parts: &[&str]) -> String {
+    pub(crate) fn expect(&self, exit_code: i32, arguments: &str, parts: &[&str]) -> String {
         let arguments = shlex::split(arguments).expect("the quotes match");
         let output =
             cli_command(&[]).args(&arguments).current_dir(&self.0).output().expect("the command starts");
@@ -117,7 +117,7 @@ fn stalls_and_missed_expectations_are_both_reported() {
     folder.expect(
         3,
         command,
-        &["cluster did not make progress", "Not met in 18 runs (first seed 3): leader within"],
+        &["cluster did not make progress", "Not met in 18 runs (first seed 3): first leader within"],
     );
     folder.expect(
         3,
@@ -269,4 +269,18 @@ fn passing_run_names_its_gaps_in_every_command() {
     for command in ["why", "export ndjson -o a.ndjson"] {
         case.expect(0, &format!("{command} {stall}"), &["progress", "before it was due: `finally term > 0`"]);
     }
+}
+
+#[test]
+fn expected_violation_is_no_failure_beside_an_unexpected_one() {
+    let fields = r#""nodes": 5, "run_for": "3s", "bug": "counts-refusals", "expect": [{ "violates": "election_safety" }],
+        "timeline": [{ "at": "1s", "do": { "isolate": { "node": "follower" } }, "for": "1s" }]"#;
+    let folder = Folder::new("expected", &format!("{CLIENT}, {fields}"));
+    assert!(
+        folder.json("run a.json --seeds 40 --format json")["scenarios"][0]["found"]
+            .to_string()
+            .contains("election_safety")
+    );
+    let report = folder.expect(1, "run a.json --seeds 40 --format junit", &["(leader_completeness)"]);
+    assert!(!report.contains("(election_safety)"), "{report}");
 }

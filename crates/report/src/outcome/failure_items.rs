@@ -17,6 +17,7 @@ use whitewater_campaign::summary::{RunCount, Summary};
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_components::internal::ComponentScenario;
+use whitewater_scenario::plan::Expect;
 use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
@@ -172,7 +173,15 @@ impl FailureItemBuilder<'_> {
     /// symptoms of such failures, so they are listed only if no safety or liveness property was violated.
     /// The failure details come from `verdict`.
     fn violation_items(&self, verdict: &Verdict) -> Vec<FailureItem> {
-        let most_severe_class = self.summary.found.keys().map(|property| property.class()).min();
+        // The summary also counts the violations that the scenario expects, which fail no run.
+        let expected = self.subject.scenario.plan(verdict.seed).expect;
+        let unexpected = || {
+            self.summary
+                .found
+                .iter()
+                .filter(|(property, _)| !expected.contains(&Expect::Violates(**property)))
+        };
+        let most_severe_class = unexpected().map(|(property, _)| property.class()).min();
         let to_item = |(&property, run_count): (&Property, &RunCount)| {
             let example_violation = verdict.violations().find(|violation| violation.property == property);
             self.item_for_violation(
@@ -181,9 +190,8 @@ impl FailureItemBuilder<'_> {
                 example_violation.map(|violation| (verdict.seed, violation)),
             )
         };
-        let mut most_severe_violations = Vec::from_iter(
-            self.summary.found.iter().filter(|(property, _)| Some(property.class()) == most_severe_class),
-        );
+        let mut most_severe_violations =
+            Vec::from_iter(unexpected().filter(|(property, _)| Some(property.class()) == most_severe_class));
         let first_property = verdict.violations().next().map(|violation| violation.property);
         most_severe_violations.sort_by_key(|(property, _)| Some(**property) != first_property);
         most_severe_violations.into_iter().map(to_item).collect()

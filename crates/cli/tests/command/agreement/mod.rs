@@ -24,6 +24,8 @@ use proptest::test_runner::{Config, RngSeed, TestRunner};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use whitewater_scenario::draws::mix;
+use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::run::Settings;
 use whitewater_systems::whitewater::bugs::BUGS;
 
 const SAMPLE_SIZE: u64 = 12;
@@ -43,7 +45,16 @@ fn generate(number: u64) -> Value {
         planted["system"]["whitewater"]["bug"] = json!(BUGS[mix(number, attempt) as usize % BUGS.len()].name);
         Some(planted).filter(generator::is_accepted)
     };
-    (1..10).find_map(with_bug).unwrap_or(file)
+    // Most runs also miss a given bug, and a violation gives the commands more to disagree on.
+    let candidates = || (1..10).filter_map(with_bug);
+    candidates().find(violates_a_property).or_else(|| candidates().next()).unwrap_or(file)
+}
+
+fn violates_a_property(file: &Value) -> bool {
+    let scenario = Scenario::parse("generated.json", &file.to_string()).expect("the file is valid");
+    let plan = scenario.plan(file["seed"].as_u64().expect("every file has a seed"));
+    let settings = Settings { max_events: 50_000, ..Settings::default() };
+    generator::runner_for(&plan).run(plan, &settings).is_ok_and(|verdict| verdict.failures().next().is_some())
 }
 
 #[test]
