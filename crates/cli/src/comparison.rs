@@ -115,6 +115,7 @@ impl ComparisonRequest<'_> {
         let mut load = |choice: &VariantChoice| {
             let (mut changes, mut options) = (self.changes.clone(), self.command_options.clone());
             changes.settings.extend_from_slice(&choice.settings);
+            changes.varied.clone_from(&choice.settings);
             options.settings.extend_from_slice(&choice.settings);
             let mut variant = load_variant(&self.base.file, &changes, &options.program, systems)?;
             for warning in variant.warnings().map(|warning| warning.to_string()) {

@@ -59,14 +59,29 @@ pub fn parse(text: &str) -> Result<Nanos, SyntaxError> {
     Ok(total_nanos)
 }
 
+/// Splits a range such as `150ms-300ms`, `150-300ms` or `1s to 2s` into its ends, each with its unit.
+pub(crate) fn split_range(text: &str) -> Option<(String, &str)> {
+    let (min, max) =
+        ["-", "\u{2013}", "..", " to "].iter().find_map(|separator| text.split_once(separator))?;
+    let (min, max) = (min.trim(), max.trim());
+    let is_in_number = |c: char| c.is_ascii_digit() || c == '.';
+    let unit = max.trim_start_matches(is_in_number);
+    // In `1-2m30s`, the first unit would be a guess.
+    let shares_unit = min.chars().all(is_in_number) && !unit.contains(is_in_number);
+    (!min.is_empty()).then(|| (format!("{min}{}", if shares_unit { unit } else { "" }), max))
+}
+
 /// Parses a duration unit such as `ms`, and returns the unit's length in nanoseconds.
 fn parse_unit(lexer: &mut Lexer<'_>) -> Result<Nanos, SyntaxError> {
     let unit_token = lexer.next_duration_unit();
-    DURATION_UNITS
-        .iter()
-        .find(|(unit_name, _)| unit_token.is_text(unit_name))
-        .map(|(_, nanos)| *nanos)
-        .ok_or_else(|| {
+    let name = match unit_token.text {
+        // Keyboards have the micro sign or the Greek letter.
+        "\u{b5}s" | "\u{3bc}s" => "us",
+        "min" => "m",
+        name => name,
+    };
+    DURATION_UNITS.iter().find(|(unit_name, _)| *unit_name == name).map(|(_, nanos)| *nanos).ok_or_else(
+        || {
             if ["d", "day", "days"].contains(&unit_token.text) {
                 return unit_token.error("there is no unit for days; write a day as 24h".to_owned());
             }
@@ -75,7 +90,8 @@ fn parse_unit(lexer: &mut Lexer<'_>) -> Result<Nanos, SyntaxError> {
             unit_token
                 .error(format!("expected a unit (ns, us, ms, s, m or h), found {unit_token}"))
                 .with_suggestion(suggestion)
-        })
+        },
+    )
 }
 
 /// Multiplies a decimal number by a unit, exactly, and returns nanoseconds.
@@ -164,6 +180,9 @@ mod tests {
             ("150ms", 150_000_000),
             ("1.5s", 1_500_000_000),
             ("10us", 10_000),
+            ("10µs", 10_000),
+            ("10μs", 10_000),
+            ("2min", 120_000_000_000),
             ("7ns", 7),
             ("2m", 120_000_000_000),
             ("0.5m", 30_000_000_000),
@@ -209,7 +228,7 @@ mod tests {
             ("1e3s", 1, "unit"),
             ("NaN", 0, "duration"),
             (".5s", 0, "duration"),
-            ("1µs", 1, "unit"),
+            ("1µ", 1, "unit"),
         ];
         for (text, offset, message_fragment) in cases {
             let error = parse(text).unwrap_err();

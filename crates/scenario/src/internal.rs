@@ -2,11 +2,13 @@
 
 pub use crate::bytes::format_bytes;
 pub use crate::file::condition::ALWAYS_TRUE;
+pub use crate::file::short_names::KNOWN_OPTIONS;
 pub use crate::model::action::degradation::{LinkEffect, LinkFault, Slowdown};
+pub use crate::model::action::node_names::{NodeNames, NodeReference, TargetField};
 pub use crate::model::annotations::{
-    DecodedAction, DecodedEntry, capacity_of, chaos_actions, client_settings_of, composes_faults,
-    has_partial_writes, restart_options_mut, set_capacity, set_client_settings, set_compose_faults,
-    set_partial_writes, timeline_actions, timeline_entries,
+    DecodedAction, DecodedEntry, action_of, capacity_of, chaos_actions, client_settings_of, composes_faults,
+    described_timeline, has_partial_writes, node_names_of, restart_options_mut, set_capacity,
+    set_client_settings, set_compose_faults, set_partial_writes, timeline_actions, timeline_entries,
 };
 pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
 pub use crate::model::claims::{Claim, claims_of, retain_claims};
@@ -19,6 +21,7 @@ pub use crate::model::measure::catalog::{
 pub use crate::model::measure::landmarks::{LimitCount, landmarks_of, track_bound, with_landmarks};
 pub use crate::scenario::from_plan::from_plan;
 pub use crate::scenario::overrides::VARIANT_PATH;
+pub use crate::syntax::likely_names::likely_names;
 pub use crate::validate::variants::MAX_VARIANTS;
 
 use crate::file::expect::Expectation;
@@ -27,9 +30,10 @@ use crate::file::preset::Preset;
 use crate::model::per_node::split_node_prefix;
 use crate::model::plan::{Plan, SystemConfig};
 use crate::predicate::Condition;
-use crate::scenario::Scenario;
+use crate::scenario::{Diagnostic, Scenario};
+use crate::syntax::setting::Setting;
 use whitewater_check::observe::Kind;
-use whitewater_check::types::NodeId;
+use whitewater_check::types::{Nanos, NodeId};
 
 /// The name of a message as a filter's `kind` takes it.
 #[must_use]
@@ -70,6 +74,8 @@ pub trait ScenarioExt {
     fn has_short_options(&self) -> bool;
     /// The expectations of `plan`, which is one of this scenario's, in the file's order.
     fn claims(&self, plan: &Plan) -> Vec<Claim>;
+    /// The path of an action in the file, such as `timeline[2]` or `timeline[0].do[1]`.
+    fn path_of_action(&self, action_index: usize) -> String;
     /// How the clients look for the leader.
     fn client_retries(&self) -> ClientRetries;
     /// Records these measures too. The scenario's text stays as it is.
@@ -89,6 +95,13 @@ impl ScenarioExt for Scenario {
         // A plan drops the expectations that its network rules out.
         let planned = Vec::from_iter(claims_of(plan));
         self.file.expect.iter().map(Expectation::claim).filter(|claim| planned.contains(claim)).collect()
+    }
+
+    fn path_of_action(&self, action_index: usize) -> String {
+        match self.file.timeline.get(action_index).map_or((action_index, None), |entry| entry.origin) {
+            (entry, None) => format!("timeline[{entry}]"),
+            (entry, Some(position)) => format!("timeline[{entry}].do[{position}]"),
+        }
     }
 
     fn client_retries(&self) -> ClientRetries {
@@ -113,10 +126,46 @@ pub fn reads_members_or_requests(condition: &Condition) -> bool {
     condition.reads_members_or_requests()
 }
 
+/// The condition that holds whenever `condition` is false. Neither holds while it depends on a name that no node has yet.
+#[must_use]
+pub fn negation_of(condition: &Condition) -> Condition {
+    condition.negation()
+}
+
+/// For `PREDICATE within LIMIT of ID`: the predicate, the limit and the ID.
+#[must_use]
+pub fn deadline_of(condition: &Condition) -> Option<(Condition, Nanos, &str)> {
+    condition.deadline().map(|(id, limit)| (condition.without_deadline(), limit, id))
+}
+
+/// The names from `as` that the condition mentions.
+#[must_use]
+pub fn names_in(condition: &Condition) -> Vec<&str> {
+    condition.node_names()
+}
+
+/// Like [`Setting::parse`], for the argument of `flag`, which all errors in it then name.
+///
+/// # Errors
+///
+/// If the argument is not `PATH=VALUE`.
+pub fn parse_setting(flag: &'static str, argument: &str) -> Result<Setting, Box<Diagnostic>> {
+    let mut setting =
+        Setting::parse(argument).map_err(|error| Diagnostic { file: flag.to_owned(), ..*error })?;
+    setting.flag = flag;
+    Ok(setting)
+}
+
 /// The name of the scenario's `preset`.
 #[must_use]
 pub fn preset_of(scenario: &Scenario) -> Option<&'static str> {
     scenario.file.preset.map(Preset::name)
+}
+
+/// Returns true if the scenario's `preset` gives the option this value.
+#[must_use]
+pub fn is_set_by_preset(scenario: &Scenario, option: &str, value: u64) -> bool {
+    scenario.file.preset.is_some_and(|preset| preset.options().any(|setting| setting == (option, value)))
 }
 
 #[cfg(test)]

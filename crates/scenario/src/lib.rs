@@ -6,6 +6,7 @@
 //! | `syntax` | encodings, JSON5, positions, `--set` and diagnostics |
 //! | `file` | the deserialized types, their JSON Schema, and sampling a plan from them |
 //! | `validate` | semantic errors and warnings |
+//! | `advice` | what the author of a wrong file probably meant |
 //! | `write` | serializes a plan as a scenario file |
 //! | `model` | the [`plan`] that the simulator runs, and its actions |
 //! | [`predicate`] | conditions on the cluster, such as `count(leaders) > 1` |
@@ -14,6 +15,7 @@
 //! | [`duration`], [`text`] | durations, rates and node sets as text |
 //! | [`ladder`] | the digest checkpoints that a capsule (a saved failing run) stores |
 
+mod advice;
 mod bytes;
 mod compat;
 pub mod duration;

@@ -1,6 +1,7 @@
 //! What each entry of the timeline and each chaos rule did in a run, as opposed to what it asked for.
 
 use serde::{Deserialize, Serialize};
+use std::ops::Range;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::family::Family;
@@ -67,6 +68,8 @@ pub struct ActionReport {
     pub no_effect: Option<NoEffect>,
     /// A bitmask of the nodes that its target selected.
     pub nodes: u64,
+    /// The names that it gave, each with a bitmask of its nodes.
+    pub names: Vec<(String, u64)>,
     /// When it was due, if it had to wait for its target.
     pub waited_since: Option<Nanos>,
     /// When a repair or the end of `run_for` ended it before its time, and on which nodes; 0 stands for all of them.
@@ -95,6 +98,8 @@ pub struct ActionReports {
     pub timeline: Vec<ActionReport>,
     /// One for each chaos rule.
     pub chaos: Vec<ActionReport>,
+    /// For each missed deadline, the key of its expectation, and the time from its entry to the deadline.
+    pub missed_deadlines: Vec<(String, Range<Nanos>)>,
     /// Whether the run reached the end of `run_for`. Otherwise an action may only have lacked the time.
     pub is_complete: bool,
     /// How many nodes the recovery check crashed.
@@ -104,6 +109,12 @@ pub struct ActionReports {
 }
 
 impl ActionReports {
+    /// The time from an entry to its deadline, if the expectation with this key has missed that.
+    #[must_use]
+    pub fn missed_deadline(&self, key: &str) -> Option<Range<Nanos>> {
+        self.missed_deadlines.iter().find(|(other, _)| other == key).map(|(_, period)| period.clone())
+    }
+
     pub(crate) fn new(plan: &Plan) -> Self {
         let report = |reason| ActionReport { no_effect: Some(reason), ..ActionReport::default() };
         let chaos = plan.chaos.iter().map(|rule| {

@@ -30,3 +30,4 @@ pub fn unexpected_stall(verdict: &Verdict) -> Option<&Finding> {
     let expected_stall = ExpectationKind::Violation(Property::Progress.name());
     verdict.stalled.as_ref().filter(|_| verdict.expected.iter().all(|result| result.kind() != expected_stall))
 }
+pub use crate::verdict::kind::expectation_title;

@@ -132,7 +132,7 @@ impl ExpectationResult {
     pub fn sentence(&self) -> String {
         let Self { what: key, measured, .. } = self;
         if self.held {
-            return format!("{}: {measured}", Self::title_for_key(key));
+            return format!("{}: {measured}", kind::expectation_title(key));
         }
         let actual_values = actual_values(self);
         match self.kind() {
@@ -173,6 +173,10 @@ impl ExpectationResult {
             ExpectationKind::Condition(Quantifier::Always, predicate) => {
                 format!("expected `{predicate}` after every step, but it was {measured}")
             }
+            // Only a deadline has this word.
+            ExpectationKind::Condition(Quantifier::Eventually, predicate) if predicate.contains(" of ") => {
+                format!("expected `{predicate}`, but it was {measured}")
+            }
             ExpectationKind::Condition(Quantifier::Eventually, predicate) => {
                 format!("expected `{predicate}` to end up true, but it was {measured}")
             }
@@ -181,7 +185,9 @@ impl ExpectationResult {
             | ExpectationKind::Measurement(_)
             | ExpectationKind::RecoverySkipped
             | ExpectationKind::ProbeOmitted
-            | ExpectationKind::Other(_) => format!("expected {key}, measured {measured}"),
+            | ExpectationKind::Other(_) => {
+                format!("expected {}, measured {measured}", kind::expectation_title(key))
+            }
         }
     }
 }

@@ -5,6 +5,7 @@ use crate::debug::breakpoints::{Breakpoint, parse_condition};
 use crate::debug::command::{Command, CommandSpec};
 use crate::debug::recording::states_where_condition_becomes_true;
 use crate::debug::{ConditionBreak, Debugger, Response};
+use whitewater_scenario::internal::{deadline_of, names_in, node_names_of};
 use whitewater_scenario::predicate::{Condition, SyntaxError};
 
 /// A parsed line of debugger input. This enum wraps [`Command`] and is non-exhaustive, so it can gain
@@ -79,6 +80,20 @@ impl Debugger {
             |id: &&str| self.plan.actions().all(|timeline_entry| timeline_entry.id() != Some(*id));
         if let Some(id) = condition.timeline_entry_ids().into_iter().find(is_unknown_id) {
             return Err(format!("no timeline entry has the ID `{id}`"));
+        }
+        let definitions = || {
+            self.plan
+                .actions()
+                .filter_map(|entry| node_names_of(&entry.act))
+                .flat_map(|names| &names.definitions)
+        };
+        if let Some(name) =
+            names_in(condition).into_iter().find(|name| definitions().all(|(other, _)| other != name))
+        {
+            return Err(format!("no timeline entry gives a node the name `{name}`"));
+        }
+        if let Some((predicate, ..)) = deadline_of(condition) {
+            return Err(format!("a breakpoint has no deadline; write `break {predicate}`"));
         }
         if self.conditional_breakpoints.iter().all(|breakpoint| breakpoint.condition != *condition) {
             let hit_positions = self.find_condition_hits(condition.clone())?;

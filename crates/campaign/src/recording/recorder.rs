@@ -17,6 +17,7 @@ use whitewater_check::finding::Findings;
 use whitewater_check::membership::QuorumSizes;
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
+use whitewater_scenario::internal::negation_of;
 use whitewater_scenario::plan::Quantifier;
 use whitewater_scenario::predicate::Condition;
 use whitewater_sim::contents::RecordContent;
@@ -56,6 +57,8 @@ pub(super) struct OptionalDetail {
 pub(crate) struct ConditionHistory {
     pub(crate) quantifier: Quantifier,
     pub(crate) condition: Condition,
+    /// For `always`, what must never hold.
+    negation: Option<Condition>,
     pub(crate) truth_changes: Vec<(Moment, bool)>,
 }
 
@@ -150,8 +153,12 @@ impl Recorder {
     pub(super) fn new(node_count: u8, detail_level: &OptionalDetail, footprint: Footprint) -> Self {
         let node_recorders =
             (0..node_count).map(|_| NodeRecorder { footprint, ..NodeRecorder::default() }).collect();
-        let empty_history =
-            |(quantifier, condition)| ConditionHistory { quantifier, condition, truth_changes: Vec::new() };
+        let empty_history = |(quantifier, condition)| ConditionHistory {
+            quantifier,
+            negation: (quantifier == Quantifier::Always).then(|| negation_of(&condition)),
+            condition,
+            truth_changes: Vec::new(),
+        };
         Self {
             node_recorders,
             condition_histories: detail_level.tracked_conditions.iter().cloned().map(empty_history).collect(),
@@ -183,7 +190,9 @@ impl Recorder {
             }
         }
         for history in &mut self.condition_histories {
-            let is_true = cluster.satisfies(&history.condition);
+            // A condition on a name that no node has yet is not false either.
+            let is_true = cluster.satisfies(&history.condition)
+                || history.negation.as_ref().is_some_and(|negation| !cluster.satisfies(negation));
             if is_true != history.truth_changes.last().is_some_and(|(_, was_true)| *was_true) {
                 history.truth_changes.push((time_point, is_true));
             }

@@ -9,7 +9,7 @@ use crate::recording::indexed_trace::is_receipt_of;
 use crate::recording::recorder::OptionalDetail;
 use std::collections::BTreeSet;
 use whitewater_check::types::{Command, Entry, Index};
-use whitewater_scenario::internal::{Claim, claims_of};
+use whitewater_scenario::internal::{Claim, claims_of, deadline_of};
 use whitewater_scenario::plan::{Plan, Quantifier};
 use whitewater_scenario::predicate::Condition;
 use whitewater_sim::decoded::TraceEvent;
@@ -37,13 +37,14 @@ pub(super) fn detail_to_explain_run(
 }
 
 /// Returns the conditions of the expectations that the run failed. An unmet `sometimes` expectation
-/// is left out: its condition was never true, so there is no change to record.
+/// is left out: its condition was never true, so there is no change to record. A deadline is explained by its period.
 pub(super) fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Condition)> {
     let unmet_claims =
         claims_of(plan).filter(|claim| verdict.unmet().any(|result| result.what == claim_key(claim)));
     let condition_of = |claim| {
         let Claim::Condition(quantifier, condition) = claim else { return None };
-        (quantifier != Quantifier::Sometimes).then_some((quantifier, condition))
+        (quantifier != Quantifier::Sometimes && deadline_of(&condition).is_none())
+            .then_some((quantifier, condition))
     };
     unmet_claims.filter_map(condition_of).collect()
 }

@@ -149,7 +149,11 @@ fn window_around_failure(plan: &Plan, verdict: &Verdict, details: &RunDetails) -
         } else if let ExpectationKind::LeaderWithin(_) = kind {
             Some(0..Nanos::MAX)
         } else {
-            details.periods.longest.get(&measure_behind(kind)?).cloned()
+            details
+                .periods
+                .actions
+                .missed_deadline(&result.what)
+                .or_else(|| details.periods.longest.get(&measure_behind(kind)?).cloned())
         }
     });
     match missed_period {

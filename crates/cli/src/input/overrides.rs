@@ -8,7 +8,7 @@ use crate::input::selection::select_system;
 use crate::suite;
 use serde_json::json;
 use std::path::{Path, PathBuf};
-use whitewater_scenario::internal::ScenarioExt;
+use whitewater_scenario::internal::{ScenarioExt, parse_setting};
 use whitewater_scenario::scenario::setting::Setting;
 use whitewater_scenario::scenario::{Diagnostic, Scenario, top_level_fields};
 use whitewater_systems::SystemEntry;
@@ -37,7 +37,12 @@ impl ScenarioOverrides {
         let (selected_system, settings) = (*select_system(args, systems)?, &args.settings);
         let (valid_settings, invalid_settings): (Vec<_>, Vec<_>) = settings
             .iter()
-            .map(|argument| Setting::parse(&normalize_boolean(argument)))
+            .map(|argument| {
+                parse_setting(
+                    if args.varied.contains(argument) { "--vary" } else { "--set" },
+                    &normalize_boolean(argument),
+                )
+            })
             .partition(Result::is_ok);
         if !invalid_settings.is_empty() {
             return Err(CliError::diagnostics(invalid_settings.into_iter().filter_map(Result::err)));

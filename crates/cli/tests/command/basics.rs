@@ -190,7 +190,7 @@ fn quiet_and_verbose_flags_control_the_amount_of_output() {
     );
     let verbose_output = stdout(&whitewater(&["run", "-v", path_str(&folder)]));
     assert!(
-        verbose_output.contains("expect leader within 2.000s: 176.3ms")
+        verbose_output.contains("expect first leader within 2.000s: 176.3ms")
             && verbose_output.contains("digest 0x"),
         "{verbose_output}"
     );
@@ -291,6 +291,6 @@ fn list_subcommand_prints_the_items_of_each_topic() {
     let bugs = stdout(&whitewater(&["list", "bugs"]));
     assert!(bugs.contains("No public report found.") && !bugs.contains("Seen in ."), "{bugs}");
     let scenarios = stdout(&whitewater(&["list", "scenarios", SCENARIOS_DIR]));
-    assert!(scenarios.lines().any(|line| line.starts_with("campaign/default ")), "{scenarios}");
+    assert!(scenarios.lines().any(|line| line == "campaign/default"), "{scenarios}");
     assert_eq!(whitewater(&["list", "scenarios", "/no/such"]).status.code(), Some(2));
 }

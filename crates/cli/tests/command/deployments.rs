@@ -13,8 +13,7 @@ fn overview_names_the_preset_and_draws_the_faults_that_degrade() {
     assert!(["ffff", "llll", "//"].iter().all(|mark| faults.contains(mark)), "{text}");
     let text = unwrapped(&text);
     assert!(
-        text.contains("3 regions, preset etcd, election timeout 2s to 4s")
-            && text.contains("blocking_sync=1"),
+        text.contains("3 regions, preset etcd, election timeout 2s to 4s") && !text.contains("blocking_sync"),
         "{text}"
     );
 }

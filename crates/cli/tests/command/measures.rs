@@ -176,7 +176,7 @@ fn every_measure_that_a_scenario_accepts_is_listed() {
         .as_array()
         .unwrap()
         .iter()
-        .map(|measure| measure["const"].as_str().unwrap());
+        .filter_map(|measure| measure["const"].as_str());
     let list = stdout(&whitewater(&["list", "measures"]));
     assert_eq!(
         Vec::from_iter(list.lines().filter_map(|line| line.split(' ').next())),

@@ -136,7 +136,7 @@ fn exceeded_performance_bound_also_fails_when_explained_or_debugged() {
         let printed = stdout(&output);
         assert_eq!(output.status.code(), Some(3), "{printed}");
         assert!(
-            printed.contains("expected unavailability p100") && printed.contains("no write is acknowledged"),
+            printed.contains("expected max unavailability") && printed.contains("no write is acknowledged"),
             "{printed}"
         );
     }

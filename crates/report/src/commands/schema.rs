@@ -240,9 +240,14 @@ fn description(schema: &Value) -> &str {
 }
 
 fn schema_alternatives(schema: &Value) -> &[Value] {
-    match array_elements(&schema["oneOf"]) {
+    let alternatives = match array_elements(&schema["oneOf"]) {
         [] => array_elements(&schema["anyOf"]),
         alternatives => alternatives,
+    };
+    // A last one with a comment is another spelling of the others. The introduction lists those.
+    match alternatives {
+        [others @ .., last] if last.get("$comment").is_some() => others,
+        all => all,
     }
 }
 

@@ -14,6 +14,7 @@ use std::ops::Range;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::family::Family;
+use whitewater_scenario::internal::action_of;
 use whitewater_scenario::plan::{Action, Plan, TimelineEntry};
 use whitewater_scenario::text::node_names;
 use whitewater_sim::internal::{ActionReport, FaultEffect, FaultPeriod, FaultedMessages, Periods};
@@ -211,7 +212,7 @@ fn fault_events(
                 text.extend(entry.lasts.map(|duration| format!(" for {}", format_time(duration))));
                 text.extend(entry.standing.then_some(", for good"));
                 text.extend(report.map(|report| outcome_suffix(report, record.time)));
-                let steers_messages = matches!(entry.act, Action::Timeout(_) | Action::Release)
+                let steers_messages = matches!(action_of(entry), Action::Timeout(_) | Action::Release)
                     || entry.act.message_selector().is_some();
                 if steers_messages { Rank::Consequence } else { Rank::Plot }
             }
@@ -301,7 +302,8 @@ fn node_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize
                 (start_steps[slot], first_candidacies[slot]) = (record.step, None);
                 let mut same_time = records[position..].iter().take_while(|later| later.time == record.time);
                 let is_scripted = same_time.any(|later| {
-                    entry_of(later, timeline).is_some_and(|entry| matches!(entry.act, Action::Restart(_)))
+                    entry_of(later, timeline)
+                        .is_some_and(|entry| matches!(action_of(entry), Action::Restart(_)))
                 });
                 if record.time == 0 && record.a > 0 {
                     add(Rank::Detail, format!("starts with {}", format_entry_count(record.a)));

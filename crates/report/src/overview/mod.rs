@@ -24,9 +24,10 @@ use crate::text::styled::{Style, StyledText};
 use whitewater_campaign::summary::Summary;
 use whitewater_check::observe::Role;
 use whitewater_scenario::internal::DISRUPTION_OPTION;
-use whitewater_scenario::internal::{ClientRetries, ScenarioExt, client_settings_of};
+use whitewater_scenario::internal::{ClientRetries, ScenarioExt, client_settings_of, is_set_by_preset};
 use whitewater_scenario::plan::{MEMBERS_OPTION, Plan, Quantifier};
 use whitewater_scenario::text::node_names;
+use whitewater_sim::internal::expectation_title;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, Periods, RunDetails, is_known_failure};
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
@@ -231,6 +232,7 @@ impl<'a> RunOverview<'a> {
             (_, Some((_, effective_value))) => {
                 Some(format!("{name}={effective_value} (implied, overrides {value})"))
             }
+            (_, None) if is_set_by_preset(&self.subject.scenario, name, value) => None,
             (_, None) => Some(format!("{name}={value}")),
         }
     }
@@ -238,7 +240,8 @@ impl<'a> RunOverview<'a> {
     fn events(&self, chart: &Chart<'_>) -> Vec<Event> {
         let records = &self.records[..self.recovery_position];
         let drawn_count = records.partition_point(|record| record.time <= *chart.times().end());
-        let mut events = scenario_events(&records[..drawn_count], self.plan.timeline.clone(), self.periods);
+        let mut events =
+            scenario_events(&records[..drawn_count], self.subject.timeline(self.plan.seed), self.periods);
         let drawn_faults = self.periods.faults.iter().filter(|fault| chart.times().contains(&fault.start));
         events.extend(random_fault_events(drawn_faults, records, &self.plan));
         if let Some(outage) = longest_outage(&self.periods.outages) {
@@ -364,7 +367,7 @@ impl<'a> RunOverview<'a> {
                 | ExpectationKind::Percentile(..) => format!(": {}", result.measured.split(". ").next()?),
                 _ => return None,
             };
-            Some((style, format!("[{status}] {}{value}", result.what)))
+            Some((style, format!("[{status}] {}{value}", expectation_title(&result.what))))
         };
         let mut phrases = Vec::from_iter(self.verdict.expected.iter().filter_map(describe));
         if lists_unseen && !unseen_conditions.is_empty() {

@@ -20,6 +20,7 @@ use whitewater_campaign::why::Explanation;
 use whitewater_check::finding::InvariantViolation;
 use whitewater_check::property::Property;
 use whitewater_scenario::internal::{MeasureBound, Measurements};
+use whitewater_sim::internal::expectation_title;
 use whitewater_sim::internal::{ExpectationKind, unexpected_stall};
 use whitewater_sim::trace::NodeLog;
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
@@ -209,7 +210,7 @@ impl ScenarioFailures<'_> {
             }
         };
         for (key, count) in self.summary.missed_by.iter().filter(|(key, _)| !is_shown(key)) {
-            let (runs, title) = (pluralize(count.runs, "run"), ExpectationResult::title_for_key(key));
+            let (runs, title) = (pluralize(count.runs, "run"), expectation_title(key));
             output.append(detail_line(format!("Not met in {runs} (first seed {}): {title}", count.seed)));
         }
         if trace_mode != TraceMode::Story {

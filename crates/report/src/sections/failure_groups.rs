@@ -23,8 +23,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
+use whitewater_sim::internal::expectation_title;
 use whitewater_sim::internal::{ExpectationKind, capacity_heading};
-use whitewater_sim::verdict::ExpectationResult;
 
 #[doc(hidden)]
 pub use crate::compat::failure_groups::*;
@@ -171,7 +171,7 @@ fn ungrouped_failures(
         })
     {
         let mut output = fail_line(UNMET_EXPECTATION_HEADING, &scenario.run_count_suffix(count.runs));
-        output.append(detail_line(format!("expected: {}", ExpectationResult::title_for_key(expectation))));
+        output.append(detail_line(format!("expected: {}", expectation_title(expectation))));
         // A campaign saves a storm or a livelock, so that has a group.
         if ExpectationKind::from_key(expectation) == ExpectationKind::Termination {
             output.append(detail_line(

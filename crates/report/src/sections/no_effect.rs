@@ -2,6 +2,7 @@
 
 use crate::subject::Subject;
 use whitewater_campaign::internal::{ActionEffects, ActionPlace, IdleAction};
+use whitewater_scenario::internal::ScenarioExt;
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::internal::NoEffect;
 
@@ -23,7 +24,7 @@ pub(crate) fn no_effect_warnings(subject: &Subject, effects: &ActionEffects) -> 
     for action in &effects.no_effect {
         let Some(explanation) = explain(action, &plan) else { continue };
         let place = match action.place {
-            ActionPlace::Timeline(index) => format!("timeline[{index}]"),
+            ActionPlace::Timeline(index) => scenario.path_of_action(index),
             ActionPlace::Chaos(index) => format!("chaos[{index}]"),
         };
         match places_by_explanation.iter_mut().find(|(other, _)| *other == explanation) {

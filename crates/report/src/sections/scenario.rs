@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_scenario::internal::ScenarioExt;
 use whitewater_sim::internal::ExpectationKind;
+use whitewater_sim::internal::expectation_title;
 use whitewater_sim::trace::NodeLog;
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
@@ -168,7 +169,7 @@ fn expectation_label(expectation: &str) -> String {
     } else {
         "expect "
     };
-    format!("{prefix}{}", ExpectationResult::title_for_key(expectation))
+    format!("{prefix}{}", expectation_title(expectation))
 }
 
 /// Formats the verbose details of a scenario: the result of each expectation, the properties that
@@ -187,7 +188,7 @@ fn expectation_lines(summary: &Summary) -> StyledText {
         }
         None => summary.expectations.iter().filter(|((_, key), _)| !is_measure(key)).for_each(
             |((expectation_index, name), counts)| match bound_results.get(expectation_index) {
-                Some(bound) => add_line(format!("expect {name}: {}", bound.measured)),
+                Some(bound) => add_line(format!("{}: {}", expectation_label(name), bound.measured)),
                 None if ExpectationKind::from_key(name) == ExpectationKind::ProbeOmitted => {
                     add_line(format!("{} in {}", expectation_label(name), pluralize(counts.met, "run")));
                 }

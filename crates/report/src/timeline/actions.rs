@@ -5,6 +5,7 @@
 
 use crate::text::format::{format_time, pluralize, printable};
 use whitewater_check::types::Nanos;
+use whitewater_scenario::internal::action_of;
 use whitewater_scenario::plan::{Action, AdminRequest, TimelineEntry, TrafficAction};
 use whitewater_scenario::text::node_names;
 use whitewater_sim::admin_requests::AdminEvent;
@@ -40,18 +41,24 @@ pub(crate) fn describe_effect(
     timeline: &[TimelineEntry],
     report: Option<&ActionReport>,
 ) -> String {
-    let Some(action) = timeline_action(&records[record_index], timeline) else { return String::new() };
+    let Some(entry) = entry_of(&records[record_index], timeline) else { return String::new() };
+    let action = &entry.act;
     // A fault leaves no record on a node that has its condition already.
     // The trace of a replacement begins on the leader, not on its target.
-    let is_replacement = matches!(action, Action::Administer(_, AdminRequest::ReplaceDisk));
+    let is_replacement = matches!(action_of(entry), Action::Administer(_, AdminRequest::ReplaceDisk));
     let nodes =
         report.map(|report| report.nodes).filter(|nodes| *nodes != 0 && (action.can_end() || is_replacement));
-    action.describe(nodes.unwrap_or_else(|| target_node_mask(records, record_index, timeline)))
+    let nodes = nodes.unwrap_or_else(|| target_node_mask(records, record_index, timeline));
+    // The remark on a new name says which nodes these are.
+    let are_named = report.is_some_and(|report| report.names.iter().any(|(_, named)| *named == nodes));
+    action.describe(if are_named { 0 } else { nodes })
 }
 
 /// What to add to the description of a timeline entry that ran at `time`.
 pub(crate) fn outcome_suffix(report: &ActionReport, time: Nanos) -> String {
-    let mut remarks = Vec::new();
+    let mut remarks = Vec::from_iter(
+        report.names.iter().map(|(name, nodes)| format!("`{name}` is {}", node_names(*nodes))),
+    );
     let due = report.waited_since.filter(|due| *due < time);
     remarks.extend(due.map(|due| format!("late, due at {}", format_time(due))));
     if report.no_effect.is_some() {
@@ -88,7 +95,7 @@ pub(crate) fn target_node_mask(records: &[Record], record_index: usize, timeline
 
 /// Returns the timeline action that a trace record refers to.
 fn timeline_action<'a>(record: &Record, timeline: &'a [TimelineEntry]) -> Option<&'a Action> {
-    entry_of(record, timeline).map(|entry| &entry.act)
+    entry_of(record, timeline).map(action_of)
 }
 
 /// Returns true if the trace record at `record_index` is an effect, such as a partition, of the

@@ -4,6 +4,7 @@
 //! An invalid predicate is stored as its syntax error instead of failing deserialization. This lets
 //! validation report the exact position inside the string, together with all other errors.
 
+use crate::model::measure::catalog::MeasureName;
 use crate::predicate::{self, CompareOp, NodeGroup, Predicate, SyntaxError};
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
@@ -64,6 +65,16 @@ impl Visitor<'_> for ConditionVisitor {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<ConditionSpec, E> {
-        Ok(ConditionSpec(predicate::Condition::parse(text, &coverage_marker_names())))
+        let parsed = predicate::Condition::parse(text, &coverage_marker_names());
+        Ok(ConditionSpec(parsed.map_err(|error| match text.get(error.at..error.at + error.width) {
+            Some(word) if MeasureName::from_name(word).is_some() => {
+                let help = format!(
+                    r#"expect {{ "measured": {{ "what": "{word}", "percent": 100, "at_most": "1s" }} }}"#
+                );
+                SyntaxError { message: "a predicate cannot read a measure".to_owned(), ..error }
+                    .with_help(help)
+            }
+            Some(_) | None => error,
+        })))
     }
 }

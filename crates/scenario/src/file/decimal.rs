@@ -13,6 +13,8 @@ use std::ops::RangeInclusive;
 pub(crate) struct FixedPointFormat {
     /// The integer that represents 1.0.
     pub(crate) scale: u64,
+    /// The unit that a value has as text, as in `"5%"`, and how many of those make 1.0.
+    pub(crate) unit: (char, u8),
     /// The valid range, after scaling.
     pub(crate) allowed_range: RangeInclusive<u64>,
     /// Describes the valid values, for the "expected ..." part of an error message.
@@ -22,7 +24,7 @@ pub(crate) struct FixedPointFormat {
 impl FixedPointFormat {
     /// Deserializes a decimal and returns its scaled integer value.
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(self, deserializer: D) -> Result<u64, D::Error> {
-        deserializer.deserialize_f64(self)
+        deserializer.deserialize_any(self)
     }
 
     fn to_fixed_point(&self, number: f64) -> Option<u64> {
@@ -44,6 +46,14 @@ impl Visitor<'_> for FixedPointFormat {
         let scaled_value =
             number.checked_mul(self.scale).filter(|scaled_value| self.allowed_range.contains(scaled_value));
         scaled_value.ok_or_else(|| E::invalid_value(Unexpected::Unsigned(number), &self))
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<u64, E> {
+        let (symbol, count) = self.unit;
+        let number = text.trim().strip_suffix(symbol).and_then(|number| number.trim().parse::<f64>().ok());
+        number
+            .and_then(|number| self.to_fixed_point(number / f64::from(count)))
+            .ok_or_else(|| E::invalid_value(Unexpected::Str(text), &self))
     }
 
     fn visit_i64<E: de::Error>(self, number: i64) -> Result<u64, E> {

@@ -1,4 +1,4 @@
-//! Distributions in a scenario file: a constant duration, `{"uniform": [a, b]}`,
+//! Distributions in a scenario file: a constant duration, `"a-b"` or `{"uniform": [a, b]}`,
 //! `{"exponential": {"mean": m}}`, `{"lognormal": {"median": m, "p99": p}}` or `{"histogram": lines}`. Each
 //! duration may itself be random.
 
@@ -134,16 +134,18 @@ impl<'de> Visitor<'de> for DistributionVisitor {
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a duration such as \"150ms\", ")?;
-        f.write_str("or a distribution, such as {\"uniform\": [\"1ms\", \"10ms\"]}")
+        f.write_str("a range such as \"1ms-10ms\", or a distribution")
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<DistributionSpec, E> {
-        if text.trim_start_matches('-').contains('-') || text.contains("..") {
-            return Err(E::custom(r#"write a range as {"uniform": ["20ms", "80ms"]}"#));
-        }
-        DurationSpec::deserialize(text.into_deserializer())
-            .map(MaybeRandom::Constant)
-            .map(DistributionSpec::Constant)
+        Ok(match MaybeRandom::deserialize(IntoDeserializer::<E>::into_deserializer(text))? {
+            MaybeRandom::Between(min, max) => {
+                DistributionSpec::Uniform(MaybeRandom::Constant(min), MaybeRandom::Constant(max))
+            }
+            duration @ (MaybeRandom::Constant(_) | MaybeRandom::OneOf(_)) => {
+                DistributionSpec::Constant(duration)
+            }
+        })
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<DistributionSpec, A::Error> {

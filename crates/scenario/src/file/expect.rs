@@ -22,7 +22,7 @@ use std::fmt;
 pub(crate) enum Expectation {
     /// The run violates this property. A run without the violation fails.
     Violates(PropertyName),
-    /// A leader is elected within this time from the start.
+    /// The first leader is elected within this time from the start.
     LeaderWithin(DurationSpec),
     /// At least this many client commands are committed, at the latest during the recovery check.
     CommittedAtLeast(u64),
@@ -36,7 +36,8 @@ pub(crate) enum Expectation {
     Never(ConditionSpec),
     /// The predicate is true after every step of `run_for`.
     Always(ConditionSpec),
-    /// The predicate ends up true in every run: at the end of `run_for`, or else once the faults have ended.
+    /// The predicate ends up true in every run: at the end of `run_for`, or else once the faults have ended. With
+    /// `within 2s of ID` at its end, it becomes true by that deadline instead.
     Eventually(ConditionSpec),
     /// A percentile of a measure is within a bound.
     Measured(MeasureBoundSpec),
@@ -54,7 +55,7 @@ pub(crate) enum Expectation {
 ))]
 #[schemars(rename = "Measured")]
 pub(crate) struct MeasureBoundSpec {
-    /// The measure. It must also be listed in `measure`.
+    /// The measure. It is recorded even if `measure` omits it.
     pub(crate) what: MeasureName,
     /// The percentile: 0 is the min, 50 the median and 100 the max. Default: 50, but the worst run for
     /// `downtime`, `longest_outage` and `leader_changes`, and 100 for the measures that need `capacity`.
@@ -81,7 +82,10 @@ impl MeasureLimit {
         let wrong_kind = |expected: &str| format!("`{}` is {expected}", measure.name());
         let (wanted, other, expected): (UnitParser, UnitParser, _) = match (measure.quantity(), self) {
             (Quantity::PerSecond | Quantity::Count, Self::Number(number)) => return Ok(*number),
-            (Quantity::PerSecond, _) => return Err(wrong_kind("a rate per second: expected a whole number")),
+            (Quantity::PerSecond, Self::Text(text)) => {
+                let rate = text.strip_suffix("/s").and_then(|number| number.replace(',', "").parse().ok());
+                return rate.ok_or_else(|| wrong_kind("a rate per second: expected a whole number"));
+            }
             (Quantity::Count, _) => return Err(wrong_kind("a count: expected a whole number")),
             (Quantity::Time, _) => (parse_time, parse_size, "a duration: expected a value such as \"150ms\""),
             (Quantity::Size, _) => (parse_size, parse_time, "a size: expected a value such as \"5GB\""),

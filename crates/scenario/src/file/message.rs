@@ -69,7 +69,7 @@ impl FilterWithLatency {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MessageKind(observe::Kind);
 
-/// The names of the message types in the Raft paper and in common Raft extensions.
+/// The names of the message types in the Raft paper, in the order of `STANDARD_NAMES`, and in common Raft extensions.
 const COMMON_MESSAGE_KINDS: &[&str] = &[
     "request_vote",
     "request_vote_reply",
@@ -117,6 +117,11 @@ impl Visitor<'_> for MessageKindVisitor {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<MessageKind, E> {
+        // Traces print the paper's messages under these names.
+        let text = &text.replace(" reply", "Reply")[..];
+        let standard_name =
+            MessageName::STANDARD_NAMES.iter().zip(COMMON_MESSAGE_KINDS).find(|(name, _)| **name == text);
+        let text = standard_name.map_or(text, |(_, name)| name);
         if !MessageName::is_valid(text) {
             return RaftMessageKind::deserialize(text.into_deserializer())
                 .map(|kind| MessageKind(kind.to_observed_kind()));

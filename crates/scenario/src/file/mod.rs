@@ -23,9 +23,11 @@ pub(crate) mod probability;
 mod prometheus;
 pub(crate) mod random_value;
 pub(crate) mod rate;
+pub(crate) mod references;
 pub(crate) mod regions;
 pub(crate) mod resolve;
 pub(crate) mod schema;
+pub(crate) mod short_names;
 pub(crate) mod system;
 pub(crate) mod target;
 pub(crate) mod to_json;
@@ -45,7 +47,8 @@ use crate::file::probability::Probability;
 use crate::file::random_value::MaybeRandom;
 use crate::file::regions::RegionSpec;
 use crate::file::system::SystemSpec;
-use crate::file::target::NodeSet;
+use crate::file::target::{NodeSet, TargetSpec};
+use crate::model::action::node_names::NodeNames;
 use crate::model::client_settings::ClientRetries;
 use crate::model::measure::catalog::MeasureName;
 use schemars::JsonSchema;
@@ -181,6 +184,15 @@ impl ScenarioFile {
         } else {
             ClientRetries::Backoff
         })
+    }
+
+    /// Adds each measure that has a bound to those that are recorded.
+    pub(crate) fn record_bounded_measures(&mut self) {
+        for bound in self.expect.iter().filter_map(Expectation::measure_bound) {
+            if !self.measure.contains(&bound.measure) {
+                self.measure.push(bound.measure);
+            }
+        }
     }
 
     pub(crate) fn composes_faults(&self) -> bool {
@@ -335,7 +347,7 @@ impl InitialStateSpec {
 #[serde(deny_unknown_fields, expecting = "an object with `at`, `when` or `after`, and `do` or `note`")]
 #[schemars(extend(
     "oneOf" = [{"required": ["at"]}, {"anyOf": [{"required": ["when"]}, {"required": ["after"]}]}],
-    "anyOf" = [{"required": ["do"]}, {"required": ["note"]}],
+    "anyOf" = [{"required": ["do"]}, {"required": ["note"]}, {"required": ["as"]}],
     "examples" = [
         {"at": "1s", "do": {"isolate": {"node": "leader"}}, "for": "2s"},
         {"when": "leader elected", "after": "500ms", "do": {"crash": {"node": "leader"}}},
@@ -344,8 +356,7 @@ impl InitialStateSpec {
 ))]
 #[schemars(rename = "Entry")]
 pub(crate) struct TimelineEntrySpec {
-    /// A name for a client request, transfer, membership change or disk replacement, so that a predicate can
-    /// refer to it: `completed(ID)`.
+    /// A name for the entry, for a deadline (`within 2s of ID`) or, if it is a request, for `completed(ID)`.
     #[schemars(extend("pattern" = "^[A-Za-z_][A-Za-z0-9_]{0,63}$"))]
     pub(crate) id: Option<String>,
     /// Run at this virtual time, measured from the start of the run.
@@ -359,8 +370,19 @@ pub(crate) struct TimelineEntrySpec {
     /// The delay between `when` becoming true and the action. Without `when`, the delay since the previous entry
     /// ran, or since the start for the first entry.
     pub(crate) after: Option<MaybeRandom<DurationSpec>>,
-    /// The action. If omitted, the entry only adds its `note` to the trace.
-    #[serde(rename = "do")]
+    /// A name for the nodes that the action selects, for later actions and for predicates. An object gives each of its
+    /// names to a target just before the action.
+    #[serde(rename = "as", default)]
+    #[schemars(schema_with = "crate::file::schema::node_names_schema")]
+    pub(crate) named_targets: BTreeMap<String, TargetSpec>,
+    #[serde(skip)]
+    pub(crate) names: NodeNames,
+    /// The position of the entry in the file as written and, if that has a list, the position of the action in it.
+    #[serde(skip)]
+    pub(crate) origin: (usize, Option<usize>),
+    /// The action, or a list of actions to run in order.
+    #[serde(rename = "do", default)]
+    #[schemars(schema_with = "crate::file::schema::actions_schema")]
     pub(crate) act: Option<Action>,
     /// Undo the fault after this duration.
     #[serde(rename = "for")]
@@ -402,6 +424,8 @@ pub(crate) struct FaultChoice {
     /// The action.
     #[serde(rename = "do")]
     pub(crate) act: Action,
+    #[serde(skip)]
+    pub(crate) names: NodeNames,
     /// Undo the fault after this duration. If omitted, it lasts until recovery begins.
     #[serde(rename = "for")]
     pub(crate) lasts: Option<DistributionSpec>,

@@ -12,7 +12,7 @@ pub(crate) struct PropertyName(pub(crate) Property);
 impl<'de> Deserialize<'de> for PropertyName {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let valid_names = Property::ALL.iter().map(|property| property.name()).collect();
-        let lookup = |name: &str| name.parse().ok();
+        let lookup = |name: &str| name.to_lowercase().replace([' ', '-'], "_").parse().ok();
         deserializer.deserialize_str(NameVisitor { name_category: "property", valid_names, lookup }).map(Self)
     }
 }
@@ -20,7 +20,8 @@ impl<'de> Deserialize<'de> for PropertyName {
 impl<'de> Deserialize<'de> for MeasureName {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let valid_names = Self::all().map(Self::name).collect();
-        let lookup = Self::from_name;
+        // Reports print the names with spaces.
+        let lookup = |name: &str| Self::from_name(&name.replace(' ', "_"));
         deserializer.deserialize_str(NameVisitor { name_category: "measure", valid_names, lookup })
     }
 }

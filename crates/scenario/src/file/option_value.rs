@@ -7,7 +7,7 @@ use serde::de::{self, Deserializer, IntoDeserializer, MapAccess, Visitor};
 use std::fmt;
 
 /// The value of an option of the system under test: a constant, or a value sampled once per run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct OptionValue(pub(crate) MaybeRandom<u64>);
 
 impl<'de> Deserialize<'de> for OptionValue {

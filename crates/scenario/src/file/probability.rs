@@ -41,6 +41,7 @@ impl<'de> Deserialize<'de> for Probability {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let fixed_point = FixedPointFormat {
             scale: BILLION,
+            unit: ('%', 100),
             allowed_range: 0..=BILLION,
             expected_description: Self::EXPECTED_DESCRIPTION,
         };

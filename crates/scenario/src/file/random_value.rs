@@ -4,7 +4,7 @@
 //! path in the file, so replacing one random value with a constant does not change the others.
 
 use crate::bytes::{ByteRate, Size};
-use crate::duration::{DisplayDuration, DurationSpec};
+use crate::duration::{DisplayDuration, DurationSpec, split_range};
 use crate::file::probability::Probability;
 use crate::file::rate::ClockRate;
 use crate::random::draws::{Key, KeyPurpose, address_of, uniform_between};
@@ -20,6 +20,9 @@ use std::marker::PhantomData;
 pub(crate) trait Sampleable: Copy + fmt::Debug {
     /// Describes a valid constant of this type, for the "expected ..." part of an error message.
     const EXPECTED_DESCRIPTION: &'static str;
+
+    /// Whether `"a-b"` stands for `{"between": ["a", "b"]}`.
+    const HAS_TEXT_RANGES: bool = false;
 
     /// Converts an integer to a value.
     fn from_number(number: u64) -> Self;
@@ -49,6 +52,7 @@ impl Sampleable for u64 {
 
 impl Sampleable for DurationSpec {
     const EXPECTED_DESCRIPTION: &'static str = "a duration such as \"150ms\"";
+    const HAS_TEXT_RANGES: bool = true;
 
     fn from_number(number: u64) -> Self {
         Self(number)
@@ -244,7 +248,11 @@ impl<'de, T: Sampleable + Deserialize<'de>> Visitor<'de> for MaybeRandomVisitor<
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<MaybeRandom<T>, E> {
-        T::deserialize(text.into_deserializer()).map(MaybeRandom::Constant)
+        let read = |text: &str| T::deserialize(IntoDeserializer::<E>::into_deserializer(text));
+        match split_range(text).filter(|_| T::HAS_TEXT_RANGES) {
+            Some((low, high)) => Ok(MaybeRandom::Between(read(&low)?, read(high)?)),
+            None => read(text).map(MaybeRandom::Constant),
+        }
     }
 
     fn visit_u64<E: de::Error>(self, number: u64) -> Result<MaybeRandom<T>, E> {

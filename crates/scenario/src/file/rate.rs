@@ -39,6 +39,7 @@ impl<'de> Deserialize<'de> for ClockRate {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let fixed_point = FixedPointFormat {
             scale: MILLION,
+            unit: ('x', 1),
             allowed_range: ALLOWED_PPM,
             expected_description: Self::EXPECTED_DESCRIPTION,
         };

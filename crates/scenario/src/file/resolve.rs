@@ -27,6 +27,7 @@ use crate::model::plan::{
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;
 use crate::syntax::path::JsonPath;
+use std::collections::BTreeSet;
 use whitewater_check::markers::Marker;
 
 /// The default min and max network latency, in nanoseconds.
@@ -76,9 +77,11 @@ impl ScenarioFile {
             clients: resolve_each(&self.clients, &root_path.field("clients"), |client_group, path| {
                 client_group.resolve(sampler, path)
             }),
-            timeline: resolve_each(&self.timeline, &root_path.field("timeline"), |timeline_entry, path| {
-                timeline_entry.resolve(sampler, path)
-            }),
+            timeline: self
+                .timeline
+                .iter()
+                .map(|entry| entry.resolve(sampler, &root_path.field("timeline").item(entry.origin.0)))
+                .collect(),
             chaos: resolve_each(&self.chaos, &root_path.field("chaos"), |chaos_spec, path| {
                 chaos_spec.resolve(sampler, path)
             }),
@@ -99,6 +102,11 @@ impl ScenarioFile {
         set_client_settings(&mut plan, self.resolve_client_settings(geography));
         set_capacity(&mut plan, self.resolve_capacity(sampler, root_path));
         plan.drawn = std::mem::replace(sampler, Sampler::new(seed)).into_sampled_values();
+        if self.timeline.iter().any(|entry| entry.origin.1.is_some()) {
+            // The actions of a list share the times of their entry.
+            let mut paths = BTreeSet::new();
+            plan.drawn.retain(|(path, _)| paths.insert(path.clone()));
+        }
         set_partial_writes(&mut plan, self.disk.partial_writes);
         set_compose_faults(&mut plan, self.composes_faults());
         plan
@@ -315,13 +323,14 @@ impl TimelineEntrySpec {
             }
             Some(condition) => Trigger::Whenever(condition.predicate_or_placeholder(), delay.unwrap_or(0)),
         };
-        let action = self
-            .act
-            .as_ref()
-            .map_or(plan::Action::Nothing, |action| action.resolve(sampler, &path.field("do")));
+        let action = self.act.as_ref().map_or(plan::Action::Nothing, |action| match self.origin.1 {
+            None => action.resolve(sampler, &path.field("do")),
+            Some(position) => action.resolve(sampler, &path.field("do").item(position)),
+        });
         let condition = self.when.as_ref().and_then(ConditionSpec::extended_condition);
         let action = AnnotatedAction {
             id: self.id.clone(),
+            names: self.names.clone(),
             trigger_condition: condition,
             ..AnnotatedAction::new(action)
         }
@@ -355,13 +364,13 @@ impl ChaosSpec {
         if self.swarm {
             apply_swarm_testing(&mut fault_choices, sampler, &path.field("swarm"));
         }
-        if let Some(condition) = self.when.as_ref().and_then(ConditionSpec::extended_condition) {
-            for plan::FaultChoice { act: action, .. } in &mut fault_choices {
-                *action = AnnotatedAction {
-                    trigger_condition: Some(condition.clone()),
-                    ..AnnotatedAction::new(action.clone())
-                }
-                .into_action();
+        let condition = self.when.as_ref().and_then(ConditionSpec::extended_condition);
+        for (choice, FaultChoice { names, .. }) in fault_choices.iter_mut().zip(&self.pick) {
+            if condition.is_some() || !names.is_empty() {
+                let action = AnnotatedAction::new(choice.act.clone());
+                choice.act =
+                    AnnotatedAction { trigger_condition: condition.clone(), names: names.clone(), ..action }
+                        .into_action();
             }
         }
         plan::Chaos { pace: trigger, pick: fault_choices }

@@ -6,6 +6,7 @@
 
 use crate::bytes::{ByteRate, Size};
 use crate::duration::DurationSpec;
+use crate::file::action::Action;
 use crate::file::condition::{ConditionSpec, coverage_marker_names};
 use crate::file::distribution::{DistributionSpec, ExponentialParams, LognormalParams};
 use crate::file::expect::MeasureLimit;
@@ -17,18 +18,21 @@ use crate::file::option_value::OptionValue;
 use crate::file::probability::Probability;
 use crate::file::random_value::MaybeRandom;
 use crate::file::rate::ClockRate;
+use crate::file::short_names::{KNOWN_OPTIONS, sections};
 use crate::file::system::SystemSpec;
-use crate::file::target::{HALVES_KEYWORD, NODE_FIELDS, NodeSet, REST_KEYWORDS, TARGET_ROLES, TargetSpec};
+use crate::file::target::{
+    HALVES_KEYWORD, LEADER_REGION, NODE_FIELDS, NodeSet, REST_KEYWORDS, TARGET_ROLES, TargetSpec,
+};
 use crate::file::{MAX_KEYS, ScenarioFile};
 use crate::model::measure::catalog::MeasureName;
 use schemars::transform::{Transform, transform_subschemas};
 use schemars::{JsonSchema, Schema, SchemaGenerator, generate::SchemaSettings, json_schema};
 use serde_json::{Value, json};
 use std::borrow::Cow;
-use whitewater_check::observe::MessageName;
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
 
+const DURATION_PATTERN: &str = r"\s*([0-9]+(\.[0-9]+)?\s*(ns|us|µs|μs|ms|s|min|m|h)\s*)+";
 const SIZE_PATTERN: &str = r"\s*[0-9]+(\.[0-9]+)?\s*(B|kB|[KMGT]i?B|[kKMG]bit)\s*";
 
 /// The human-readable title of each schema definition, by its key under `$defs`. The keys must not
@@ -80,7 +84,58 @@ pub fn schema() -> String {
             json!(title);
     }
     require_regions_for_names(&mut schema);
+    add_other_spellings(&mut schema);
     format!("{schema:#}\n")
+}
+
+/// Adds the forms that are converted as a file is read, and that no type has.
+fn add_other_spellings(schema: &mut Value) {
+    let reference = |path: &str| json!({"$ref": format!("#/$defs/{path}")});
+    let mut short_names = json!({format!("^({})$", KNOWN_OPTIONS.join("|")): reference("OptionValue"), "^bug$": {"type": "string"}});
+    for (section, fields) in sections() {
+        let definition = section[..1].to_uppercase() + &section[1..];
+        for field in fields {
+            short_names[format!("^{field}$")] = reference(&format!("{definition}/properties/{field}"));
+        }
+    }
+    schema["patternProperties"] = short_names;
+    let spaced_measures = Vec::from_iter(
+        MeasureName::all().map(|measure| measure.to_string()).filter(|name| name.contains(' ')),
+    );
+    for (alternatives, other) in [
+        ("/$defs/OpenTime/anyOf", range_schema()),
+        ("/$defs/Preset/oneOf", text_schema("Etcd|ETCD|Consul|CONSUL")),
+        ("/$defs/Measure/oneOf", text_schema(&spaced_measures.join("|"))),
+        ("/$defs/Amount/anyOf", text_schema("[0-9,]+/s")),
+    ] {
+        schema
+            .pointer_mut(alternatives)
+            .and_then(Value::as_array_mut)
+            .expect("the definition has alternatives")
+            .push(other);
+    }
+}
+
+/// Another way to write a value. The reference leaves these out of its tables.
+fn text_schema(pattern: &str) -> Value {
+    json!({"type": "string", "pattern": format!("^({pattern})$"), "$comment": "another spelling"})
+}
+
+fn range_schema() -> Value {
+    text_schema(&format!(r"({DURATION_PATTERN}|[0-9. ]+)(-|–|\.\.|to){DURATION_PATTERN}"))
+}
+
+fn probability_schema(max: f64) -> Value {
+    json!({"anyOf": [{"type": "number", "minimum": 0, "maximum": max}, text_schema(r"[0-9.]+\s*%")]})
+}
+
+pub(crate) fn actions_schema(generator: &mut SchemaGenerator) -> Schema {
+    let action = generator.subschema_for::<Action>();
+    json_schema!({"anyOf": [action, {"type": "array", "items": action, "minItems": 1}]})
+}
+
+pub(crate) fn node_names_schema(generator: &mut SchemaGenerator) -> Schema {
+    json_schema!({"anyOf": [{"type": "string"}, {"type": "object", "additionalProperties": generator.subschema_for::<TargetSpec>()}]})
 }
 
 /// A schema transform that disallows `null`. Scenario files must omit a field that has no value.
@@ -118,7 +173,7 @@ pub(crate) fn key_count_schema(_: &mut SchemaGenerator) -> Schema {
 
 /// The schema of a fraction from 0 to 0.9.
 pub(crate) fn fraction_schema(_: &mut SchemaGenerator) -> Schema {
-    constant_or_random_schema(&json!({"type": "number", "minimum": 0, "maximum": 0.9}))
+    constant_or_random_schema(&probability_schema(0.9))
 }
 
 /// The schema of a value that is a constant, a `"between"` range or a `"one_of"` list.
@@ -176,7 +231,7 @@ impl JsonSchema for DurationSpec {
             "description": "A number and a unit (ns, us, ms, s, m or h), or several with the largest unit \
                             first. At most 24h, or 168h for `run_for` and times within it.",
             "type": "string",
-            "pattern": r"^\s*([0-9]+(\.[0-9]+)?\s*(ns|us|ms|s|m|h)\s*)+$",
+            "pattern": format!("^{DURATION_PATTERN}$"),
             "examples": ["150ms", "1.5s", "10us", "1h30m"],
         })
     }
@@ -221,10 +276,8 @@ impl JsonSchema for Probability {
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
             "description": "A probability.",
-            "type": "number",
-            "minimum": 0,
-            "maximum": 1,
-            "examples": [0.05],
+            "anyOf": probability_schema(1.0)["anyOf"],
+            "examples": [0.05, "5%"],
         })
     }
 }
@@ -237,9 +290,7 @@ impl JsonSchema for ClockRate {
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
             "description": "The rate of a clock, relative to virtual time.",
-            "type": "number",
-            "minimum": 0.1,
-            "maximum": 10,
+            "anyOf": [{"type": "number", "minimum": 0.1, "maximum": 10}, text_schema("[0-9.]+x")],
             "examples": [0.5, 1.2],
         })
     }
@@ -247,7 +298,7 @@ impl JsonSchema for ClockRate {
 
 pub(crate) fn election_timeout_schema(generator: &mut SchemaGenerator) -> Schema {
     let bounds = generator.subschema_for::<(MaybeRandom<DurationSpec>, MaybeRandom<DurationSpec>)>();
-    json_schema!({"anyOf": [bounds, generator.subschema_for::<DurationSpec>()]})
+    json_schema!({"anyOf": [bounds, generator.subschema_for::<DurationSpec>(), range_schema()]})
 }
 
 impl JsonSchema for DistributionSpec {
@@ -271,6 +322,7 @@ impl JsonSchema for DistributionSpec {
             ],
             "examples": [
                 "5ms",
+                "1ms-12ms",
                 {"uniform": ["1ms", "12ms"]},
                 {"exponential": {"mean": "10ms"}},
                 {"lognormal": {"median": "2ms", "p99": "40ms"}},
@@ -299,10 +351,10 @@ impl JsonSchema for NodeSet {
 fn region_name_schema() -> Value {
     let roles = TARGET_ROLES.iter().map(|(name, _)| *name);
     let reserved = Vec::from_iter(roles.chain(REST_KEYWORDS).chain([HALVES_KEYWORD])).join("|");
-    json!({"type": "string", "pattern": "^[A-Za-z0-9_-]+$", "not": {"pattern": format!("^(n[0-9]+|{reserved})$")}})
+    json!({"type": "string", "pattern": r"^([A-Za-z0-9_-]+|leader\.region)$", "not": {"pattern": format!("^(n[0-9]+|{reserved})$")}})
 }
 
-/// Requires `regions` in a file that names one, so that editors still mark a misspelled role in any other.
+/// Requires `regions` or `as` in a file that uses a name, so that editors still mark a misspelled role in any other.
 fn require_regions_for_names(schema: &mut Value) {
     let no_name = json!({"not": region_name_schema()});
     let no_names =
@@ -311,6 +363,7 @@ fn require_regions_for_names(schema: &mut Value) {
     let list_of = |items: &Value| json!({"type": "array", "items": items});
     let action =
         json!({"anyOf": [{"type": "string"}, {"type": "object", "additionalProperties": arguments}]});
+    let action = json!({"anyOf": [action, list_of(&action)]});
     let entries = list_of(&json!({"properties": {"do": action}}));
     let without_names = json!({"properties": {
         "timeline": entries,
@@ -318,7 +371,9 @@ fn require_regions_for_names(schema: &mut Value) {
         "network": {"type": "object", "properties": {"links": list_of(&arguments)}},
         "start": list_of(&arguments),
     }});
-    schema["if"] = json!({"required": ["regions"]});
+    let gives_no_name =
+        json!({"properties": {"timeline": {"type": "array", "items": {"not": {"required": ["as"]}}}}});
+    schema["if"] = json!({"anyOf": [{"required": ["regions"]}, {"not": gives_no_name}]});
     schema["else"] = without_names;
 }
 
@@ -331,11 +386,13 @@ impl JsonSchema for TargetSpec {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let role_names: Vec<&str> = TARGET_ROLES.iter().map(|(name, _)| *name).collect();
+        let role_names: Vec<&str> =
+            TARGET_ROLES.iter().map(|(name, _)| *name).chain([LEADER_REGION]).collect();
         json_schema!({
             "description": "The nodes that an action applies to, by name or by role. A role is resolved \
-                            when the action is due; the action waits until a node has that role.",
-            "anyOf": [{"enum": role_names}, generator.subschema_for::<NodeSet>()],
+                            when the action is due; the action waits until a node has that role. A name from `as` \
+                            stands for its nodes.",
+            "anyOf": [{"enum": role_names}, generator.subschema_for::<NodeSet>(), text_schema("rest|others")],
             "examples": ["leader", "n3", ["n1", "n2"]],
         })
     }
@@ -371,7 +428,7 @@ impl JsonSchema for ConditionSpec {
              last; the max over live nodes), `n3.commit >= 10`, `n3.commit >= leader.commit - 5`, \
              `n3.role == leader` (also candidate, follower, voter, learner, outsider), `leader == n3`, `joint`, or \
              `completed(ID)` and `answered(ID)` (a refusal counts), optionally followed by `within 100ms`. \
-             Combine them with `and`, `or`, `not` and \
+             A name from `as` can take the place of `n3`. Combine them with `and`, `or`, `not` and \
              parentheses. The name of a marker is true once that event has occurred: {}.",
             coverage_marker_names().join(", ")
         );
@@ -392,7 +449,8 @@ impl JsonSchema for PropertyName {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         let names: Vec<&str> = Property::ALL.iter().map(|property| property.name()).collect();
-        json_schema!({"description": "The name of a checked property.", "enum": names})
+        let title = text_schema("[A-Z][a-z]+([ -][A-Z][a-z]+)*");
+        json_schema!({"description": "The name of a checked property.", "anyOf": [{"enum": names}, title]})
     }
 }
 
@@ -434,7 +492,7 @@ impl JsonSchema for MessageKind {
                             system-specific message.",
             "anyOf": [
                 generator.subschema_for::<RaftMessageKind>(),
-                {"type": "string", "pattern": "^[A-Z][A-Za-z0-9]{0,31}$", "not": {"enum": MessageName::STANDARD_NAMES}},
+                {"type": "string", "pattern": "^[A-Z][A-Za-z0-9]{0,31}( reply)?$"},
             ],
             "examples": ["append_entries", "PreVote"],
         })

@@ -2,6 +2,7 @@
 //!
 //! The output is derived from the original text, so everything else in the file is preserved.
 
+use crate::file::TimelineEntrySpec;
 use crate::file::capsule::RecordedFailure;
 use crate::file::exemptions::write_exemptions;
 use crate::model::annotations::{client_settings_of, composes_faults, has_node_faults};
@@ -21,13 +22,20 @@ use whitewater_check::types::NodeId;
 /// scenario file that the plan was built from.
 pub(crate) fn text_with_sampled_values(
     text: &str,
+    timeline: &[TimelineEntrySpec],
     plan: &Plan,
     system: &SystemConfig,
     failure: Option<&RecordedFailure>,
     exemptions: &Exemptions,
 ) -> String {
     let span_tree = JsonNode::parse(text).expect("what was read as a scenario is not nested too deep");
-    let sampled_values = plan.drawn.iter().map(|(path, value)| (path.as_str(), value.as_str())).collect();
+    let sampled_values = plan
+        .drawn
+        .iter()
+        .flat_map(|(path, value)| {
+            expanded_paths(path, timeline).into_iter().map(|path| (path, value.as_str()))
+        })
+        .collect();
     let mut json = SampleSubstituter { text, sampled_values }.to_json(&span_tree, &JsonPath::Root);
     write_disabled_faults(&mut json, plan);
     json.set_field("seed", Json::Scalar(plan.seed.to_string()), "run_for");
@@ -48,6 +56,21 @@ pub(crate) fn text_with_sampled_values(
     json.remove_field("found");
     failure.iter().for_each(|failure| json.push_field("found", failure.to_json()));
     json.to_file_text()
+}
+
+/// Where the value at `path` is once each action of a list has an entry of its own.
+fn expanded_paths(path: &str, timeline: &[TimelineEntrySpec]) -> Vec<String> {
+    if !path.starts_with("timeline[") {
+        return vec![path.to_owned()];
+    }
+    let in_entry = |(index, entry): (usize, &TimelineEntrySpec)| {
+        let (rest, position) =
+            (path.strip_prefix(&format!("timeline[{}]", entry.origin.0))?, entry.origin.1.unwrap_or(0));
+        // Only the first action has the entry's delay.
+        (rest != ".after" || position == 0)
+            .then(|| format!("timeline[{index}]{}", rest.replace(&format!(".do[{position}]"), ".do")))
+    };
+    timeline.iter().enumerate().filter_map(in_entry).collect()
 }
 
 /// The `client_retries` to write for `plan`, if any. A file for one run always states it, because its default
@@ -102,11 +125,15 @@ pub(crate) fn system_to_json(system: &SystemConfig) -> Json {
 struct SampleSubstituter<'a> {
     text: &'a str,
     /// The text of each sampled value, keyed by the value's JSON path in the scenario file.
-    sampled_values: BTreeMap<&'a str, &'a str>,
+    sampled_values: BTreeMap<String, &'a str>,
 }
 
 impl SampleSubstituter<'_> {
     fn to_json(&self, json_node: &JsonNode, path: &JsonPath<'_>) -> Json {
+        // The choices of `swarm` are listed under the path of its flag, which the caller removes.
+        if let Some(sampled_text) = self.sampled_values.get(path.to_string().as_str()) {
+            return sampled_value_to_json(sampled_text);
+        }
         match &json_node.contents {
             JsonContents::Scalar => Json::Scalar(self.text[json_node.range.clone()].to_owned()),
             JsonContents::List(elements) => Json::List(
@@ -117,15 +144,10 @@ impl SampleSubstituter<'_> {
                     .collect(),
             ),
             JsonContents::Object(fields_in_file) => {
-                match self.sampled_values.get(path.to_string().as_str()) {
-                    Some(sampled_text) => sampled_value_to_json(sampled_text),
-                    None => {
-                        let fields = fields_in_file.iter().map(|field| {
-                            (field.name.clone(), self.to_json(&field.value, &path.field(&field.name)))
-                        });
-                        Json::Object(fields.collect())
-                    }
-                }
+                let fields = fields_in_file
+                    .iter()
+                    .map(|field| (field.name.clone(), self.to_json(&field.value, &path.field(&field.name))));
+                Json::Object(fields.collect())
             }
         }
     }

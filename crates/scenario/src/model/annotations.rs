@@ -2,6 +2,7 @@
 //! are attached to actions because the plan's own fields cannot represent them.
 
 use crate::family::Family;
+use crate::model::action::node_names::NodeNames;
 use crate::model::capacity::CapacityPlan;
 use crate::model::client_settings::ClientSettings;
 use crate::model::geography::Geography;
@@ -74,6 +75,28 @@ pub fn chaos_actions(plan: &Plan) -> impl Iterator<Item = (&FaultChoice, &Action
         .iter()
         .flat_map(|chaos| &chaos.pick)
         .map(|fault_choice| (fault_choice, fault_choice.act.unannotated()))
+}
+
+/// The names of nodes that an action gives or uses, if any.
+#[must_use]
+pub fn node_names_of(action: &Action) -> Option<&NodeNames> {
+    Some(&action.as_annotated_action()?.names).filter(|names| !names.is_empty())
+}
+
+/// Decodes the action of an entry of [`described_timeline`].
+#[must_use]
+pub fn action_of(entry: &TimelineEntry) -> &Action {
+    entry.act.unannotated()
+}
+
+/// The timeline as reports describe it. Only the actions that have names of nodes keep their annotations.
+#[must_use]
+pub fn described_timeline(plan: &Plan) -> Vec<TimelineEntry> {
+    let describable = |entry: &TimelineEntry| {
+        let act = if node_names_of(&entry.act).is_some() { &entry.act } else { entry.act.unannotated() };
+        TimelineEntry { act: act.clone(), ..entry.clone() }
+    };
+    plan.actions().map(describable).collect()
 }
 
 /// Iterates over the options that the plan's `restart` actions set, with their values.
@@ -232,26 +255,6 @@ impl Plan {
         let mut actions = scripted_actions.chain(chaos_actions(self).map(|(_, action)| action));
         triggers.any(|condition| condition.dependencies().intersects(StateDependencies::COVERAGE_MARKERS))
             || actions.any(|action| *action == Action::Traffic(TrafficAction::ElectAfterRareEvent))
-    }
-
-    /// Returns an equivalent plan in which every reference to the ID of a removed timeline entry is
-    /// replaced by a false predicate. A scenario file with such a reference would fail validation.
-    pub(crate) fn without_dangling_ids(&self) -> Self {
-        let known_ids: Vec<&str> = self.timeline.iter().filter_map(TimelineEntry::id).collect();
-        let mut plan = self.clone();
-        for action in plan.actions_mut() {
-            if let Some(annotated_action) = action.as_annotated_action_mut() {
-                annotated_action
-                    .trigger_condition
-                    .iter_mut()
-                    .for_each(|condition| condition.replace_unknown_ids(&known_ids));
-                annotated_action
-                    .expectation
-                    .iter_mut()
-                    .for_each(|(_, condition)| condition.replace_unknown_ids(&known_ids));
-            }
-        }
-        plan
     }
 
     pub(crate) fn actions_mut(&mut self) -> impl Iterator<Item = &mut Action> {

@@ -2,7 +2,7 @@
 //! only a fixed subset of that language.
 
 use crate::predicate::{
-    ClusterView, CompareOp, NodeField, NodeGroup, Predicate, StateDependencies, live_node,
+    ALWAYS_FALSE, ClusterView, CompareOp, NodeField, NodeGroup, Predicate, StateDependencies, live_node,
 };
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
@@ -27,6 +27,28 @@ pub(super) enum Expression {
     Not(Box<Self>),
     All(Vec<Self>),
     Any(Vec<Self>),
+    OfNamedNode { name: String, test: NodeTest, is_negated: bool },
+    // Only the whole condition can have a deadline, and whoever watches the condition keeps the time.
+    Deadline { inner: Box<Self>, limit: Nanos, id: String },
+}
+
+/// What a condition can ask about one node, apart from its numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum NodeTest {
+    Role(Role),
+    MemberRole(MemberRole),
+    Leads,
+}
+
+impl NodeTest {
+    pub(super) fn of(self, node: NodeId, is_negated: bool) -> Expression {
+        match self {
+            Self::Role(role) if is_negated => Expression::SimplePredicate(Predicate::PlaysNot(node, role)),
+            Self::Role(role) => Expression::SimplePredicate(Predicate::Plays(node, role)),
+            Self::MemberRole(role) => Expression::HasMemberRole { node, role, is_negated },
+            Self::Leads => Expression::IsLeader { node, is_negated },
+        }
+    }
 }
 
 /// What a condition requires of a scripted request: completion (`completed(ID)`), or any response,
@@ -38,14 +60,14 @@ pub(super) enum RequestOutcome {
 }
 
 /// One side of a comparison.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Operand {
     pub quantity: Quantity,
     pub offset: i128,
 }
 
 /// A number that a comparison can use: a constant, a node count, or a field of a node's state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Quantity {
     Number(u64),
     NodeCount(NodeGroup),
@@ -53,6 +75,7 @@ pub(super) enum Quantity {
     MaxOverLiveNodes(NodeField),
     FieldOfNode(NodeId, NodeField),
     FieldOfLeader(NodeField),
+    FieldOfNamedNode(String, NodeField),
 }
 
 /// The role of a node in the committed configuration.
@@ -79,7 +102,28 @@ impl Condition {
     /// Returns true if the condition holds in the cluster's current state. Does not allocate.
     #[must_use]
     pub fn holds(&self, cluster: &impl ClusterView) -> bool {
-        self.0.holds(cluster)
+        self.0.truth(cluster) == Some(true)
+    }
+
+    /// The condition that holds whenever this one is false.
+    pub(crate) fn negation(&self) -> Self {
+        Self(self.0.clone().negate())
+    }
+
+    /// The ID and the time limit of `within LIMIT of ID`.
+    pub(crate) fn deadline(&self) -> Option<(&str, Nanos)> {
+        if let Expression::Deadline { id, limit, .. } = &self.0 { Some((id, *limit)) } else { None }
+    }
+
+    pub(crate) fn without_deadline(&self) -> Self {
+        if let Expression::Deadline { inner, .. } = &self.0 { Self((**inner).clone()) } else { self.clone() }
+    }
+
+    /// The names from `as` that the condition mentions.
+    pub(crate) fn node_names(&self) -> Vec<&str> {
+        let mut names = Vec::new();
+        self.0.visit(&mut |subexpression| names.extend(subexpression.direct_names()));
+        names
     }
 
     /// The kinds of cluster state that the condition depends on.
@@ -106,10 +150,12 @@ impl Condition {
                     Quantity::Number(_) | Quantity::NodeCount(_) | Quantity::MemberCount(_)
                 )
             }),
-            Expression::HasMemberRole { .. }
+            Expression::OfNamedNode { .. }
+            | Expression::HasMemberRole { .. }
             | Expression::IsLeader { .. }
             | Expression::InJointConsensus
             | Expression::RequestFinished { .. }
+            | Expression::Deadline { .. }
             | Expression::Not(_)
             | Expression::All(_)
             | Expression::Any(_) => false,
@@ -121,11 +167,13 @@ impl Condition {
             Expression::HasMemberRole { .. }
             | Expression::InJointConsensus
             | Expression::RequestFinished { .. } => true,
+            Expression::OfNamedNode { test, .. } => matches!(test, NodeTest::MemberRole(_)),
             Expression::Comparison(left, _, right) => {
                 [left, right].iter().any(|operand| matches!(operand.quantity, Quantity::MemberCount(_)))
             }
             Expression::SimplePredicate(_)
             | Expression::IsLeader { .. }
+            | Expression::Deadline { .. }
             | Expression::Not(_)
             | Expression::All(_)
             | Expression::Any(_) => false,
@@ -152,7 +200,7 @@ impl Condition {
     pub fn timeline_entry_ids(&self) -> Vec<&str> {
         let mut entry_ids = Vec::new();
         self.0.visit(&mut |subexpression| {
-            if let Expression::RequestFinished { id, .. } = subexpression {
+            if let Expression::RequestFinished { id, .. } | Expression::Deadline { id, .. } = subexpression {
                 entry_ids.push(id.as_str());
             }
         });
@@ -165,12 +213,13 @@ impl Condition {
         let mut reads_membership = false;
         self.0.visit(&mut |subexpression| {
             reads_membership |= matches!(subexpression, Expression::HasMemberRole { .. } | Expression::InJointConsensus)
+                || matches!(subexpression, Expression::OfNamedNode { test: NodeTest::MemberRole(_), .. })
                 || matches!(subexpression, Expression::Comparison(left, _, right) if counts_members(left) || counts_members(right));
         });
         reads_membership
     }
 
-    /// Replaces each `completed(ID)` or `answered(ID)` whose ID is not in `known_ids` with a predicate that is
+    /// Replaces each request or deadline whose ID is not in `known_ids` with a predicate that is
     /// always false.
     pub(crate) fn replace_unknown_ids(&mut self, known_ids: &[&str]) {
         self.0.replace_unknown_ids(known_ids);
@@ -179,7 +228,7 @@ impl Condition {
 
 impl Expression {
     pub(super) fn comparison(left: Operand, operator: CompareOp, right: Operand) -> Self {
-        let general_comparison = Self::Comparison(left, operator, right);
+        let general_comparison = Self::Comparison(left.clone(), operator, right.clone());
         let (0, 0, Quantity::Number(number)) = (left.offset, right.offset, right.quantity) else {
             return general_comparison;
         };
@@ -191,7 +240,10 @@ impl Expression {
             Quantity::FieldOfNode(node, field) => {
                 Self::SimplePredicate(Predicate::OfNode(node, field, operator, number))
             }
-            Quantity::Number(_) | Quantity::MemberCount(_) | Quantity::FieldOfLeader(_) => general_comparison,
+            Quantity::Number(_)
+            | Quantity::MemberCount(_)
+            | Quantity::FieldOfLeader(_)
+            | Quantity::FieldOfNamedNode(..) => general_comparison,
         }
     }
 
@@ -218,9 +270,13 @@ impl Expression {
         if let Self::SimplePredicate(predicate) = self { Some(predicate) } else { None }
     }
 
-    fn holds(&self, cluster: &impl ClusterView) -> bool {
-        match self {
+    /// `None` if the answer depends on a name that no node has yet.
+    fn truth(&self, cluster: &impl ClusterView) -> Option<bool> {
+        Some(match self {
             Self::SimplePredicate(predicate) => predicate.holds(cluster),
+            Self::Comparison(..) if self.direct_names().any(|name| cluster.named_node(name).is_none()) => {
+                return None;
+            }
             Self::Comparison(left, operator, right) => {
                 left.evaluate(cluster).zip(right.evaluate(cluster)).is_some_and(|(a, b)| operator.holds(a, b))
             }
@@ -234,16 +290,45 @@ impl Expression {
             Self::RequestFinished { outcome, id, time_limit } => outcome
                 .request_latency(id, cluster)
                 .is_some_and(|elapsed| time_limit.is_none_or(|max_latency| elapsed <= max_latency)),
-            Self::Not(inner) => !inner.holds(cluster),
-            Self::All(operands) => operands.iter().all(|subexpression| subexpression.holds(cluster)),
-            Self::Any(operands) => operands.iter().any(|subexpression| subexpression.holds(cluster)),
+            Self::OfNamedNode { name, test, is_negated } => {
+                test.of(cluster.named_node(name)?, *is_negated).truth(cluster)?
+            }
+            Self::Deadline { inner, .. } => inner.truth(cluster)?,
+            Self::Not(inner) => !inner.truth(cluster)?,
+            Self::All(operands) => !Self::is_any(false, operands, cluster)?,
+            Self::Any(operands) => Self::is_any(true, operands, cluster)?,
+        })
+    }
+
+    /// Whether one of the operands has this truth value.
+    fn is_any(value: bool, operands: &[Self], cluster: &impl ClusterView) -> Option<bool> {
+        let mut answer = Some(false);
+        for operand in operands {
+            match operand.truth(cluster) {
+                Some(truth) if truth == value => return Some(true),
+                Some(_) => {}
+                None => answer = None,
+            }
         }
+        answer
+    }
+
+    /// The names that this expression mentions outside its subexpressions.
+    pub(super) fn direct_names(&self) -> impl Iterator<Item = &str> {
+        let names = if let Self::Comparison(left, _, right) = self {
+            [left.quantity.name(), right.quantity.name()]
+        } else if let Self::OfNamedNode { name, .. } = self {
+            [Some(name.as_str()), None]
+        } else {
+            [None, None]
+        };
+        names.into_iter().flatten()
     }
 
     /// Calls `visitor` on this expression and each subexpression, in pre-order.
     pub(super) fn visit<'a>(&'a self, visitor: &mut impl FnMut(&'a Self)) {
         visitor(self);
-        if let Self::Not(inner) = self {
+        if let Self::Not(inner) | Self::Deadline { inner, .. } = self {
             inner.visit(visitor);
         } else if let Self::All(operands) | Self::Any(operands) = self {
             operands.iter().for_each(|subexpression| subexpression.visit(visitor));
@@ -259,6 +344,8 @@ impl Expression {
             Self::HasMemberRole { node, .. } | Self::IsLeader { node, .. } => Some(*node),
             Self::InJointConsensus
             | Self::RequestFinished { .. }
+            | Self::OfNamedNode { .. }
+            | Self::Deadline { .. }
             | Self::Not(_)
             | Self::All(_)
             | Self::Any(_) => None,
@@ -267,15 +354,18 @@ impl Expression {
 
     fn replace_unknown_ids(&mut self, known_ids: &[&str]) {
         match self {
-            Self::RequestFinished { id, .. } if !known_ids.contains(&id.as_str()) => {
-                *self = Self::SimplePredicate(Predicate::Count(NodeGroup::Up, CompareOp::Below, 0));
+            Self::RequestFinished { id, .. } | Self::Deadline { id, .. }
+                if !known_ids.contains(&id.as_str()) =>
+            {
+                *self = Self::SimplePredicate(ALWAYS_FALSE);
             }
-            Self::Not(inner) => inner.replace_unknown_ids(known_ids),
+            Self::Not(inner) | Self::Deadline { inner, .. } => inner.replace_unknown_ids(known_ids),
             Self::All(operands) | Self::Any(operands) => {
                 operands.iter_mut().for_each(|subexpression| subexpression.replace_unknown_ids(known_ids))
             }
             Self::SimplePredicate(_)
             | Self::Comparison(..)
+            | Self::OfNamedNode { .. }
             | Self::HasMemberRole { .. }
             | Self::IsLeader { .. }
             | Self::InJointConsensus
@@ -294,7 +384,7 @@ impl RequestOutcome {
 }
 
 impl Operand {
-    fn evaluate(self, cluster: &impl ClusterView) -> Option<i128> {
+    fn evaluate(&self, cluster: &impl ClusterView) -> Option<i128> {
         Some(i128::from(self.quantity.evaluate(cluster)?) + self.offset)
     }
 }
@@ -302,8 +392,8 @@ impl Operand {
 impl Quantity {
     /// Returns the quantity's current value. Returns `None` if the quantity refers to a node that is
     /// down, or to the leader when there is none.
-    pub(super) fn evaluate(self, cluster: &impl ClusterView) -> Option<u64> {
-        Some(match self {
+    pub(super) fn evaluate(&self, cluster: &impl ClusterView) -> Option<u64> {
+        Some(match *self {
             Self::Number(number) => number,
             Self::NodeCount(group) => group.count_nodes(cluster),
             Self::MemberCount(role) => {
@@ -312,12 +402,19 @@ impl Quantity {
             }
             Self::MaxOverLiveNodes(field) => field.max_over_live_nodes(cluster),
             Self::FieldOfNode(node, field) => field.value_of(live_node(cluster, node)?),
+            Self::FieldOfNamedNode(ref name, field) => {
+                field.value_of(live_node(cluster, cluster.named_node(name)?)?)
+            }
             Self::FieldOfLeader(field) => field.value_of(cluster.node(leader(cluster)?.slot())),
         })
     }
 
-    pub(super) fn named_node(self) -> Option<NodeId> {
-        if let Self::FieldOfNode(node, _) = self { Some(node) } else { None }
+    pub(super) fn name(&self) -> Option<&str> {
+        if let Self::FieldOfNamedNode(name, _) = self { Some(name) } else { None }
+    }
+
+    pub(super) fn named_node(&self) -> Option<NodeId> {
+        if let Self::FieldOfNode(node, _) = *self { Some(node) } else { None }
     }
 }
 

@@ -4,7 +4,7 @@
 
 use crate::duration::DisplayDuration;
 use crate::predicate::condition::{
-    Condition, Expression, MemberRole, Operand, Quantity, RequestOutcome, leader,
+    Condition, Expression, MemberRole, NodeTest, Operand, Quantity, RequestOutcome, leader,
 };
 use crate::predicate::{ClusterView, CompareOp, NodeField, NodeGroup, Predicate, live_node};
 use crate::text::format_duration;
@@ -120,6 +120,18 @@ impl fmt::Display for Expression {
             Self::IsLeader { node, is_negated } => {
                 write!(f, "leader {} {node}", if *is_negated { "!=" } else { "==" })
             }
+            Self::OfNamedNode { name, test, is_negated } => {
+                let operator = if *is_negated { "!=" } else { "==" };
+                let role = match test {
+                    NodeTest::Leads => return write!(f, "leader {operator} {name}"),
+                    NodeTest::Role(role) => keyword_for(&ROLE_KEYWORDS, role),
+                    NodeTest::MemberRole(role) => keyword_for(&MEMBER_ROLE_KEYWORDS, role),
+                };
+                write!(f, "{name}.role {operator} {role}")
+            }
+            Self::Deadline { inner, limit, id } => {
+                write!(f, "{inner} within {} of {id}", DisplayDuration(*limit))
+            }
             Self::InJointConsensus => f.write_str("joint"),
             Self::RequestFinished { outcome, id, time_limit: None } => write!(f, "{outcome}({id})"),
             Self::RequestFinished { outcome, id, time_limit: Some(time_limit) } => {
@@ -162,6 +174,9 @@ impl fmt::Display for Quantity {
             Self::MemberCount(role) => write!(f, "count({})", keyword_for(&MEMBER_GROUP_KEYWORDS, role)),
             Self::MaxOverLiveNodes(field) => f.write_str(keyword_for(&FIELD_KEYWORDS, field)),
             Self::FieldOfNode(node, field) => write!(f, "{node}.{}", keyword_for(&FIELD_KEYWORDS, field)),
+            Self::FieldOfNamedNode(name, field) => {
+                write!(f, "{name}.{}", keyword_for(&FIELD_KEYWORDS, field))
+            }
             Self::FieldOfLeader(field) => write!(f, "leader.{}", keyword_for(&FIELD_KEYWORDS, field)),
         }
     }
@@ -173,7 +188,8 @@ impl Condition {
     pub fn describe_values(&self, cluster: &impl ClusterView) -> Vec<String> {
         let mut descriptions = Vec::new();
         self.0.visit(&mut |subexpression| {
-            for description in subexpression.describe_direct_values(cluster) {
+            let names = subexpression.direct_names().map(|name| describe_name(name, cluster));
+            for description in names.chain(subexpression.describe_direct_values(cluster)) {
                 if !descriptions.contains(&description) {
                     descriptions.push(description);
                 }
@@ -183,12 +199,20 @@ impl Condition {
     }
 }
 
+fn describe_name(name: &str, cluster: &impl ClusterView) -> String {
+    cluster
+        .named_node(name)
+        .map_or_else(|| format!("no node is named {name} yet"), |node| format!("{name} is {node}"))
+}
+
 impl Quantity {
-    fn describe_value(self, cluster: &impl ClusterView) -> String {
-        match (self.evaluate(cluster), self.named_node()) {
+    fn describe_value(&self, cluster: &impl ClusterView) -> String {
+        match (self.evaluate(cluster), self.named_node().or_else(|| cluster.named_node(self.name()?))) {
             (Some(value), _) => format!("{self} is {value}"),
             (None, Some(node)) => format!("{node} is down"),
-            (None, None) => "there is no leader".to_owned(),
+            (None, None) => {
+                self.name().map_or("there is no leader".to_owned(), |name| describe_name(name, cluster))
+            }
         }
     }
 }
@@ -219,7 +243,7 @@ impl Expression {
         match self {
             Self::SimplePredicate(predicate) => predicate.describe_values(cluster),
             Self::Comparison(left, _, right) => {
-                let quantities = [left.quantity, right.quantity].into_iter();
+                let quantities = [&left.quantity, &right.quantity].into_iter();
                 quantities
                     .filter(|quantity| !matches!(quantity, Quantity::Number(_)))
                     .map(|quantity| quantity.describe_value(cluster))
@@ -250,7 +274,10 @@ impl Expression {
                     (None, None) => format!("`{id}` did not complete"),
                 }]
             }
-            Self::Not(_) | Self::All(_) | Self::Any(_) => Vec::new(),
+            Self::OfNamedNode { name, test, .. } => cluster
+                .named_node(name)
+                .map_or_else(Vec::new, |node| test.of(node, false).describe_direct_values(cluster)),
+            Self::Deadline { .. } | Self::Not(_) | Self::All(_) | Self::Any(_) => Vec::new(),
         }
     }
 }

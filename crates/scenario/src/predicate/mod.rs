@@ -1,6 +1,7 @@
 //! Predicates about a cluster, for `when`, `finally`, `sometimes` and `never` in a scenario.
 //!
 //! ```text
+//! condition = either [ "within" duration "of" id ]
 //! either    = both { "or" both }
 //! both      = denial { "and" denial }
 //! denial    = "not" denial | "(" either ")" | fact
@@ -18,10 +19,11 @@
 //! field     = "term" | "commit" | "applied" | "last"
 //! compare   = "==" | "!=" | ">=" | "<=" | ">" | "<"
 //! role      = "leader" | "candidate" | "follower" | "voter" | "learner" | "outsider"
-//! node      = "n1" .. "n63"
+//! node      = "n1" .. "n63" | name
 //! ```
 //!
 //! A crashed node has no volatile state, so every comparison involving that node is false, even `!=`.
+//! A fact about a name that no node has yet is neither true nor false, and so is its negation.
 //! A predicate may be evaluated after every step, so [`Predicate::holds`] does not allocate.
 //! Predicates read the cluster only through [`ClusterView`].
 //!
@@ -32,6 +34,8 @@ mod condition;
 mod dependencies;
 mod display;
 mod parse;
+
+pub(crate) use parse::DEADLINE;
 
 pub use crate::syntax::lexer::SyntaxError;
 pub use crate::syntax::suggest::closest_match;
@@ -44,6 +48,8 @@ use whitewater_check::types::{Index, Nanos, NodeId, Term};
 
 #[doc(hidden)]
 pub use crate::compat::predicate::*;
+
+pub(crate) const ALWAYS_FALSE: Predicate = Predicate::Count(NodeGroup::Up, CompareOp::Below, 0);
 
 /// The state of a node that predicates can read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -81,6 +87,12 @@ pub trait ClusterView {
     /// The latest committed configuration. By default all nodes are voters.
     fn committed_configuration(&self) -> Membership {
         Membership::with_first_voters(self.nodes() as u32)
+    }
+
+    /// The node that the scenario has given this name, once it has.
+    #[doc(hidden)]
+    fn named_node(&self, _name: &str) -> Option<NodeId> {
+        None
     }
 
     /// Returns the reason why the request made by the timeline entry with this ID has not completed, or

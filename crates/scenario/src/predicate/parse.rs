@@ -4,14 +4,20 @@
 //! hostile input cannot overflow the stack or take excessive time.
 
 use crate::duration;
-use crate::predicate::Predicate;
-use crate::predicate::condition::{Condition, Expression, Operand, Quantity, RequestOutcome};
+use crate::predicate::condition::{Condition, Expression, NodeTest, Operand, Quantity, RequestOutcome};
 use crate::predicate::display::{
     FIELD_KEYWORDS, GROUP_KEYWORDS, MEMBER_GROUP_KEYWORDS, MEMBER_ROLE_KEYWORDS, OPERATORS, ROLE_KEYWORDS,
 };
-use crate::syntax::lexer::{Lexer, SyntaxError, Token, TokenKind, looks_like_node_name, parse_node_name};
+use crate::predicate::{NodeField, Predicate};
+use crate::syntax::lexer::{
+    Lexer, SyntaxError, Token, TokenKind, is_target, looks_like_node_name, parse_node_name,
+};
+use crate::syntax::likely_names::likely_names;
 use crate::syntax::suggest::closest_match;
 use whitewater_check::types::{Nanos, NodeId};
+
+/// The advice for any other way to write a deadline.
+pub(crate) const DEADLINE: &str = r#"add "id": "fault" to a timeline entry, and expect { "eventually": "leader elected within 2s of fault" }"#;
 
 /// The maximum length of a predicate, in bytes.
 const MAX_PREDICATE_BYTES: usize = 1_000;
@@ -51,12 +57,29 @@ impl Condition {
                 .peek()
                 .error(format!("the predicate is too long (max {MAX_PREDICATE_BYTES} bytes)")));
         }
-        let expression = parser.parse_or()?;
+        let mut expression = parser.parse_or()?;
+        if parser.consume_if("within") {
+            let limit = parser.parse_duration()?;
+            let help =
+                if parser.lexer.peek().kind == TokenKind::End { DEADLINE } else { "write `of` in its place" };
+            parser.expect_token("of").map_err(|error| error.with_help(help))?;
+            expression = Expression::Deadline { inner: Box::new(expression), limit, id: parser.parse_id()? };
+        }
         let trailing_token = parser.lexer.next();
         if trailing_token.kind == TokenKind::End {
             return Ok(Self(expression));
         }
-        Err(trailing_token.error(format!("expected `and`, `or` or the end, found {trailing_token}")))
+        if matches!(expression, Expression::Deadline { .. }) {
+            return Err(trailing_token.error(format!(
+                "a deadline comes last, and applies to the whole predicate; found {trailing_token}"
+            )));
+        }
+        let error = trailing_token.error(format!("expected `and`, `or` or the end, found {trailing_token}"));
+        Err(if trailing_token.is_text("after") {
+            error.with_help("for a deadline, write `within 2s of ID`; a predicate with a name from `as` counts only after that entry")
+        } else {
+            error
+        })
     }
 }
 
@@ -131,15 +154,20 @@ impl Parser<'_> {
         match token.text {
             "leader" if ["==", "!="].contains(&self.lexer.peek().text) => {
                 let is_negated = self.lexer.next().is_text("!=");
-                Ok(Expression::IsLeader { node: parse_node(self.lexer.next())?, is_negated })
+                test_node(self.lexer.next(), NodeTest::Leads, is_negated)
             }
             "leader" if !is_followed_by_dot => {
                 self.expect_token("elected").map(|()| Expression::SimplePredicate(Predicate::LeaderElected))
             }
-            "logs" => self.expect_token("equal").map(|()| Expression::SimplePredicate(Predicate::LogsEqual)),
-            word if looks_like_node_name(word) && is_followed_by_dot && lookahead.next().is_text("role") => {
+            "logs" if !is_followed_by_dot => {
+                self.expect_token("equal").map(|()| Expression::SimplePredicate(Predicate::LogsEqual))
+            }
+            word if (looks_like_node_name(word) || is_name(token))
+                && is_followed_by_dot
+                && lookahead.next().is_text("role") =>
+            {
                 self.lexer = lookahead;
-                self.parse_role_predicate(parse_node(token)?)
+                self.parse_role_predicate(token)
             }
             word => {
                 if let Some(quantity) = self.parse_quantity(token)? {
@@ -162,9 +190,21 @@ impl Parser<'_> {
     fn unknown_predicate_error(&self, token: Token<'_>) -> SyntaxError {
         if ["follower", "followers"].contains(&token.text) {
             return token.error(
-                "a predicate cannot pick a follower; name one, as in `n2.commit`, or use `logs equal`",
+                r#"a predicate cannot pick a follower; add "as": "slow" to the entry that does, and write `slow.commit`"#,
             );
         }
+        if token.is_text("time") {
+            return token.error("a predicate cannot read the time").with_help(DEADLINE);
+        }
+        let mut lookahead = self.lexer;
+        if let (operator @ ("==" | "!="), "leader") = (lookahead.next().text, lookahead.next().text) {
+            return token
+                .error("`leader` comes first")
+                .with_help(format!("write `leader {operator} {}`", token.text));
+        }
+        // Two words may be one name, as in `snapshot installed`.
+        let two_words = format!("{}_{}", token.text, self.lexer.peek().text);
+        let marker = self.coverage_markers.iter().copied().find(|name| *name == two_words);
         let longer_name_of = FIELD_KEYWORDS
             .iter()
             .map(|(name, _)| *name)
@@ -174,30 +214,43 @@ impl Parser<'_> {
             .into_iter()
             .chain(field_names)
             .chain(self.coverage_markers.iter().copied());
-        token
-            .error(format!(
-                "expected a predicate, found {token}; use a form such as `leader elected`, `logs equal`, \
-                 `count(leaders) > 1`, `term > 5`, `n3.commit >= n1.commit`, `completed(ID)` or \
-                 the name of a marker"
-            ))
-            .with_suggestion(longer_name_of.or_else(|| closest_match(token.text, known_words)))
+        let suggestion = marker.or(longer_name_of).or_else(|| likeliest(token, known_words));
+        let forms = match marker {
+            Some(_) => "",
+            None => {
+                "; use a form such as `leader elected`, `logs equal`, `count(leaders) > 1`, `term > 5`, \
+                 `n3.commit >= n1.commit`, `completed(ID)` or the name of a marker"
+            }
+        };
+        token.error(format!("expected a predicate, found {token}{forms}")).with_suggestion(suggestion)
     }
 
     fn parse_request_outcome(&mut self, outcome: RequestOutcome) -> Result<Expression, SyntaxError> {
         self.expect_token("(")?;
-        let id_token = self.lexer.next();
-        if id_token.kind != TokenKind::Word {
-            return Err(id_token.error(format!("expected the `id` of a timeline entry, found {id_token}")));
-        }
+        let id = self.parse_id()?;
         self.expect_token(")")?;
-        let time_limit = self.consume_if("within").then(|| self.parse_duration()).transpose()?;
-        Ok(Expression::RequestFinished { outcome, id: id_token.text.to_owned(), time_limit })
+        let before_limit = self.lexer;
+        let mut time_limit = self.consume_if("within").then(|| self.parse_duration()).transpose()?;
+        // That was the deadline of the whole condition.
+        if self.lexer.peek().is_text("of") {
+            self.lexer = before_limit;
+            time_limit = None;
+        }
+        Ok(Expression::RequestFinished { outcome, id, time_limit })
     }
 
-    /// Parses a duration, which extends to the next `)`, `and`, `or` or the end.
+    fn parse_id(&mut self) -> Result<String, SyntaxError> {
+        let token = self.lexer.next();
+        if token.kind != TokenKind::Word {
+            return Err(token.error(format!("expected the `id` of a timeline entry, found {token}")));
+        }
+        Ok(token.text.to_owned())
+    }
+
+    /// Parses a duration, which extends to the next `)`, keyword or the end.
     fn parse_duration(&mut self) -> Result<Nanos, SyntaxError> {
         let start = self.lexer.peek().offset;
-        while !["", ")", "and", "or"].contains(&self.lexer.peek().text) {
+        while !["", ")", "and", "or", "of", "within", "after", "from"].contains(&self.lexer.peek().text) {
             self.lexer.next();
         }
         duration::parse(self.text[start..self.lexer.peek().offset].trim_end())
@@ -207,12 +260,17 @@ impl Parser<'_> {
     /// Parses a quantity that starts with `token`. Returns `None` if the token cannot start one.
     fn parse_quantity(&mut self, token: Token<'_>) -> Result<Option<Quantity>, SyntaxError> {
         match token.text {
+            name if is_name(token) && self.lexer.peek().is_text(".") => {
+                Ok(Some(Quantity::FieldOfNamedNode(name.to_owned(), self.parse_node_field(name)?)))
+            }
             "count" => self.parse_count().map(Some),
             "leader" => {
                 self.expect_token(".")?;
                 Ok(Some(Quantity::FieldOfLeader(self.parse_keyword(&FIELD_KEYWORDS, "a field")?)))
             }
-            word if looks_like_node_name(word) => self.parse_node_field(parse_node(token)?).map(Some),
+            word if looks_like_node_name(word) => {
+                Ok(Some(Quantity::FieldOfNode(parse_node(token)?, self.parse_node_field(word)?)))
+            }
             word => Ok(FIELD_KEYWORDS
                 .iter()
                 .find(|(name, _)| *name == word)
@@ -230,8 +288,12 @@ impl Parser<'_> {
         Ok(quantity)
     }
 
-    fn parse_node_field(&mut self, node: NodeId) -> Result<Quantity, SyntaxError> {
-        self.expect_token(".")?;
+    fn parse_node_field(&mut self, node: &str) -> Result<NodeField, SyntaxError> {
+        self.expect_token(".").map_err(|error| {
+            error.with_help(format!(
+                "write `{node}.role == candidate`, `leader == {node}` or `{node}.commit >= 5`"
+            ))
+        })?;
         let token = self.lexer.next();
         if token.is_text("role") {
             return Err(token.error(format!("a role is not a number; write `{node}.role == leader`")));
@@ -240,14 +302,14 @@ impl Parser<'_> {
         FIELD_KEYWORDS
             .iter()
             .find(|(name, _)| token.is_text(name))
-            .map(|field_keyword| Quantity::FieldOfNode(node, field_keyword.1))
+            .map(|field_keyword| field_keyword.1)
             .ok_or_else(|| {
                 let message = format!("expected role, {}, found {token}", join_with_or(known_words.clone()));
-                token.error(message).with_suggestion(closest_match(token.text, known_words.chain(["role"])))
+                token.error(message).with_suggestion(likeliest(token, known_words.chain(["role"])))
             })
     }
 
-    fn parse_role_predicate(&mut self, node: NodeId) -> Result<Expression, SyntaxError> {
+    fn parse_role_predicate(&mut self, node: Token<'_>) -> Result<Expression, SyntaxError> {
         let operator_token = self.lexer.next();
         let is_negated = operator_token.is_text("!=");
         if !operator_token.is_text("==") && !is_negated {
@@ -255,12 +317,9 @@ impl Parser<'_> {
                 operator_token.error(format!("expected `==` or `!=` after `role`, found {operator_token}"))
             );
         }
-        let make_predicate = if is_negated { Predicate::PlaysNot } else { Predicate::Plays };
-        let raft_role_predicates =
-            ROLE_KEYWORDS.map(|(name, role)| (name, Expression::SimplePredicate(make_predicate(node, role))));
-        let member_role_predicates = MEMBER_ROLE_KEYWORDS
-            .map(|(name, role)| (name, Expression::HasMemberRole { node, role, is_negated }));
-        self.parse_keyword(&[raft_role_predicates, member_role_predicates].concat(), "a role")
+        let roles = ROLE_KEYWORDS.map(|(name, role)| (name, NodeTest::Role(role)));
+        let member_roles = MEMBER_ROLE_KEYWORDS.map(|(name, role)| (name, NodeTest::MemberRole(role)));
+        test_node(node, self.parse_keyword(&[roles, member_roles].concat(), "a role")?, is_negated)
     }
 
     fn parse_comparison(&mut self, left: Quantity) -> Result<Expression, SyntaxError> {
@@ -281,7 +340,12 @@ impl Parser<'_> {
         }
         let token = self.lexer.next();
         let Ok(number) = token.text.parse::<u64>().map(i128::from) else {
-            return Err(token.error(format!("expected a whole number, found {token}")));
+            let error = token.error(format!("expected a whole number, found {token}"));
+            return Err(if token.kind == TokenKind::Word {
+                error.with_help("put one value on each side, as in `leader.commit > n2.commit + 100`")
+            } else {
+                error
+            });
         };
         Ok(Operand { quantity, offset: if is_subtraction { -number } else { number } })
     }
@@ -315,9 +379,27 @@ impl Parser<'_> {
             "expected {expected_description} ({}), found {token}",
             join_with_or(keywords.clone())
         ));
-        Err(error
-            .with_suggestion(closest_match(token.text, keywords).filter(|_| token.kind == TokenKind::Word)))
+        Err(error.with_suggestion(likeliest(token, keywords)))
     }
+}
+
+fn likeliest<'a>(token: Token<'_>, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    likely_names(token.text, &Vec::from_iter(known))
+        .first()
+        .copied()
+        .filter(|_| token.kind == TokenKind::Word)
+}
+
+/// Returns true for a word that `as` could have given to a node.
+fn is_name(token: Token<'_>) -> bool {
+    token.kind == TokenKind::Word && !is_target(token.text)
+}
+
+fn test_node(node: Token<'_>, test: NodeTest, is_negated: bool) -> Result<Expression, SyntaxError> {
+    if is_name(node) {
+        return Ok(Expression::OfNamedNode { name: node.text.to_owned(), test, is_negated });
+    }
+    Ok(test.of(parse_node(node)?, is_negated))
 }
 
 fn parse_node(token: Token<'_>) -> Result<NodeId, SyntaxError> {

@@ -5,6 +5,7 @@
 //! one seed and returns the [`Plan`] that the simulator runs. One file can therefore describe a
 //! single run or a whole campaign.
 
+mod entries;
 pub(crate) mod from_plan;
 pub(crate) mod overrides;
 mod parse;
@@ -48,7 +49,7 @@ pub struct Scenario {
     pub(crate) file: ScenarioFile,
     /// The source text, with `--set` overrides applied and comments removed.
     text: String,
-    /// The same with its preset and its regions' names expanded.
+    /// The same with its shorthands expanded.
     expanded_text: String,
     warnings: Vec<Diagnostic>,
     timeline_entry_lines: Vec<Option<usize>>,
@@ -244,6 +245,7 @@ impl Scenario {
     pub fn resolved_text(&self, plan: &Plan, failure: Option<&RecordedFailure>) -> String {
         crate::file::write_resolved::text_with_sampled_values(
             &self.expanded_text,
+            &self.file.timeline,
             &self.plan(plan.seed),
             &plan.system,
             failure,

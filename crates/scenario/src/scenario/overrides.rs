@@ -1,11 +1,11 @@
 //! Applies overrides to a file's text: those of `--set`, and those of the variant that `--set variant=NAME` selects.
 //!
 //! A path may be a short name. `loss` stands for `network.loss`, and `pre_vote` for that option of the scenario's system.
+//! A short name at the top level of the file is applied in the same way.
 
-use crate::file::capacity::CapacitySpec;
+use crate::file::ScenarioFile;
+use crate::file::short_names::{KNOWN_OPTIONS, are_equal, field_names, section_of, sections};
 use crate::file::system::DEFAULT_SYSTEM;
-use crate::file::{ClockSpec, DiskSpec, NetworkSpec, ScenarioFile};
-use crate::model::plan::FEATURE_OPTIONS;
 use crate::syntax::lexer::looks_like_node_name;
 use crate::syntax::patch::PatchedText;
 use crate::syntax::path::PathStep;
@@ -13,7 +13,6 @@ use crate::syntax::problem::Problem;
 use crate::syntax::setting::Setting;
 use crate::syntax::spans::{JsonContents, JsonField, JsonNode};
 use crate::syntax::suggest::closest_match;
-use serde::de::{self, DeserializeOwned, Deserializer, Visitor};
 use std::ops::Range;
 
 /// The path that selects a variant.
@@ -24,32 +23,93 @@ pub(super) struct Overrider<'a> {
     pub(super) text: &'a mut PatchedText,
     /// Whether an option of the system was set by its short name.
     pub(super) has_short_options: bool,
+    /// The options from the top level of the file. They name no system, so they apply to whichever is chosen.
+    top_level_options: Vec<FileSetting>,
 }
 
 /// A problem, and the index of the source that its range refers to.
 pub(super) type SourcedProblem = (usize, Problem);
 
-/// An override in a variant, and where it is written.
-struct VariantSetting {
+/// An override in a variant or at the top level, and where it is written.
+#[derive(Clone)]
+struct FileSetting {
     argument: String,
     source_index: usize,
     range: Range<usize>,
 }
 
-impl Overrider<'_> {
+impl<'a> Overrider<'a> {
+    pub(super) fn new(text: &'a mut PatchedText) -> Self {
+        Self { text, has_short_options: false, top_level_options: Vec::new() }
+    }
+
+    /// Moves each short name at the top level of the file to its full path.
+    pub(super) fn move_short_names(&mut self) -> Vec<SourcedProblem> {
+        let Ok(file) = JsonNode::parse(self.text.text()) else { return Vec::new() };
+        let mut settings = Vec::new();
+        for field in file.object_fields() {
+            let is_option = field.name == "bug" || KNOWN_OPTIONS.contains(&field.name.as_str());
+            if is_option || section_of(&field.name).is_some() {
+                self.collect_settings(&file, "", field, &mut settings);
+                self.top_level_options.extend(settings.last().filter(|_| is_option).cloned());
+                self.text.remove_element(field.range());
+            }
+        }
+        settings.iter().filter_map(|setting| self.add_unless_set(setting).err()).collect()
+    }
+
+    /// Adds a setting from the top level. Fails if its full path has another value, which then stays.
+    fn add_unless_set(
+        &mut self,
+        FileSetting { argument, source_index, range }: &FileSetting,
+    ) -> Result<(), SourcedProblem> {
+        let located = |message| (*source_index, Problem::new(range.clone(), message));
+        let setting =
+            self.expand_short_name(&Setting::parse(argument).map_err(|error| located(error.message))?);
+        let Ok(file) = JsonNode::parse(self.text.text()) else { return Ok(()) };
+        let names = setting.field_names().expect("a short name has no index");
+        let Some(other) = names.iter().try_fold(&file, |node, name| node.field(name)) else {
+            // This fails only inside a malformed value, which the deserializer reports.
+            _ = self.text.apply_override(*source_index, &setting, Some(range.clone()));
+            return Ok(());
+        };
+        let other = &self.text.text()[other.range.clone()];
+        if are_equal(other, setting.as_text()) {
+            return Ok(());
+        }
+        Err(located(format!("this is set twice: `{}` is {other}; remove one of them", names.join("."))))
+    }
+
+    /// Applies an override. `location` is where it is written, unless it is an argument.
+    fn set(
+        &mut self,
+        source_index: usize,
+        setting: &Setting,
+        location: Option<Range<usize>>,
+    ) -> Result<(), Problem> {
+        let setting = self.expand_short_name(setting);
+        self.text.apply_override(source_index, &setting, location)?;
+        if setting.field_names().is_some_and(|names| names == ["system"]) {
+            for option in self.top_level_options.clone() {
+                // The override's own value wins.
+                _ = self.add_unless_set(&option);
+            }
+        }
+        Ok(())
+    }
+
     /// Applies the `--set` argument with this 1-based position.
     pub(super) fn apply(&mut self, position: usize, setting: &Setting) -> Result<(), SourcedProblem> {
         if setting.field_names().is_some_and(|names| names == [VARIANT_PATH]) {
             return self.select_variant(position, setting);
         }
-        let setting = self.expand_short_name(setting);
-        self.text.apply_override(position, &setting, None).map_err(|problem| (position, problem))
+        self.set(position, setting, None).map_err(|problem| (position, problem))
     }
 
     fn select_variant(&mut self, position: usize, selection: &Setting) -> Result<(), SourcedProblem> {
         // Excessive nesting is reported later, when the file is deserialized.
         let Ok(file) = JsonNode::parse(self.text.text()) else { return Ok(()) };
-        let variants = child(&file, "variants");
+        let variants = file.field("variants");
         let fields = variants.map_or(&[][..], JsonNode::object_fields);
         let name =
             serde_json::from_str(selection.as_text()).unwrap_or_else(|_| selection.as_text().to_owned());
@@ -73,7 +133,7 @@ impl Overrider<'_> {
         }
         // What remains is one ordinary scenario.
         self.text.blank_out(variants.range.start + 1..variants.range.end - 1);
-        for VariantSetting { argument, source_index, range } in settings {
+        for FileSetting { argument, source_index, range } in settings {
             let located = |message| (source_index, Problem::new(range.clone(), message));
             let setting = Setting::parse(&argument).map_err(|error| located(error.message))?;
             let first_name = setting.path()[0].to_path_step();
@@ -82,9 +142,8 @@ impl Overrider<'_> {
                     "a variant cannot change this: all variants run the same seeds".to_owned(),
                 ));
             }
-            let setting = self.expand_short_name(&setting);
-            let result = self.text.apply_override(source_index, &setting, Some(range.clone()));
-            result.map_err(|problem| located(problem.message))?;
+            self.set(source_index, &setting, Some(range.clone()))
+                .map_err(|problem| located(problem.message))?;
         }
         Ok(())
     }
@@ -96,11 +155,11 @@ impl Overrider<'_> {
         file: &JsonNode,
         prefix: &str,
         field: &JsonField,
-        settings: &mut Vec<VariantSetting>,
+        settings: &mut Vec<FileSetting>,
     ) {
         let path = format!("{prefix}{}", field.name);
         let (system, inner_fields) = (self.system_name(file), field.value.object_fields());
-        let has_options = child(file, "system").is_none_or(|system| !system.object_fields().is_empty());
+        let has_options = file.field("system").is_none_or(|system| !system.object_fields().is_empty());
         let is_section = sections().iter().any(|(section, _)| *section == path)
             || path == "system" && has_options && inner_fields.iter().all(|inner| inner.name == system)
             || path == format!("system.{system}");
@@ -112,7 +171,7 @@ impl Overrider<'_> {
             let (source_index, range) =
                 self.text.source_range_of(&(field.key_range.start..field.value.range.end));
             let argument = format!("{path}={}", &self.text.text()[field.value.range.clone()]);
-            settings.push(VariantSetting { argument, source_index, range });
+            settings.push(FileSetting { argument, source_index, range });
         }
     }
 
@@ -123,12 +182,12 @@ impl Overrider<'_> {
             Some(&[node, name]) if looks_like_node_name(node) => (true, name),
             _ => return setting.clone(),
         };
-        if !is_per_node && !FEATURE_OPTIONS.contains(&name) {
+        if !is_per_node && !KNOWN_OPTIONS.contains(&name) {
             let top_level_fields = field_names::<ScenarioFile>();
             if top_level_fields.contains(&name) {
                 return setting.clone();
             }
-            if let Some((section, _)) = sections().into_iter().find(|(_, fields)| fields.contains(&name)) {
+            if let Some(section) = section_of(name) {
                 return setting.with_prefix(&[section]);
             }
             let could_be_option =
@@ -147,7 +206,7 @@ impl Overrider<'_> {
         let file = JsonNode::parse(self.text.text()).ok()?;
         let system = self.system_name(&file);
         if let Some(bare_name) =
-            child(&file, "system").filter(|node| self.text.text()[node.range.clone()].starts_with('"'))
+            file.field("system").filter(|node| self.text.text()[node.range.clone()].starts_with('"'))
         {
             self.text.insert(bare_name.range.end, ": {}}".to_owned());
             self.text.insert(bare_name.range.start, "{".to_owned());
@@ -156,7 +215,7 @@ impl Overrider<'_> {
     }
 
     fn system_name(&self, file: &JsonNode) -> String {
-        let name = child(file, "system").and_then(|system| match system.object_fields().first() {
+        let name = file.field("system").and_then(|system| match system.object_fields().first() {
             Some(field) => Some(field.name.clone()),
             None => serde_json::from_str(&self.text.text()[system.range.clone()]).ok(),
         });
@@ -166,53 +225,12 @@ impl Overrider<'_> {
 
 /// The names of a file's variants, in its order.
 pub(super) fn variant_names(file: &JsonNode) -> Vec<String> {
-    let variants = child(file, "variants").map_or(&[][..], JsonNode::object_fields);
+    let variants = file.fields_of("variants");
     variants.iter().map(|variant| variant.name.clone()).collect()
 }
 
-pub(super) fn child<'a>(object: &'a JsonNode, name: &str) -> Option<&'a JsonNode> {
-    object.child(PathStep::Field(name)).map(|child| child.node)
-}
-
-/// The objects whose fields have short names, with those fields.
-fn sections() -> [(&'static str, &'static [&'static str]); 4] {
-    [
-        ("network", field_names::<NetworkSpec>()),
-        ("disk", field_names::<DiskSpec>()),
-        ("clock", field_names::<ClockSpec>()),
-        ("capacity", field_names::<CapacitySpec>()),
-    ]
-}
-
-/// The fields of a struct, which its derived `Deserialize` passes to the deserializer.
-fn field_names<T: DeserializeOwned>() -> &'static [&'static str] {
-    struct FieldReader<'a>(&'a mut &'static [&'static str]);
-
-    impl<'de> Deserializer<'de> for FieldReader<'_> {
-        type Error = de::value::Error;
-
-        fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Self::Error> {
-            Err(de::Error::custom("only the names are read"))
-        }
-
-        fn deserialize_struct<V: Visitor<'de>>(
-            self,
-            _: &'static str,
-            fields: &'static [&'static str],
-            visitor: V,
-        ) -> Result<V::Value, Self::Error> {
-            *self.0 = fields;
-            self.deserialize_any(visitor)
-        }
-
-        serde::forward_to_deserialize_any! {
-            bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit unit_struct
-            newtype_struct seq tuple tuple_struct map enum identifier ignored_any
-        }
-    }
-
-    let mut fields: &[&str] = &[];
-    _ = T::deserialize(FieldReader(&mut fields));
-    assert!(!fields.is_empty(), "the type is a struct that derives Deserialize");
-    fields
+/// An error about a byte range of the patched text.
+pub(super) fn problem_at(text: &PatchedText, range: &Range<usize>, message: String) -> SourcedProblem {
+    let (source_index, range) = text.source_range_of(range);
+    (source_index, Problem::new(range, message))
 }

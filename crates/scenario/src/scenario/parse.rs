@@ -5,7 +5,10 @@
 //! `validate` module checks the semantics of every value that needed no repair. A single call thus
 //! finds both the malformed values and the semantic errors.
 
+use crate::advice;
 use crate::file::ScenarioFile;
+use crate::file::references::read_references;
+use crate::scenario::entries;
 use crate::scenario::overrides::{Overrider, VARIANT_PATH, variant_names};
 use crate::scenario::recover::Repairer;
 use crate::scenario::shorthands;
@@ -75,10 +78,13 @@ fn parse_without_variants(source: Source<'_>, overrides: &[Setting]) -> Result<P
         0 => source,
         source_index => overrides[source_index - 1].source(),
     };
-    let mut overrider = Overrider { text: &mut patched_text, has_short_options: false };
-    let override_errors: Vec<Diagnostic> = (1..)
-        .zip(overrides)
-        .filter_map(|(position, setting)| overrider.apply(position, setting).err())
+    let mut overrider = Overrider::new(&mut patched_text);
+    let override_errors: Vec<Diagnostic> = overrider
+        .move_short_names()
+        .into_iter()
+        .chain(
+            (1..).zip(overrides).filter_map(|(position, setting)| overrider.apply(position, setting).err()),
+        )
         .map(|(source_index, problem)| to_diagnostic(source_by_index(source_index), problem))
         .collect();
     if !override_errors.is_empty() {
@@ -86,7 +92,10 @@ fn parse_without_variants(source: Source<'_>, overrides: &[Setting]) -> Result<P
     }
     let has_short_options = overrider.has_short_options;
     let text = patched_text.text().to_owned();
-    let shorthand_errors = shorthands::expand(&mut patched_text);
+    let mut shorthand_errors = Vec::new();
+    let origins = entries::split_lists(&mut patched_text, &mut shorthand_errors);
+    entries::expand_names(&mut patched_text, &mut shorthand_errors);
+    shorthand_errors.extend(shorthands::expand(&mut patched_text));
     if !shorthand_errors.is_empty() {
         let locate = |(source_index, problem)| to_diagnostic(source_by_index(source_index), problem);
         return Err(shorthand_errors.into_iter().map(locate).collect());
@@ -104,6 +113,10 @@ fn parse_without_variants(source: Source<'_>, overrides: &[Setting]) -> Result<P
                 });
             let system_config_locations = system_config_locations.collect();
             file.system.decide_disruption(file.found.is_some());
+            file.record_bounded_measures();
+            for (entry, origin) in file.timeline.iter_mut().zip(origins) {
+                entry.origin = origin;
+            }
             Ok(ParsedFile {
                 file,
                 text,
@@ -153,6 +166,10 @@ fn to_diagnostics<'a>(
     let mut located_problems: Vec<(usize, Problem)> = located_problems.collect();
     located_problems
         .sort_by_key(|(source_index, problem)| (*source_index, problem.range.start, problem.range.end));
+    // A shorthand can put one value in several places.
+    located_problems.dedup_by(|(a_source, a), (b_source, b)| {
+        (a_source, &a.range, &a.message) == (b_source, &b.range, &b.message)
+    });
     located_problems
         .into_iter()
         .take(MAX_PROBLEMS)
@@ -169,9 +186,10 @@ fn to_diagnostic(source: Source<'_>, problem: Problem) -> Diagnostic {
 /// are returned only if there is no error.
 fn deserialize_and_validate(text: &mut PatchedText) -> (Option<(ScenarioFile, JsonNode)>, Vec<Problem>) {
     let mut repairer = Repairer::new(text);
-    let parsed_file = repairer.deserialize();
+    let mut parsed_file = repairer.deserialize();
     let (mut problems, repairs) = repairer.into_parts();
-    if let Some((file, span_tree)) = &parsed_file {
+    if let Some((file, span_tree)) = &mut parsed_file {
+        read_references(file, text.text(), span_tree);
         problems.extend(find_errors(file, text.text(), span_tree, &repairs));
         if problems.iter().all(|problem| problem.severity == Severity::Warning) {
             problems.extend(find_warnings(file, text.text(), span_tree, &repairs));
@@ -227,9 +245,10 @@ fn normalize_json(text: &str) -> Result<PatchedText, Problem> {
     for (range, json) in json5_replacements(text).into_iter().rev() {
         patched_text.replace(range, json);
     }
-    patched_text
-        .strip_comments()
-        .map_err(|start| problem_at(start, "expected a comment (`//` or `/*`) after this `/`"))?;
+    patched_text.strip_comments().map_err(|start| {
+        advice::for_syntax(text, start)
+            .unwrap_or_else(|| problem_at(start, "expected a comment (`//` or `/*`) after this `/`"))
+    })?;
     let json_text = patched_text.text();
     if json_text.trim().is_empty() {
         return Err(problem_at(0, "the file is empty; expected a JSON object"));
@@ -239,5 +258,6 @@ fn normalize_json(text: &str) -> Result<PatchedText, Problem> {
         end if error.is_eof() => patched_text.source_range_of(&(end - 1..end)).1.end,
         _ => patched_text.source_range_of(&(error_offset(json_text, &error)..json_text.len())).1.start,
     };
-    Err(problem_at(source_offset, &simplify_serde_message(&error.to_string())))
+    Err(advice::for_syntax(text, source_offset)
+        .unwrap_or_else(|| problem_at(source_offset, &simplify_serde_message(&error.to_string()))))
 }

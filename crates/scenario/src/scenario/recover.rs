@@ -6,6 +6,7 @@
 //! the field's value. Placeholders are chosen to avoid further errors: for example, the node count
 //! and the run duration are the largest allowed.
 
+use crate::advice::{Advice, Mistake, unknown_name};
 use crate::file::ScenarioFile;
 use crate::syntax::patch::PatchedText;
 use crate::syntax::path::PathStep;
@@ -19,10 +20,6 @@ use std::ops::Range;
 /// The maximum number of deserialization passes. Repairing one error can take several passes, because
 /// the values that enclose the error may have to be removed too. Few files reach this limit.
 const MAX_REPAIR_PASSES: usize = 4 * MAX_PROBLEMS;
-
-/// The maximum number of valid names to list in an "unknown name" error that also has a "did you
-/// mean" hint. A longer list is omitted.
-const MAX_LISTED_NAMES: usize = 12;
 
 /// The error message for an object that must have exactly one field.
 const SINGLE_FIELD_MESSAGE: &str = "expected an object with a single field";
@@ -106,7 +103,10 @@ impl<'t> Repairer<'t> {
             };
             let message = simplify_serde_message(&error.inner().to_string());
             let location = ErrorLocation::new(self.text.text(), &span_tree, error.path(), &message);
-            self.report_and_repair(&location, location.reword_serde_message(self.text.text(), message))?;
+            self.report_and_repair(
+                &location,
+                location.reword_serde_message(self.text.text(), message.clone()),
+            )?;
         }
         None
     }
@@ -143,27 +143,32 @@ impl<'t> Repairer<'t> {
     }
 
     fn report_error(&mut self, range: Range<usize>, message: String) {
-        let spelling = suggestion_for(&message).map(|suggestion| format!("did you mean `{suggestion}`?"));
-        let help = advice_for(&message).map(str::to_owned).or(spelling);
-        let message = match message.split_once(", expected one of ") {
-            Some((message_start, valid_names))
-                if help.is_some() && valid_names.split(", ").count() > MAX_LISTED_NAMES =>
-            {
-                message_start.to_owned()
-            }
-            Some(_) | None => message,
-        };
-        self.problems.push(Problem { help, ..Problem::new(range, message) });
+        self.problems.push(Problem::new(range, message));
     }
 
     /// Reports a deserialization error and repairs the text. Returns `None` if the error concerns the
     /// whole file and so cannot be repaired.
     fn report_and_repair(&mut self, location: &ErrorLocation<'_>, message: String) -> Option<()> {
+        let fields = location.enclosing_fields.iter().map(|(name, ..)| *name).collect();
+        let mistake =
+            Mistake { text: self.text.text(), fields, value: location.located_value.node, message: &message };
+        let Advice { message: better_message, help, meant, rewritten } = mistake.advise();
+        let meant = meant.filter(|_| location.is_in_key());
         let placeholder = self.placeholder_for(location.located_value.node, &message);
-        let spelling_fix =
-            suggestion_for(&message).and_then(|name| Some((location.misspelled_key_range(name)?, name)));
+        let spelling_fix = suggestion_for(&message)
+            .filter(|name| meant.as_deref() == Some(name))
+            .and_then(|name| Some((location.misspelled_key_range(name)?, name)));
         if !self.is_cascading_error(location, &message) {
-            self.report_error(location.underline_range.clone(), message.clone());
+            self.problems.push(Problem {
+                help,
+                ..Problem::new(location.underline_range.clone(), better_message.unwrap_or(message.clone()))
+            });
+        }
+        if let Some((_, range, parent_offset)) =
+            location.enclosing_fields.iter().find(|(name, ..)| Some(*name) == rewritten)
+        {
+            self.remove_element(range.clone(), Some(*parent_offset));
+            return Some(());
         }
         match (placeholder, spelling_fix) {
             (Some((offset, text)), _) => {
@@ -172,7 +177,7 @@ impl<'t> Repairer<'t> {
             }
             (None, Some((key_range, name))) => self.rename_field(key_range, name),
             (None, None) => {
-                self.remove_element(location.located_value.range_with_key.clone()?, location.parent_offset)
+                self.remove_as(meant, location.located_value.range_with_key.clone()?, location.parent_offset)
             }
         }
         Some(())
@@ -225,22 +230,16 @@ impl<'t> Repairer<'t> {
     /// Replaces a list element or object field, and one adjacent comma, with spaces. `parent_offset` is the byte
     /// offset of the enclosing list or object.
     fn remove_element(&mut self, range: Range<usize>, parent_offset: Option<usize>) {
-        let text = self.text.text();
-        let text_after = text[range.end..].trim_start();
-        let comma_offset = if text_after.starts_with(',') {
-            Some(text.len() - text_after.len())
-        } else {
-            let text_before = text[..range.start].trim_end();
-            text_before.ends_with(',').then(|| text_before.len() - 1)
-        };
-        let removed_text = &text[range.clone()];
+        self.remove_as(None, range, parent_offset);
+    }
+
+    /// Like `remove_element`, for a field whose author has `meant` another name.
+    fn remove_as(&mut self, meant: Option<String>, range: Range<usize>, parent_offset: Option<usize>) {
+        let removed_text = self.text.text()[range.clone()].to_owned();
         let field_name =
             removed_text.split('"').nth(1).filter(|_| removed_text.starts_with('"')).map(str::to_owned);
-        if let Some(comma_offset) = comma_offset {
-            self.text.blank_out(comma_offset..comma_offset + 1);
-        }
-        self.text.blank_out(range.clone());
-        self.repairs.record_removal(range, parent_offset, field_name);
+        self.text.remove_element(range.clone());
+        self.repairs.record_removal(range, parent_offset, meant.or(field_name), removed_text);
     }
 }
 
@@ -252,6 +251,8 @@ struct ErrorLocation<'a> {
     parent_offset: Option<usize>,
     /// The fields of the enclosing object.
     sibling_fields: &'a [JsonField],
+    /// The known fields from the root to the value, each with its byte range and the offset of its object.
+    enclosing_fields: Vec<(&'a str, Range<usize>, usize)>,
     /// The byte range to underline.
     underline_range: Range<usize>,
 }
@@ -259,17 +260,26 @@ struct ErrorLocation<'a> {
 impl<'a> ErrorLocation<'a> {
     /// Locates an error about the value at `path`. Underlines the name of an unknown field, or the
     /// opening brace of an object with a missing field.
-    fn new(text: &str, span_tree: &'a JsonNode, path: &serde_path_to_error::Path, message: &str) -> Self {
+    fn new(
+        text: &str,
+        span_tree: &'a JsonNode,
+        path: &'a serde_path_to_error::Path,
+        message: &'a str,
+    ) -> Self {
         let unknown_name = message.strip_prefix("unknown ").and_then(|rest| rest.split('`').nth(1));
         let mut path_steps: Vec<PathStep<'_>> = path.iter().filter_map(to_path_step).collect();
         path_steps.extend(unknown_name.map(PathStep::Field));
         let mut located_value = LocatedValue { node: span_tree, range_with_key: None };
         let (mut parent_offset, mut last_step) = (None, None);
         let mut sibling_fields: &[JsonField] = &[];
+        let mut enclosing_fields = Vec::new();
         for path_step in path_steps {
             if let Some(child) = located_value.node.child(path_step) {
                 (parent_offset, last_step) = (Some(located_value.node.range.start), Some(path_step));
                 sibling_fields = located_value.node.object_fields();
+                if let (PathStep::Field(name), Some(range)) = (path_step, &child.range_with_key) {
+                    enclosing_fields.push((name, range.clone(), located_value.node.range.start));
+                }
                 located_value = child;
             }
         }
@@ -280,22 +290,26 @@ impl<'a> ErrorLocation<'a> {
                 && text[underline_range.clone()] != quoted_name
             {
                 underline_range = field_range.start..field_range.start + quoted_name.len();
+                enclosing_fields.pop();
             }
         }
         if missing_field_name(message).is_some() {
             underline_range.end = underline_range.start + 1;
         }
-        Self { located_value, parent_offset, sibling_fields, underline_range }
+        Self { located_value, parent_offset, sibling_fields, enclosing_fields, underline_range }
+    }
+
+    fn is_in_key(&self) -> bool {
+        self.underline_range.end <= self.located_value.node.range.start
     }
 
     /// Returns the byte range of a misspelled field name that can be corrected to `name`. Returns `None`
     /// if the error is in the field's value, or if the object already has a field called `name`.
     fn misspelled_key_range(&self, name: &str) -> Option<Range<usize>> {
-        let error_is_in_key = self.underline_range.end <= self.located_value.node.range.start;
         let name_is_unused = self.sibling_fields.iter().all(|field| field.name != name);
         let error_field =
             self.sibling_fields.iter().find(|field| field.value.range == self.located_value.node.range);
-        error_field.filter(|_| error_is_in_key && name_is_unused).map(|field| field.key_range.clone())
+        error_field.filter(|_| self.is_in_key() && name_is_unused).map(|field| field.key_range.clone())
     }
 
     /// Rewrites serde's confusing error messages about `[min, max]` pairs and enum variant arguments.
@@ -339,26 +353,11 @@ fn missing_field_name(message: &str) -> Option<&str> {
 
 /// Suggests a correction, given a message such as "unknown ... `a`, expected one of `b`, `c`".
 fn suggestion_for(message: &str) -> Option<&str> {
-    let quoted_words = message.strip_prefix("unknown ")?.split('`').skip(1).step_by(2);
-    let words: Vec<&str> = quoted_words.collect();
-    let (unknown_word, known_words) = words.split_first()?;
+    let (unknown_word, known_words) = unknown_name(message)?;
     // People also lengthen a name, as in `transfer_leadership`.
     let first_part = unknown_word.split_once('_').map(|(first_part, _)| first_part);
     closest_match(unknown_word, known_words.iter().copied())
         .or_else(|| first_part.filter(|part| known_words.contains(part)))
-}
-
-/// Says how to write what a common mistake was meant to express, where no spelling is at fault.
-fn advice_for(message: &str) -> Option<&'static str> {
-    let is_in_timeline = message.contains("`standing`");
-    match message.strip_prefix("unknown ")?.split('`').nth(1)? {
-        "every" | "repeat" if is_in_timeline => Some(
-            r#"repeat a fault with a top-level "chaos": [{ "every": "1s", "pick": [{ "do": ..., "for": "300ms" }] }]"#,
-        ),
-        "followers" => Some(r#"`follower` is one follower; for another, add an entry with "after": "0s""#),
-        "description" if message.contains("`about`") => Some("did you mean `about`?"),
-        _ => None,
-    }
 }
 
 #[cfg(test)]

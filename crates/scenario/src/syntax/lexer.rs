@@ -69,6 +69,10 @@ pub struct SyntaxError {
 }
 
 impl SyntaxError {
+    pub(crate) fn with_help(self, help: impl Into<String>) -> Self {
+        Self { help: Some(help.into()), ..self }
+    }
+
     /// Adds a "did you mean" hint if there is a suggestion.
     pub(crate) fn with_suggestion(mut self, suggestion: Option<&str>) -> Self {
         self.help = suggestion.map(|suggestion| format!("did you mean `{suggestion}`?"));
@@ -113,8 +117,9 @@ impl<'a> Lexer<'a> {
     /// remaining text `h30m` of the duration `1h30m`.
     pub(crate) fn next_duration_unit(&mut self) -> Token<'a> {
         let mut token = self.next();
-        if token.kind == TokenKind::Word {
-            token.text = &token.text[..prefix_length(token.text, |c| !c.is_ascii_digit())];
+        if token.text.starts_with(char::is_alphabetic) {
+            let rest = &self.text[token.offset..];
+            token.text = &rest[..prefix_length(rest, char::is_alphabetic)];
             self.offset = token.offset + token.text.len();
         }
         token
@@ -155,6 +160,29 @@ fn number_length(rest: &str) -> usize {
 
 fn prefix_length(text: &str, predicate: impl Fn(char) -> bool) -> usize {
     text.find(|c| !predicate(c)).unwrap_or(text.len())
+}
+
+/// Returns true if `word` selects nodes in any scenario, so that no region or `as` can have it as a name.
+pub(crate) fn is_target(word: &str) -> bool {
+    const KEYWORDS: [&str; 16] = [
+        "leader",
+        "follower",
+        "candidate",
+        "minority",
+        "majority",
+        "crashed",
+        "random",
+        "all",
+        "member",
+        "outsider",
+        "learner",
+        "rest",
+        "others",
+        "followers",
+        "halves",
+        "leader.region",
+    ];
+    looks_like_node_name(word) || KEYWORDS.contains(&word)
 }
 
 /// Returns true if a word has the form of a node's name: `n` and digits.

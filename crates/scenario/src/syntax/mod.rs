@@ -6,6 +6,7 @@ pub mod encoding;
 pub(crate) mod json;
 pub(crate) mod json5;
 pub(crate) mod lexer;
+pub(crate) mod likely_names;
 pub(crate) mod patch;
 pub(crate) mod path;
 pub(crate) mod problem;

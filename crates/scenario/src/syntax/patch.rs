@@ -46,6 +46,13 @@ impl TextFragment {
 /// reported.
 type Insertion = (String, Range<usize>);
 
+/// A part of the text that [`PatchedText::rearrange`] puts together.
+pub(crate) enum Piece {
+    /// A byte range of the present text. Errors in it are still reported where it came from.
+    Copy(Range<usize>),
+    New(&'static str),
+}
+
 impl PatchedText {
     /// Wraps a file's unmodified text.
     pub(crate) fn new(text: String) -> Self {
@@ -63,6 +70,43 @@ impl PatchedText {
     pub(crate) fn substitute(&mut self, range: Range<usize>, json: String) {
         let (source_index, source_range) = self.source_range_of(&range);
         self.replace_with_insertions(range, source_index, vec![(json, source_range)]);
+    }
+
+    /// Replaces a byte range of the patched text with these pieces. Errors in a new piece are reported at the next copied one.
+    pub(crate) fn rearrange(&mut self, range: Range<usize>, pieces: &[Piece]) {
+        let (mut fragments, mut text) = (self.fragments_in(0..range.start), String::new());
+        for (position, piece) in pieces.iter().enumerate() {
+            match piece {
+                Piece::Copy(copied) => {
+                    fragments.extend(self.fragments_in(copied.clone()));
+                    text += &self.text[copied.clone()];
+                }
+                Piece::New(new_text) => {
+                    let start_of = |piece: &Piece| {
+                        if let Piece::Copy(copied) = piece { Some(copied.start) } else { None }
+                    };
+                    let start = pieces[position..].iter().find_map(start_of).unwrap_or(range.start);
+                    let (source_index, source_range) = self.source_range_of(&(start..start + 1));
+                    fragments.push(TextFragment { length: new_text.len(), source_index, source_range });
+                    text += new_text;
+                }
+            }
+        }
+        fragments.extend(self.fragments_in(range.end..self.text.len()));
+        self.text.replace_range(range, &text);
+        self.fragments = fragments;
+    }
+
+    /// Blanks out an element of a list or a field of an object, and one comma next to it.
+    pub(crate) fn remove_element(&mut self, range: Range<usize>) {
+        let (before, after) = (self.text[..range.start].trim_end(), self.text[range.end..].trim_start());
+        self.blank_out(if after.starts_with(',') {
+            range.start..self.text.len() - after.len() + 1
+        } else if before.ends_with(',') {
+            before.len() - 1..range.end
+        } else {
+            range
+        });
     }
 
     /// Blanks out comments and trailing commas, preserving all offsets.

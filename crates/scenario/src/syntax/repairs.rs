@@ -23,6 +23,7 @@ struct Removal {
     parent_offset: Option<usize>,
     /// The name of the removed field, or `None` for a list element.
     field_name: Option<String>,
+    text: String,
 }
 
 impl Repairs {
@@ -32,8 +33,9 @@ impl Repairs {
         range: Range<usize>,
         parent_offset: Option<usize>,
         field_name: Option<String>,
+        text: String,
     ) {
-        self.removals.push(Removal { range, parent_offset, field_name });
+        self.removals.push(Removal { range, parent_offset, field_name, text });
     }
 
     /// Records that a placeholder was inserted at `range`.
@@ -71,6 +73,13 @@ impl Repairs {
         self.removals
             .iter()
             .any(|removal| removal.parent_offset == Some(parent_offset) && has_similar_name(removal))
+    }
+
+    /// Returns true if a field with this name was removed from any object, and contained this text.
+    pub(crate) fn has_removed_text(&self, field_name: &str, text: &str) -> bool {
+        self.removals
+            .iter()
+            .any(|removal| removal.field_name.as_deref() == Some(field_name) && removal.text.contains(text))
     }
 
     /// Returns true if `range` lies inside a placeholder.

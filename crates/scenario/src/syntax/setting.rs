@@ -21,7 +21,10 @@ pub struct Setting {
     argument: String,
     path: Vec<PathSegment>,
     value_range: Range<usize>,
-    is_json: bool,
+    /// The value, unless it is text that needs quotes.
+    json: Option<String>,
+    /// The option that diagnostics name.
+    pub(crate) flag: &'static str,
 }
 
 /// One field name or list index in the path of a `--set` override.
@@ -76,13 +79,14 @@ impl Setting {
             argument: argument.to_owned(),
             path: segments,
             value_range: value_start..argument.len(),
-            is_json,
+            json: if is_json { Some(value_text.to_owned()) } else { number_as_json(value_text) },
+            flag: OVERRIDE_SOURCE_NAME,
         })
     }
 
     /// The text of the `--set` argument, as a source that diagnostics can point into.
     pub(crate) fn source(&self) -> Source<'_> {
-        Source { file_name: OVERRIDE_SOURCE_NAME, text: &self.argument }
+        Source { file_name: self.flag, text: &self.argument }
     }
 
     /// The path of the value to override. The path has at least one segment.
@@ -118,13 +122,20 @@ impl Setting {
 
     /// The text after the `=` in the `--set` argument, or `None` if that text is not valid JSON.
     pub(crate) fn as_json(&self) -> Option<&str> {
-        self.is_json.then(|| &self.argument[self.value_range()])
+        self.json.as_deref()
     }
 
     /// The text after the `=` in the `--set` argument.
     pub(crate) fn as_text(&self) -> &str {
         &self.argument[self.value_range()]
     }
+}
+
+/// Converts `.01`, which a file accepts too, and `2,000`, which reports print.
+fn number_as_json(text: &str) -> Option<String> {
+    let has_thousands = text.split(',').skip(1).all(|digits| digits.len() == 3);
+    let json = if text.starts_with('.') { format!("0{text}") } else { text.replace(',', "") };
+    (has_thousands && json.parse::<serde_json::Number>().is_ok()).then_some(json)
 }
 
 fn missing_value_error(argument: &str) -> SyntaxError {

@@ -4,6 +4,7 @@
 //! parser expects valid JSON. On invalid input it returns what it has parsed so far and never panics.
 
 use crate::syntax::path::PathStep;
+use serde::de::DeserializeOwned;
 use std::ops::Range;
 
 /// The maximum nesting depth of lists and objects.
@@ -34,6 +35,13 @@ pub(crate) struct JsonField {
     pub(crate) key_range: Range<usize>,
     pub(crate) name: String,
     pub(crate) value: JsonNode,
+}
+
+impl JsonField {
+    /// The byte range of the name and the value.
+    pub(crate) fn range(&self) -> Range<usize> {
+        self.key_range.start..self.value.range.end
+    }
 }
 
 /// The JSON value found at a path, with its byte range.
@@ -94,6 +102,36 @@ impl JsonNode {
             JsonContents::Object(fields) => fields,
             JsonContents::List(_) | JsonContents::Scalar => &[],
         }
+    }
+
+    /// The value of this object's field.
+    pub(crate) fn field(&self, name: &str) -> Option<&Self> {
+        self.child(PathStep::Field(name)).map(|child| child.node)
+    }
+
+    /// The elements of a list. Anything else has none.
+    pub(crate) fn elements(&self) -> &[Self] {
+        if let JsonContents::List(elements) = &self.contents { elements } else { &[] }
+    }
+
+    /// The elements of the list in this object's field.
+    pub(crate) fn elements_of(&self, name: &str) -> &[Self] {
+        self.field(name).map_or(&[], Self::elements)
+    }
+
+    /// The fields of the object in this object's field.
+    pub(crate) fn fields_of(&self, name: &str) -> &[JsonField] {
+        self.field(name).map_or(&[], Self::object_fields)
+    }
+
+    /// Deserializes this value of `text`.
+    pub(crate) fn read<T: DeserializeOwned>(&self, text: &str) -> Option<T> {
+        serde_json::from_str(&text[self.range.clone()]).ok()
+    }
+
+    /// This string of `text`, or the strings in this list.
+    pub(crate) fn strings(&self, text: &str) -> Vec<String> {
+        self.elements().iter().chain([self]).filter_map(|value| value.read(text)).collect()
     }
 
     /// All fields with the same name as an earlier field of the same object.

@@ -35,7 +35,9 @@ impl Validator<'_> {
             Expectation::Sometimes(condition) => self.check_condition(&path.field("sometimes"), condition),
             Expectation::Never(condition) => self.check_condition(&path.field("never"), condition),
             Expectation::Always(condition) => self.check_condition(&path.field("always"), condition),
-            Expectation::Eventually(condition) => self.check_condition(&path.field("eventually"), condition),
+            Expectation::Eventually(condition) => {
+                self.check_eventual_condition(&path.field("eventually"), condition)
+            }
             Expectation::Measured(bound) => self.check_measure_bound(bound, &path.field("measured")),
         }
     }
@@ -43,9 +45,8 @@ impl Validator<'_> {
     fn check_measure_bound(&mut self, bound: &MeasureBoundSpec, path: &JsonPath<'_>) {
         self.require_object(path);
         let MeasureBoundSpec { what: measure, percent, at_most: max_limit, at_least: min_limit } = bound;
-        if !self.scenario.measure.contains(measure) && self.field_parsed_cleanly(&JsonPath::Root, "measure") {
-            let message = format!("`{}` is not measured: add it to `measure`", measure.name());
-            self.report_problem(&path.field("what"), message);
+        if !self.scenario.measure.contains(measure) && measure.of_capacity().is_some() {
+            self.require_capacity(measure.name(), &path.field("what"));
         }
         self.check_optional_integer(
             &path.field("percent"),

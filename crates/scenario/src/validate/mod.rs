@@ -13,6 +13,7 @@ mod conditions;
 mod expect;
 mod groups;
 mod initial_state;
+mod node_names;
 mod regions;
 mod targets;
 mod timeline;
@@ -132,6 +133,7 @@ impl Validator<'_> {
         self.check_total_client_count(&file.clients, &root_path.field("clients"));
         self.check_each(&file.timeline, &root_path.field("timeline"), Self::check_timeline_entry);
         self.check_timeline_ids(&file.timeline, &root_path.field("timeline"));
+        self.check_definitions(&root_path.field("timeline"));
         self.check_each(&file.chaos, &root_path.field("chaos"), Self::check_random_faults);
         self.check_measures(&file.measure, &root_path.field("measure"));
         if let Some(threshold) = file.outage_threshold {
@@ -277,9 +279,16 @@ impl Validator<'_> {
     }
 
     fn report_problem(&mut self, path: &JsonPath<'_>, message: String) {
-        let range = self.byte_range_of(path);
+        self.report_at(self.byte_range_of(path), message, None);
+    }
+
+    fn report_with_help(&mut self, path: &JsonPath<'_>, message: String, help: String) {
+        self.report_at(self.byte_range_of(path), message, Some(help));
+    }
+
+    fn report_at(&mut self, range: Range<usize>, message: String, help: Option<String>) {
         if !self.repairs.is_placeholder(&range) {
-            self.problems.push(Problem::new(range, message));
+            self.problems.push(Problem { help, ..Problem::new(range, message) });
         }
     }
 

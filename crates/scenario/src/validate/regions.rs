@@ -3,7 +3,7 @@
 use crate::file::ScenarioFile;
 use crate::file::clients::ClientGroup;
 use crate::file::system::DEFAULT_SYSTEM;
-use crate::file::target::is_target;
+use crate::syntax::lexer::is_target;
 use crate::syntax::path::JsonPath;
 use crate::syntax::suggest::closest_match;
 use crate::text::node_names;

@@ -54,8 +54,13 @@ impl Validator<'_> {
         let has_note = timeline_entry.note.is_some() || self.field_was_removed(path, "note");
         if let Some(action) = &timeline_entry.act {
             self.check_action(action, &path.field("do"));
+            self.check_uses(&timeline_entry.names, action, &path.field("do"));
         }
-        if !has_action && !has_note {
+        if !has_action
+            && !has_note
+            && timeline_entry.named_targets.is_empty()
+            && !self.field_was_removed(path, "as")
+        {
             self.report_problem(path, "empty timeline entry: expected `do`, `note` or both".to_owned());
         }
         if timeline_entry.note.as_ref().is_some_and(|note| note.trim().is_empty()) {
@@ -119,6 +124,7 @@ impl Validator<'_> {
                 0..=1_000_000,
             );
             self.check_action(&fault_choice.act, &path.field("do"));
+            self.check_uses(&fault_choice.names, &fault_choice.act, &path.field("do"));
             if let Some(duration) = &fault_choice.lasts {
                 self.check_distribution(&path.field("for"), Some(duration));
             }
@@ -219,7 +225,15 @@ impl Validator<'_> {
             | MembershipChange::Replace(..) => (["node", "with"], membership_change.targets()),
         };
         for (field_name, target) in field_names.into_iter().zip(targets) {
-            if let Target::Nodes(node_mask) = target {
+            let Target::Nodes(node_mask) = target else { continue };
+            let (needed, count) = (highest_node_number(node_mask), self.min_node_count);
+            if needed > count && !matches!(membership_change, MembershipChange::Remove(_)) {
+                let message = format!("there is no n{needed}: the cluster has {}", self.cluster_size_text());
+                let help = format!(
+                    r#"`nodes` also counts those that join later: "nodes": {needed}, "members": {count}"#
+                );
+                self.report_with_help(&path.field(field_name), message, help);
+            } else {
                 self.check_nodes_exist(&path.field(field_name), node_mask);
             }
         }
@@ -297,7 +311,10 @@ impl Validator<'_> {
         let action_name = action.name();
         if has_duration && !action.can_be_undone() {
             let message = format!("`{action_name}` is instantaneous; remove `for`");
-            self.report_problem(&path.field("for"), message);
+            let help = matches!(action, Action::Restart(_)).then(|| {
+                "to take a node down and bring it back, write `stop` or `crash` with this `for`".to_owned()
+            });
+            self.report_at(self.byte_range_of(&path.field("for")), message, help);
         } else if !has_duration && action.requires_duration() && !self.field_was_removed(path, "for") {
             self.report_problem(path, format!("`{action_name}` requires a duration; add `for`"));
         }

@@ -29,6 +29,7 @@ impl Validator<'_> {
         self.warn_suspicious_targets(file, root_path);
         self.warn_about_deployment(file, root_path);
         self.warn_if_membership_disabled(file, &root_path.field("expect"));
+        self.check_each(&file.expect, &root_path.field("expect"), Self::warn_if_old_leader_meets_deadline);
         let network_path = root_path.field("network");
         self.check_each(&file.network.links, &network_path.field("links"), Self::warn_empty_link_override);
     }

@@ -2,8 +2,9 @@
 
 use crate::file::action::action_to_json;
 use crate::file::condition::ALWAYS_TRUE;
+use crate::file::references::references_to_json;
 use crate::file::to_json::{distribution_to_json, duration_to_json, json_list, json_object, number_to_json};
-use crate::model::annotations::{DecodedAction, chaos_actions, timeline_actions};
+use crate::model::annotations::{DecodedAction, chaos_actions, node_names_of, timeline_actions};
 use crate::model::plan::{Action, Chaos, ChaosTrigger, FaultChoice, Plan, Trigger};
 use crate::syntax::json::Json;
 
@@ -43,11 +44,17 @@ pub(super) fn timeline_entry_to_json(decoded_action: DecodedAction<'_>) -> Json 
     if matches!(timeline_entry.due, Trigger::Whenever(..)) {
         json.push_field("waits", Json::Scalar("false".to_owned()));
     }
-    let is_empty = *action == Action::Nothing && timeline_entry.note.is_none();
+    let definitions = node_names_of(&timeline_entry.act).map_or(&[][..], |names| &names.definitions);
+    if !definitions.is_empty() {
+        let fields =
+            definitions.iter().map(|(name, references)| (name.clone(), references_to_json(references)));
+        json.push_field("as", Json::Object(fields.collect()));
+    }
+    let is_empty = *action == Action::Nothing && definitions.is_empty();
     let note = timeline_entry.note.as_deref().or(is_empty.then_some(PLACEHOLDER_NOTE));
     note.iter().for_each(|note| json.push_field("note", Json::string(note)));
     if *action != Action::Nothing {
-        json.push_field("do", action_to_json(action));
+        json.push_field("do", action_to_json(&timeline_entry.act));
     }
     timeline_entry.lasts.iter().for_each(|duration| json.push_field("for", duration_to_json(*duration)));
     if timeline_entry.standing {

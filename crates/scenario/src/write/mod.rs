@@ -4,6 +4,7 @@
 //! ordinary scenario that users can read and edit.
 
 mod actions;
+mod dangling;
 mod environment;
 
 use crate::file::capacity::{capacity_to_json, size_to_json};
@@ -40,7 +41,7 @@ pub(crate) fn format_plan(
     description: &str,
     exemptions: &Exemptions,
 ) -> String {
-    let plan = &plan.without_dangling_ids();
+    let plan = &dangling::without_dangling_references(plan);
     let mut file_json = json_object([
         ("version", number_to_json(FORMAT_VERSION)),
         ("name", Json::string(&plan.name)),

@@ -66,7 +66,7 @@ fn wrong_limit_is_explained_in_the_unit_of_its_measure() {
         ("link_bytes", "6000000", "is a size"),
         ("downtime", r#""5GB""#, "is a duration"),
         ("leader_changes", r#""3""#, "is a count"),
-        ("throughput", r#""100/s""#, "is a rate"),
+        ("throughput", r#""100ms""#, "is a rate"),
     ] {
         let fields = format!(
             r#"capacity: {{}}, measure: ["{measure}"], expect: [{{ measured: {{ what: "{measure}", at_most: {limit} }} }}]"#

@@ -78,7 +78,15 @@ fn error_explains_why_a_condition_or_timeline_id_is_invalid() {
         (fields_with_condition("n1.commit + n2.commit > 1"), "whole number"),
         (format!("timeline: [{request_json}, {request_json}]"), "an earlier entry"),
         (format!("timeline: [{}]", request_json.replace("read", "a-b")), "letters, digits"),
-        (format!("timeline: [{}]", request_json.replace("request", "crash")), "remove `id`"),
+        (fields_with_condition("completed(read)").replace("request", "crash"), "can complete"),
+        (fields_with_condition("logs equal within 1s of read"), "only `eventually`"),
+        (fields_with_condition("logs equal within 1s"), "expected `of`"),
+        (fields_with_condition("logs equal within 1s of read or joint"), "comes last"),
+        (fields_with_condition("slow.commit > 1"), "unknown name `slow`"),
+        (
+            fields_with_condition("a.term > 1").replace(r#"id: "read""#, r#"as: { a: "minority" }"#),
+            "several nodes",
+        ),
     ] {
         let errors = Scenario::parse("a.json", &scenario_text(&json_fields)).unwrap_err();
         assert!(

@@ -32,10 +32,10 @@ const TYPE_ERROR_CASES: &[ErrorCase] = &[
     ("\"seed\"", "\"sede\"", 6, 3, "unknown field `sede`", "`seed`"),
     ("\"loss\"", "\"los\"", 10, 59, "unknown field `los`", "`loss`"),
     ("\"loss\"", "\"bandwidth\"", 10, 59, "unknown field `bandwidth`", ""),
-    ("\"count\": 3, ", "", 12, 15, "missing field `count`", ""),
+    ("\"count\": 3, ", "", 12, 15, "missing field `count`", "clients"),
     ("\"count\"", "\"cuont\"", 12, 17, "unknown field `cuont`", "`count`"),
-    ("  \"name\": \"right\",\n", "", 1, 1, "missing field `name`", ""),
-    ("\"right\"", "7", 3, 11, "expected a string", ""),
+    ("  \"name\": \"right\",\n", "", 1, 1, "missing field `name`", "my-scenario"),
+    ("\"right\"", "7", 3, 11, "expected a string", "my-scenario"),
     ("\"nodes\": 5", "\"nodes\": \"5\"", 5, 12, "expected a whole number", ""),
     ("\"nodes\": 5", "\"nodes\": 5.5", 5, 12, "expected a whole number", ""),
     ("\"nodes\": 5", "\"nodes\": null", 5, 12, "expected a whole number", ""),
@@ -46,8 +46,8 @@ const TYPE_ERROR_CASES: &[ErrorCase] = &[
     ("\"seed\": 7", "\"seed\": 18446744073709551616", 6, 11, "up to 18446744073709551615", ""),
     ("\"seed\": 7", "\"nodes\": 7", 6, 3, "duplicate field `nodes`", ""),
     ("\"count\": 3", "\"count\": 3, \"count\": 4", 12, 29, "duplicate field `count`", ""),
-    ("\"version\": 1", "\"version\": \"1\"", 2, 14, "expected a whole number", ""),
-    ("\"version\": 1", "\"version\": 1.5", 2, 14, "expected a whole number", ""),
+    ("\"version\": 1", "\"version\": \"1\"", 2, 14, "expected a whole number", "version"),
+    ("\"version\": 1", "\"version\": 1.5", 2, 14, "expected a whole number", "version"),
     (
         "\"version\": 1",
         "\"version\": 1, \"$shcema\": \"scenario.schema.json\"",
@@ -60,7 +60,7 @@ const TYPE_ERROR_CASES: &[ErrorCase] = &[
     ("\"seed\": 7", "\"seed\": true", 6, 11, "expected a whole number", ""),
     ("\"nodes\": 5", "\"nodes\": -5", 5, 12, "expected a whole number", ""),
     ("\"nodes\": 5", "\"nodes\": [5]", 5, 12, "expected a whole number", ""),
-    ("\"8s\"", "8", 7, 14, "expected a duration such as", ""),
+    ("\"8s\"", "8", 7, 14, "expected a duration such as", "8s"),
     ("\"8s\"", "\"8\"", 7, 14, "expected a unit", ""),
     ("\"8s\"", "\"8sec\"", 7, 14, "expected a unit", ""),
     ("\"8s\"", "\"-8s\"", 7, 14, "expected a duration", ""),
@@ -69,25 +69,25 @@ const TYPE_ERROR_CASES: &[ErrorCase] = &[
     ("\"8s\"", "{ \"between\": [\"1s\"] }", 7, 27, "expected two values", ""),
     ("\"8s\"", "{ \"between\": [\"1s\", \"2s\", \"3s\"] }", 7, 27, "expected two values", ""),
     ("\"8s\"", "{ \"between\": [\"1s\", \"2s\"], \"x\": 1 }", 7, 14, "an object with a single field", ""),
-    ("\"8s\"", "{ \"between\": [\"1s\", 2] }", 7, 34, "expected a duration such as", ""),
+    ("\"8s\"", "{ \"between\": [\"1s\", 2] }", 7, 34, "expected a duration such as", "2s"),
     ("\"entries_per_append\": 8", "\"entries_per_append\": \"x\"", 8, 53, "expected a whole number", ""),
     ("{ \"whitewater\": { \"entries_per_append\": 8 } }", "{}", 8, 13, "the name of one system", ""),
     ("{ \"entries_per_append\": 8 }", "{}, \"noraft\": {}", 8, 13, "unexpected second system `noraft`", ""),
     ("{ \"entries_per_append\": 8 }", "{ \"n64\": { \"x\": 8 } }", 8, 31, "unknown node `n64`", ""),
     ("{ \"entries_per_append\": 8 }", "{ \"n2\": 8 }", 8, 37, "an object with the system's options", ""),
     ("8 }", "8, \"n2\": { \"x\": \"y\" } }", 8, 69, "expected a whole number", ""),
-    ("[\"150ms\", \"300ms\"]", "\"150ms\"", 9, 23, "expected two values", ""),
+    ("[\"150ms\", \"300ms\"]", "\"150ms\"", 9, 23, "a min and a max", "150ms-300ms"),
     ("0.01", "1.5", 10, 67, "a probability from 0 to 1", ""),
-    ("0.01", "7", 10, 67, "a probability from 0 to 1", ""),
+    ("0.01", "7", 10, 67, "a probability from 0 to 1", "7%"),
     ("0.01", "1e999", 10, 67, "number out of range", ""),
     ("0.01", "-0.1", 10, 67, "a probability from 0 to 1", ""),
-    ("0.01", "{ \"between\": [0.1, 7] }", 10, 86, "a probability from 0 to 1", ""),
-    ("[{ \"count\": 3, \"every\": \"25ms\" }]", "{ \"count\": 3 }", 12, 14, "expected a list", ""),
-    ("0.01", "\"1%\"", 10, 67, "a probability from 0 to 1", ""),
+    ("0.01", "{ \"between\": [0.1, 7] }", 10, 86, "a probability from 0 to 1", "7%"),
+    ("[{ \"count\": 3, \"every\": \"25ms\" }]", "{ \"count\": 3 }", 12, 14, "expected a list", "clients"),
+    ("0.01", "\"101%\"", 10, 67, "a probability from 0 to 1", ""),
     ("{ \"uniform\": [\"1ms\", \"12ms\"] }", "[\"1ms\", \"12ms\"]", 10, 27, "or a distribution", ""),
     ("\"uniform\"", "\"unifrom\"", 10, 29, "unknown name `unifrom`", "`uniform`"),
     ("{ \"sync\": \"1ms\" }", "true", 11, 11, "expected an object that describes the disks", ""),
-    ("{ \"isolate\": { \"node\": \"leader\" } }", "\"haul\"", 14, 25, "unknown name `haul`", ""),
+    ("{ \"isolate\": { \"node\": \"leader\" } }", "\"haul\"", 14, 25, "unknown name `haul`", "list faults"),
     ("\"isolate\": { \"node\"", "\"isolat\": { \"node\"", 14, 27, "unknown name `isolat`", "`isolate`"),
     ("\"leader\"", "\"leeder\"", 14, 48, "unknown name `leeder`", "`leader`"),
     ("\"leader\"", "\"n64\"", 14, 48, "from \"n1\" to \"n63\"", ""),
@@ -106,9 +106,16 @@ const TYPE_ERROR_CASES: &[ErrorCase] = &[
     ("\"finally\": \"logs equal\"", "\"finally\": 5", 18, 27, "expected a predicate", ""),
     ("\"seed\": 7", "\"seed\": 7, \"clok\": {}", 6, 14, "unknown field `clok`", "`clock`"),
     ("\"seed\": 7", "\"seed\": 7, \"clock\": 0.1", 6, 23, "an object that describes the clocks", ""),
-    ("\"seed\": 7", "\"seed\": 7, \"clock\": { \"drift\": \"1%\" }", 6, 34, "a probability from 0 to 1", ""),
+    (
+        "\"seed\": 7",
+        "\"seed\": 7, \"clock\": { \"drift\": \"101%\" }",
+        6,
+        34,
+        "a probability from 0 to 1",
+        "",
+    ),
     ("\"seed\": 7", "\"seed\": 7, \"clock\": { \"drfit\": 0.1 }", 6, 25, "unknown field `drfit`", "`drift`"),
-    ("\"seed\": 7", "\"seed\": 7, \"clock\": { \"offset\": 5 }", 6, 35, "a duration such as", ""),
+    ("\"seed\": 7", "\"seed\": 7, \"clock\": { \"offset\": 5 }", 6, 35, "a duration such as", "5ms"),
     ("\"seed\": 7", "\"seed\": 7, \"beyond_raft\": \"yes\"", 6, 29, "expected a boolean", ""),
     ("\"seed\": 7", "\"seed\": 7, \"measure\": \"throughput\"", 6, 25, "expected a list", ""),
     (
@@ -119,7 +126,7 @@ const TYPE_ERROR_CASES: &[ErrorCase] = &[
         "unknown measure `eletcion_time`",
         "`election_time`",
     ),
-    ("\"25ms\"", "25", 12, 38, "or a distribution", ""),
+    ("\"25ms\"", "25", 12, 38, "or a distribution", "25ms"),
     ("\"25ms\"", "\"25ms\", \"raeds\": 0.5", 12, 46, "unknown field `raeds`", "`reads`"),
     ("\"25ms\"", "\"25ms\", \"reads\": 1.5", 12, 55, "a probability from 0 to 1", ""),
     ("\"25ms\"", "\"25ms\", \"keys\": \"4\"", 12, 54, "expected a whole number", ""),
@@ -313,10 +320,10 @@ const SEMANTIC_ERROR_CASES: &[ErrorCase] = &[
     ),
     (
         "{ \"finally\": \"logs equal\" }",
-        "{ \"measured\": { \"what\": \"failover_time\", \"at_most\": \"1s\" } }",
+        "{ \"measured\": { \"what\": \"catch_up_time\", \"at_most\": \"1s\" } }",
         18,
         38,
-        "add it to `measure`",
+        "needs sizes",
         "",
     ),
 ];
@@ -351,7 +358,10 @@ fn describe_mismatch(
     (original_text, replacement, line, column, message_fragment, help_fragment): &ErrorCase,
 ) -> Option<String> {
     assert!(VALID_SCENARIO.contains(original_text), "{original_text} is not in the right file");
-    let errors = parse_errors(&VALID_SCENARIO.replacen(original_text, replacement, 1));
+    let Err(errors) = Scenario::parse("wrong.json", &VALID_SCENARIO.replacen(original_text, replacement, 1))
+    else {
+        return Some(format!("{replacement} is accepted"));
+    };
     let first_error = &errors[0];
     let actual_help = first_error.help.as_deref().unwrap_or("");
     let help_matches =
@@ -519,7 +529,7 @@ fn cases_conflict(type_error_case: &ErrorCase, semantic_error_case: &ErrorCase) 
 fn unknown_field_is_rendered_like_a_compiler_error() {
     let errors = parse_errors(&VALID_SCENARIO.replace("\"loss\"", "\"los\""));
     let expected = "\
-error: unknown field `los`, expected one of `latency`, `loss`, `duplicate`, `reorder`, `in_order`, `asymmetry`, `links`
+error: unknown field `los`
   --> wrong.json:10:59
    |
 10 |   \"network\": { \"latency\": { \"uniform\": [\"1ms\", \"12ms\"] }, \"los\": 0.01 },

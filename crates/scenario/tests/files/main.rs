@@ -1,6 +1,7 @@
 //! Tests for parsing, validating and serializing scenario files.
 
 mod actions;
+mod advice;
 mod capacity;
 mod client_settings;
 mod conditions;
@@ -19,4 +20,5 @@ mod resolve_check;
 mod resolved;
 mod round_trip;
 mod schema;
+mod shorthands;
 mod warn;

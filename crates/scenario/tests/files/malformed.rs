@@ -76,7 +76,7 @@ fn non_scenario_input_is_rejected_with_position() {
         ("{}", 1, 1, "missing field `version`"),
         ("\u{feff}", 1, 1, "empty"),
         ("\0", 1, 1, "expected value"),
-        ("version: 1", 1, 8, "trailing characters"),
+        ("version: 1", 1, 1, "YAML"),
         ("<xml>", 1, 1, "expected value"),
         ("  // nothing\n", 1, 1, "empty"),
         ("[]", 1, 1, "expected a scenario object"),

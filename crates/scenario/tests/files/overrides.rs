@@ -101,10 +101,10 @@ type ErrorCase = (&'static str, usize, usize, &'static str, &'static str);
 const INVALID_OVERRIDES: &[ErrorCase] = &[
     ("network.los=0.1", 9, 3, "unknown field `los`", "did you mean `loss`?"),
     ("netwrok.loss=0.1", 1, 7, "unknown field `netwrok`", "did you mean `network`?"),
-    ("network.loss=7", 14, 1, "a probability from 0 to 1", ""),
+    ("network.loss=7", 14, 1, "a probability from 0 to 1", r#"for a percentage, write "7%""#),
     ("network.loss=NaN", 14, 3, "a probability from 0 to 1", ""),
     ("network.loss=1e999", 14, 5, "number out of range", ""),
-    ("run_for=5", 9, 1, "expected a duration such as", ""),
+    ("run_for=5", 9, 1, "expected a duration such as", r#"add a unit: "5ms" or "5s""#),
     ("run_for=5x", 9, 2, "expected a unit", ""),
     ("run_for=-5s", 9, 3, "expected a duration", ""),
     ("nodes=64", 7, 2, "expected 1 to 63, found 64", ""),
@@ -114,7 +114,13 @@ const INVALID_OVERRIDES: &[ErrorCase] = &[
     ("clients.count=3", 9, 5, "expected an index such as `[0]`", ""),
     ("network[0]=3", 9, 1, "expected the name of a field", ""),
     ("chaos[1].every=1s", 7, 1, "this list does not exist yet", ""),
-    ("chaos[0].every=1s", 10, 5, "missing field `pick`", ""),
+    (
+        "chaos[0].every=1s",
+        10,
+        5,
+        "missing field `pick`",
+        r#"write "chaos": [{ "every": "1s", "pick": [{ "do": { "crash": { "node": "random" } }, "for": "300ms" }] }]"#,
+    ),
     ("clock.drift=1", 13, 1, "expected at most 0.9", ""),
     ("clock.drfit=0.1", 7, 5, "unknown field `drfit`", "did you mean `drift`?"),
     ("clients[0].think=1s", 18, 2, "not both", ""),
@@ -201,7 +207,7 @@ fn typo_error_suggests_closest_name_instead_of_listing_all_names() {
     let typo_error = first_error("timeline[0].do=heel");
     assert_eq!(typo_error.message, "unknown name `heel`");
     assert_eq!(typo_error.help.as_deref(), Some("did you mean `heal`?"));
-    assert!(first_error("timeline[0].do=explode").message.contains("expected one of `crash`, `restart`"));
+    assert_eq!(first_error("timeline[0].do=explode").help.as_deref(), Some("see `whitewater list faults`"));
 }
 
 #[test]

@@ -4,9 +4,11 @@
 //! that no part of the schema goes unchecked.
 
 use expect_test::expect_file;
+use regex_lite::Regex;
 use serde_json::{Map, Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use whitewater_scenario::scenario::{Scenario, schema};
 
 /// Returns each schema violation in `value`, prefixed with its path.
@@ -69,6 +71,7 @@ fn validate_keyword(
             .is_none_or(|list| (1..list.len()).all(|index| !list[..index].contains(&list[index]))),
         "else"
         | "$schema"
+        | "$comment"
         | "$defs"
         | "title"
         | "description"
@@ -135,7 +138,12 @@ fn validate_children(
 }
 
 fn regex_matches(pattern: &str, text: &str) -> bool {
-    regex_lite::Regex::new(pattern).expect("a pattern").is_match(text)
+    static COMPILED: Mutex<BTreeMap<String, Regex>> = Mutex::new(BTreeMap::new());
+    let mut compiled = COMPILED.lock().expect("every pattern is valid");
+    compiled
+        .entry(pattern.to_owned())
+        .or_insert_with(|| Regex::new(pattern).expect("a pattern"))
+        .is_match(text)
 }
 
 fn expect_array(keyword_value: &Value) -> &[Value] {
@@ -305,7 +313,7 @@ fn invalid_action_values() -> Vec<(&'static str, Value)> {
         ("/timeline/0", json!({"at": "1s", "when": "leader elected", "do": "heal"})),
         ("/timeline/0/do", json!("crash")),
         ("/timeline/0/do", json!({"heal": {}})),
-        ("/timeline/2/do/drop/kind", json!("AppendEntries")),
+        ("/timeline/2/do/drop/kind", json!("appendEntries")),
         ("/timeline/6/do/crash/node", json!("leeder")),
         ("/timeline/6/do/crash/node", json!(["n1", "n1"])),
         ("/chaos/0/pick/0", json!({"weight": 1})),
@@ -419,4 +427,10 @@ fn schema_definitions_have_stable_keys_and_titles() {
     for (key, title) in [("Act", "Action"), ("Wish", "Operation"), ("OpenTime", "Duration")] {
         assert_eq!(schema["$defs"][key]["title"], title);
     }
+}
+
+pub(crate) fn schema_errors_of(text: &str) -> Vec<String> {
+    let [schema, file]: [Value; 2] =
+        [&schema(), text].map(|text| serde_json::from_str(text).expect("it is JSON"));
+    validate(&schema, &schema, &file, "")
 }

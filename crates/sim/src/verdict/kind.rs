@@ -137,6 +137,18 @@ impl fmt::Display for ExpectationKind<'_> {
     }
 }
 
+/// What reports call the expectation with this key.
+#[must_use]
+pub fn expectation_title(key: &str) -> String {
+    if let ExpectationKind::LeaderWithin(_) = ExpectationKind::from_key(key) {
+        return format!("first {key}");
+    }
+    let extreme = [(" p100 at ", "max"), (" p0 at ", "min")].into_iter().find_map(|(percentile, word)| {
+        key.split_once(percentile).map(|(measure, limit)| format!("{word} {measure} at {limit}"))
+    });
+    extreme.unwrap_or_else(|| ExpectationResult::title_for_key(key).to_owned())
+}
+
 /// An extension trait that parses the key of an [`ExpectationResult`] into an [`ExpectationKind`].
 pub trait HasExpectationKind {
     /// The kind of the expectation, parsed from its key.

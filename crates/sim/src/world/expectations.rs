@@ -14,7 +14,7 @@ use crate::world::World;
 use crate::world::failures::expects_violation;
 use crate::world::watch::WatchedExpectation;
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::{Claim, MeasureBound, MeasureName, Measurements};
+use whitewater_scenario::internal::{Claim, MeasureBound, MeasureName, Measurements, names_in};
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::{Bound, Expect, Quantifier};
 use whitewater_scenario::predicate::Condition;
@@ -51,13 +51,10 @@ impl<S: System> World<S> {
         let stall = recovery.stall.as_ref().map(|stall| stall.finding.clone());
         let is_applicable = |expectation: &&WatchedExpectation| match expectation.quantifier {
             _ if expectation.depends_on_final_state() => stall.is_none() && ended_normally,
-            Quantifier::BeforeRecovery => expectation.result_before_recovery.is_some(),
-            Quantifier::Finally
-            | Quantifier::Eventually
-            | Quantifier::Sometimes
-            | Quantifier::Never
-            | Quantifier::Always
-            | _ => true,
+            Quantifier::BeforeRecovery | Quantifier::Eventually => {
+                expectation.result_before_recovery.is_some()
+            }
+            Quantifier::Finally | Quantifier::Sometimes | Quantifier::Never | Quantifier::Always | _ => true,
         };
         let applicable_conditions = self.expectation_watcher.expectations.iter().filter(is_applicable);
         let mut indexed_results: Vec<_> = applicable_conditions
@@ -198,9 +195,16 @@ impl<S: System> World<S> {
         self.accept_eventual_conditions();
         for position in 0..self.expectation_watcher.expectations.len() {
             let expectation = &self.expectation_watcher.expectations[position];
-            if matches!(expectation.quantifier, Quantifier::Finally | Quantifier::BeforeRecovery) {
-                self.expectation_watcher.expectations[position].result_before_recovery =
-                    Some(self.evaluate_condition(expectation));
+            let deadline = expectation.deadline.as_ref();
+            if matches!(expectation.quantifier, Quantifier::Finally | Quantifier::BeforeRecovery)
+                || deadline.is_some()
+            {
+                let result = self.evaluate_condition(expectation);
+                if let Some(period) = deadline.and_then(|deadline| deadline.period()).filter(|_| !result.held)
+                {
+                    self.environment.action_reports.missed_deadlines.push((result.what.clone(), period));
+                }
+                self.expectation_watcher.expectations[position].result_before_recovery = Some(result);
             }
         }
     }
@@ -256,13 +260,20 @@ impl<S: System> World<S> {
         let describe_first_true_time = |prefix: &str| {
             first_true_time.map_or("never".to_owned(), |time| format!("{prefix} {}", format_duration(time)))
         };
-        let (passed, measured) = if *quantifier == Quantifier::Sometimes {
+        let (passed, measured) = if let Some(deadline) = &expectation.deadline {
+            deadline.result(&self.cluster_view())
+        } else if *quantifier == Quantifier::Sometimes {
             (first_true_time.is_some(), describe_first_true_time("first at"))
         } else if *quantifier == Quantifier::Never {
             (first_true_time.is_none(), describe_first_true_time("at"))
         } else if *quantifier == Quantifier::Always {
             let counterexample = expectation.counterexample.clone().map(|(_, text)| text);
-            (counterexample.is_none(), counterexample.unwrap_or_else(|| "true throughout run_for".to_owned()))
+            let text = if names_in(condition).is_empty() {
+                "true throughout run_for"
+            } else {
+                "true ever since its nodes were named"
+            };
+            (counterexample.is_none(), counterexample.unwrap_or_else(|| text.to_owned()))
         } else if *quantifier == Quantifier::Eventually {
             self.evaluate_eventual_condition(expectation)
         } else if condition.holds(&self.cluster_view()) {

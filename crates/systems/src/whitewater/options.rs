@@ -6,6 +6,7 @@ use crate::whitewater::habits::{HABIT_NAMES, HabitOptions};
 use whitewater_check::types::{Command, Nanos};
 use whitewater_raft::features::Features;
 use whitewater_raft::types::{Entry, NodeId};
+use whitewater_scenario::internal::likely_names;
 use whitewater_scenario::internal::{DISRUPTION_OPTION, members_imply_check_quorum};
 use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig};
 use whitewater_sim::effects::Sizes;
@@ -183,7 +184,14 @@ impl Options {
             }
             _ if HABIT_NAMES.contains(&name) => self.habits.set(name, value)?,
             _ => {
-                let names = [&OPTION_NAMES[..], &HABIT_NAMES].concat().join(", ");
+                let names = [&OPTION_NAMES[..], &HABIT_NAMES].concat();
+                let likely = likely_names(name, &names).join("` or `");
+                if !likely.is_empty() {
+                    return Err(Unsupported(format!(
+                        "whitewater has no option `{name}`; did you mean `{likely}`?"
+                    )));
+                }
+                let names = names.join(", ");
                 return Err(Unsupported(format!(
                     "whitewater has no option `{name}`; valid options: {names}, {HONEST_AFTER} and {HONEST_IN}"
                 )));

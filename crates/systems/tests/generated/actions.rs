@@ -25,8 +25,15 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         // An operator leaves out the nodes on which the action is not possible.
         if let Some(hit) = own_action.and_then(|position| logged[position].0.act.target())
             && !matches!(action, Action::Administer(..))
+            && run.names_of(index).is_none()
         {
-            check_target(run, entry, &records[..=position], mask_of(hit))?;
+            check_target(run, action.target(), &records[..=position], mask_of(hit))?;
+            // A fault of links may wait for its peer.
+            if let (Trigger::At(due), Some(Target::Nodes(_) | Target::All)) = (&entry.due, action.target())
+                && !matches!(action, Action::Traffic(_))
+            {
+                require!(record.time == *due, "a fault of named nodes is late", "entry {}", record.a);
+            }
         }
         let report = &run.details.periods.actions.timeline[index];
         // The trace does not tell which of several events of one instant made a change.
@@ -35,6 +42,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         };
         if record.time < run.plan.run_for
             && !follows_delayed_crash(run, entry, &records[..=position])
+            && (run.names_of(index).is_none() || report.waited_since.is_none())
             && logged.iter().filter(|(logged, _)| is_simultaneous(logged)).count() <= 1
             && let Some(has_effect) = effect_in_trace(&records[..=position], action, &own, &others)
         {
@@ -85,7 +93,12 @@ fn follows_delayed_crash(run: &Run, entry: &TimelineEntry, records: &[Record]) -
 }
 
 /// `records` ends with that of the entry.
-fn check_target(run: &Run, entry: &TimelineEntry, records: &[Record], hit: u64) -> Result<(), Finding> {
+pub(crate) fn check_target(
+    run: &Run,
+    target: Option<Target>,
+    records: &[Record],
+    hit: u64,
+) -> Result<(), Finding> {
     let Record { time, a: number, .. } = records[records.len() - 1];
     let earlier = &records[..records.partition_point(|record| record.time < time)];
     // Another event of the same instant may have changed the roles.
@@ -102,7 +115,6 @@ fn check_target(run: &Run, entry: &TimelineEntry, records: &[Record], hit: u64) 
         })
     };
     let (node_count, has_fixed_voters) = (u32::from(run.plan.nodes), run.plan.initial_members().is_none());
-    let target = entry.act.target();
     let is_right = match target {
         Some(Target::Nodes(nodes)) => hit == nodes,
         Some(Target::All) => hit.count_ones() == node_count,
@@ -115,12 +127,6 @@ fn check_target(run: &Run, entry: &TimelineEntry, records: &[Record], hit: u64) 
         _ => true,
     };
     require!(is_right, "a fault hits the wrong nodes", "entry {number} hits {hit:#b}");
-    // A fault of links may wait for its peer.
-    if let (Trigger::At(due), Some(Target::Nodes(_) | Target::All)) = (&entry.due, target)
-        && !matches!(entry.act, Action::Traffic(_))
-    {
-        require!(time == *due, "a fault of named nodes is late", "entry {number} runs at {time} ns");
-    }
     Ok(())
 }
 

@@ -6,6 +6,7 @@ use crate::run::Run;
 use proptest::strategy::ValueTree;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use whitewater_scenario::internal::KNOWN_OPTIONS;
 use whitewater_scenario::scenario::schema;
 
 /// The beginnings of the names that are not generated, each with the reason.
@@ -97,4 +98,10 @@ fn everything_in_the_schema_is_generated_or_excluded() {
         }
     }
     panic!("add these to grammar.txt, or exclude them with a reason: {missing:?}");
+}
+
+#[test]
+fn every_option_of_the_built_in_raft_has_a_short_name() {
+    let options = BTreeSet::from_iter(option_names().into_iter().filter(|name| !name.contains("honest_")));
+    assert_eq!(options, KNOWN_OPTIONS.iter().map(|name| format!("option.{name}")).collect());
 }

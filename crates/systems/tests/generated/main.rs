@@ -20,10 +20,12 @@ mod faults;
 mod generator;
 mod measures;
 mod model;
+mod names;
 mod properties;
 #[path = "../simulations/measures/reference.rs"]
 mod reference;
 mod run;
+mod spellings;
 
 use crate::generator::scenario_files;
 use crate::run::Run;
@@ -47,7 +49,14 @@ fn generate(number: u64) -> impl ValueTree<Value = Value> {
 }
 
 fn judge(file: &Value) -> Vec<Finding> {
-    let oracles = [properties::check, actions::check, faults::check, measures::check];
+    let oracles = [
+        properties::check,
+        actions::check,
+        faults::check,
+        measures::check,
+        names::check,
+        names::check_deadlines,
+    ];
     let findings = catch_unwind(|| {
         let run = Run::of(file);
         Vec::from_iter(oracles.iter().filter_map(|check| check(&run).err()))

@@ -42,8 +42,14 @@ fn is_outside_fault_model(run: &Run, property: Property) -> bool {
     let has_lone_lease =
         run.plan.system.name == "whitewater" && !run.plan.system.options.contains_key("lease_reads");
     match property {
-        // Without `members`, the service API has no way to take a wiped node back.
-        Property::Progress if run.plan.system.name != "whitewater-service" => false,
+        // Without `members`, the service API has no way to take a wiped node back. And once a wipe has destroyed committed
+        // entries, the nodes have two histories.
+        Property::Progress
+            if run.plan.system.name != "whitewater-service"
+                && run.verdict.failure_of(Property::CommitDurability).is_none() =>
+        {
+            false
+        }
         // Leases rely on clocks (thesis §6.4.1).
         Property::Linearizability | Property::FreshReads | Property::LogOrder
             if has_leases && (has_wrong_clock || has_lone_lease) =>

@@ -4,7 +4,7 @@ use crate::generator::runner_for;
 use serde_json::Value;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::internal::ClientRetries;
-use whitewater_scenario::internal::client_settings_of;
+use whitewater_scenario::internal::{NodeNames, client_settings_of, node_names_of};
 use whitewater_scenario::plan::{Plan, TimelineEntry};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::RunDetails;
@@ -18,6 +18,8 @@ const MAX_EVENTS: u64 = 30_000_000;
 pub(crate) struct Run {
     /// The file, with its random values drawn.
     pub(crate) plan: Plan,
+    /// The same with its IDs, names and expectations.
+    pub(crate) annotated_plan: Plan,
     pub(crate) outage_threshold: Nanos,
     pub(crate) backs_off: bool,
     pub(crate) verdict: Verdict,
@@ -46,7 +48,8 @@ impl Run {
             backs_off: client_settings_of(&plan).retries != ClientRetries::OnTimeout
                 || client_settings_of(&plan).geography.clients.iter().any(|place| place.node.is_some()),
             outage_threshold: client_settings_of(&plan).outage_threshold,
-            plan: plan.without_annotations(),
+            plan: plan.clone().without_annotations(),
+            annotated_plan: plan,
             verdict,
             details,
         }
@@ -55,6 +58,11 @@ impl Run {
     /// The actions that ran, with their random choices made.
     pub(crate) fn action_log(&self) -> &[TimelineEntry] {
         &self.verdict.story.as_ref().expect("the run keeps its action log").acts
+    }
+
+    /// The names that an entry gives or uses.
+    pub(crate) fn names_of(&self, index: usize) -> Option<&NodeNames> {
+        node_names_of(&self.annotated_plan.timeline[index].act)
     }
 
     /// The trace before the recovery check.

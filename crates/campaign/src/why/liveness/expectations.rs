@@ -11,7 +11,9 @@ use crate::why::liveness::outage::{describe_interference, describe_outage};
 use crate::why::network::describe_partition;
 use crate::why::priority::Priority;
 use crate::why::window::has_start;
+use std::ops::Range;
 use whitewater_check::observe::Role;
+use whitewater_check::types::Nanos;
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
@@ -32,6 +34,10 @@ impl Explainer<'_> {
             let is_explained =
                 if let Some(history) = self.recording.condition_history(&unmet_expectation.what) {
                     self.show_invariant_false_from_start(history) || self.show_unmet_condition(history)
+                } else if let Some(period) =
+                    self.recording.periods.actions.missed_deadline(&unmet_expectation.what)
+                {
+                    self.show_period(&period, || "the deadline counts from here".to_owned())
                 } else if matches!(kind, ExpectationKind::LeaderWithin(_)) {
                     has_start(self.recording) && self.show_late_first_election()
                 } else {
@@ -76,7 +82,7 @@ impl Explainer<'_> {
     /// `never` condition true or an `always` condition false, or the last one that made any other condition false.
     /// Returns true if anything was shown.
     fn show_unmet_condition(&mut self, history: &ConditionHistory) -> bool {
-        let ConditionHistory { quantifier, condition, truth_changes: value_changes } = history;
+        let ConditionHistory { quantifier, condition, truth_changes: value_changes, .. } = history;
         let recovery_start = self.recovery_phase_start();
         // Only expectations on the final state (`finally`) are evaluated after fault injection has ended.
         let (expects_never, expects_finally) = (
@@ -157,30 +163,35 @@ impl Explainer<'_> {
 
     /// Shows the longest sample of a measure, as the simulator took it. Returns false if there is none.
     fn show_longest(&mut self, measure: Measure) -> bool {
-        let Some(period) = self.recording.periods.longest.get(&measure) else { return false };
+        let recording = self.recording;
+        let Some(period) = recording.periods.longest.get(&measure) else { return false };
+        let length = format_millis(period.end - period.start);
+        self.show_period(period, || match measure {
+            Measure::Unavailability | Measure::Throughput => {
+                format!(
+                    "from here on, a client waits and no write is acknowledged for {length}: {}",
+                    describe_outage(recording, period)
+                )
+            }
+            Measure::CommitLatency => format!(
+                "a client sends the slowest request, and waits {length}: {}",
+                describe_outage(recording, period)
+            ),
+            Measure::ElectionTime | Measure::FailoverTime | Measure::ReplacementTime => {
+                format!("the longest wait for a new leader begins here, and takes {length}")
+            }
+        })
+    }
+
+    /// Shows what happened in a period, below a line that describes it. Returns false if its start is not recorded.
+    fn show_period(&mut self, period: &Range<Nanos>, describe: impl FnOnce() -> String) -> bool {
         if self.recording.omitted.as_ref().is_some_and(|omitted| !omitted.times.contains(&period.start)) {
             return false;
         }
         let (records, end_pos) = (self.recording.trace().records(), self.measurement_end_pos());
         let position = |time| records.partition_point(|record| record.time < time).min(end_pos);
-        let (range, length) =
-            ((position(period.start), position(period.end)), format_millis(period.end - period.start));
-        let text = match measure {
-            Measure::Unavailability | Measure::Throughput => {
-                format!(
-                    "from here on, a client waits and no write is acknowledged for {length}: {}",
-                    describe_outage(self.recording, period)
-                )
-            }
-            Measure::CommitLatency => format!(
-                "a client sends the slowest request, and waits {length}: {}",
-                describe_outage(self.recording, period)
-            ),
-            Measure::ElectionTime | Measure::FailoverTime | Measure::ReplacementTime => {
-                format!("the longest wait for a new leader begins here, and takes {length}")
-            }
-        };
-        self.add_line(Priority::UNMET_EXPECTATION, range.0, "", (LineTopic::ExpectationOutcome, text));
+        let range = (position(period.start), position(period.end));
+        self.add_line(Priority::UNMET_EXPECTATION, range.0, "", (LineTopic::ExpectationOutcome, describe()));
         self.show_events_in_range(range);
         self.show_candidacies((range.0, range.1 + 1));
         let faults = self.recording.periods.faults.iter();

@@ -50,7 +50,7 @@ fn options_of_the_systems_are_up_to_date() {
 
 #[test]
 fn exit_codes_are_up_to_date() {
-    let output = run_whitewater(&empty_folder("generated"), "run --help");
+    let output = run_whitewater(&empty_folder("generated"), "test --help");
     let run_help = String::from_utf8(output.stdout).unwrap().replace("\n       ", " ");
     let codes = run_help.lines().skip_while(|line| *line != "Exit codes:").skip(1);
     let codes = codes

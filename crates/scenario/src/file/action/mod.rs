@@ -17,6 +17,7 @@ pub(crate) use members::MembershipRequest;
 pub(crate) use operator::{RestartArgs, allow_undetected_loss};
 pub(crate) use throttle::ThrottleArgs;
 
+use crate::family::Family;
 use crate::file::action::args::{ClockDriftArgs, ClockJumpArgs, LinkFaultArgs, PartitionArgs};
 use crate::file::action::args::{
     link_fault_to_json, message_fault_to_json, node_action_to_json, request_to_json, resolve_direction,
@@ -29,6 +30,7 @@ use crate::file::action::operator::{StateLossArgs, restart_to_json, state_loss_t
 use crate::file::message::{FilterWithLatency, MessageFilter};
 use crate::file::random_value::Sampler;
 use crate::file::rate::ClockRate;
+use crate::file::references::with_references;
 use crate::file::target::HALVES_KEYWORD;
 use crate::file::to_json::{
     distribution_to_json, duration_to_json, json_list, json_object, nodes_to_json, number_to_json,
@@ -237,6 +239,24 @@ impl Action {
         self.resolve_with_seed_zero().can_end()
     }
 
+    pub(crate) fn fault_kind(&self) -> Option<Family> {
+        self.resolve_with_seed_zero().fault_kind()
+    }
+
+    /// Returns true if the action is a request whose completion `completed(ID)` can test.
+    pub(crate) fn is_request(&self) -> bool {
+        matches!(
+            self,
+            Self::Request(_)
+                | Self::Transfer(_)
+                | Self::ReplaceDisk(_)
+                | Self::Add(_)
+                | Self::Remove(_)
+                | Self::Replace(_)
+                | Self::Members(_)
+        )
+    }
+
     /// Returns true if the action only makes sense for a limited time, so that the scenario file must
     /// give a duration in the `for` field.
     pub(crate) fn requires_duration(&self) -> bool {
@@ -384,7 +404,9 @@ pub(crate) fn action_to_json(action: &plan::Action) -> Json {
 
 fn admin_request_to_json(node: plan::Target, request: &plan::AdminRequest) -> Json {
     match request {
-        plan::AdminRequest::Annotated(annotated_action) => action_to_json(&annotated_action.action),
+        plan::AdminRequest::Annotated(annotated) => {
+            with_references(action_to_json(&annotated.action), &annotated.names)
+        }
         plan::AdminRequest::ReplaceDisk => node_action_to_json("replace_disk", node, []),
         plan::AdminRequest::SwapDisk => node_action_to_json("swap_disk", node, []),
         plan::AdminRequest::Transfer(transfer_target) => {

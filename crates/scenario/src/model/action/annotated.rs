@@ -1,8 +1,9 @@
-//! Attaches extra data ("annotations") to an action: the ID of its timeline entry, a trigger
+//! Attaches extra data ("annotations") to an action: the ID of its timeline entry, names of nodes, a trigger
 //! condition or expectation that a `Predicate` cannot represent, or a setting. `Plan` has no
 //! fields for this data, so it is stored in a wrapper that moves with the action when the plan is
 //! edited.
 
+use crate::model::action::node_names::NodeNames;
 use crate::model::action::{Action, AdminRequest, Target};
 use crate::model::capacity::CapacityPlan;
 use crate::model::client_settings::ClientSettings;
@@ -17,6 +18,7 @@ pub struct AnnotatedAction {
     pub(crate) action: Action,
     /// The ID by which conditions refer to the action, as in `completed(ID)`.
     pub(crate) id: Option<String>,
+    pub(crate) names: NodeNames,
     /// The condition that triggers the action. If present, it overrides the predicate in the trigger of
     /// the enclosing timeline entry or `chaos` entry.
     pub(crate) trigger_condition: Option<Condition>,
@@ -40,6 +42,7 @@ impl fmt::Debug for AnnotatedAction {
         let Self {
             action,
             id,
+            names,
             trigger_condition,
             expectation,
             enables_partial_writes,
@@ -50,6 +53,9 @@ impl fmt::Debug for AnnotatedAction {
         let mut fields = f.debug_struct("AnnotatedAction");
         fields.field("action", action).field("id", id);
         fields.field("trigger_condition", trigger_condition).field("expectation", expectation);
+        if !names.is_empty() {
+            fields.field("names", names);
+        }
         if *enables_partial_writes {
             fields.field("enables_partial_writes", enables_partial_writes);
         }
@@ -106,6 +112,7 @@ impl AnnotatedAction {
         Self {
             action,
             id: None,
+            names: NodeNames::default(),
             trigger_condition: None,
             expectation: None,
             enables_partial_writes: false,
@@ -126,7 +133,11 @@ impl AnnotatedAction {
 
     /// Wraps this value in an `Action`. Returns the inner action unwrapped if it has no annotations.
     pub(crate) fn into_action(self) -> Action {
-        if self.id.is_none() && self.trigger_condition.is_none() && !self.is_placeholder() {
+        if self.id.is_none()
+            && self.names.is_empty()
+            && self.trigger_condition.is_none()
+            && !self.is_placeholder()
+        {
             return self.action;
         }
         Action::Administer(Target::All, AdminRequest::Annotated(Box::new(self)))

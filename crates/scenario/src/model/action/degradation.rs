@@ -1,6 +1,7 @@
 //! Faults of chosen links: cuts, flapping and slowness.
 
-use crate::model::action::{Direction, Family, Target, describe_target};
+use crate::model::action::node_names::{NodeNames, TargetField};
+use crate::model::action::{Direction, Family, Target};
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;
 use crate::text::format_duration;
@@ -59,8 +60,11 @@ impl LinkFault {
         }
     }
 
-    pub(crate) fn describe(&self, resolved_nodes: u64) -> String {
-        let (node, peer) = (describe_target(self.node, resolved_nodes), describe_target(self.peer, 0));
+    pub(crate) fn describe(&self, names: &NodeNames, resolved_nodes: u64) -> String {
+        let (node, peer) = (
+            names.label(TargetField::Node, self.node, resolved_nodes),
+            names.label(TargetField::Peer, self.peer, 0),
+        );
         let links = match (self.direction, self.peer) {
             (Direction::Both, Target::All) => format!("links of {node}"),
             (Direction::Both, _) => format!("links between {node} and {peer}"),

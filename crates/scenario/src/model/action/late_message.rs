@@ -1,7 +1,8 @@
 //! The late-message fault (`"straggle"` in a scenario file): a message is delayed while its retries
 //! are dropped.
 
-use crate::model::action::{Target, describe_target};
+use crate::model::action::Target;
+use crate::model::action::node_names::{NodeNames, TargetField};
 use crate::text::format_duration;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Nanos;
@@ -52,16 +53,17 @@ impl Default for LateMessagePlan {
 }
 
 impl LateMessagePlan {
-    pub(crate) fn describe(&self) -> String {
+    pub(crate) fn describe(&self, names: &NodeNames) -> String {
         let kind_name = self.kind.map_or("message of a random kind", Kind::name);
-        let target_clause = |preposition, target| {
+        let target_clause = |field: TargetField, target| {
             if target == Target::All {
                 String::new()
             } else {
-                format!(" {preposition} {}", describe_target(target, 0))
+                format!(" {} {}", field.name(), names.label(field, target, 0))
             }
         };
-        let (from_clause, to_clause) = (target_clause("from", self.from), target_clause("to", self.to));
+        let (from_clause, to_clause) =
+            (target_clause(TargetField::From, self.from), target_clause(TargetField::To, self.to));
         let latency_clause =
             self.takes.map_or_else(String::new, |latency| format!(" (latency {})", format_duration(latency)));
         let drop_clause = match self.isolate {

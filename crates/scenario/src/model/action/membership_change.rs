@@ -1,6 +1,7 @@
 //! Membership changes (§6) that an admin request can ask for.
 
-use crate::model::action::{Target, describe_target};
+use crate::model::action::Target;
+use crate::model::action::node_names::{NodeNames, TargetField};
 use crate::text::node_names;
 use whitewater_check::membership::Membership;
 
@@ -73,15 +74,19 @@ impl MembershipChange {
     }
 
     /// Describes the membership change as a verb phrase, such as `add n4`.
-    pub(crate) fn describe(&self) -> String {
-        let target_name = |target: &Target| describe_target(*target, 0);
+    pub(crate) fn describe(&self, names: &NodeNames) -> String {
+        let target_name = |target: &Target| names.label(TargetField::Node, *target, 0);
         let format_node_set = |node_mask: &u64| format!("{{{}}}", node_names(*node_mask).replace(' ', ", "));
         match self {
             Self::Add(target) => format!("add {}", target_name(target)),
             Self::Learn(target) => format!("add {} as a learner", target_name(target)),
             Self::Remove(target) => format!("remove {}", target_name(target)),
             Self::Replace(removed_target, added_target) => {
-                format!("replace {} with {}", target_name(removed_target), target_name(added_target))
+                format!(
+                    "replace {} with {}",
+                    target_name(removed_target),
+                    names.label(TargetField::With, *added_target, 0)
+                )
             }
             Self::Set(voters, 0) => format!("change the configuration to voters {}", format_node_set(voters)),
             Self::Set(voters, learners) => {

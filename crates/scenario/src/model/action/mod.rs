@@ -7,6 +7,7 @@ mod annotated;
 pub(crate) mod degradation;
 mod late_message;
 mod membership_change;
+pub(crate) mod node_names;
 mod throttle;
 mod traffic;
 
@@ -16,6 +17,7 @@ pub use membership_change::MembershipChange;
 pub use throttle::Throttle;
 pub use traffic::{MessageSelector, Nth, TrafficAction};
 
+use crate::model::action::node_names::{NodeNames, TargetField};
 use crate::model::action::traffic::describe_message_fault;
 use crate::text::{format_duration, format_rate, node_names};
 use std::collections::BTreeMap;
@@ -485,7 +487,11 @@ impl Action {
     /// selected, or 0 if those nodes are unknown.
     #[must_use]
     pub fn describe(&self, resolved_nodes: u64) -> String {
-        let name = |target: &Target| describe_target(*target, resolved_nodes);
+        self.describe_with(&NodeNames::default(), resolved_nodes)
+    }
+
+    fn describe_with(&self, names: &NodeNames, resolved_nodes: u64) -> String {
+        let name = |target: &Target| names.label(TargetField::Node, *target, resolved_nodes);
         match self {
             Self::Crash(target) => format!("crash {}", name(target)),
             Self::CrashAfterEffects(target, effects) => {
@@ -526,28 +532,30 @@ impl Action {
             }
             Self::Timeout(target) => format!("trigger an election timeout on {}", name(target)),
             Self::Intercept(filter, interference) => {
-                describe_message_fault(&MessageSelector::from(*filter), *interference)
+                describe_message_fault(&MessageSelector::from(*filter), *interference, names)
             }
             Self::Release => "release held messages".to_owned(),
             Self::Request(target, 1) => format!("send a write to {}", name(target)),
             Self::Request(target, count) => format!("send {count} writes to {}", name(target)),
             Self::Ask(target, client, request) => describe_request(*client, *request, &name(target)),
-            Self::Nothing => String::new(),
-            Self::Administer(target, request) => request.describe(&name(target), resolved_nodes),
-            Self::Traffic(traffic_action) => traffic_action.describe(resolved_nodes),
+            Self::Nothing => names.describe_definitions(),
+            Self::Administer(target, request) => request.describe(*target, names, resolved_nodes),
+            Self::Traffic(traffic_action) => traffic_action.describe(names, resolved_nodes),
         }
     }
 }
 
 impl AdminRequest {
-    /// Describes the request to the nodes called `recipient`.
-    fn describe(&self, recipient: &str, resolved_nodes: u64) -> String {
+    /// Describes the request to `recipient`.
+    fn describe(&self, recipient: Target, names: &NodeNames, resolved_nodes: u64) -> String {
+        let field = if matches!(self, Self::Members(_)) { TargetField::Ask } else { TargetField::Node };
+        let recipient = names.label(field, recipient, resolved_nodes);
         match self {
             Self::Transfer(to) => {
-                format!("ask {recipient} to transfer leadership to {}", describe_target(*to, 0))
+                format!("ask {recipient} to transfer leadership to {}", names.label(TargetField::To, *to, 0))
             }
             Self::Members(membership_change) => {
-                format!("ask {recipient} to {}", membership_change.describe())
+                format!("ask {recipient} to {}", membership_change.describe(names))
             }
             Self::Snapshot => format!("ask {recipient} to take a snapshot"),
             Self::SwapDisk => format!("give {recipient} a new disk if it is safely removed"),
@@ -560,7 +568,7 @@ impl AdminRequest {
                     options.iter().map(|(name, value)| format!("{name}={value}")).collect();
                 format!("restart {recipient} with {}", options.join(", "))
             }
-            Self::Annotated(annotated_action) => annotated_action.action.describe(resolved_nodes),
+            Self::Annotated(annotated) => annotated.action.describe_with(&annotated.names, resolved_nodes),
         }
     }
 }

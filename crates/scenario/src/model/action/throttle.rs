@@ -1,7 +1,8 @@
 //! The `throttle` action.
 
 use crate::bytes::format_bytes;
-use crate::model::action::{Direction, Target, describe_target};
+use crate::model::action::node_names::{NodeNames, TargetField};
+use crate::model::action::{Direction, Target};
 
 /// Slows down the links, the disks or the state machines of some nodes.
 #[non_exhaustive]
@@ -22,12 +23,12 @@ pub struct Throttle {
 }
 
 impl Throttle {
-    pub(crate) fn describe(&self, resolved_nodes: u64) -> String {
+    pub(crate) fn describe(&self, names: &NodeNames, resolved_nodes: u64) -> String {
         let links = match (self.direction, self.peer) {
             (Direction::Both, Target::All) => "links".to_owned(),
-            (Direction::Both, peer) => format!("links with {}", describe_target(peer, 0)),
-            (Direction::In, peer) => format!("links from {}", describe_target(peer, 0)),
-            (Direction::Out, peer) => format!("links to {}", describe_target(peer, 0)),
+            (Direction::Both, peer) => format!("links with {}", names.label(TargetField::Peer, peer, 0)),
+            (Direction::In, peer) => format!("links from {}", names.label(TargetField::Peer, peer, 0)),
+            (Direction::Out, peer) => format!("links to {}", names.label(TargetField::Peer, peer, 0)),
         };
         let limits = [
             self.link_rate.map(|rate| format!("{links} at {}/s", format_bytes(rate))),
@@ -35,6 +36,6 @@ impl Throttle {
             self.slowdown.map(|factor| format!("state machine {factor} times slower")),
         ];
         let limits = Vec::from_iter(limits.into_iter().flatten()).join(", ");
-        format!("throttle {}: {limits}", describe_target(self.node, resolved_nodes))
+        format!("throttle {}: {limits}", names.label(TargetField::Node, self.node, resolved_nodes))
     }
 }

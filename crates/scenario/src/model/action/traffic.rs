@@ -1,7 +1,8 @@
 //! Network actions whose targets are resolved by role or at random when the action runs.
 
 use crate::model::action::degradation::{LinkFault, describe_distribution};
-use crate::model::action::{Interference, LateMessagePlan, MessageFilter, Target, Throttle, describe_target};
+use crate::model::action::node_names::{NodeNames, TargetField};
+use crate::model::action::{Interference, LateMessagePlan, MessageFilter, Target, Throttle};
 use crate::random::distribution::Distribution;
 use crate::text::{format_duration, node_names};
 use whitewater_check::observe::Kind;
@@ -117,16 +118,16 @@ impl MessageSelector {
     }
 
     /// Describes the selected messages, as in `every AppendEntries from n1`.
-    pub(crate) fn describe(&self) -> String {
+    pub(crate) fn describe(&self, names: &NodeNames) -> String {
         let Self { kind, from, to, term, nth } = *self;
         let kind_name = kind.map_or("message", |kind| kind.name());
         let mut text = match nth {
             Nth::Every | Nth::From(_) => format!("every {kind_name}"),
             Nth::Only(nth) => format!("{kind_name} #{nth}"),
         };
-        for (preposition, target) in [("from", from), ("to", to)] {
+        for (field, target) in [(TargetField::From, from), (TargetField::To, to)] {
             if target != Target::All {
-                text += &format!(" {preposition} {}", describe_target(target, 0));
+                text += &format!(" {} {}", field.name(), names.label(field, target, 0));
             }
         }
         text += &term.map_or_else(String::new, |term| format!(" of term {term}"));
@@ -200,52 +201,64 @@ impl TrafficAction {
 
     /// Describes the action for reports. `resolved_nodes` is the bitmask of the nodes that the action selected,
     /// or 0 if those nodes are unknown.
-    pub(crate) fn describe(&self, resolved_nodes: u64) -> String {
+    pub(crate) fn describe(&self, names: &NodeNames, resolved_nodes: u64) -> String {
         match self {
             Self::Halve if resolved_nodes == 0 => "partition into two halves".to_owned(),
             Self::Halve => format!("partition into two halves, {} and the rest", node_names(resolved_nodes)),
-            Self::Straggle(late_message_fault) => late_message_fault.describe(),
+            Self::Straggle(late_message_fault) => late_message_fault.describe(names),
             Self::CutQuorum(target) => {
                 format!(
                     "partition {} from a majority of the voters",
-                    describe_target(*target, resolved_nodes)
+                    names.label(TargetField::Node, *target, resolved_nodes)
                 )
             }
             Self::Partition(groups) => {
-                let describe_group = |group: &Vec<Target>| {
-                    Vec::from_iter(group.iter().map(|target| describe_target(*target, 0))).join(" and ")
+                let describe_group = |(index, group): (usize, &Vec<Target>)| {
+                    let label = |(position, target): (usize, &Target)| {
+                        names.label(TargetField::Group(index, position), *target, 0)
+                    };
+                    Vec::from_iter(group.iter().enumerate().map(label)).join(" and ")
                 };
-                let mut sides = Vec::from_iter(groups.iter().map(describe_group));
+                let mut sides = Vec::from_iter(groups.iter().enumerate().map(describe_group));
                 // With several groups, the bitmask does not say which node is in which.
                 if let ([side], 1..) = (&mut sides[..], resolved_nodes) {
                     *side += &format!(" ({})", node_names(resolved_nodes));
                 }
                 format!("partition into {} | the rest", sides.join(" | "))
             }
-            Self::Throttle(throttle) => throttle.describe(resolved_nodes),
-            Self::Links(fault) => fault.describe(resolved_nodes),
+            Self::Throttle(throttle) => throttle.describe(names, resolved_nodes),
+            Self::Links(fault) => fault.describe(names, resolved_nodes),
             Self::SlowDisk(target, latency) => format!(
                 "slow the fsyncs of {} to {}",
-                describe_target(*target, resolved_nodes),
+                names.label(TargetField::Node, *target, resolved_nodes),
                 describe_distribution(latency)
             ),
-            Self::Stop(target) => format!("stop {} gracefully", describe_target(*target, resolved_nodes)),
-            Self::Kill(target) => format!("kill {}", describe_target(*target, resolved_nodes)),
+            Self::Stop(target) => {
+                format!("stop {} gracefully", names.label(TargetField::Node, *target, resolved_nodes))
+            }
+            Self::Kill(target) => format!("kill {}", names.label(TargetField::Node, *target, resolved_nodes)),
             Self::ElectAfterRareEvent => "try to elect a node that has had a rare event".to_owned(),
             Self::Quiet => "suspend random faults".to_owned(),
-            Self::Intercept(selector, interference) => describe_message_fault(selector, *interference),
-            Self::Deliver(selector) => format!("deliver {} now", selector.describe()),
-            Self::DeliverCopy(selector) => format!("deliver a copy of {} now", selector.describe()),
+            Self::Intercept(selector, interference) => describe_message_fault(selector, *interference, names),
+            Self::Deliver(selector) => format!("deliver {} now", selector.describe(names)),
+            Self::DeliverCopy(selector) => format!("deliver a copy of {} now", selector.describe(names)),
             Self::Heartbeat(target) => {
-                format!("fire the heartbeat timer of {}", describe_target(*target, resolved_nodes))
+                format!(
+                    "fire the heartbeat timer of {}",
+                    names.label(TargetField::Node, *target, resolved_nodes)
+                )
             }
         }
     }
 }
 
 /// Describes dropping, holding, delaying or duplicating the selected messages.
-pub(crate) fn describe_message_fault(selector: &MessageSelector, interference: Interference) -> String {
-    let selector_text = selector.describe();
+pub(crate) fn describe_message_fault(
+    selector: &MessageSelector,
+    interference: Interference,
+    names: &NodeNames,
+) -> String {
+    let selector_text = selector.describe(names);
     match interference {
         Interference::Drop => format!("drop {selector_text}"),
         Interference::Hold => format!("hold {selector_text}"),
@@ -290,7 +303,7 @@ mod tests {
             (selector_from_nth(2), "every AppendEntries except the first"),
             (selector_from_nth(3), "every AppendEntries except the first 2"),
         ] {
-            assert_eq!(selector.describe(), expected_text);
+            assert_eq!(selector.describe(&NodeNames::default()), expected_text);
         }
     }
 }

@@ -48,7 +48,7 @@ pub(super) fn assign_nodes(
 }
 
 /// Narrow targets choose first, so that `random` never takes the node that `leader` needs.
-fn turn_of(target: Target) -> u8 {
+pub(super) fn turn_of(target: Target) -> u8 {
     match target {
         Target::Nodes(_) => 0,
         Target::Leader | Target::Follower | Target::Candidate | Target::Crashed => 1,

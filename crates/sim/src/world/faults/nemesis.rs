@@ -11,6 +11,7 @@ use crate::replica::{System, lacks_persistence};
 use crate::view::faults::DiskWipe;
 use crate::world::World;
 use crate::world::faults::FollowUp;
+use crate::world::faults::named_nodes::{self, Place};
 use whitewater_check::types::Nanos;
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose, uniform_between};
 use whitewater_scenario::plan::{Action, AdminRequest, Chaos, ChaosTrigger, Plan, TrafficAction};
@@ -153,16 +154,18 @@ impl<S: System> World<S> {
         // Count the injection even if it is skipped, so that later injections get the same random numbers.
         rule_state.fired_count += 1;
         let (key, injection_number) = (rule_state.key, rule_state.fired_count);
-        let Chaos { pick: choices, pace: trigger } = &self.plan.chaos[rule_index as usize];
-        let is_periodic = matches!(trigger, ChaosTrigger::Every(_));
+        let rule = rule_index as usize;
+        let is_periodic = matches!(self.plan.chaos[rule].pace, ChaosTrigger::Every(_));
         if let Some(choice_index) =
             weighted_index(&rule_state.weights, key.draw_pair(injection_number, ACTION_RNG_STREAM))
         {
-            let choice = choices[choice_index].clone();
+            let target_key = key.subkey(injection_number << 2 | TARGET_RNG_STREAM);
+            let lacks_nodes =
+                named_nodes::fill_in(self, Place::Chaos { rule, choice: choice_index }, target_key).is_err();
+            let choice = self.plan.chaos[rule].pick[choice_index].clone();
             let duration = choice.lasts.map(|duration| {
                 duration.sample((key.draw_pair(injection_number, DURATION_RNG_STREAM) >> 32) as u32)
             });
-            let target_key = key.subkey(injection_number << 2 | TARGET_RNG_STREAM);
             // A scenario's `quiet` period suspends only faults. Other random actions still run.
             let is_suspended =
                 self.environment.now < self.nemesis.faults_suspended_until && choice.act.is_fault();
@@ -174,6 +177,8 @@ impl<S: System> World<S> {
                 Some(NoEffect::Disabled)
             } else if is_suspended {
                 Some(NoEffect::Suspended)
+            } else if lacks_nodes {
+                Some(NoEffect::NoTarget)
             } else if !self.leaves_majority_of_disks_intact(&choice.act, target_key) {
                 Some(NoEffect::TooManyDisks)
             } else {

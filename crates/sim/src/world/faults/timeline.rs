@@ -10,7 +10,9 @@ use crate::record::trace::RecordKind;
 use crate::replica::System;
 use crate::world::World;
 use crate::world::expectations::format_duration;
+use crate::world::faults::named_nodes::{self, NamedNodes, Place};
 use crate::world::faults::operator::is_operator_action;
+use crate::world::watch::deadline;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose};
 use whitewater_scenario::internal::{ALWAYS_TRUE, timeline_actions};
@@ -35,10 +37,11 @@ enum ActionState {
 #[derive(Debug)]
 pub(crate) struct Timeline {
     key: Key,
+    pub names: NamedNodes,
     action_states: Vec<ActionState>,
     /// The condition that each action waits for.
     trigger_conditions: Vec<Option<Condition>>,
-    /// For each action that sends an admin request, the reason why its last attempt failed.
+    /// For each action that sends an admin request or has names, the reason why its last attempt failed.
     blocked_reasons: Vec<Option<&'static str>>,
     /// The number of actions that wait for a condition or a target, and so are polled after each step.
     waiting_action_count: usize,
@@ -50,8 +53,14 @@ impl Timeline {
         let trigger_conditions: Vec<_> = timeline_actions(plan).map(|action| action.trigger()).collect();
         let action_states = vec![ActionState::Pending; trigger_conditions.len()];
         let blocked_reasons = vec![None; trigger_conditions.len()];
-        let mut timeline =
-            Self { key, action_states, trigger_conditions, blocked_reasons, waiting_action_count: 0 };
+        let mut timeline = Self {
+            key,
+            names: NamedNodes::new(plan),
+            action_states,
+            trigger_conditions,
+            blocked_reasons,
+            waiting_action_count: 0,
+        };
         for (action_index, timeline_entry) in plan.actions().enumerate() {
             // Watch the condition from the start if the action is the first, or has a `Whenever` trigger,
             // which does not wait for the previous action.
@@ -101,10 +110,11 @@ impl Timeline {
             self.trigger_conditions[action_index].as_ref().map(Condition::to_string).unwrap_or_default();
         match (&plan.timeline[action_index].due, self.action_states[action_index]) {
             (_, ActionState::AwaitingTarget)
-                if matches!(
-                    plan.timeline[action_index].act,
-                    Action::Traffic(TrafficAction::Partition(_))
-                ) =>
+                if self.blocked_reasons[action_index].is_none()
+                    && matches!(
+                        plan.timeline[action_index].act,
+                        Action::Traffic(TrafficAction::Partition(_))
+                    ) =>
             {
                 "no node had one of its roles, or that node is named in another group".to_owned()
             }
@@ -173,29 +183,38 @@ impl<S: System> World<S> {
             return;
         }
         let action_index = action_index as usize;
+        let (key, place) = (self.timeline.key.subkey(action_index as u64), Place::Timeline(action_index));
+        let missing_nodes = named_nodes::fill_in(self, place, key).err();
         let timeline_entry = self.plan.timeline[action_index].clone();
         let origin = Origin::Timeline(action_index);
         // The scenario allows this action to be left out, so later actions must not wait for it.
-        if self.is_skipped_as_undetected(&timeline_entry.act) {
+        if missing_nodes.is_none() && self.is_skipped_as_undetected(&timeline_entry.act) {
             self.environment.action_reports.record_no_effect(origin, NoEffect::Disabled);
-            self.timeline.mark_done(&self.plan, action_index);
-            self.environment.changed_condition_inputs = StateDependencies::ALL;
-            return self.after_event();
+            return self.finish_timeline_action(action_index);
         }
-        let key = self.timeline.key.subkey(action_index as u64);
+        deadline::prepare(self, action_index);
         let request_counts_before = self.request_counts();
-        if self.perform_action(&timeline_entry.act, timeline_entry.lasts, key, origin).is_none() {
+        if missing_nodes.is_some()
+            || self.perform_action(&timeline_entry.act, timeline_entry.lasts, key, origin).is_none()
+        {
             self.environment.action_reports.timeline[action_index]
                 .waited_since
                 .get_or_insert(self.environment.now);
             // The action cannot run yet. Mark all state as changed, so that the next poll retries the action.
             self.environment.changed_condition_inputs = StateDependencies::ALL;
             self.timeline.blocked_reasons[action_index] =
-                self.admin_request_blocked_reason(&timeline_entry.act, key);
+                missing_nodes.or_else(|| self.admin_request_blocked_reason(&timeline_entry.act, key));
             return self.timeline.set_state(action_index, ActionState::AwaitingTarget);
         }
         self.track_completion(action_index, request_counts_before);
+        deadline::start(self, action_index);
         self.environment.trace_cluster_event(RecordKind::Act, action_index as u64 + 1, 0);
+        self.finish_timeline_action(action_index);
+    }
+
+    fn finish_timeline_action(&mut self, action_index: usize) {
+        self.environment.action_reports.timeline[action_index].names =
+            self.timeline.names.give_names(Place::Timeline(action_index));
         self.timeline.mark_done(&self.plan, action_index);
         // The next action's trigger condition may already be true, so evaluate the conditions now.
         self.environment.changed_condition_inputs = StateDependencies::ALL;
@@ -230,6 +249,9 @@ impl<S: System> World<S> {
 
     fn poll_action_target(&mut self, action_index: usize) {
         let key = self.timeline.key.subkey(action_index as u64);
+        if named_nodes::fill_in(self, Place::Timeline(action_index), key).is_err() {
+            return;
+        }
         let action = &self.plan.timeline[action_index].act;
         // A partition or a throttle needs more than a matching node: there must be a link to cut or to slow down.
         let needs_link = matches!(
@@ -245,7 +267,9 @@ impl<S: System> World<S> {
         let is_runnable = match target {
             Some(_) if is_operator_action(action) => self.resolve_target(action, key).is_some(),
             Some(target) => self.select_nodes(target, key).is_some() && self.admin_targets_exist(action),
-            None => matches!(action, Action::Traffic(_)) && self.can_apply_traffic_action(action, key),
+            None if matches!(action, Action::Traffic(_)) => self.can_apply_traffic_action(action, key),
+            // Such an action can only have waited for the nodes that its entry names.
+            None => self.timeline.blocked_reasons[action_index].is_some(),
         };
         if is_runnable {
             self.timeline.set_state(action_index, ActionState::Pending);

@@ -2,6 +2,7 @@
 //! every point (`always`) of a run. These expectations apply only before the recovery phase.
 
 mod completions;
+pub(crate) mod deadline;
 mod eventually;
 
 use crate::environment::Environment;
@@ -9,12 +10,15 @@ use crate::record::request_outcomes::AdminRequestLog;
 use crate::replica::{Replica, System};
 use crate::verdict::ExpectationResult;
 use crate::world::World;
+use crate::world::faults::named_nodes::NamedNodes;
 use completions::CompletionTracker;
+use deadline::Deadline;
 use eventually::RecoveredState;
+use whitewater_check::markers::Markers;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{Command, Index, Nanos, NodeId};
-use whitewater_scenario::internal::{Claim, claims_of};
+use whitewater_scenario::internal::{Claim, claims_of, negation_of};
 use whitewater_scenario::plan::{Plan, Quantifier};
 use whitewater_scenario::predicate::{ClusterView, Condition, NodeView, StateDependencies};
 
@@ -30,6 +34,7 @@ pub(crate) struct ExpectationWatcher {
     /// the last check.
     seen_coverage_markers: u32,
     pub completions: CompletionTracker,
+    has_open_deadline: bool,
     /// The number of writes that the recovery check's own client has sent.
     pub test_write_count: u64,
     recovered: Option<RecoveredState>,
@@ -42,6 +47,9 @@ pub(crate) struct WatchedExpectation {
     pub expectation_index: usize,
     pub quantifier: Quantifier,
     pub condition: Condition,
+    /// For an `always` expectation, what must never hold.
+    negation: Option<Condition>,
+    pub deadline: Option<Box<Deadline>>,
     /// The time at which the condition was first true. Recorded only for `sometimes`, `never` and
     /// `eventually` expectations.
     pub first_true_at: Option<Nanos>,
@@ -61,7 +69,7 @@ impl WatchedExpectation {
     pub(crate) fn depends_on_final_state(&self) -> bool {
         let held_before_recovery = self.result_before_recovery.as_ref().is_some_and(|result| result.held);
         self.quantifier == Quantifier::Finally
-            || self.quantifier == Quantifier::Eventually && !held_before_recovery
+            || self.quantifier == Quantifier::Eventually && !held_before_recovery && self.deadline.is_none()
     }
 }
 
@@ -72,12 +80,16 @@ impl ExpectationWatcher {
         let expectations =
             Vec::from_iter(claims_of(plan).enumerate().filter_map(|(expectation_index, claim)| {
                 let Claim::Condition(quantifier, condition) = claim else { return None };
-                let is_watched = !matches!(quantifier, Quantifier::Finally | Quantifier::BeforeRecovery);
+                let deadline = Deadline::of(&condition, plan);
+                let is_watched = deadline.is_none()
+                    && !matches!(quantifier, Quantifier::Finally | Quantifier::BeforeRecovery);
                 let dependencies =
                     if is_watched { condition.dependencies() } else { StateDependencies::NOTHING };
                 Some(WatchedExpectation {
                     expectation_index,
                     quantifier,
+                    negation: (quantifier == Quantifier::Always).then(|| negation_of(&condition)),
+                    deadline,
                     condition,
                     first_true_at: None,
                     counterexample: None,
@@ -91,6 +103,7 @@ impl ExpectationWatcher {
             expectations,
             seen_coverage_markers: 0,
             test_write_count: 0,
+            has_open_deadline: false,
             recovered: None,
             completions: CompletionTracker::new(plan),
         }
@@ -120,6 +133,9 @@ impl<S: System> World<S> {
     pub(crate) fn after_event(&mut self) {
         if self.expectation_watcher.completions.has_pending_actions() {
             self.poll_completions();
+        }
+        if self.expectation_watcher.has_open_deadline {
+            deadline::observe(self);
         }
         if self.observer.is_some() {
             self.notify_observer();
@@ -168,15 +184,16 @@ impl<S: System> World<S> {
             if !expectation.dependencies.intersects(changed_inputs) {
                 continue;
             }
-            let holds = expectation.condition.holds(&self.cluster_view());
-            if expectation.quantifier == Quantifier::Always {
+            let holds = |condition: &Condition| condition.holds(&self.cluster_view());
+            if let Some(negation) = &expectation.negation {
                 // Nodes start one after another, and have no state to judge until they do.
-                if !holds && self.environment.processes.iter().all(|process| process.incarnation > 0) {
+                if holds(negation) && self.environment.processes.iter().all(|process| process.incarnation > 0)
+                {
                     expectation.counterexample =
                         Some((self.environment.now, self.describe_condition_now(&expectation.condition)));
                     expectation.dependencies = StateDependencies::NOTHING;
                 }
-            } else if holds {
+            } else if holds(&expectation.condition) {
                 // Only the first occurrence matters, so stop watching the condition.
                 (expectation.first_true_at, expectation.dependencies) =
                     (Some(self.environment.now), StateDependencies::NOTHING);
@@ -194,6 +211,8 @@ impl<S: System> World<S> {
             committed_config: self.membership.committed_configs.members(),
             completions: &self.expectation_watcher.completions,
             admin_requests: &self.admin_requests,
+            names: &self.timeline.names,
+            earlier_markers: None,
             recovered: None,
         }
     }
@@ -207,8 +226,11 @@ pub(crate) struct LiveClusterView<'a, R: Replica> {
     pub committed_config: Membership,
     completions: &'a CompletionTracker,
     admin_requests: &'a AdminRequestLog,
+    names: &'a NamedNodes,
     /// Hides what the recovery check itself has caused.
     recovered: Option<&'a RecoveredState>,
+    /// The events that do not count.
+    earlier_markers: Option<&'a Markers>,
 }
 
 impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
@@ -278,6 +300,13 @@ impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
         self.committed_config
     }
 
+    fn named_node(&self, name: &str) -> Option<NodeId> {
+        self.names
+            .nodes_of(name)
+            .filter(|nodes| nodes.is_power_of_two())
+            .map(|nodes| NodeId(nodes.trailing_zeros() as u8))
+    }
+
     fn response_time(&self, id: &str) -> Option<Nanos> {
         self.completions.response_time_of(id)
     }
@@ -294,5 +323,6 @@ impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
         self.recovered
             .map_or(self.environment.checks.markers(), |state| &state.markers)
             .count_at(marker_index)
+            - self.earlier_markers.map_or(0, |markers| markers.count_at(marker_index))
     }
 }

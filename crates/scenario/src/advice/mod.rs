@@ -1,0 +1,348 @@
+//! Says what the author of a wrong file probably meant, with a snippet that can be pasted.
+
+mod syntax;
+
+pub(crate) use syntax::for_syntax;
+
+use crate::duration::{self, DisplayDuration};
+use crate::file::action::EXAMPLES;
+use crate::file::clients::ClientGroup;
+use crate::file::expect::Expectation;
+use crate::file::option_value::OptionValue;
+use crate::file::short_names::{KNOWN_OPTIONS, field_names, section_of, sections};
+use crate::file::{ScenarioFile, TimelineEntrySpec};
+use crate::predicate::DEADLINE;
+use crate::syntax::likely_names::likely_names;
+use crate::syntax::spans::{JsonContents, JsonNode};
+use crate::syntax::suggest::closest_match;
+
+pub(crate) const REGIONS: &str = r#"write "regions": { "east": { "nodes": ["n1", "n2"], "rtt": { "west": "60ms" } }, "west": { "nodes": "n3" } }"#;
+
+/// The fields whose name does not tell how to write their value.
+const SNIPPETS: [(&str, &str); 16] = [
+    ("version", "1"),
+    ("name", r#""my-scenario""#),
+    ("run_for", r#""5s""#),
+    ("start", r#"[{ "node": ["n1", "n2"], "term": 2, "log": [1, 1, 2] }]"#),
+    ("clients", r#"[{ "count": 2, "every": "50ms" }]"#),
+    ("timeline", r#"[{ "at": "1s", "do": { "crash": { "node": "leader" } }, "for": "2s" }]"#),
+    (
+        "chaos",
+        r#"[{ "every": "1s", "pick": [{ "do": { "crash": { "node": "random" } }, "for": "300ms" }] }]"#,
+    ),
+    ("expect", r#"[{ "eventually": "logs equal" }]"#),
+    ("measured", r#"{ "what": "longest_outage", "percent": 100, "at_most": "1s" }"#),
+    ("links", r#"[{ "from": ["n1", "n2"], "to": ["n1", "n2"], "latency": "1ms" }]"#),
+    ("groups", r#"[["leader", "follower"]]"#),
+    ("one_way", r#""in""#),
+    ("as", r#"{ "old": "leader" }"#),
+    ("members", "3"),
+    ("snapshot_every", "50"),
+    ("committed_at_least", "50"),
+];
+
+/// What is written in quite another way: the enclosing field, the words of the guess, and the advice.
+const REWRITES: [(&str, &str, &str); 8] = [
+    (
+        "partition",
+        "from to way direction asymmetric",
+        r#"to cut one direction, write { "isolate": { "node": "leader", "one_way": "in" } }"#,
+    ),
+    (
+        "timeline",
+        "every repeat",
+        r#"repeat a fault with a top-level "chaos": [{ "every": "1s", "pick": [{ "do": ..., "for": "300ms" }] }]"#,
+    ),
+    ("timeline", "within deadline expect", DEADLINE),
+    ("expect", "within deadline", DEADLINE),
+    (
+        "expect",
+        "linearizable linearizability safety safe",
+        "remove it: the safety properties are always checked",
+    ),
+    (
+        "links",
+        "between nodes",
+        r#"for both directions, write { "from": ["n1", "n2"], "to": ["n1", "n2"], "latency": "1ms" }"#,
+    ),
+    ("network", "region regions rtt", REGIONS),
+    ("network", "jitter", r#"give the latency a range: "latency": "20ms-80ms""#),
+];
+
+/// A value that the deserializer has refused.
+pub(crate) struct Mistake<'a> {
+    pub(crate) text: &'a str,
+    /// The names of the fields from the root to the value, without an unknown one.
+    pub(crate) fields: Vec<&'a str>,
+    pub(crate) value: &'a JsonNode,
+    pub(crate) message: &'a str,
+}
+
+#[derive(Default)]
+pub(crate) struct Advice {
+    /// What to say instead of the deserializer's message.
+    pub(crate) message: Option<String>,
+    pub(crate) help: Option<String>,
+    /// The field that an unknown one stands for, and that is therefore not missing.
+    pub(crate) meant: Option<String>,
+    /// The enclosing field that the help rewrites as a whole, so that further errors in it would say nothing.
+    pub(crate) rewritten: Option<&'static str>,
+}
+
+impl Advice {
+    fn help(text: impl Into<String>) -> Self {
+        Self { help: Some(text.into()), ..Self::default() }
+    }
+
+    fn instead(message: &str, help: impl Into<String>) -> Self {
+        Self { message: Some(message.to_owned()), ..Self::help(help) }
+    }
+}
+
+/// Splits a message such as "unknown field `a`, expected one of `b`, `c`" into the unknown name and the known ones.
+pub(crate) fn unknown_name(message: &str) -> Option<(&str, Vec<&str>)> {
+    let mut words = message.strip_prefix("unknown ")?.split('`').skip(1).step_by(2);
+    Some((words.next()?, words.collect()))
+}
+
+impl Mistake<'_> {
+    pub(crate) fn advise(&self) -> Advice {
+        let Some((word, known)) = unknown_name(self.message) else { return self.for_value() };
+        let mut advice = self.for_name(word, known.clone());
+        // A short list is itself the advice.
+        if advice.help.is_some() && known.len() > 4 {
+            advice.message = self.message.split_once(", expected").map(|(start, _)| start.to_owned());
+        }
+        advice
+    }
+
+    fn json(&self) -> &str {
+        &self.text[self.value.range.clone()]
+    }
+
+    /// The example of the action whose arguments the mistake is in.
+    fn action_example(&self) -> Option<&'static str> {
+        let [.., "do", action] = self.fields[..] else { return None };
+        example_of(action)
+    }
+
+    fn for_name<'w>(&self, word: &'w str, mut known: Vec<&'w str>) -> Advice {
+        let parent = self.fields.last().copied().unwrap_or_default();
+        let has_word = |words: &str| word.split('_').any(|part| words.split(' ').any(|other| other == part));
+        let rewritten = self.action_example().map(|_| "do");
+        let is_misspelled = closest_match(word, known.iter().copied()).is_some();
+        if let Some((.., help)) =
+            REWRITES.iter().find(|(field, words, _)| *field == parent && has_word(words) && !is_misspelled)
+        {
+            return Advice { rewritten, ..Advice::help(*help) };
+        }
+        if rewritten.is_some() && word == "region" {
+            return Advice {
+                rewritten,
+                ..Advice::help(r#"write "node": "leader.region", or the name of a region in its place"#)
+            };
+        }
+        if parent.is_empty() {
+            known.extend(
+                sections().iter().flat_map(|(_, fields)| fields.iter().copied()).chain(KNOWN_OPTIONS),
+            );
+        }
+        let likely = likely_names(word, &known);
+        let place = self.right_place(word, self.json()).filter(|_| self.message.starts_with("unknown field"));
+        // A name that exists elsewhere beats one that shares only a part with it.
+        if let Some(place) = place.filter(|_| {
+            word.contains('_') || likely.iter().all(|name| name.split('_').any(|part| part == word))
+        }) {
+            return Advice { meant: (parent == "chaos").then(|| "pick".to_owned()), ..Advice::help(place) };
+        }
+        let Some(&first) = likely.first() else {
+            return Advice { rewritten, help: self.for_lack_of_a_guess(word, &known), ..Advice::default() };
+        };
+        let mut help = format!("did you mean `{}`?", likely.join("` or `"));
+        let example = if parent == "do" { example_of(first).map(str::to_owned) } else { snippet_of(first) };
+        help.extend(example.filter(|_| !is_misspelled).map(|example| format!(" Write {example}")));
+        Advice { meant: Some(first.to_owned()), ..Advice::help(help) }
+    }
+
+    fn for_lack_of_a_guess(&self, word: &str, known: &[&str]) -> Option<String> {
+        let listed_by = |topic| Some(format!("see `whitewater list {topic}`"));
+        match self.fields[..] {
+            [] if self.value.read::<OptionValue>(self.text).is_some() => Some(format!(r#"if your system has this option, write "system": {{ "NAME": {{ "{word}": {} }} }}"#, self.json())),
+            [] => Some("the usual fields are `clients`, `network`, `timeline`, `chaos` and `expect`; `whitewater manual scenario-reference` has all".to_owned()),
+            [.., "do"] => listed_by("faults"),
+            _ if known.contains(&"downtime") => listed_by("measures"),
+            _ if known.contains(&"election_safety") => listed_by("properties"),
+            _ => self.action_example().map(|example| format!("write {example}")),
+        }
+    }
+
+    /// Where a field belongs that exists elsewhere.
+    fn right_place(&self, name: &str, value: &str) -> Option<String> {
+        let field =
+            format!(r#""{name}": {}"#, if value.len() > 40 || value.contains('\n') { "..." } else { value });
+        let is_in_entry = matches!(self.fields[..], ["timeline", ..] | ["chaos", "pick", ..]);
+        let is_in_action = self.fields.contains(&"do");
+        let place = if self.fields == ["chaos"] && ["do", "for", "weight"].contains(&name) {
+            format!("in `pick`: {}", snippet_of("chaos")?)
+        } else if field_names::<TimelineEntrySpec>().contains(&name) {
+            format!("beside `do` in a timeline entry: {{ {field}, ... }}")
+        } else if is_in_entry && !is_in_action && EXAMPLES.iter().any(|(action, _)| *action == name) {
+            format!(r#"in `do`: "do": {{ {field} }}"#)
+        } else if let Some((action, example)) = EXAMPLES
+            .iter()
+            .find(|(_, example)| is_in_entry && !is_in_action && example.contains(&format!("\"{name}\":")))
+        {
+            format!("in an action such as `{action}`: {example}")
+        } else if is_in_action {
+            return None;
+        } else if let Some(section) = section_of(name) {
+            format!(r#"in `{section}`: "{section}": {{ {field} }}"#)
+        } else if KNOWN_OPTIONS.contains(&name) || field_names::<ScenarioFile>().contains(&name) {
+            format!("at the top level of the file: {field}")
+        } else if field_names::<ClientGroup>().contains(&name) && !is_in_entry {
+            format!(r#"in a group of clients: "clients": [{{ {field}, ... }}]"#)
+        } else if field_names::<Expectation>().contains(&name) {
+            format!(r#"in `expect`: "expect": [{{ {field} }}]"#)
+        } else {
+            return None;
+        };
+        Some(format!("`{name}` belongs {place}"))
+    }
+
+    fn for_value(&self) -> Advice {
+        let (json, is_list) = (self.json(), matches!(self.value.contents, JsonContents::List(_)));
+        let is_number = json.starts_with(|c: char| c.is_ascii_digit());
+        let second_field = self.value.object_fields().get(1);
+        match self.fields[..] {
+            ["election_timeout"] if !is_list && self.message.contains("two values") => {
+                let min = duration::parse(json.trim_matches('"'))
+                    .or_else(|_| duration::parse(&format!("{json}ms")))
+                    .unwrap_or(150_000_000);
+                let message = if is_number {
+                    "a timeout needs a unit, and a min and a max"
+                } else {
+                    "expected a min and a max"
+                };
+                Advice::instead(
+                    message,
+                    format!(
+                        r#"write "election_timeout": "{}-{}""#,
+                        DisplayDuration(min),
+                        DisplayDuration(2 * min)
+                    ),
+                )
+            }
+            _ if is_number && self.message.contains("expected a duration") => {
+                Advice::help(format!(r#"add a unit: "{json}ms" or "{json}s""#))
+            }
+            _ if self.message.contains("expected a probability")
+                && json.parse().is_ok_and(|percent: u8| percent <= 100) =>
+            {
+                Advice::help(format!(r#"for a percentage, write "{json}%""#))
+            }
+            ["system", option] if self.value.read::<OptionValue>(self.text).is_some() => Advice {
+                rewritten: Some("system"),
+                ..Advice::instead(
+                    "options go under the name of their system",
+                    format!(r#"write "system": {{ "whitewater": {{ "{option}": {json} }} }}"#),
+                )
+            },
+            ["regions"] | ["regions", _] => Advice {
+                rewritten: Some("regions"),
+                ..Advice::instead("a region has `nodes`, and an `rtt` to each other region", REGIONS)
+            },
+            ["timeline", "do"] if is_list => Advice::instead(
+                "a list has at least one action, and no other list",
+                r#"write "do": [{ "crash": { "node": "n1" } }, "heal"]"#,
+            ),
+            ["chaos", "pick", "do"] if is_list => Advice::instead(
+                "a choice of `chaos` has one action",
+                "give each action a choice of its own, or put the list in `timeline`",
+            ),
+            ["expect"]
+                if ["within", "after", "by", "from", "until"]
+                    .iter()
+                    .any(|name| self.value.field(name).is_some()) =>
+            {
+                Advice::instead("a deadline is part of the predicate", DEADLINE)
+            }
+            [.., "do"] if second_field.is_some() => {
+                let misplaced = second_field.filter(|field| example_of(&field.name).is_none());
+                let place = misplaced
+                    .and_then(|field| self.right_place(&field.name, &self.text[field.value.range.clone()]));
+                Advice::help(
+                    place.as_deref().unwrap_or(r#"put several actions in a list: "do": [{ ... }, { ... }]"#),
+                )
+            }
+            _ => {
+                Advice { help: self.example().map(|example| format!("write {example}")), ..Advice::default() }
+            }
+        }
+    }
+
+    /// An example of the action or the field that has the wrong shape.
+    fn example(&self) -> Option<String> {
+        let bare_action =
+            || example_of(self.json().trim_matches('"')).filter(|_| self.fields.ends_with(&["do"]));
+        let missing = self.message.strip_prefix("missing field `").map(|name| name.trim_end_matches('`'));
+        let has_wrong_shape = missing.is_some() || self.message.starts_with("invalid type");
+        let snippet = missing
+            .into_iter()
+            .chain(self.fields.last().copied())
+            .find_map(snippet_of)
+            .filter(|_| has_wrong_shape);
+        self.action_example().or_else(bare_action).map(str::to_owned).or(snippet)
+    }
+}
+
+fn example_of(action: &str) -> Option<&'static str> {
+    EXAMPLES.iter().find(|(name, _)| *name == action).map(|(_, example)| *example)
+}
+
+fn snippet_of(field: &str) -> Option<String> {
+    SNIPPETS.iter().find(|(name, _)| *name == field).map(|(name, value)| format!(r#""{name}": {value}"#))
+}
+
+/// The help for a word that is none of the `known` targets.
+pub(crate) fn for_target(word: &str, known: &[&str]) -> String {
+    if word == "followers" {
+        return r#"`follower` is one follower; for two, add "as": { "a": "follower", "b": "follower" } to the entry, and write ["a", "b"]"#.to_owned();
+    }
+    // A part of the word is no clue here: `old_leader` is not the leader.
+    match likely_names(word, known).into_iter().find(|name| !word.split(['_', '-']).any(|part| part == *name))
+    {
+        Some(name) => format!("did you mean `{name}`?"),
+        None => format!(
+            r#"write a role such as `leader`, a node such as `n1`, or add "as": "{word}" to the entry that selects the node"#
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::Scenario;
+    use serde_json::{Value, json};
+
+    #[test]
+    fn every_snippet_can_be_pasted() {
+        let snippets = SNIPPETS.iter().filter_map(|(name, _)| snippet_of(name));
+        for snippet in snippets.chain([REGIONS.replace("write ", "")]) {
+            let places = [
+                "{ @ }",
+                r#"{ "expect": [{ @ }] }"#,
+                r#"{ "timeline": [{ "at": "1s", @ }] }"#,
+                r#"{ "timeline": [{ "at": "1s", "do": { "partition": { @ } } }] }"#,
+                r#"{ "timeline": [{ "at": "1s", "do": { "isolate": { "node": "n1", @ } } }] }"#,
+            ];
+            let fits = |place: &&str| {
+                let mut file = json!({ "version": 1, "name": "a", "nodes": 3, "run_for": "5s" });
+                let fields: serde_json::Map<String, Value> =
+                    serde_json::from_str(&place.replace('@', &snippet)).unwrap();
+                file.as_object_mut().unwrap().extend(fields);
+                Scenario::parse("a.json", &file.to_string()).is_ok()
+            };
+            assert!(places.iter().any(fits), "{snippet}");
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Tests that one mistake gives one short error, which shows the fix.
+
+use crate::shorthands::parse;
+
+#[test]
+fn one_mistake_gives_one_error_with_the_fix() {
+    let action = |text: &str| format!("timeline: [{{ at: '1s', do: {text} }}]");
+    let actions = [
+        ("{ elect: { node: 'n1' } }", r#"{ "timeout": { "node""#),
+        ("['heal', { write: { key: 'x' } }]", r#"{ "request": { "node""#),
+        ("{ partition: { from: 'followers', to: 'leader', one_way: true } }", r#""one_way": "in""#),
+        ("{ add: { node: 'n4' } }", r#""nodes": 4, "members": 3"#),
+        ("{ crash: { region: 'leader' } }", r#""node": "leader.region""#),
+        ("{ crash: { node: 'leader.region' } }", r#""regions": {"#),
+        ("{ crash: { target: 'n1' } }", "`node`?"),
+        ("{ crash: { node: 'n1', for: '1s' } }", "beside `do`"),
+        ("{ crash: { node: 'n1' }, for: '1s' }", "beside `do`"),
+        ("{ crash: { node: 'old_leader' } }", r#""as": "old_leader""#),
+        ("{ crash: 'leader' }", r#"{ "crash": { "node": "leader" } }"#),
+        ("{ drop: { type: 'append_entries' } }", "`kind`?"),
+        ("'ring', as: 'a'", r#""as": { "a": "leader" }"#),
+        ("['ring', 'ring'], for: 5", r#""5ms""#),
+    ];
+    let fields = [
+        ("system: { pre_vote: true, check_quorum: true }", r#"{ "whitewater": { "pre_vote": true } }"#),
+        ("pre_vote: true, system: { whitewater: { pre_vote: false } }", "set twice"),
+        ("loss: 0.1, loss: 0.2", "set twice"),
+        ("snapshot_threshold: 50", r#""snapshot_every": 50"#),
+        ("initial: { n1: { term: 1 } }", r#""start": [{ "node""#),
+        ("regions: { east: ['n1', 'n2'], west: ['n3'] }", r#""rtt": {"#),
+        ("network: { heartbeat: '5ms' }", "top level"),
+        ("reads: 0.5", r#""clients": [{ "reads": 0.5"#),
+        ("election_timeout: 1000", "needs a unit"),
+        ("expect: [{ eventually: 'leader elected', within: '2s' }]", "within 2s of"),
+        ("expect: [{ max_outage: '1s' }]", r#""what": "longest_outage""#),
+        ("expect: [{ sometimes: 'snapshot installed' }]", "`snapshot_installed`?"),
+        ("expect: [{ sometimes: 'n3.log_length > 1' }]", "`last`?"),
+        ("preset: “etcd”", "curly quote"),
+        ("heartbeat: 50ms", r#"write "50ms""#),
+    ];
+    for (text, fix) in actions
+        .map(|(text, fix)| (action(text), fix))
+        .into_iter()
+        .chain(fields.map(|(text, fix)| (text.to_owned(), fix)))
+    {
+        let errors = Vec::from_iter(
+            parse(&text, &[])
+                .unwrap_err()
+                .into_iter()
+                .map(|error| format!("{} {}", error.message, error.help.unwrap_or_default())),
+        );
+        assert!(
+            matches!(&errors[..], [error] if error.contains(fix) && error.len() < 200),
+            "{text}: {errors:#?}"
+        );
+    }
+}
