@@ -30,6 +30,7 @@ impl Recovery {
             .or_else(|| self.explain_disruption_by_removed_nodes(view))
             .or_else(|| self.explain_elections_by_clocks(view))
             .or_else(|| self.explain_fast_deaf_candidate(view))
+            .or_else(|| self.explain_fast_deaf_winner(view))
     }
 
     /// Explains endless elections by a standing `drift` under which no heartbeat arrives in time (§5.6).
@@ -63,17 +64,21 @@ impl Recovery {
     }
 
     /// Explains the lack of a leader by a candidate that takes the others' votes, but cannot hear them. Each vote restarts
-    /// the voter's timer (figure 2), and a standing `drift` makes the candidate time out first.
+    /// the voter's timer (figure 2), and a standing `drift` or `duplicate` makes the next request arrive before it expires.
     fn explain_fast_deaf_candidate(&self, view: &ClusterView<'_>) -> Option<String> {
         let (drifting_nodes, timeout) =
             (view.faults.standing(NodeFault::DRIFT), view.plan.timing.election_timeout_min);
-        if drifting_nodes == 0 || view.leader().is_some() {
+        if view.leader().is_some() {
             return None;
         }
         let (healthy_nodes, since) = (view.healthy_nodes(), self.diagnosis_window_start(view));
-        let holds_back = |candidate: NodeId, voter: NodeId| {
+        let is_faster = |candidate: NodeId, voter: NodeId| {
             drifting_nodes & (candidate.bit() | voter.bit()) != 0
                 && view.on_clock_of(candidate, timeout) < view.on_clock_of(voter, timeout)
+        };
+        let holds_back = |candidate: NodeId, voter: NodeId| {
+            (is_faster(candidate, voter)
+                || view.environment.interceptor.repeats_vote_requests(candidate, voter))
                 && view.environment.processes[voter.slot()].disk.hard_state().vote == Some(candidate)
                 && view.delivery_times.any_delivered_after(
                     since,
@@ -89,9 +94,31 @@ impl Recovery {
                 && !view.membership.quorum_sizes.is_election_quorum(view.membership_of_node(candidate), peers)
                 && view.largest_connected_quorum(healthy_nodes & !voters) == 0
         })?;
+        let cause = match view.nodes().any(|voter| is_faster(candidate, voter)) {
+            true => "`drift` makes it time out first",
+            false => "`duplicate` repeats its requests",
+        };
         Some(format!(
-            "{candidate} is not connected to a quorum, but a standing `drift` makes it time out first, and each vote for it restarts the voter's timer (§5.2)"
+            "{candidate} is not connected to a quorum, but a standing {cause}, and each vote for it restarts the voter's timer (§5.2)"
         ))
+    }
+
+    /// Explains why a node that cannot commit wins every election: a standing `drift` makes it time out before each
+    /// node whose log could win.
+    fn explain_fast_deaf_winner(&self, view: &ClusterView<'_>) -> Option<String> {
+        let (counters, timing) = (&view.environment.counters, &view.plan.timing);
+        let (winner, 2..) = counters.winning_streak? else { return None };
+        let rivals = view.electable_nodes() & !winner.bit();
+        let is_always_later = |rival: NodeId| {
+            view.faults.standing(NodeFault::DRIFT) & (winner.bit() | rival.bit()) != 0
+                && view.on_clock_of(rival, timing.election_timeout_min)
+                    >= view.on_clock_of(winner, timing.election_timeout_max)
+        };
+        (counters.last_election_at > self.diagnosis_window_start(view)
+            && !view.can_commit_with(winner, view.healthy_nodes())
+            && rivals != 0
+            && nodes_in_mask(rivals).all(is_always_later))
+        .then(|| format!("{winner} cannot commit, but a standing `drift` makes it time out before every other node that could win (§5.2)"))
     }
 
     /// Returns true if the stage would pass without the followers that were wiped in the leader's term.

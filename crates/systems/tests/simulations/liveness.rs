@@ -183,3 +183,29 @@ fn excuses_apply_in_a_scenario_with_capacity() {
         assert_eq!(verdict.omitted_probe(), None, "{action}");
     }
 }
+
+#[test]
+fn a_fault_that_lets_a_deaf_node_take_every_vote_is_an_excuse() {
+    let slow_rival = r#"system: "whitewater-service", clients: [{ count: 1, every: { uniform: ["10ms", "150ms"] } }], timeline: [
+        { at: "609ms", do: { partition: { groups: [["leader", "follower"]] } } },
+        { at: "566ms", do: { drop: { kind: "append_entries_reply", to: "random" } }, standing: true },
+        { at: "2677ms", do: { drift: { node: "n1", rate: 0.1 } }, standing: true }]"#;
+    let repeated_requests = r#"timeline: [
+        { at: "0s", do: [{ clog: { node: "n1", one_way: "in" } }, { duplicate: { from: "n1", takes: "140ms" } }], standing: true },
+        { at: "1ms", do: { timeout: { node: "n1" } } }]"#;
+    for (fields, seeds, fault) in
+        [(slow_rival, 308..309, "`drift`"), (repeated_requests, 1..21, "`duplicate`")]
+    {
+        let text = format!(r#"{{ version: 1, name: "deaf", nodes: 3, run_for: "3s", {fields} }}"#);
+        let scenario = Scenario::parse("deaf.json", &text).unwrap();
+        let verdicts: Vec<_> =
+            seeds.map(|seed| run_plan(scenario.plan(seed), &Settings::default())).collect();
+        assert!(verdicts.iter().all(|verdict| verdict.outcome() == Outcome::Held), "{fault}");
+        assert!(
+            verdicts
+                .iter()
+                .any(|verdict| verdict.liveness_skip_reason().is_some_and(|reason| reason.contains(fault))),
+            "{fault}"
+        );
+    }
+}
