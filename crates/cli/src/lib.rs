@@ -124,7 +124,11 @@ fn with_parsed_arguments(
 }
 
 fn parse_invocation(args: Vec<OsString>, program: String) -> Result<Invocation, clap::Error> {
-    let matches = args::definition().try_get_matches_from(args)?;
+    let mut definition = args::definition();
+    if args.iter().any(|argument| argument == "--help") {
+        definition = args::with_compact_help(definition);
+    }
+    let matches = definition.try_get_matches_from(args)?;
     let mut args = CliArgs::from_arg_matches(&matches)?;
     let is_default = |id| {
         matches

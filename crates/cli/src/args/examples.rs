@@ -22,6 +22,9 @@ Exit codes:
   74   the output could not be written
   130  a signal interrupted the command; the results so far are written";
 
+pub(super) const COMMON_EXIT_CODES: &str = "\
+Exit codes: 0 passed, 1 a property was violated, 2 bad input, 3 no recovery or a missed expectation. `whitewater manual results` has the others.";
+
 pub(super) const TEST_HELP: &str = "\
 Tests the Raft, the state machine and the log store that whitewater.toml names, or the built-in Raft if there is no such file. The profile ci does 10 \
 times the work of the default; nightly does 200 times, with random seeds.
@@ -148,4 +151,5 @@ Exit codes:
 pub(super) const LIST_HELP: &str = "\
 Examples:
   whitewater list scenarios
-  whitewater list faults";
+  whitewater list faults
+  whitewater list faults crash isolate";

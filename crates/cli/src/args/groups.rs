@@ -20,6 +20,9 @@ pub(crate) struct OverrideArgs {
     /// Override a field or an option, such as network.loss=0.1; may be repeated
     #[arg(long = "set", value_name = "PATH=VALUE", value_hint = ValueHint::Other)]
     pub(crate) settings: Vec<String>,
+    /// Those of the settings that come from `--vary`
+    #[arg(skip)]
+    pub(crate) varied: Vec<String>,
     /// Raft implementation to test (see `list systems`) [default: the project's, else the scenario's]
     #[arg(long, value_name = "NAME", value_hint = ValueHint::Other)]
     pub(crate) system: Option<String>,
@@ -86,7 +89,7 @@ pub(crate) struct SharedRunArgs {
     pub(crate) only: Vec<String>,
     #[command(flatten)]
     pub(crate) changes: OverrideArgs,
-    /// When to stop a failing run
+    /// Stop a run at its first broken invariant (early) or safety property (outcome)
     #[arg(long, value_enum, default_value_t = StopCondition::Outcome, value_name = "WHEN")]
     pub(crate) stop: StopCondition,
     #[command(flatten)]

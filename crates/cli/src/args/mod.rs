@@ -22,6 +22,7 @@ pub(crate) use explore::ExploreArgs;
 pub(crate) use github::GithubEnv;
 pub(crate) use groups::{OverrideArgs, RunOutputArgs, RunSelector, SharedRunArgs, SingleRunArgs, ThreadArgs};
 pub(crate) use init::{DependencyArgs, InitArgs, parse_crate_name};
+pub(crate) use overview::with_compact_help;
 pub(crate) use runs::{
     ExportArgs, ExportFormat, FuzzArgs, MergeArgs, ReplayArgs, ReportArgs, RunCommandArgs, ShrinkArgs,
     WhyArgs,
@@ -69,7 +70,7 @@ pub(crate) struct GlobalArgs {
     /// Print only failures, skips and the summary
     #[arg(short, long, global = true, conflicts_with = "verbose")]
     pub(crate) quiet: bool,
-    /// Also print counters, measurements, digests and the last steps before a failure
+    /// Also print details, such as counters, digests and the last steps before a failure
     #[arg(short, long, global = true)]
     pub(crate) verbose: bool,
     /// Test the external program that this command starts; `schema program` describes the protocol

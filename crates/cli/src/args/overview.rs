@@ -1,7 +1,7 @@
 //! Shapes the help: the overview fits one screen, and a subcommand lists only the options that affect it.
 
-use crate::args::examples::EXIT_CODES;
-use clap::{Arg, Command};
+use crate::args::examples::{COMMON_EXIT_CODES, EXIT_CODES};
+use clap::{Arg, ArgAction, Command};
 use std::fmt::Write;
 
 const EVERYDAY_COMMANDS: [(&str, &str); 10] = [
@@ -79,6 +79,22 @@ fn shape_subcommand(mut subcommand: Command, global_options: &[Arg]) -> Command 
     })
 }
 
+/// Makes `--help` of the three main commands list all options in the layout of `-h`. Clap's own takes three lines or more for each.
+pub(crate) fn with_compact_help(command: Command) -> Command {
+    command.mut_subcommands(|subcommand| {
+        if !matches!(subcommand.get_name(), "run" | "fuzz" | "replay") {
+            return subcommand;
+        }
+        let ending = format!("{COMMON_EXIT_CODES}\n\n{}", subcommand.get_after_help().unwrap_or_default());
+        let help = Arg::new("help").short('h').long("help").action(ArgAction::HelpShort).hide(true);
+        subcommand
+            .disable_help_flag(true)
+            .arg(help)
+            .after_help(ending)
+            .mut_args(|option| option.hide_short_help(false))
+    })
+}
+
 /// Returns false for an option that the subcommand accepts but has no use for.
 fn affects(option: &str, subcommand: &str) -> bool {
     let runs_components = matches!(subcommand, "test" | "fuzz" | "check" | "why" | "replay" | "shrink");
@@ -88,7 +104,9 @@ fn affects(option: &str, subcommand: &str) -> bool {
         "program" | "start-timeout" | "step-timeout" | "no-build" => runs_raft,
         "project" | "no-project" => runs_raft || matches!(subcommand, "merge" | "refresh" | "list"),
         "quiet" => runs_raft || matches!(subcommand, "merge" | "judge" | "list" | "zoo"),
-        "verbose" => matches!(subcommand, "run" | "fuzz" | "test" | "merge" | "replay" | "why" | "shrink"),
+        "verbose" => {
+            matches!(subcommand, "run" | "fuzz" | "test" | "merge" | "replay" | "why" | "shrink" | "list")
+        }
         "progress" => matches!(subcommand, "run" | "fuzz" | "test" | "explore" | "report" | "zoo"),
         "color" => {
             !matches!(subcommand, "new" | "init" | "refresh" | "report" | "export" | "schema" | "completions")

@@ -140,8 +140,8 @@ pub(crate) struct ListArgs {
     /// What to list; omit to see the topics
     #[arg(value_enum)]
     pub(crate) topic: Option<ListTopic>,
-    /// Where `list scenarios` looks [default: the project's scenarios, else ./scenarios, else the built-in ones]
-    #[arg(value_name = "SCENARIO|DIR")]
+    /// The faults, scenarios or folders to describe [default: all faults; the project's scenarios, else ./scenarios, else the built-in ones]
+    #[arg(value_name = "NAME")]
     pub(crate) paths: Vec<PathBuf>,
     #[command(flatten)]
     pub(crate) results: OutputArgs,

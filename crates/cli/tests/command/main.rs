@@ -49,3 +49,4 @@ mod usability;
 mod utility_commands;
 mod verdicts;
 mod why;
+mod writing;

@@ -96,8 +96,8 @@ fn scenario_can_be_selected_by_name_instead_of_path() {
         assert!(document.contains(&format!("\"file\": \"{file}\"")), "{name}: {document}");
     }
     assert!(assert_exit(&folder, &["run", "splitbrain"], 2).1.contains("did you mean `split-brain`?"));
-    assert!(assert_exit(&folder, &["list", "scenarios"], 0).0.starts_with("mine/first "));
-    assert!(assert_exit(&folder, &["list", "scenarios", "built-in"], 0).0.contains("\ncampaign/small "));
+    assert!(assert_exit(&folder, &["list", "scenarios"], 0).0.starts_with("mine/first\n"));
+    assert!(assert_exit(&folder, &["list", "scenarios", "built-in"], 0).0.contains("\ncampaign/small\n"));
     let (report, _) = assert_exit(&folder, &["run", "built-in/partition"], 0);
     assert!(report.contains("PASS partition/bridge "), "{report}");
     assert_exit(&folder, &["new", "copy", "--from", "campaign/small"], 0);

@@ -310,7 +310,9 @@ fn long_lines_are_fitted_to_a_terminal_but_not_in_a_pipe() {
         (&["why", &figure_8, "--bug", "commits-older-term"], false),
         (&["check", &partition_dir], true),
         (&["list", "bugs"], true),
-        (&["list", "scenarios", &partition_dir], true),
+        (&["list", "scenarios", &partition_dir], false),
+        (&["list", "faults"], false),
+        (&["list", "faults", "-v"], false),
     ] {
         let is_meant_for_pasting =
             |line: &str| line.starts_with("  whitewater run ") || line.starts_with("  cause = ");

@@ -132,7 +132,7 @@ fn scenario_can_be_created_as_a_renamed_copy_of_another() {
 fn list_subcommand_prints_the_same_items_in_json_ndjson_and_text() {
     for topic in ["scenarios", "systems", "properties", "faults", "bugs", "markers", "measures"] {
         let paths = if topic == "scenarios" { &[SCENARIOS_DIR][..] } else { &[] };
-        let list_as = |format| whitewater(&[&["list", topic, "--format", format], paths].concat());
+        let list_as = |format| whitewater(&[&["list", topic, "-v", "--format", format], paths].concat());
         let document = parse_json(&list_as("json").stdout);
         assert_eq!((&document["format"], &document["topic"]), (&"whitewater/list".into(), &topic.into()));
         let items = document["items"].as_array().unwrap();

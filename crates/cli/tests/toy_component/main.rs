@@ -56,7 +56,7 @@ impl Project {
 fn failure_is_explained_shrunk_and_retested_until_it_is_fixed() {
     let project = Project::new("broken");
     project.expect("check", 0, "ok   toy adder");
-    project.expect("list scenarios", 0, "toy/sums");
+    project.expect("list scenarios", 0, "toy/          sums");
     project.expect("test", 1, "FAILED toy adder abacus: 90 runs passed, 10 failed");
     project.expect("why", 1, "shrunk from 3 steps to 1");
     project.expect("replay toy/sums --seed 12 --format json", 1, "\"toy\": \"abacus\"");

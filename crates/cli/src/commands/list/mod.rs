@@ -1,10 +1,11 @@
 //! `list`: lists scenarios, systems, faults, properties and other choices.
 
 pub(crate) mod faults;
+mod layout;
 
 use crate::args::choices::{ListTopic, OutputFormat};
 use crate::args::{GlobalArgs, ListArgs};
-use crate::commands::list::faults::{FaultDoc, fault_docs};
+use crate::commands::list::faults::FaultDoc;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::names::{BUILT_IN_DIR, SCENARIO_DIR};
@@ -19,14 +20,18 @@ use whitewater_scenario::internal::MeasureName;
 use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::{Bug, planted_in, required_option};
 
+/// So many scenarios fit a screen with their descriptions.
+const MAX_ITEMS_IN_DETAIL: usize = 8;
+
 /// Runs the `whitewater list` subcommand.
 pub(crate) fn list(
     args: &ListArgs,
     global_args: &GlobalArgs,
     systems: &[SystemEntry],
 ) -> Result<Exit, CliError> {
-    if args.topic != Some(ListTopic::Scenarios) && !args.paths.is_empty() {
-        return Err(CliError::usage("only `list scenarios` takes files and folders"));
+    let takes_names = matches!(args.topic, Some(ListTopic::Scenarios | ListTopic::Faults));
+    if !takes_names && !args.paths.is_empty() {
+        return Err(CliError::usage("only `list scenarios` and `list faults` take names"));
     }
     let (topic, items) = match args.topic {
         None => ("topics", ListTopic::value_variants().iter().filter_map(topic_item).collect()),
@@ -37,7 +42,9 @@ pub(crate) fn list(
         Some(ListTopic::Properties) => {
             ("properties", Property::ALL.map(|property| property_item(property, args.results.format)).into())
         }
-        Some(ListTopic::Faults) => ("faults", fault_docs().into_iter().map(fault_item).collect()),
+        Some(ListTopic::Faults) => {
+            ("faults", faults::select(&args.paths)?.into_iter().map(fault_item).collect())
+        }
         Some(ListTopic::Bugs) => ("bugs", planted_in(systems).iter().map(bug_item).collect()),
         Some(ListTopic::Markers) => ("markers", all_markers().map(coverage_counter_item).collect()),
         Some(ListTopic::Measures) => ("measures", MeasureName::all().map(metric_item).collect()),
@@ -46,7 +53,13 @@ pub(crate) fn list(
         eprint("note: these systems have no planted bugs; see `list systems`");
     }
     let mut output = Output::open(args.results.output.as_deref(), global_args.color)?;
+    let wants_details = global_args.verbose || !args.paths.is_empty() || items.len() <= MAX_ITEMS_IN_DETAIL;
     match args.results.format {
+        OutputFormat::Human if takes_names && wants_details => output.write_text(&layout::in_detail(&items)),
+        OutputFormat::Human if args.topic == Some(ListTopic::Faults) => {
+            output.write_text(&faults::overview())
+        }
+        OutputFormat::Human if takes_names => output.write_text(&layout::by_folder(&items)),
         OutputFormat::Human => output.write_styled(&table(&items)),
         OutputFormat::Json => output.write_text(&document(topic, &items)),
         OutputFormat::Ndjson => output.write_text(&json_lines(&items)),
