@@ -103,22 +103,22 @@ impl Recovery {
         ))
     }
 
-    /// Explains why a node that cannot commit wins every election: a standing `drift` makes it time out before each
-    /// node whose log could win.
+    /// Explains why a node that cannot commit wins every election: a standing `drift` makes it time out while the slower
+    /// nodes still follow it, so these neither campaign nor, with CheckQuorum, vote for another node.
     fn explain_fast_deaf_winner(&self, view: &ClusterView<'_>) -> Option<String> {
         let (counters, timing) = (&view.environment.counters, &view.plan.timing);
         let (winner, 2..) = counters.winning_streak? else { return None };
-        let rivals = view.electable_nodes() & !winner.bit();
+        let rivals = view.healthy_nodes() & !winner.bit();
         let is_always_later = |rival: NodeId| {
             view.faults.standing(NodeFault::DRIFT) & (winner.bit() | rival.bit()) != 0
                 && view.on_clock_of(rival, timing.election_timeout_min)
                     >= view.on_clock_of(winner, timing.election_timeout_max)
         };
+        let slow_nodes = rivals & view.nodes_where(is_always_later);
         (counters.last_election_at > self.diagnosis_window_start(view)
             && !view.can_commit_with(winner, view.healthy_nodes())
-            && rivals != 0
-            && nodes_in_mask(rivals).all(is_always_later))
-        .then(|| format!("{winner} cannot commit, but a standing `drift` makes it time out before every other node that could win (§5.2)"))
+            && slow_nodes != 0 && view.largest_connected_quorum(rivals & !slow_nodes) == 0)
+        .then(|| format!("{winner} cannot commit, but a standing `drift` lets it win again before the election timeout of {} expires (§5.2)", format_node_set(slow_nodes)))
     }
 
     /// Returns true if the stage would pass without the followers that were wiped in the leader's term.
