@@ -2,6 +2,7 @@
 
 use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::Key;
+use whitewater_scenario::plan::Target;
 
 /// Selects `count` random nodes from the bitmask `eligible_nodes`. Each node gets an independent random
 /// number, and the nodes with the lowest numbers are selected.
@@ -15,6 +16,18 @@ pub(crate) fn pick_random_nodes(eligible_nodes: u64, count: u8, key: Key) -> u64
         selected_nodes &= !excluded_node.bit();
     }
     if count == 0 { 0 } else { selected_nodes }
+}
+
+/// Narrow targets choose first, so that `random` never takes the node that `leader` needs.
+pub(crate) fn turn_of(target: Target) -> u8 {
+    match target {
+        Target::Nodes(_) => 0,
+        Target::Leader | Target::Follower | Target::Candidate | Target::Crashed => 1,
+        Target::Member | Target::Outsider | Target::Learner => 2,
+        Target::Random => 3,
+        Target::Minority | Target::Majority => 4,
+        Target::All => 5,
+    }
 }
 
 #[cfg(test)]

@@ -32,6 +32,7 @@ pub(crate) mod failures;
 pub(crate) mod faults;
 pub(crate) mod linearizability;
 mod monitoring;
+mod named_nodes;
 pub mod panic;
 pub(crate) mod replica_calls;
 pub mod scene;

@@ -1,6 +1,6 @@
 //! Assigns nodes to the groups of a partition that lists roles.
 
-use crate::node::selection::pick_random_nodes;
+use crate::node::selection::{pick_random_nodes, turn_of};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::Key;
 use whitewater_scenario::plan::Target;
@@ -45,18 +45,6 @@ pub(super) fn assign_nodes(
     let (all_nodes, _) = candidates(Target::All);
     let cuts_links = assigned != 0 && sides[..groups.len()].iter().all(|side| ![0, all_nodes].contains(side));
     cuts_links.then_some(sides)
-}
-
-/// Narrow targets choose first, so that `random` never takes the node that `leader` needs.
-pub(super) fn turn_of(target: Target) -> u8 {
-    match target {
-        Target::Nodes(_) => 0,
-        Target::Leader | Target::Follower | Target::Candidate | Target::Crashed => 1,
-        Target::Member | Target::Outsider | Target::Learner => 2,
-        Target::Random => 3,
-        Target::Minority | Target::Majority => 4,
-        Target::All => 5,
-    }
 }
 
 #[cfg(test)]

@@ -8,7 +8,6 @@ pub(crate) mod applied;
 mod degradation;
 mod groups;
 pub(crate) mod lifetime;
-pub(crate) mod named_nodes;
 pub(crate) mod nemesis;
 pub(crate) mod node;
 pub(crate) mod operator;

@@ -11,7 +11,7 @@ use crate::replica::{System, lacks_persistence};
 use crate::view::faults::DiskWipe;
 use crate::world::World;
 use crate::world::faults::FollowUp;
-use crate::world::faults::named_nodes::{self, Place};
+use crate::world::named_nodes::{self, Place};
 use whitewater_check::types::Nanos;
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose, uniform_between};
 use whitewater_scenario::plan::{Action, AdminRequest, Chaos, ChaosTrigger, Plan, TrafficAction};

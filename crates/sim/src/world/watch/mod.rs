@@ -10,7 +10,7 @@ use crate::record::request_outcomes::AdminRequestLog;
 use crate::replica::{Replica, System};
 use crate::verdict::ExpectationResult;
 use crate::world::World;
-use crate::world::faults::named_nodes::NamedNodes;
+use crate::world::named_nodes::NamedNodes;
 use completions::CompletionTracker;
 use deadline::Deadline;
 use eventually::RecoveredState;

@@ -1,9 +1,8 @@
 //! Gives names to nodes (`as` in a scenario), and fills in the targets that refer to a name or to the leader's region.
 
-use crate::node::selection::pick_random_nodes;
+use crate::node::selection::{pick_random_nodes, turn_of};
 use crate::replica::System;
 use crate::world::World;
-use crate::world::faults::groups::turn_of;
 use whitewater_scenario::draws::Key;
 use whitewater_scenario::internal::{
     NodeNames, NodeReference, TargetField, client_settings_of, node_names_of,
