@@ -329,10 +329,10 @@ fn natural_guesses_are_answered_with_the_right_spelling() {
     for (timeline, fields, expected) in [
         (r#"{ every: "1s", do: "ring" }"#, "", r#""chaos": ["#),
         (r#"{ at: "1s", do: { transfer_leadership: { to: "n2" } } }"#, "", "did you mean `transfer`"),
-        (r#"{ at: "1s", do: { crash: { node: ["follower", "follower"] } } }"#, "", r#""after": "0s""#),
-        ("", r#"disk: { sync: "2-8ms" }"#, r#"{"uniform": ["#),
+        (r#"{ at: "1s", do: { crash: { node: ["follower", "follower"] } } }"#, "", r#"add "as": {"#),
+        ("", r#"disk: { sync: 2 }"#, "add a unit"),
         ("", r#"expect: [{ eventually: "committed > 3" }]"#, "did you mean `commit`"),
-        ("", r#"expect: [{ eventually: "follower.commit > 3" }]"#, "name one"),
+        ("", r#"expect: [{ eventually: "follower.commit > 3" }]"#, r#"add "as": "slow""#),
     ] {
         let output = whitewater(&["run", path_str(&write_scenario("conditions-guesses", timeline, fields))]);
         assert!(stderr(&output).contains(expected), "{output:?}");
