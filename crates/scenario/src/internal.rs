@@ -2,7 +2,7 @@
 
 pub use crate::bytes::format_bytes;
 pub use crate::file::condition::ALWAYS_TRUE;
-pub use crate::file::short_names::KNOWN_OPTIONS;
+pub use crate::file::short_names::{KNOWN_OPTIONS, section_of};
 pub use crate::model::action::degradation::{LinkEffect, LinkFault, Slowdown};
 pub use crate::model::action::node_names::{NodeNames, NodeReference, TargetField};
 pub use crate::model::annotations::{

@@ -3,7 +3,7 @@
 use crate::args::Axis;
 use crate::error::CliError;
 use serde_json::Value;
-use whitewater_scenario::internal::{MAX_VARIANTS, VARIANT_PATH};
+use whitewater_scenario::internal::{MAX_VARIANTS, VARIANT_PATH, section_of};
 
 /// One row of a comparison.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,13 +33,20 @@ pub(crate) fn axes(variant_names: &[String], varied: &[Axis]) -> Vec<Axis> {
     axes
 }
 
+/// The path without the section or the system, which `--vary` does not need.
+fn short_name(path: &str) -> &str {
+    match path.split_once('.') {
+        Some(("system", rest)) => rest.split_once('.').map_or(path, |(_, option)| option),
+        Some((section, name)) if section_of(name) == Some(section) => name,
+        _ => path,
+    }
+}
+
 /// Every combination of the axes' values. The last axis changes fastest.
 pub(crate) fn combinations(axes: &[Axis]) -> Result<Vec<VariantChoice>, CliError> {
-    if let Some((_, axis)) = axes
-        .iter()
-        .enumerate()
-        .find(|(index, axis)| axes[..*index].iter().any(|other| other.path == axis.path))
-    {
+    if let Some((_, axis)) = axes.iter().enumerate().find(|(index, axis)| {
+        axes[..*index].iter().any(|other| short_name(&other.path) == short_name(&axis.path))
+    }) {
         return Err(CliError::usage(format!("--vary: `{}` is varied twice", axis.path))
             .with_help("list all its values in one --vary"));
     }

@@ -7,10 +7,12 @@ pub(crate) use syntax::for_syntax;
 use crate::duration::{self, DisplayDuration};
 use crate::file::action::EXAMPLES;
 use crate::file::clients::ClientGroup;
+use crate::file::condition::for_bound;
 use crate::file::expect::Expectation;
 use crate::file::option_value::OptionValue;
 use crate::file::short_names::{KNOWN_OPTIONS, field_names, section_of, sections};
 use crate::file::{ScenarioFile, TimelineEntrySpec};
+use crate::model::measure::catalog::MeasureName;
 use crate::predicate::DEADLINE;
 use crate::syntax::likely_names::likely_names;
 use crate::syntax::spans::{JsonContents, JsonNode};
@@ -135,6 +137,9 @@ impl Mistake<'_> {
             REWRITES.iter().find(|(field, words, _)| *field == parent && has_word(words) && !is_misspelled)
         {
             return Advice { rewritten, ..Advice::help(*help) };
+        }
+        if let Some(measure) = MeasureName::from_name(word).filter(|_| parent == "expect") {
+            return Advice::help(for_bound(measure));
         }
         if rewritten.is_some() && word == "region" {
             return Advice {
@@ -323,6 +328,20 @@ mod tests {
     use super::*;
     use crate::scenario::Scenario;
     use serde_json::{Value, json};
+
+    #[test]
+    fn the_bound_of_every_measure_can_be_pasted() {
+        for measure in MeasureName::all() {
+            let bound: Value = serde_json::from_str(&for_bound(measure).replacen("expect ", "", 1)).unwrap();
+            let mut file =
+                json!({ "version": 1, "name": "a", "nodes": 3, "run_for": "5s", "expect": [bound] });
+            file["clients"] = json!([{ "count": 1, "every": "50ms" }]);
+            if measure.of_capacity().is_some() {
+                file["capacity"] = json!({});
+            }
+            assert_eq!(Scenario::parse("a.json", &file.to_string()).err(), None, "{file}");
+        }
+    }
 
     #[test]
     fn every_snippet_can_be_pasted() {

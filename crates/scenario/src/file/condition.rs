@@ -4,7 +4,7 @@
 //! An invalid predicate is stored as its syntax error instead of failing deserialization. This lets
 //! validation report the exact position inside the string, together with all other errors.
 
-use crate::model::measure::catalog::MeasureName;
+use crate::model::measure::catalog::{MeasureName, Quantity};
 use crate::predicate::{self, CompareOp, NodeGroup, Predicate, SyntaxError};
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
@@ -66,15 +66,25 @@ impl Visitor<'_> for ConditionVisitor {
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<ConditionSpec, E> {
         let parsed = predicate::Condition::parse(text, &coverage_marker_names());
-        Ok(ConditionSpec(parsed.map_err(|error| match text.get(error.at..error.at + error.width) {
-            Some(word) if MeasureName::from_name(word).is_some() => {
-                let help = format!(
-                    r#"expect {{ "measured": {{ "what": "{word}", "percent": 100, "at_most": "1s" }} }}"#
-                );
-                SyntaxError { message: "a predicate cannot read a measure".to_owned(), ..error }
-                    .with_help(help)
+        Ok(ConditionSpec(parsed.map_err(|error| {
+            match text.get(error.at..error.at + error.width).and_then(MeasureName::from_name) {
+                Some(measure) => {
+                    SyntaxError { message: "a predicate cannot read a measure".to_owned(), ..error }
+                        .with_help(for_bound(measure))
+                }
+                None => error,
             }
-            Some(_) | None => error,
         })))
     }
+}
+
+/// The help for a measure that is written where an expectation or a predicate belongs.
+pub(crate) fn for_bound(measure: MeasureName) -> String {
+    let bound = match measure.quantity() {
+        Quantity::Time => r#""percent": 100, "at_most": "1s""#,
+        Quantity::Count => r#""percent": 100, "at_most": 1"#,
+        Quantity::Size => r#""percent": 100, "at_most": "1MiB""#,
+        Quantity::PerSecond => r#""percent": 0, "at_least": 10"#,
+    };
+    format!(r#"expect {{ "measured": {{ "what": "{}", {bound} }} }}"#, measure.name())
 }

@@ -44,7 +44,8 @@ pub const KNOWN_OPTIONS: [&str; 30] = [
 ];
 
 /// The object that has this field, such as `network` for `loss`.
-pub(crate) fn section_of(name: &str) -> Option<&'static str> {
+#[must_use]
+pub fn section_of(name: &str) -> Option<&'static str> {
     sections().into_iter().find(|(_, fields)| fields.contains(&name)).map(|(section, _)| section)
 }
 

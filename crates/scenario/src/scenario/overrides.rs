@@ -77,7 +77,7 @@ impl<'a> Overrider<'a> {
         if are_equal(other, setting.as_text()) {
             return Ok(());
         }
-        Err(located(format!("this is set twice: `{}` is {other}; remove one of them", names.join("."))))
+        Err(located(set_twice_message(&names, other)))
     }
 
     /// Applies an override. `location` is where it is written, unless it is an argument.
@@ -133,6 +133,7 @@ impl<'a> Overrider<'a> {
         }
         // What remains is one ordinary scenario.
         self.text.blank_out(variants.range.start + 1..variants.range.end - 1);
+        let mut earlier_settings: Vec<Setting> = Vec::new();
         for FileSetting { argument, source_index, range } in settings {
             let located = |message| (source_index, Problem::new(range.clone(), message));
             let setting = Setting::parse(&argument).map_err(|error| located(error.message))?;
@@ -142,6 +143,15 @@ impl<'a> Overrider<'a> {
                     "a variant cannot change this: all variants run the same seeds".to_owned(),
                 ));
             }
+            let full = self.expand_short_name(&setting);
+            let conflicts = |other: &&Setting| {
+                other.field_names() == full.field_names() && !are_equal(other.as_text(), full.as_text())
+            };
+            if let (Some(names), Some(other)) = (full.field_names(), earlier_settings.iter().find(conflicts))
+            {
+                return Err(located(set_twice_message(&names, other.as_text())));
+            }
+            earlier_settings.push(full);
             self.set(source_index, &setting, Some(range.clone()))
                 .map_err(|problem| located(problem.message))?;
         }
@@ -221,6 +231,10 @@ impl<'a> Overrider<'a> {
         });
         name.unwrap_or_else(|| DEFAULT_SYSTEM.to_owned())
     }
+}
+
+fn set_twice_message(names: &[&str], other_value: &str) -> String {
+    format!("this is set twice: `{}` is {other_value}; remove one of them", names.join("."))
 }
 
 /// The names of a file's variants, in its order.

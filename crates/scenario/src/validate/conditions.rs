@@ -21,7 +21,9 @@ impl Validator<'_> {
     pub(super) fn check_condition(&mut self, path: &JsonPath<'_>, condition: &ConditionSpec) {
         if let Some(condition) = condition.0.as_ref().ok().filter(|condition| condition.deadline().is_some())
         {
-            let help = format!(r#"in `expect`, write {{ "eventually": "{condition}" }}"#);
+            let help = format!(
+                r#"to require that it becomes true in time, expect {{ "eventually": "{condition}" }}"#
+            );
             self.report_with_help(path, "only `eventually` takes a deadline".to_owned(), help);
         }
         self.check_eventual_condition(path, condition);

@@ -102,9 +102,10 @@ impl Validator<'_> {
         }
         let is_nowhere = group.region.is_none() && group.node.is_none() && self.parsed_cleanly(path);
         if is_nowhere && !self.scenario.regions.is_empty() {
-            self.report_problem(
+            self.report_with_help(
                 path,
                 "the scenario has `regions`, so clients need a `region` or a `node`".to_owned(),
+                r#"add "node": "n1" to these clients, or "region" with the name of one"#.to_owned(),
             );
         }
     }

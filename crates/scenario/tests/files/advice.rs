@@ -32,6 +32,7 @@ fn one_mistake_gives_one_error_with_the_fix() {
         ("reads: 0.5", r#""clients": [{ "reads": 0.5"#),
         ("election_timeout: 1000", "needs a unit"),
         ("expect: [{ eventually: 'leader elected', within: '2s' }]", "within 2s of"),
+        ("expect: [{ leader_changes: 0 }]", r#""what": "leader_changes", "percent": 100, "at_most": 1 "#),
         ("expect: [{ max_outage: '1s' }]", r#""what": "longest_outage""#),
         ("expect: [{ sometimes: 'snapshot installed' }]", "`snapshot_installed`?"),
         ("expect: [{ sometimes: 'n3.log_length > 1' }]", "`last`?"),
