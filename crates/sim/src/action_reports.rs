@@ -13,6 +13,8 @@ use whitewater_scenario::plan::Plan;
 pub enum NoEffect {
     /// The scenario allows the action to be left out, or the system declares that it cannot take it.
     Disabled,
+    /// Its values are those that apply anyway.
+    NoChange,
     /// Another fault did the same for its whole time.
     AlreadyInEffect,
     /// The node to restart was running.

@@ -107,3 +107,68 @@ fn help_and_lists_are_short() {
         );
     }
 }
+
+#[test]
+fn name_gives_a_deadline_the_verdict_of_its_node() {
+    let same_entry = "{ at: '1s', id: 'a', as: 'old', do: { crash: { node: 'leader' } } }";
+    let later_entry =
+        "{ at: '1s', id: 'a', do: { isolate: { node: 'leader' } } }, { at: '1s', as: { old: 'leader' } }";
+    for (entries, predicate, exit_code, text) in [
+        (same_entry, "not @.role == leader within 5s", 0, "true after 0.0ms"),
+        (later_entry, "leader == @ within 1s", 3, "to the end of run_for"),
+        (later_entry, "leader != @ within 1s", 0, "true after"),
+    ] {
+        for node in ["old", "n1"] {
+            let expectation = format!("{{ eventually: '{} of a' }}", predicate.replace('@', node));
+            scenario("named-deadline", entries, &expectation).expect(exit_code, "run a.json", &[text]);
+        }
+    }
+    let too_late = "{ at: '1s', id: 'a', do: 'heal' }, { at: '3s', as: { old: 'leader' } }";
+    let folder = scenario("named-late", too_late, "{ eventually: 'leader == old within 1s of a' }");
+    folder.expect(3, "run a.json", &["no node was named `old`"]);
+}
+
+#[test]
+fn names_of_separate_entries_get_different_nodes() {
+    let entries = "{ at: '1s', as: { a: 'follower' } }, { at: '1s', as: { b: 'follower' } }, { at: '2s', do: { crash: { node: ['a', 'b'] } } }";
+    scenario("two-names", entries, "{ before_recovery: 'count(down) == 2' }").expect(
+        0,
+        "run a.json --seeds 10",
+        &[],
+    );
+}
+
+#[test]
+fn sometimes_says_if_the_timeline_had_not_begun() {
+    let fields = "run_for: '2s', timeline: [{ at: '1s', do: { crash: { node: 'n1' } } }],
+        expect: [{ sometimes: 'leader elected' }, { sometimes: 'count(down) == 1 and term > 0' }]";
+    let output = Folder::new("early", fields).expect(0, "run a.json", &[]);
+    assert_eq!(output.matches("before any action of the timeline").count(), 1, "{output}");
+}
+
+#[test]
+fn setting_is_not_varied_under_two_names() {
+    let folder = Folder::new("twice", "run_for: '1s'");
+    folder.expect(2, "run a.json --vary loss=0,20% --vary network.loss=0,1%", &["varied twice"]);
+    let folder = Folder::new("twice", "run_for: '1s', variants: { a: { loss: '30%', 'network.loss': 0 } }");
+    folder.expect(2, "run a.json", &["set twice"]);
+}
+
+#[test]
+fn fault_that_changes_nothing_is_marked() {
+    let crash = "{ at: '1s', do: { crash: { node: 'n3' } }, for: '1s' }";
+    for (action, duration, is_idle) in [
+        ("drift: { node: 'n1', rate: 1 }", "500ms", true),
+        ("drift: { node: 'n1', rate: 1.1 }", "500ms", false),
+        ("slow_link: { node: 'n1', latency: '0ms' }", "500ms", true),
+        ("slow_disk: { node: 'n3', sync: '50ms' }", "500ms", true),
+        ("slow_disk: { node: 'n3', sync: '50ms' }", "1s", false),
+        ("stall_disk: { node: 'n3' }", "500ms", true),
+        ("stall_disk: { node: 'n3' }", "1s", false),
+        ("fail_disk: { node: 'n3' }", "500ms", true),
+    ] {
+        let entries = format!("{crash}, {{ at: '1200ms', do: {{ {action} }}, for: '{duration}' }}");
+        let output = scenario("idle", &entries, "").expect(0, "run a.json", &[]);
+        assert_eq!(output.contains("had no effect"), is_idle, "{output}");
+    }
+}

@@ -55,6 +55,7 @@ fn explain(action: &IdleAction, plan: &Plan) -> Option<String> {
             let actions = actions.join(" and ");
             return Some(format!("`heal` ends only partitions, so {actions}; end such a fault with `for`"));
         }
+        NoEffect::NoChange => "it adds no latency or loss, or keeps the clock's rate; change its values",
         NoEffect::AlreadyInEffect => {
             "another fault did the same for its whole time; change its time or its nodes"
         }

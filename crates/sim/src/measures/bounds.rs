@@ -50,5 +50,12 @@ pub fn check_measure_bound(
         Bound::AtMost(max) => value <= max,
         Bound::AtLeast(min) => value >= min,
     });
+    let (Bound::AtMost(limit) | Bound::AtLeast(limit)) = bound.bound;
+    // A miss can be smaller than the last digit.
+    let measured =
+        match value.filter(|value| !held && measure.format_value(*value) == measure.format_value(limit)) {
+            Some(value) => format!("just {} {measured}", if value > limit { "over" } else { "under" }),
+            None => measured,
+        };
     ExpectationResult { what: bound_key(bound), measured, held, over_seeds }
 }

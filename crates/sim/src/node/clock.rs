@@ -80,6 +80,11 @@ impl Clock {
         self.reading_at_rate_change = self.reading_at_rate_change.saturating_add(jump_size);
     }
 
+    /// Returns true if this is both the clock's rate and its initial one.
+    pub(crate) fn has_only_rate(&self, rate_ppm: u32) -> bool {
+        self.rate_ppm == rate_ppm && self.initial_rate_ppm == rate_ppm
+    }
+
     /// Sets the clock's rate, or restores the initial rate if `rate_ppm` is `None`. Returns the new rate.
     pub(crate) fn set_rate(&mut self, rate_ppm: Option<u32>, now: Nanos) -> u32 {
         // Record the current reading first, so that the new rate does not apply to time that has already

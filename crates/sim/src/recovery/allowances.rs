@@ -27,6 +27,8 @@ pub(super) const LOAD_SHEDDING_REASON: &str =
 
 pub(super) const NO_FLOW_CONTROL_REASON: &str =
     "the cluster did not keep up on slow links or nodes; declare flow control to make that a failure";
+pub(super) const SLOW_IN_KIT_REASON: &str =
+    "the cluster did not keep up on slow links or nodes, which a kit does not require";
 pub(super) const NARROW_MARGIN_REASON: &str =
     "a node stayed behind, but its links, disk or state machine had little capacity to spare";
 pub(super) const RETRY_STORM_REASON: &str =
@@ -42,12 +44,15 @@ pub(super) const STANDING_FAULT_REASON: &str =
     "the cluster did not catch up, but a `standing` fault may explain that";
 pub(super) const NO_FAILOVER_REASON: &str =
     "the leader was not crashed, because a `standing` message filter may block the next election";
+pub(super) const NO_SPARE_NODE_REASON: &str =
+    "the leader was not crashed, because a lasting fault leaves no quorum without it";
 /// The notes that come from the system's behaviour, and so show a bug unless that is its design.
-pub const DESIGN_REASONS: [&str; 8] = [
+pub const DESIGN_REASONS: [&str; 9] = [
     SILENT_LEADER_REASON,
     ELECTS_ON_DEMAND_REASON,
     LOAD_SHEDDING_REASON,
     NO_FLOW_CONTROL_REASON,
+    SLOW_IN_KIT_REASON,
     NARROW_MARGIN_REASON,
     TOO_LONG_REASON,
     NO_QUORUM_REASON,

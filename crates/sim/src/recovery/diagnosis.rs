@@ -7,7 +7,10 @@
 
 use crate::record::admin_requests::AdminCounts;
 use crate::recovery::Recovery;
-use crate::recovery::allowances::{STANDING_FAULT_REASON, WIPED_FOLLOWER_REASON};
+use crate::recovery::allowances::{
+    NO_FLOW_CONTROL_REASON, NO_SPARE_NODE_REASON, SLOW_IN_KIT_REASON, STANDING_FAULT_REASON,
+    WIPED_FOLLOWER_REASON,
+};
 use crate::recovery::skip_reasons::nodes_ignoring_candidates;
 use crate::recovery::stage::RecoveryStage;
 use crate::recovery::stall::Stall;
@@ -59,6 +62,11 @@ pub(crate) struct StallReport {
 impl Recovery {
     pub(crate) fn report(&self, view: &ClusterView<'_>) -> RecoveryReport {
         let outcome = self.outcome.unwrap_or(RecoveryOutcome::NotReached);
+        let skipped_check = match self.probes.first_skipped_check {
+            Some(NO_FLOW_CONTROL_REASON) if view.declarations.is_kit() => Some(SLOW_IN_KIT_REASON),
+            // It follows from the scenario, so it must not hide a note on the system's behaviour.
+            note => note.or(self.probes.lacks_spare_node.then_some(NO_SPARE_NODE_REASON)),
+        };
         RecoveryReport {
             outcome,
             stall: (outcome == RecoveryOutcome::Stalled).then(|| StallReport {
@@ -68,9 +76,9 @@ impl Recovery {
             }),
             skip_reason: self.excuse.clone().filter(|_| outcome == RecoveryOutcome::Impossible),
             // An excuse names the fault behind these notes.
-            skipped_check: self.probes.first_skipped_check.filter(|note| {
+            skipped_check: skipped_check.filter(|note| {
                 outcome != RecoveryOutcome::Impossible
-                    || ![STANDING_FAULT_REASON, WIPED_FOLLOWER_REASON].contains(note)
+                    || ![STANDING_FAULT_REASON, WIPED_FOLLOWER_REASON, NO_SPARE_NODE_REASON].contains(note)
             }),
             started_at: Some(self.started_at),
             admin_counts: self.probes.saved_admin_counts,

@@ -350,10 +350,12 @@ impl Recovery {
         let view = &cluster.view();
         let Some(leader) = view.leader() else { return false };
         let others = view.live_nodes() & view.healthy_nodes() & !leader.bit();
-        let has_enough_nodes = view
-            .membership
-            .quorum_sizes
-            .is_commit_quorum(view.membership.committed_configs.members(), others);
+        let is_quorum = |nodes| {
+            view.membership.quorum_sizes.is_commit_quorum(view.membership.committed_configs.members(), nodes)
+        };
+        let (has_enough_nodes, has_enough_voters) = (is_quorum(others), is_quorum(!leader.bit()));
+        // Some seeds test a minority that is down instead of a failover.
+        let keeps_nodes_down = view.recoverable_nodes() & !view.live_nodes() != 0;
         let has_filter = view.faults.iter().any(|active| matches!(active.fault.kind, FaultKind::Filter(_)));
         let did_crash_nodes = self.crash_if_quorum_remains(cluster, self.nodes_to_crash)
             || self.crash_if_quorum_remains(cluster, leader.bit());
@@ -362,6 +364,8 @@ impl Recovery {
         } else if has_enough_nodes && has_filter {
             // A filter counts as cutting its links, although an election might get past it.
             self.probes.first_skipped_check.get_or_insert(NO_FAILOVER_REASON);
+        } else {
+            self.probes.lacks_spare_node = has_enough_voters && !keeps_nodes_down;
         }
         did_crash_nodes
     }

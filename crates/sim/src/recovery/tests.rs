@@ -114,6 +114,9 @@ impl Declarations for FakeCluster {
     fn lacks_persistence(&self) -> bool {
         false
     }
+    fn is_kit(&self) -> bool {
+        false
+    }
 }
 
 /// The idle stage must only watch, because any of these could repair a stuck cluster.

@@ -14,6 +14,9 @@ pub enum Limitation {
     NoPreloading,
     /// A cluster needs at least this many voters.
     MinNodes(u8),
+    /// A kit hosts the Raft and makes its declarations, so the user cannot add any. Not part of the stable API.
+    #[doc(hidden)]
+    Kit,
 }
 
 impl Limitation {
@@ -32,6 +35,7 @@ impl Limitation {
             Self::NoPreloading => (!plan.stored.is_empty()).then(|| {
                 "the system declares that it cannot read the disks that `start` prepares".to_owned()
             }),
+            Self::Kit => None,
             Self::MinNodes(min) => {
                 let members = plan.system.options.get(MEMBERS_OPTION).copied().filter(|count| *count > 0);
                 (members.unwrap_or(plan.nodes.into()) < min.into())
@@ -46,7 +50,7 @@ impl Limitation {
     pub fn min_nodes(limitations: &[Self]) -> u8 {
         let minimums = limitations.iter().filter_map(|limitation| match limitation {
             Self::MinNodes(min) => Some(*min),
-            Self::NoPersistence | Self::NoPreloading => None,
+            Self::NoPersistence | Self::NoPreloading | Self::Kit => None,
         });
         minimums.fold(1, u8::max)
     }

@@ -74,6 +74,7 @@ pub(crate) trait Declarations {
     fn unsupported_changes(&self, node: NodeId) -> &[UnsupportedChange];
     fn min_nodes(&self) -> u8;
     fn lacks_persistence(&self) -> bool;
+    fn is_kit(&self) -> bool;
 }
 
 impl ClusterView<'_> {

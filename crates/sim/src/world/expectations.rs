@@ -263,7 +263,9 @@ impl<S: System> World<S> {
         let (passed, measured) = if let Some(deadline) = &expectation.deadline {
             deadline.result(&self.cluster_view())
         } else if *quantifier == Quantifier::Sometimes {
-            (first_true_time.is_some(), describe_first_true_time("first at"))
+            let is_early = first_true_time.is_some() && *first_true_time < self.timeline.began_at;
+            let remark = if is_early { ", before any action of the timeline" } else { "" };
+            (first_true_time.is_some(), describe_first_true_time("first at") + remark)
         } else if *quantifier == Quantifier::Never {
             (first_true_time.is_none(), describe_first_true_time("at"))
         } else if *quantifier == Quantifier::Always {

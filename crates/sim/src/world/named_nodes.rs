@@ -78,9 +78,10 @@ impl NamedNodes {
         Self { actions, names, regions }
     }
 
-    /// A bitmask of the nodes that have this name, once they do.
-    pub(crate) fn nodes_of(&self, text: &str) -> Option<u64> {
-        self.names.iter().find(|name| name.text == text && name.is_given).map(|name| name.nodes)
+    /// A bitmask of the nodes that have this name, once they do or the `running` action gives it.
+    pub(super) fn nodes_of(&self, text: &str, running: Option<Place>) -> Option<u64> {
+        let is_known = |name: &&Name| name.text == text && (name.is_given || Some(name.given_at) == running);
+        self.names.iter().find(is_known).map(|name| name.nodes)
     }
 
     /// Makes the names of an entry that has just run final, and returns them with their nodes.
@@ -100,9 +101,14 @@ impl NamedNodes {
         key: Key,
     ) -> Result<(), &'static str> {
         let (place, NodeNames { definitions, uses }) = &self.actions[position];
+        let named_nodes =
+            self.names.iter().filter(|name| name.is_given).fold(0, |nodes, name| nodes | name.nodes);
         let mut taken = 0;
         for (text, references) in definitions {
-            let nodes = self.select(world, references, *place, taken, key)?;
+            // Two names suggest two nodes, so a random role avoids those of earlier entries if it can.
+            let nodes = self
+                .select(world, references, *place, taken | named_nodes, key)
+                .or_else(|_| self.select(world, references, *place, taken, key))?;
             taken |= nodes;
             for name in self.names.iter_mut().filter(|name| name.text == *text && name.given_at == *place) {
                 name.nodes = nodes;
@@ -144,11 +150,7 @@ impl NamedNodes {
                     (nodes, "too few nodes had the roles that it names")
                 }
                 NodeReference::Name(text) => {
-                    let name = self
-                        .names
-                        .iter()
-                        .find(|name| name.text == *text && (name.is_given || name.given_at == place));
-                    (name.map_or(0, |name| name.nodes), "it uses a name that no entry had given")
+                    (self.nodes_of(text, Some(place)).unwrap_or(0), "it uses a name that no entry had given")
                 }
                 NodeReference::LeaderRegion => {
                     let (leader, _) = world.matching_nodes_and_count(Target::Leader);

@@ -217,6 +217,10 @@ impl<S: System> Declarations for NodeSystems<S> {
     fn lacks_persistence(&self) -> bool {
         lacks_persistence::<S>()
     }
+
+    fn is_kit(&self) -> bool {
+        S::limitations().contains(&Limitation::Kit)
+    }
 }
 
 fn missing_ability_error(system_name: &str, ability: Ability, required_by: &ActionLocation) -> Unsupported {

@@ -163,6 +163,25 @@ fn effect_in_trace(records: &[Record], action: &Action, own: &[Fault], others: &
             let has_record = [RecordKind::Crashed, RecordKind::Paused, RecordKind::Disk(DiskState::Stalled)]
                 .into_iter()
                 .any(follows);
+            // A disk is not used while its node is down.
+            let is_unused = |fault: &Fault| {
+                let is_change = |record: &&Record| {
+                    record.node == fault.node
+                        && matches!(record.what, RecordKind::Started | RecordKind::Crashed)
+                };
+                matches!(action, Action::StallDisk(_))
+                    && earlier.iter().rfind(is_change).is_none_or(|record| record.what == RecordKind::Crashed)
+            };
+            if own.iter().any(is_unused) {
+                let stays_down = |fault: &Fault| {
+                    others.iter().any(|other| {
+                        (other.node, other.effect) == (fault.node, Effect::Down)
+                            && other.start < time
+                            && other.end > fault.end
+                    })
+                };
+                return own.iter().all(|fault| is_unused(fault) && stays_down(fault)).then_some(false);
+            }
             if own.iter().all(is_covered) { Some(false) } else { has_record.then_some(true) }
         }
         _ => None,

@@ -67,6 +67,8 @@ pub(crate) struct LivenessProbeState {
     pub failure: Option<ProbeFailure>,
     /// Describes the first liveness probe or recovery stage that was needed but could not run.
     pub first_skipped_check: Option<&'static str>,
+    /// Whether only a lasting fault kept the check from crashing the leader.
+    pub lacks_spare_node: bool,
 }
 
 /// The liveness violation that a failed probe found, and a stable identifier of its cause.

@@ -1,5 +1,6 @@
 //! Faults of chosen links, and slow disks.
 
+use crate::action_reports::NoEffect;
 use crate::active_faults::{Fault, FaultKind};
 use crate::environment::slowdowns::{SlowDisks, SlowLinks};
 use crate::record::periods::{FaultEffect, FaultKey};
@@ -10,7 +11,7 @@ use crate::world::faults::applied::Applied;
 use crate::world::faults::lifetime;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
-use whitewater_scenario::draws::Key;
+use whitewater_scenario::draws::{Chance, Key};
 use whitewater_scenario::internal::{LinkEffect, LinkFault};
 use whitewater_scenario::plan::{Action, Direction, Interference, MessageFilter, Target, TrafficAction};
 
@@ -74,7 +75,12 @@ impl<S: System> World<S> {
                     (nodes, links.peers, links.direction),
                     FaultEffect::SlowLinks,
                 );
-                Some(Applied { fault: Some(fault), ..self.if_linked() })
+                let adds_nothing =
+                    slowdown.latency.max() == 0 && slowdown.jitter == 0 && slowdown.loss == Chance::NEVER;
+                Some(
+                    Applied { fault: Some(fault), ..self.if_linked() }
+                        .unless(adds_nothing, NoEffect::NoChange),
+                )
             }
         }
     }
@@ -133,7 +139,7 @@ impl<S: System> World<S> {
             latency: latency.clone(),
         });
         self.environment.note_fault(FaultKey::Id(id), nodes, FaultEffect::SlowDisk);
-        fault.into()
+        Applied::from(fault).unless(nodes & self.view().live_nodes() == 0, NoEffect::NodeDown)
     }
 
     /// A slowdown ends with `run_for` at the latest, unless it begins after that.

@@ -107,16 +107,46 @@ pub(crate) fn update_nodes<S: System>(world: &mut World<S>, condition: NodeFault
 /// Finds the fault that decides this condition of `node`, and records that it has an effect.
 fn deciding_fault<S: System>(world: &mut World<S>, condition: NodeFault, node: NodeId) -> Option<NodeFault> {
     let (active, environment) = (world.faults.deciding(condition, node)?, &mut world.environment);
-    // Only a running node can be paused, and one whose crash is still to come is not kept down.
-    let idle_condition =
-        if environment.processes[node.slot()].is_up { NodeFault::Down } else { NodeFault::Pause };
-    if condition != idle_condition && active.outlasts(environment.now) {
-        active.report_effect(&mut environment.action_reports);
-    }
     let FaultKind::Node(deciding) = active.fault.kind else {
         unreachable!("only faults of nodes hold nodes")
     };
+    // A node whose crash is still to come is not kept down.
+    let is_awaited = deciding == NodeFault::Down && environment.processes[node.slot()].is_up;
+    if !is_awaited && idle_reason(environment, deciding, node).is_none() && active.outlasts(environment.now) {
+        active.report_effect(&mut environment.action_reports);
+    }
     Some(deciding)
+}
+
+/// Why a fault changes nothing on this node for now, even if no other fault is like it.
+pub(super) fn idle_reason(environment: &Environment, fault: NodeFault, node: NodeId) -> Option<NoEffect> {
+    let process = &environment.processes[node.slot()];
+    match fault {
+        NodeFault::Down => None,
+        NodeFault::Drift(rate) => process.clock.has_only_rate(rate).then_some(NoEffect::NoChange),
+        NodeFault::Pause | NodeFault::DiskStall | NodeFault::DiskErrors(_) => {
+            (!process.is_up).then_some(NoEffect::NodeDown)
+        }
+    }
+}
+
+/// Records that the faults of a node's disk have an effect, because the node starts while they last.
+pub(super) fn report_disk_faults<S: System>(world: &mut World<S>, node: NodeId) {
+    let environment = &mut world.environment;
+    let mut report = |active: &mut ActiveFault| {
+        if active.outlasts(environment.now) {
+            active.report_effect(&mut environment.action_reports);
+        }
+    };
+    for condition in [NodeFault::DiskStall, NodeFault::DISK_ERRORS] {
+        if let Some(active) = world.faults.deciding(condition, node) {
+            report(active);
+        }
+    }
+    let is_slow = |active: &&mut ActiveFault| {
+        active.fault.kind == FaultKind::SlowDisk && active.fault.nodes & node.bit() != 0
+    };
+    world.faults.iter_mut().filter(is_slow).for_each(report);
 }
 
 /// Ends the selected faults, and returns them. The caller traces the end of partitions, and updates the nodes.

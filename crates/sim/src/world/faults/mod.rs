@@ -36,6 +36,7 @@ use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, uniform_between};
 use whitewater_scenario::plan::{Action, Direction, Interference, MessageFilter, Nth, Target, TrafficAction};
 use whitewater_scenario::predicate::StateDependencies;
+use whitewater_scenario::text::nodes_in_mask;
 
 /// A scheduled operation that ends a fault or runs the next stage of an action. Sets of nodes are
 /// bitmasks.
@@ -279,7 +280,10 @@ impl<S: System> World<S> {
 
     /// Creates a fault that takes effect through the list of active faults.
     fn impose(&mut self, condition: NodeFault, nodes: u64) -> Applied {
-        Applied::pending(self.faults.create(FaultKind::Node(condition), nodes), NoEffect::AlreadyInEffect)
+        let idle_reason = |node| lifetime::idle_reason(&self.environment, condition, node);
+        let reason =
+            nodes_in_mask(nodes).map(idle_reason).min().flatten().unwrap_or(NoEffect::AlreadyInEffect);
+        Applied::pending(self.faults.create(FaultKind::Node(condition), nodes), reason)
     }
 
     /// Ends the processes of `nodes` with `end_process`, and keeps down those that are down already.

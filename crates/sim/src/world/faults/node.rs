@@ -146,6 +146,7 @@ impl<S: System> World<S> {
                 world.monitors.step_down.on_resume(world.environment.current_step_of(node));
                 world.environment.discard_queues_of(node);
                 world.environment.note_fault_end(FaultKey::Crash(node));
+                lifetime::report_disk_faults(world, node);
                 world.start_node(node);
                 // A pause that outlasts the crash applies to the new process.
                 lifetime::update_nodes(world, NodeFault::Pause, node.bit());
@@ -391,6 +392,7 @@ impl<S: System> World<S> {
     pub(crate) fn set_clock_rate(&mut self, node: NodeId, clock_rate: Option<u32>) {
         let environment = &mut self.environment;
         match clock_rate {
+            Some(rate) if environment.processes[node.slot()].clock.has_only_rate(rate) => {}
             Some(rate) => environment.note_fault(FaultKey::Drift(node), node.bit(), FaultEffect::Drift(rate)),
             None => environment.note_fault_end(FaultKey::Drift(node)),
         }

@@ -38,6 +38,8 @@ enum ActionState {
 pub(crate) struct Timeline {
     key: Key,
     pub names: NamedNodes,
+    /// When the first action ran.
+    pub began_at: Option<Nanos>,
     action_states: Vec<ActionState>,
     /// The condition that each action waits for.
     trigger_conditions: Vec<Option<Condition>>,
@@ -56,6 +58,7 @@ impl Timeline {
         let mut timeline = Self {
             key,
             names: NamedNodes::new(plan),
+            began_at: None,
             action_states,
             trigger_conditions,
             blocked_reasons,
@@ -207,6 +210,7 @@ impl<S: System> World<S> {
             return self.timeline.set_state(action_index, ActionState::AwaitingTarget);
         }
         self.track_completion(action_index, request_counts_before);
+        self.timeline.began_at.get_or_insert(self.environment.now);
         deadline::start(self, action_index);
         self.environment.trace_cluster_event(RecordKind::Act, action_index as u64 + 1, 0);
         self.finish_timeline_action(action_index);

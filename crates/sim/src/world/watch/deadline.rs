@@ -5,13 +5,14 @@
 
 use crate::replica::{Replica, System};
 use crate::world::World;
+use crate::world::named_nodes::Place;
 use crate::world::watch::LiveClusterView;
 use std::ops::Range;
 use whitewater_check::markers::Markers;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::{deadline_of, negation_of};
+use whitewater_scenario::internal::{deadline_of, names_in, negation_of};
 use whitewater_scenario::plan::Plan;
-use whitewater_scenario::predicate::Condition;
+use whitewater_scenario::predicate::{ClusterView, Condition};
 use whitewater_scenario::text::format_duration;
 
 #[derive(Debug)]
@@ -22,6 +23,8 @@ pub(crate) struct Deadline {
     /// The position of the entry among the actions. Code that edits a plan may have removed it.
     action_index: Option<usize>,
     started_at: Option<Nanos>,
+    /// The names in the predicate that no entry has given yet. Until then it is neither true nor false.
+    unknown_names: Vec<String>,
     /// A marker stays true for good, so its events from before the entry are left out.
     earlier_markers: Markers,
     /// Since when the predicate has been false. Past the deadline, this no longer changes.
@@ -35,8 +38,11 @@ pub(crate) fn prepare<S: System>(world: &mut World<S>, action_index: usize) {
     update(world, |deadline, cluster| {
         if deadline.action_index == Some(action_index) {
             deadline.earlier_markers = *cluster.environment.checks.markers();
-            deadline.false_since =
-                deadline.negation.holds(&deadline.view(cluster)).then_some(cluster.environment.now);
+            let before = LiveClusterView {
+                naming_entry: Some(Place::Timeline(action_index)),
+                ..deadline.view(cluster)
+            };
+            deadline.false_since = deadline.negation.holds(&before).then_some(cluster.environment.now);
         }
     });
 }
@@ -56,8 +62,12 @@ pub(super) fn observe<S: System>(world: &mut World<S>) {
     update(world, |deadline, cluster| {
         let now = cluster.environment.now;
         let Some(period) = deadline.period().filter(|_| deadline.is_open(now)) else { return };
+        deadline.unknown_names.retain(|name| cluster.named_node(name).is_none());
         if !deadline.predicate.holds(&deadline.view(cluster)) {
-            deadline.false_since.get_or_insert(now);
+            // Giving a name changes nothing in the cluster, so it must not count as turning true.
+            if deadline.unknown_names.is_empty() || deadline.negation.holds(&deadline.view(cluster)) {
+                deadline.false_since.get_or_insert(now);
+            }
         } else if deadline.false_since.is_some() {
             deadline.true_at.get_or_insert(now);
             deadline.false_since.take_if(|_| now <= period.end);
@@ -81,6 +91,7 @@ impl Deadline {
         let (predicate, limit, id) = deadline_of(condition)?;
         Some(Box::new(Self {
             negation: negation_of(&predicate),
+            unknown_names: names_in(&predicate).into_iter().map(str::to_owned).collect(),
             predicate,
             limit,
             action_index: plan.actions().position(|entry| entry.id() == Some(id)),
@@ -131,7 +142,12 @@ impl Deadline {
                 let values = self.predicate.describe_values(&self.view(cluster)).join(", ");
                 (false, format!("false from {since} to the end of run_for, when {values}"))
             }
-            (None, None) => (true, "true all along".to_owned()),
+            (None, None) => match self.unknown_names.first() {
+                Some(name) => {
+                    (false, format!("undecided, because no node was named `{name}` by the deadline"))
+                }
+                None => (true, "true all along".to_owned()),
+            },
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::record::request_outcomes::AdminRequestLog;
 use crate::replica::{Replica, System};
 use crate::verdict::ExpectationResult;
 use crate::world::World;
-use crate::world::named_nodes::NamedNodes;
+use crate::world::named_nodes::{NamedNodes, Place};
 use completions::CompletionTracker;
 use deadline::Deadline;
 use eventually::RecoveredState;
@@ -213,6 +213,8 @@ impl<S: System> World<S> {
             admin_requests: &self.admin_requests,
             names: &self.timeline.names,
             earlier_markers: None,
+            naming_entry: None,
+            is_final: self.recovery.is_some(),
             recovered: None,
         }
     }
@@ -231,6 +233,10 @@ pub(crate) struct LiveClusterView<'a, R: Replica> {
     recovered: Option<&'a RecoveredState>,
     /// The events that do not count.
     earlier_markers: Option<&'a Markers>,
+    /// The entry that is about to run, whose names count already.
+    naming_entry: Option<Place>,
+    /// Whether only expectations of the final state are still open.
+    is_final: bool,
 }
 
 impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
@@ -274,8 +280,11 @@ impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
         let member_nodes = member_nodes
             .filter(|(node, _)| member_mask & NodeId(*node).bit() != 0)
             .map(|(_, node_state)| node_state);
-        // A node in the middle of a step may have log entries that are not yet durable or checked.
-        if member_nodes.clone().any(|(process, _)| process.is_up && process.is_blocked_on_sync) {
+        // A node in the middle of a step may have log entries that are not yet durable or checked. But a
+        // run without a quorum can end while a candidate persists its vote.
+        if !self.is_final
+            && member_nodes.clone().any(|(process, _)| process.is_up && process.is_blocked_on_sync)
+        {
             return false;
         }
         let mut live_replicas = member_nodes.filter_map(|(_, replica)| replica.as_ref());
@@ -302,7 +311,7 @@ impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
 
     fn named_node(&self, name: &str) -> Option<NodeId> {
         self.names
-            .nodes_of(name)
+            .nodes_of(name, self.naming_entry)
             .filter(|nodes| nodes.is_power_of_two())
             .map(|nodes| NodeId(nodes.trailing_zeros() as u8))
     }
