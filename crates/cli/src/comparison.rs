@@ -151,11 +151,19 @@ impl ComparedRuns {
 
     /// Prints the failures, notes and warnings to standard error, for an output that has room only for the table.
     pub(crate) fn print_failures(&self) {
-        if self.exit() != Exit::Held {
-            let mut text = all_failure_sections(&self.report.record.results(), TraceMode::Story);
-            eprint(text.append(self.report.closing_lines()).to_string().trim());
-        } else {
-            self.report.remarks().iter().for_each(|(label, text)| eprint(format_args!("{label}: {text}")));
+        match self.failure_text() {
+            Some(text) => eprint(text),
+            None => {
+                self.report.remarks().iter().for_each(|(label, text)| eprint(format_args!("{label}: {text}")))
+            }
         }
+    }
+
+    /// The failures and the result line, unless all variants have passed.
+    pub(crate) fn failure_text(&self) -> Option<String> {
+        (self.exit() != Exit::Held).then(|| {
+            let mut text = all_failure_sections(&self.report.record.results(), TraceMode::Story);
+            text.append(self.report.closing_lines()).to_string().trim().to_owned()
+        })
     }
 }

@@ -54,6 +54,10 @@ pub(super) fn print_comparison(
         RunFormat::Markdown => {
             output.write_text(&comparison.to_markdown());
             output.write_text(&Comparison::markdown_remarks(&report.remarks()));
+            if let Some(text) = runs.failure_text() {
+                // Unlike a fenced block, an indented one cannot be ended by its content.
+                output.write_text(&format!("\nFailures:\n\n    {}\n", text.replace('\n', "\n    ")));
+            }
         }
     }
     if format.is_table() {

@@ -284,3 +284,71 @@ fn expected_violation_is_no_failure_beside_an_unexpected_one() {
     let report = folder.expect(1, "run a.json --seeds 40 --format junit", &["(leader_completeness)"]);
     assert!(!report.contains("(election_safety)"), "{report}");
 }
+
+#[test]
+fn invariants_of_a_run_with_an_expected_violation_are_not_counted() {
+    let fields =
+        r#""nodes": 5, "run_for": "3s", "bug": "votes-twice", "expect": [{ "violates": "election_safety" }]"#;
+    let result = Folder::new("expected-invariants", fields).json("run a.json --seeds 40 --format json");
+    let found = result["scenarios"][0]["found"].as_array().expect("it is a list");
+    let runs_with = |property| {
+        found.iter().find(|found| found["property"] == property).and_then(|found| found["runs"].as_u64())
+    };
+    let (passed, failed) =
+        (runs_with("election_safety").unwrap_or(0), runs_with("one_vote_a_term").unwrap_or(0));
+    assert!(passed > 0 && result["result"]["runs"]["passed"] == passed, "{result}");
+    assert_eq!(result["scenarios"][0]["runs"]["violated"].as_u64().unwrap_or(0), failed, "{result}");
+}
+
+#[test]
+fn campaign_names_the_recovery_that_it_did_not_check() {
+    let fields = format!(
+        r#"{CLIENT}, "run_for": "2s", "timeline": [{{ "at": "1s", "standing": true, "do": {{ "crash": {{ "node": "n1" }} }} }}]"#
+    );
+    let folder = Folder::new("unchecked-recovery", &fields);
+    folder.expect(
+        0,
+        "run a.json --seeds 3 -v",
+        &["recovery partly checked in 3 runs", "no quorum without it"],
+    );
+    let output = folder.expect(0, "run a.json --seeds 3 --set nodes=5", &[]);
+    assert!(!output.contains("recovery"), "{output}");
+    for command in ["run a.json --format junit", "fuzz a.json"] {
+        folder.expect(
+            0,
+            &format!("{command} --seeds 3 --set settle=false"),
+            &["recovery not checked in a, where"],
+        );
+    }
+}
+
+#[test]
+fn lone_candidate_has_equal_logs_while_it_persists_its_vote() {
+    let fields = r#""run_for": "2s", "disk": { "sync": "100ms" }, "expect": [{ "finally": "logs equal" }],
+        "timeline": [{ "at": "1s", "standing": true, "do": { "crash": { "node": ["n1", "n2"] } } }]"#;
+    Folder::new("lone-candidate", fields).expect(0, "run a.json --seeds 20", &[]);
+}
+
+#[test]
+fn outage_names_a_refusing_leader_and_a_slow_disk() {
+    let scenario = |name, entries| {
+        let bound = r#"{ "measured": { "what": "longest_outage", "at_most": "200ms" } }"#;
+        let start = r#"{ "at": "0s", "do": { "timeout": { "node": "n1" } } }"#;
+        Folder::new(
+            name,
+            &format!(r#"{CLIENT}, "run_for": "3s", "timeline": [{start}, {entries}], "expect": [{bound}]"#),
+        )
+    };
+    let transfer = r#"{ "at": "1s", "do": [{ "crash": { "node": "n2" } }, { "transfer": { "to": "n2" } }] }"#;
+    scenario("refusals", transfer).expect(3, "why a.json", &["with a leader that refuses requests"]);
+    let slow_disk = scenario(
+        "slow-disk",
+        r#"{ "at": "1s", "do": { "slow_disk": { "node": "all", "sync": "1s" } }, "for": "1s" }"#,
+    );
+    slow_disk.expect(3, "why a.json", &["slows the fsyncs of n1, n2, n3"]);
+    slow_disk.expect(3, "run a.json --seeds 2 --format markdown -o a.md", &[]);
+    let markdown = std::fs::read_to_string(slow_disk.0.join("a.md")).expect("it was written");
+    assert!(markdown.contains("2 failed") && markdown.contains("whitewater run a.json --seed"), "{markdown}");
+    let shard = slow_disk.expect(3, "fuzz a.json --seeds 4 --shard 1/2 --no-shrink", &[]);
+    assert!(!shard.contains("too few runs"), "{shard}");
+}

@@ -16,13 +16,13 @@ use crate::jobs::seeds::SeedRange;
 use crate::runner::determinism::Difference;
 use crate::why::Explanation;
 use std::collections::{BTreeMap, BTreeSet};
-use whitewater_check::property::Property;
+use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::draws::mix;
 use whitewater_scenario::internal::{MeasureBound, MeasureName, Measurements, ScenarioExt, claims_of};
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::{Bound, Plan};
 use whitewater_sim::admin_requests::AdminCounts;
-use whitewater_sim::internal::{ExpectationKind, bound_key, check_measure_bound};
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, bound_key, check_measure_bound};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
 #[doc(hidden)]
@@ -121,7 +121,8 @@ pub struct Summary {
     /// The quantile bounds that apply to the measurements of all runs together, keyed by the position of
     /// the expectation in the scenario.
     pub bounds: BTreeMap<usize, QuantileBound>,
-    /// The violated safety properties and protocol invariants, whether expected or not.
+    /// The violated safety properties and protocol invariants, whether expected or not. With several seeds, it leaves
+    /// out those that only come with an expected violation.
     pub found: BTreeMap<Property, RunCount>,
     /// The properties that could not be observed, and so were not checked, in any of the runs.
     pub not_observed: Vec<Property>,
@@ -399,7 +400,16 @@ impl Summary {
     }
 
     fn record_violations(&mut self, verdict: &Verdict) {
-        for failure in verdict.violations() {
+        let expected = || verdict.expected.iter().filter(|result| result.held).map(|result| result.kind());
+        // The invariants that an expected violation breaks on its way fail no run, and must not add to the runs that do.
+        let skips_invariants =
+            self.wanted > 1 && expected().any(|kind| matches!(kind, ExpectationKind::Violation(_)));
+        let is_counted = |property: Property| {
+            !skips_invariants
+                || property.class() != PropertyClass::Early
+                || expected().any(|kind| kind == ExpectationKind::Violation(property.name()))
+        };
+        for failure in verdict.violations().filter(|failure| is_counted(failure.property)) {
             RunCount { runs: 1, seed: verdict.seed }.merge_into(&mut self.found, failure.property);
         }
     }

@@ -8,6 +8,7 @@ use std::ops::Range;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::Interference;
+use whitewater_scenario::text::format_rate;
 use whitewater_sim::decoded::LinkState;
 use whitewater_sim::internal::{FaultEffect, FaultPeriod};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
@@ -25,6 +26,8 @@ enum Wait {
     WonElection,
     /// A leader has a quorum, and entries that it has not applied.
     Commit,
+    /// A leader has a quorum, but has refused the latest request, as it does during a transfer.
+    Refusal,
     /// A leader has a quorum, and nothing to do.
     Client,
     /// The recording has ended.
@@ -38,6 +41,8 @@ struct Faults {
     cut_links: BTreeSet<(NodeId, NodeId)>,
     paused_nodes: u64,
     stalled_disks: u64,
+    /// The nodes that have refused a request, and have neither answered one nor changed their role since.
+    refusing_nodes: u64,
 }
 
 impl Faults {
@@ -46,6 +51,10 @@ impl Faults {
             self.paused_nodes |= record.node.bit();
         } else if matches!(record.what, RecordKind::Resumed | RecordKind::Crashed) {
             self.paused_nodes &= !record.node.bit();
+        } else if record.what == RecordKind::Refused {
+            self.refusing_nodes |= record.node.bit();
+        } else if matches!(record.what, RecordKind::Replied | RecordKind::Became(_)) {
+            self.refusing_nodes &= !record.node.bit();
         } else if record.what == RecordKind::Disk(DiskState::Stalled) {
             self.stalled_disks |= record.node.bit();
         } else if record.what == RecordKind::Disk(DiskState::Works) {
@@ -79,7 +88,8 @@ impl Faults {
                 state.role == Role::Leader && recording.quorum_sizes.is_commit_quorum(state.members, nodes)
             };
             if leads(peers(state.term, true) & !self.stalled_disks) {
-                return Some(if state.last_applied < state.last_index { Wait::Commit } else { Wait::Client });
+                let idle = if self.refusing_nodes & node.bit() == 0 { Wait::Client } else { Wait::Refusal };
+                return Some(if state.last_applied < state.last_index { Wait::Commit } else { idle });
             }
             has_deaf_leader |= leads(peers(state.term, false));
             has_quorum |= recording
@@ -133,6 +143,7 @@ pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> S
             Wait::FailedElections => format!("{time} in {}", pluralize(failed_count, "failed election")),
             Wait::WonElection => format!("{time} electing a leader"),
             Wait::Commit => format!("{time} with a leader that has entries to commit or apply"),
+            Wait::Refusal => format!("{time} with a leader that refuses requests"),
             Wait::Client => format!("{time} with an idle leader, in the client's own timeouts and retries"),
             Wait::Unrecorded => format!("{time} not recorded"),
         }
@@ -145,8 +156,15 @@ pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> S
     Vec::from_iter(parts.into_iter().map(describe).chain(rest)).join(", ")
 }
 
-/// Describes a fault that interferes with messages, of which the trace has no record of its own.
+/// Describes a fault that interferes with messages or slows nodes down, which the other lines do not show.
 pub(super) fn describe_interference(fault: &FaultPeriod) -> Option<String> {
+    let (nodes, length) = (format_node_list(fault.nodes), format_millis(fault.end - fault.start));
+    if fault.effect == FaultEffect::SlowDisk {
+        return Some(format!("the scenario slows the fsyncs of {nodes} for {length}"));
+    }
+    if let FaultEffect::Drift(rate) = fault.effect {
+        return Some(format!("the scenario runs the clock of {nodes} at {} for {length}", format_rate(rate)));
+    }
     let (verb, messages) = if let FaultEffect::Intercept(messages, interference) = &fault.effect {
         match interference {
             Interference::Drop => ("drops", Some(messages)),
@@ -165,6 +183,5 @@ pub(super) fn describe_interference(fault: &FaultPeriod) -> Option<String> {
     };
     let kind =
         messages.and_then(|messages| messages.kind).map_or(String::new(), |kind| format!("{} ", kind.name()));
-    let (nodes, length) = (format_node_list(fault.nodes), format_millis(fault.end - fault.start));
     Some(format!("the scenario {verb} {kind}messages of {nodes} for {length}"))
 }

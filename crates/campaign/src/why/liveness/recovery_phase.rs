@@ -29,11 +29,19 @@ impl Explainer<'_> {
                 last_pos(*node, RecordKind::Paused)
                     < last_pos(*node, RecordKind::Resumed).max(last_pos(*node, RecordKind::Started))
             });
+        let restarted_nodes = Vec::from_iter(
+            self.node_ids().filter(|node| last_pos(*node, RecordKind::Started) > Some(start_pos)),
+        );
+        let restarts = if restarted_nodes.is_empty() {
+            String::new()
+        } else {
+            format!("; the simulator has restarted {}", join_list(restarted_nodes))
+        };
         self.add_line(
             Priority::FAULT_INJECTION_END,
             start_pos,
             "§5.6",
-            format!("fault injection ends (running: {})", join_list(running_nodes)),
+            format!("fault injection ends (running: {}){restarts}", join_list(running_nodes)),
         );
     }
 

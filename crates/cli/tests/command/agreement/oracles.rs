@@ -62,8 +62,14 @@ fn commands_agree_on_a_seed(case: &Case) -> Check {
     let export = with_seed("export ndjson").stdout;
     let verdict: Value = serde_json::from_str(export.lines().last().unwrap_or_default()).unwrap_or_default();
     require_equal!(&verdict["outcome"], standing, "`export` differs");
+    let shrink = with_seed("shrink --budget 1000 -j 1 -o small.json");
+    // A random option can make the system refuse this seed. Then nothing runs, and there is no report.
+    if run.exit == 2 {
+        require_equal!(shrink.exit, run.exit, "`shrink` differs");
+        return Ok(());
+    }
     // A run that passes with the violation that it expects can be shrunk too.
-    let says_pass = with_seed("shrink --budget 1000 -j 1 -o small.json").stderr.contains("passes");
+    let says_pass = shrink.stderr.contains("passes");
     require_equal!(says_pass, !is_failure && why.json()["property"].is_null(), "`shrink` differs");
     // `run` shortens a long list.
     if !is_failure && !json["result"]["notes"].to_string().contains("such as") {

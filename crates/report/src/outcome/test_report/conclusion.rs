@@ -21,6 +21,7 @@ use std::collections::BTreeSet;
 use whitewater_campaign::internal::{action_effects, overall_misses, pooled_bounds};
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ExpectationCounts, ScenarioStatus, Summary};
+use whitewater_scenario::internal::MeasureBound;
 use whitewater_sim::internal::{DESIGN_REASONS, ExpectationKind};
 
 /// The overall conclusion of a test command, serialized as the JSON field `result`.
@@ -205,6 +206,7 @@ impl TestReport {
         let mut notes: Vec<String> =
             self.coverage_summary_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
         notes.extend(DESIGN_REASONS.iter().filter_map(|reason| self.skipped_liveness_check_note(reason)));
+        notes.extend(self.disabled_recovery_note());
         notes.extend(advice_notes(self.advice));
         notes.extend(self.components.iter().flat_map(component_notes));
         notes.extend(self.exemption_notes());
@@ -254,6 +256,19 @@ impl TestReport {
         notes
     }
 
+    /// The overview of a single run shows that it has no recovery check, but a campaign has no overview.
+    fn disabled_recovery_note(&self) -> Option<String> {
+        let mut subjects = self.executed_scenarios().filter(|(subject, summary)| {
+            summary.wanted > 1 && !subject.scenario.plan(subject.seeds.first()).settles
+        });
+        let (first, _) = subjects.next()?;
+        let place = match subjects.count() {
+            0 => first.name.clone(),
+            others => format!("{} and {}", first.name, pluralize(others as u64, "other scenario")),
+        };
+        Some(format!("recovery not checked in {place}, where `settle` is false"))
+    }
+
     fn skipped_liveness_check_note(&self, reason: &str) -> Option<String> {
         let skip_occurrences = self.causes.omitted_probes.get(reason)?;
         let example = self.example_run(skip_occurrences)?;
@@ -275,13 +290,15 @@ impl TestReport {
         let has_one_scenario = self.record.results().len() == 1;
         for (subject, summary) in self.record.results() {
             let place = if has_one_scenario { String::new() } else { format!(" in {}", subject.name) };
-            let undecided_metric_bounds = summary.expectations.keys().filter(|(expectation_index, _)| {
-                !summary.is_complete() && pooled_bounds(summary).contains_key(expectation_index)
+            let undecided_metric_bounds = summary.expectations.iter().filter(|((index, _), counts)| {
+                // One run beyond such a bound has decided it.
+                let is_open = |bound: &MeasureBound| !bound.limits_every_value() || counts.unmet == 0;
+                !summary.is_complete() && pooled_bounds(summary).get(index).is_some_and(is_open)
             });
             for expectation in summary
                 .evaluate(&subject.scenario)
                 .unevaluated()
-                .chain(undecided_metric_bounds.map(|(_, expectation_text)| expectation_text.as_str()))
+                .chain(undecided_metric_bounds.map(|((_, expectation_text), _)| expectation_text.as_str()))
             {
                 names.push(format!("`{expectation}`{place}"));
                 has_unfinished_runs |= !summary.is_complete();
