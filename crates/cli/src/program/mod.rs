@@ -58,8 +58,11 @@ pub(crate) fn start_external_program(
     let start_process = move || {
         let is_first = is_first_process.swap(false, Ordering::Relaxed);
         let process = ExternalProcess::start(&launch_options, is_first)?;
-        Ok(Box::new(ProgramPeer { process, prints_startup_output: prints_startup_output && is_first })
-            as Box<dyn Peer>)
+        Ok(Box::new(ProgramPeer {
+            process,
+            has_responded: false,
+            prints_startup_output: prints_startup_output && is_first,
+        }) as Box<dyn Peer>)
     };
     let external_system = program::register(program_command, Box::new(start_process))?;
     // The project file selects its own program, so suggested commands need no `--program`.

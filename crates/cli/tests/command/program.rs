@@ -37,6 +37,13 @@ fn protocol_check_accepts_a_conforming_external_program() {
 }
 
 #[test]
+fn output_before_the_first_response_is_skipped() {
+    let (exit_code, printed, errors) =
+        split_output(&run_with_program("program-chatters", &["check"], "chatters"));
+    assert!(exit_code == Some(0) && printed.contains("nobody 1.0 follows the protocol"), "{printed}{errors}");
+}
+
+#[test]
 fn protocol_errors_are_reported_with_location_and_help() {
     for (fault, expected) in [
         ("misspells", "at `effects[0]`: `set_electoin_timer` is unknown; did you mean `set_election_timer`?"),

@@ -1,5 +1,6 @@
 # A program for the tests of `--program`. It speaks the protocol and has no Raft. Its argument says what it does wrong.
 count=0
+if [ "$1" = chatters ]; then printf 'starting\n{"level":"info"}\nno line break'; fi
 while read -r line; do
     count=$((count + 1))
     # With a second argument it logs each event of a node, numbered within the run.

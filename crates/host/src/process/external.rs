@@ -136,7 +136,7 @@ impl ExternalProcess {
     }
 
     /// Keeps the start timeout in force, although the program has printed a line.
-    pub(super) fn continue_startup(&mut self) {
+    pub fn continue_startup(&mut self) {
         self.has_responded = false;
     }
 
