@@ -1,5 +1,6 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
+pub use crate::kit_choices::{KIT_CHOICES, with_options};
 pub use crate::recording::lean::{RecordedDetail, discard_explanation_data, record_lean};
 pub use crate::recording::window::{
     MAX_EVENTS_RECORDED_WHOLE, Omitted, record_around_failure, record_window,

@@ -29,6 +29,7 @@ mod failures;
 #[doc(hidden)]
 pub mod internal;
 mod jobs;
+mod kit_choices;
 mod planted_bugs;
 pub mod recording;
 mod runner;

@@ -28,6 +28,7 @@ pub use crate::recording::node_log::run_with_log;
 
 pub(crate) use crate::recording::recorder::ConditionHistory;
 
+use crate::kit_choices::describe_named_choices;
 use crate::recording::indexed_trace::IndexedTrace;
 use crate::recording::node_history::{NodeFaults, NodeHistory, NodeState, Timers};
 use crate::recording::recorder::{OptionalDetail, Recorder, RecordingObserver};
@@ -97,6 +98,8 @@ pub struct Recording {
     /// A bitmask of the nodes with the option `recover_wiped`. As leader, such a node must resend its
     /// log to a follower whose disk was wiped.
     pub(crate) wipe_recovery_node_mask: u64,
+    /// Descriptions of the kit's choices that the plan names.
+    pub(crate) kit_choices: Vec<String>,
     /// The election and commit quorum sizes that the system under test declares.
     pub(crate) quorum_sizes: QuorumSizes,
     /// For each node, the faults still active at the end of the run.
@@ -232,6 +235,7 @@ fn run_and_record(
         .map(NodeId)
         .filter(|node| StandardOption::RecoverWiped.is_on(&plan.system, *node))
         .fold(0, |node_mask, node| node_mask | node.bit());
+    let kit_choices = describe_named_choices(&plan);
     let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes, &detail_level, footprint)));
     let observer = RecordingObserver { recorder: Rc::clone(&recorder), last_step, detail_level };
     let settings = Settings { keep: TraceRetention::All, ..*settings };
@@ -250,6 +254,7 @@ fn run_and_record(
             has_persistence,
             crash_keeps_write_order,
             wipe_recovery_node_mask,
+            kit_choices,
             ..recording
         },
     ))

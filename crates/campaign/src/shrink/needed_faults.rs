@@ -1,12 +1,13 @@
 //! Proves that every remaining fault is needed, by removing each in turn and rerunning the plan.
 
 use crate::jobs::batch::Batch;
+use crate::kit_choices::{KIT_CHOICES, with_options};
 use crate::shrink::candidate::{CandidateResult, TargetFailure, is_fault};
 use crate::shrink::pool::new_runner;
 use crate::shrink::simplify::default_setting_restorers;
 use crate::shrink::{Candidate, FailingCase, Shrinker};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_scenario::plan::Plan;
+use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::run::Settings;
 
@@ -17,6 +18,9 @@ const MAX_EVENTS_PER_RERUN: u64 = 300_000;
 /// plan is needed. The check also gets 1/`FAULT_CHECK_WORK_DIVISOR` of the shrinking work so far.
 const BASE_FAULT_CHECK_WORK: u64 = 40_000;
 const FAULT_CHECK_WORK_DIVISOR: u64 = 8;
+
+/// Turning off a kit's choice shifts the schedule, so a failure counts as needing it only if this many seeds pass without.
+const SEEDS_WITHOUT_CHOICE: u64 = 12;
 
 /// A failing plan whose faults were each checked for being needed to reproduce the failure.
 #[derive(Clone, Debug)]
@@ -124,9 +128,49 @@ impl Shrinker<'_> {
                 None => self.target_failure.has_partial_writes = true,
             }
         }
+        if best_fault_checked.candidate.plan.system.name == EXTERNAL_SYSTEM {
+            best_fault_checked = self.keep_needed_choices(best_fault_checked);
+        }
         best_fault_checked.candidate.plan =
             self.target_failure.complete_plan(&best_fault_checked.candidate.plan);
         best_fault_checked
+    }
+
+    /// Sets each choice of a kit to 0, or to 1 if the failure needs it.
+    fn keep_needed_choices(&mut self, mut best: FaultCheckedCandidate) -> FaultCheckedCandidate {
+        let mut needed = Vec::new();
+        for choice in KIT_CHOICES.iter().filter(|choice| choice.effect.is_some()) {
+            let (previous, runner) = (&best.candidate, &mut self.runner_pool);
+            let plan = with_options(&previous.plan, [choice.name], 0);
+            if runner.is_out_of_work(u64::MAX) {
+                return best;
+            }
+            if previous.plan.system.options.get(choice.name) == Some(&0)
+                || runner.runner().refusal(&plan).is_some()
+            {
+                continue;
+            }
+            let without_choice = (0..SEEDS_WITHOUT_CHOICE).find_map(|offset| {
+                let plan = Plan { seed: plan.seed.wrapping_add(offset), ..plan.clone() };
+                let max_events = previous.failure_point.event_count * 2 + 100;
+                let failure_point =
+                    self.target_failure.run_candidate(runner.runner(), &plan, max_events).failure_point?;
+                Some(Candidate::new(plan, failure_point))
+            });
+            match without_choice {
+                Some(candidate)
+                    if (candidate.plan.seed, candidate.failure_point)
+                        == (plan.seed, previous.failure_point) =>
+                {
+                    best.candidate = candidate;
+                }
+                // It is another run, which may need other faults.
+                Some(candidate) => best = self.remove_unneeded_faults(candidate, BASE_FAULT_CHECK_WORK),
+                None => needed.push(choice.name),
+            }
+        }
+        best.candidate.plan = with_options(&best.candidate.plan, needed, 1);
+        best
     }
 
     /// Returns `plan` as a checked candidate if it reproduces the failure at the same cost as `best`, and

@@ -33,6 +33,10 @@ pub struct Advice {
     pub no_persistence: bool,
     /// The size of a failing cluster in which the system fails even without faults, and the next size at which it passes.
     pub too_few_nodes: Option<(u8, u8)>,
+    /// An even size at which the system fails even without faults, although it passes with one voter more or fewer.
+    pub bad_even_size: Option<u8>,
+    /// A Raft in a kit fails at the usual size even without faults, as it does if its test inspects it wrongly.
+    pub suspects_inspection: bool,
     /// Whether the system makes its declarations in `hello`, and not in Rust.
     pub is_for_program: bool,
 }
@@ -49,15 +53,23 @@ pub fn advise(failures: &[(&Batch<'_>, u64)], settings: &Settings) -> Advice {
     let smallest = plans.filter(|(_, plan)| plan.system.bug.is_none()).min_by_key(|(_, plan)| voters(plan));
     let Some((batch, plan)) = smallest else { return Advice { ordered_writes, ..Advice::default() } };
     let mut runner = batch.new_runner();
+    let limitations = runner.limitations();
     let mut passes_with = |nodes| {
         let trial = Plan { timeline: Vec::new(), ..restart_trial(&plan.system, nodes) };
         runner.run(trial, &Settings::default()).is_ok_and(|verdict| verdict.outcome() == Outcome::Held)
     };
     let size = voters(&plan);
-    let is_too_small = size < USUAL_NODES && !passes_with(size);
+    let usual_size = Limitation::min_nodes(limitations).max(USUAL_NODES) | 1;
+    // Two voters may just be too few, so a larger even size must fail too.
+    let even_size = size.max(usual_size + 1);
+    let has_bad_majority =
+        size.is_multiple_of(2) && !passes_with(size) && !passes_with(even_size) && passes_with(even_size - 1);
+    let is_too_small = size < USUAL_NODES && !has_bad_majority && !passes_with(size);
     let min_size = (size + 1..=USUAL_NODES).find(|nodes| is_too_small && passes_with(*nodes));
     Advice {
         ordered_writes,
+        bad_even_size: has_bad_majority.then_some(even_size),
+        suspects_inspection: limitations.contains(&Limitation::Kit) && !passes_with(usual_size),
         too_few_nodes: min_size.map(|min| (size, min)),
         no_persistence: restarts_empty(runner.as_mut(), &plan.system),
         is_for_program: plan.system.name == EXTERNAL_SYSTEM,
@@ -72,6 +84,8 @@ fn voters(plan: &Plan) -> u8 {
 fn restart_trial(system: &SystemConfig, nodes: u8) -> Plan {
     let plan = Scenario::parse("trial", RESTART_TRIAL).expect("the trial is valid").plan(1);
     let mut system = system.clone();
+    // The trial may lack the node that such an option is for, and would then be refused.
+    system.options.retain(|name, _| !name.contains('.'));
     system
         .options
         .entry(MEMBERS_OPTION.to_owned())

@@ -76,7 +76,7 @@ use crate::recording::lean::RecordedDetail;
 use crate::recording::window::record_around_failure;
 use crate::why::explainer::Explainer;
 use std::borrow::Cow;
-use whitewater_check::types::At;
+use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
@@ -127,7 +127,22 @@ fn build_explanation(recording: &Recording, verdict: &Verdict) -> (Explanation, 
     let lacks_contents = explainer.lacks_contents.get();
     let mut lines = explainer.select_lines();
     window::add_notice(&mut lines, recording, verdict);
+    if !lines.is_empty() {
+        make_room(&mut lines, recording.kit_choices.len());
+        let at = At { time: 0, step: 0, node: NodeId(0) };
+        let line = |text: &String| Line { at, text: text.clone(), section: "".into(), broken: false };
+        lines.splice(..0, recording.kit_choices.iter().map(line));
+    }
     (Explanation { lines, needs: None }, lacks_contents)
+}
+
+/// Removes the earliest lines that blame no step, until `count` more lines fit.
+fn make_room(lines: &mut Vec<Line>, count: usize) {
+    while lines.len() + count > MAX_LINES
+        && let Some(position) = lines.iter().position(|line| !line.broken)
+    {
+        lines.remove(position);
+    }
 }
 
 /// Runs one seed of the batch's scenario and explains the result. Returns the verdict, which

@@ -56,7 +56,8 @@ impl Part for ClusterPart<'_> {
         let mut progress =
             CampaignProgress::new(campaign.progress(), campaign.work(), time_limit, global_args);
         progress.names_capsules = !self.is_suite;
-        let mut observer = ClusterObserver { failure_receiver, stream, state };
+        progress.suggests_fail_fast = !args.fail_fast;
+        let mut observer = ClusterObserver { failure_receiver, stream, state, rows: self.scenario_rows };
         let (mut results, mut hung_workers) =
             supervise(campaign, stop_flag, deadline, progress, &mut observer);
         // The cluster is the last part, and a kill during shrinking must not cost the runs.
@@ -192,13 +193,16 @@ struct ClusterObserver<'a, 's, 'c> {
     failure_receiver: Receiver<FailureGroup>,
     stream: &'a mut NdjsonStream<'s>,
     state: &'a mut CampaignState<'c>,
+    rows: &'a [PreparedScenario<'a>],
 }
 
 impl WatchdogHooks for ClusterObserver<'_, '_, '_> {
     fn on_tick(&mut self, progress: &mut CampaignProgress) {
         for failure in self.failure_receiver.try_iter() {
             self.stream.report_failure(&failure);
-            progress.record_failure(&failure);
+            let subject =
+                self.rows.iter().map(|row| &row.scenario_info).find(|row| row.file == failure.scenario);
+            progress.record_failure(&failure, subject.map(|subject| subject.rerun_command(failure.seed, "")));
         }
     }
 

@@ -17,6 +17,7 @@ pub(crate) fn declared_gaps(rows: &[PreparedScenario<'_>]) -> Vec<(String, Strin
                 ("scenarios that start with prepared logs".to_owned(), "that it cannot load them")
             }
             Limitation::MinNodes(min) => (format!("clusters of fewer than {min} voters"), "that minimum"),
+            Limitation::Kit => continue,
             other => (format!("{other:?}"), "that limitation"),
         };
         let gap = (what, format!("the system declares {declaration}"));

@@ -232,8 +232,10 @@ pub(crate) struct CampaignProgress {
     /// The kinds of failure found so far. Each maps to its announcement, or to `None` once that is
     /// printed.
     failure_messages: BTreeMap<String, Option<String>>,
-    /// False for `test`, which ends soon and then shows a shorter run of the same failure, under another file name.
+    /// False for `test`, which later shows a shorter run of the same failure, under another file name.
     pub(crate) names_capsules: bool,
+    /// Whether the next announcement says that `--fail-fast` would have stopped there.
+    pub(crate) suggests_fail_fast: bool,
 }
 
 impl CampaignProgress {
@@ -252,6 +254,7 @@ impl CampaignProgress {
             time_limit,
             resumed_progress,
             resumed_work: resumed_work.done,
+            suggests_fail_fast: false,
             failure_messages: BTreeMap::new(),
             names_capsules: true,
         }
@@ -265,18 +268,25 @@ impl CampaignProgress {
             time_limit: None,
             resumed_progress: fuzz::Progress::default(),
             resumed_work: 0,
+            suggests_fail_fast: false,
             failure_messages: BTreeMap::new(),
             names_capsules: true,
         }
     }
 
-    /// Records a failed run. If it is the first failure of its kind, the next update announces it.
-    pub(crate) fn record_failure(&mut self, failure: &FailureGroup) {
+    /// Records a failed run. If it is the first failure of its kind, the next update announces it, with the
+    /// command that explains it.
+    pub(crate) fn record_failure(&mut self, failure: &FailureGroup, command: Option<String>) {
         let FailureGroup { property, seed, scenario, capsule, facts, .. } = failure;
         self.failure_messages.entry(failure_name(*property, facts)).or_insert_with_key(|name| {
             let capsule = capsule.as_ref().filter(|_| self.names_capsules);
             let saved_file_text = capsule.map_or(String::new(), |file| format!(", saved as {file}"));
-            Some(format!("  found in seed {seed} of {scenario}: {name}{saved_file_text}"))
+            let mut text = format!("  found in seed {seed} of {scenario}: {name}{saved_file_text}");
+            text.extend(command.map(|command| format!("\n    explain it now: {command}")));
+            if std::mem::take(&mut self.suggests_fail_fast) {
+                text += "\n    the other runs continue; --fail-fast stops at the first failure";
+            }
+            Some(text)
         });
     }
 
@@ -369,30 +379,36 @@ mod tests {
     #[test]
     fn progress_output_distinguishes_unmet_expectation_from_liveness_failure() {
         let mut progress = CampaignProgress::for_reruns(ProgressKind::Silent);
+        progress.suggests_fail_fast = true;
         let unmet = format!("{}finally, measured false", RecordedFailure::EXPECTATION_PREFIX);
         for (seed, failure_path, facts) in
             [(1, vec!["expectation", "finally"], vec![unmet]), (2, vec![], vec![])]
         {
-            progress.record_failure(&FailureGroup {
-                scenario: "a.json".to_owned(),
-                system: String::new(),
-                bug: None,
-                property: Property::Progress,
-                trail: failure_path,
-                runs: 1,
-                seed,
-                step: 1,
-                facts,
-                capsule: None,
-                shrunk: None,
-                story: Default::default(),
-            });
+            progress.record_failure(
+                &FailureGroup {
+                    scenario: "a.json".to_owned(),
+                    system: String::new(),
+                    bug: None,
+                    property: Property::Progress,
+                    trail: failure_path,
+                    runs: 1,
+                    seed,
+                    step: 1,
+                    facts,
+                    capsule: None,
+                    shrunk: None,
+                    story: Default::default(),
+                },
+                (seed == 2).then(|| "whitewater run a.json --seed 2".to_owned()),
+            );
         }
         assert_eq!(
             Vec::from_iter(progress.failure_messages.into_values().flatten()),
             [
-                "  found in seed 2 of a.json: cluster did not make progress (progress)",
-                "  found in seed 1 of a.json: expectation not met"
+                "  found in seed 2 of a.json: cluster did not make progress (progress)\n    \
+                 explain it now: whitewater run a.json --seed 2",
+                "  found in seed 1 of a.json: expectation not met\n    \
+                 the other runs continue; --fail-fast stops at the first failure"
             ]
         );
     }

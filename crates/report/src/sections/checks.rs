@@ -103,14 +103,21 @@ fn purpose_and_required_input(check: OptionalCheck) -> (&'static str, &'static s
 /// Returns a message that says that `check` never ran, and names the input that it needs.
 #[must_use]
 pub fn check_not_run_message(check: OptionalCheck) -> String {
-    let (subject, required_input) = purpose_and_required_input(check);
+    format!("{}; this check needs {}", describe_check(check), purpose_and_required_input(check).1)
+}
+
+/// Like [`check_not_run_message`], for a user who cannot change what the kit reports.
+pub(crate) fn check_not_run_in_kit_message(check: OptionalCheck) -> String {
+    let reason =
+        if check == OptionalCheck::MatchIndex { "a limit of this kit" } else { "the kit recognised none" };
+    format!("{}; {reason}", describe_check(check))
+}
+
+fn describe_check(check: OptionalCheck) -> String {
     // Two more properties also depend on the `granted` field of vote replies, so name them too.
     let other_properties_note =
         if check == OptionalCheck::Votes { ", one_vote_a_term, persist_before_send" } else { "" };
-    format!(
-        "{subject} ({}{other_properties_note}); this check needs {required_input}",
-        check.property().name()
-    )
+    format!("{} ({}{other_properties_note})", purpose_and_required_input(check).0, check.property().name())
 }
 
 /// Returns a warning for each check of basic Raft that never ran, because the system under test

@@ -69,6 +69,7 @@ pub(super) fn limitations(hello: &Hello) -> Result<Vec<Limitation>, String> {
     };
     limitations.extend(hello.no_persistence.then_some(Limitation::NoPersistence));
     limitations.extend(hello.no_preloading.then_some(Limitation::NoPreloading));
+    limitations.extend((!hello.kit_limits.is_empty()).then_some(Limitation::Kit));
     Ok(limitations)
 }
 

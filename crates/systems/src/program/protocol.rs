@@ -302,7 +302,7 @@ pub(super) struct Hello {
     /// Whether the program handles the `stacks` event.
     #[serde(default)]
     pub(super) stacks: bool,
-    /// What the kit that hosts the Raft cannot test. A pass lists each.
+    /// What the kit that hosts the Raft cannot test, each with an optional remedy after `; `. A pass lists them.
     #[serde(default)]
     pub(super) kit_limits: Vec<String>,
 }

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::{Overrides, RunnerFactory};
 use whitewater_campaign::capsule::single_run_plan;
 use whitewater_campaign::fuzz::{CauseCounts, FuzzOptions, Job};
-use whitewater_campaign::internal::undecided_runs;
+use whitewater_campaign::internal::{KIT_CHOICES, undecided_runs, with_options};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::property::{Property, PropertyClass};
@@ -21,6 +21,7 @@ use whitewater_scenario::internal::from_plan;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_scenario::scenario::{Scenario, Seeds};
+use whitewater_systems::program;
 
 /// The total number of simulated steps to spend on timing variations of one saved failing run.
 const VARIATION_STEP_BUDGET: u64 = 6_000;
@@ -220,7 +221,8 @@ impl SavedFailure {
             }
             RetryStrategy::NearbySchedules => return Ok(self.nearby_schedule_jobs(results)),
         };
-        plan.iter().map(|plan| self.job_for_plan(&single_run_plan(plan))).collect()
+        let kinder_plan = plan.as_ref().and_then(without_kit_choices);
+        plan.iter().chain(&kinder_plan).map(|plan| self.job_for_plan(&single_run_plan(plan))).collect()
     }
 
     fn nearby_schedule_jobs(&self, results: &RetryResults) -> Vec<Job> {
@@ -427,6 +429,15 @@ impl SavedFailure {
         let text = capsule.resolved_text(&default_plan(&capsule), Some(&failure));
         Some((failure, text))
     }
+}
+
+/// A plan that names no choice of its kit may have been saved by a kit that drew none. This is the run that it had then.
+fn without_kit_choices(plan: &Plan) -> Option<Plan> {
+    let is_declared = |name: &&str| program::declared_options().iter().any(|option| option == name);
+    let names = Vec::from_iter(KIT_CHOICES.iter().map(|choice| choice.name).filter(is_declared));
+    let names_none = names.iter().all(|name| !plan.system.options.contains_key(*name));
+    (plan.system.name == program::NAME && !names.is_empty() && names_none)
+        .then(|| with_options(plan, names, 0))
 }
 
 /// Returns the run plan of a scenario, using the seed in the scenario file, or seed 1 by default.

@@ -3,6 +3,7 @@
 
 use crate::input::batches::PreparedScenario;
 use crate::suite::FeatureProbe;
+use whitewater_campaign::internal::KIT_CHOICES;
 use whitewater_report::test_report::Suite;
 use whitewater_systems::{SystemEntry, program};
 
@@ -60,8 +61,10 @@ pub(super) fn record_untested_features(
         undeclared.into_iter().for_each(|(feature, hint)| suite.add_coverage_gap(feature, hint));
     } else {
         // The kit answers `hello`, so its user cannot follow the hints.
-        for feature in undeclared.into_iter().map(|(feature, _)| feature).chain(kit_limits) {
-            suite.add_coverage_gap(feature, "a limit of this kit");
+        suite.mark_as_kit();
+        for limit in undeclared.into_iter().map(|(feature, _)| feature).chain(kit_limits) {
+            let (feature, remedy) = limit.split_once("; ").unwrap_or((&limit, "a limit of this kit"));
+            suite.add_coverage_gap(feature, remedy);
         }
     }
     if probe.rejects_forced_timeouts() {
@@ -76,7 +79,8 @@ pub(super) fn record_untested_features(
         suite.add_coverage_gap(feature, format!("{option} is always 0; allow other values"));
     }
     let mut unused_options = declared_options(system, probe);
-    unused_options.retain(|option| !used_options.contains_key(*option));
+    let is_kit_choice = |option| KIT_CHOICES.iter().any(|choice| choice.name == option);
+    unused_options.retain(|option| !used_options.contains_key(*option) && !is_kit_choice(*option));
     if !unused_options.is_empty() {
         let untested_description = format!("other values of {}", unused_options.join(", "));
         suite.add_coverage_gap(

@@ -35,5 +35,17 @@ pub(super) fn advice_notes(advice: Advice) -> Vec<String> {
             pluralize(u64::from(nodes), "voter")
         ));
     }
+    if let Some(size) = advice.bad_even_size {
+        notes.push(format!(
+            "even without faults, this Raft fails with {size} voters but passes with {}; check how it computes the \
+             majority of an even number",
+            size - 1
+        ));
+    }
+    if advice.suspects_inspection {
+        notes.push(
+            "this Raft fails even without faults; first check that the test's Inspect returns the right fields".to_owned(),
+        );
+    }
     notes
 }

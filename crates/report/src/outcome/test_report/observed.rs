@@ -2,7 +2,9 @@
 //! as run only if the system under test reported the events that the check examines.
 
 use crate::outcome::test_report::{Suite, TestReport};
-use crate::sections::checks::{CORE_RAFT_CHECKS, RAFT_FEATURES, RaftFeature, check_not_run_message};
+use crate::sections::checks::{
+    CORE_RAFT_CHECKS, RAFT_FEATURES, RaftFeature, check_not_run_in_kit_message, check_not_run_message,
+};
 use whitewater_campaign::shard::Shard;
 use whitewater_check::internal::exercised::OptionalCheck;
 use whitewater_check::property::Property;
@@ -101,6 +103,8 @@ impl TestReport {
             Property::ALL.into_iter().filter(is_unexercised).map(Property::name).collect();
         let unexercised_properties_note = (!unexercised_property_names.is_empty())
             .then(|| format!("{}; no run had anything to check", unexercised_property_names.join(", ")));
-        checks.iter().copied().map(check_not_run_message).chain(unexercised_properties_note).collect()
+        let is_kit = self.suite.as_ref().is_some_and(|suite| suite.is_kit);
+        let describe = if is_kit { check_not_run_in_kit_message } else { check_not_run_message };
+        checks.iter().copied().map(describe).chain(unexercised_properties_note).collect()
     }
 }

@@ -32,6 +32,9 @@ pub struct Suite {
     /// Whether `--only` left scenarios out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     filtered: bool,
+    /// Whether a kit hosts the Raft, so that the user cannot change what it reports.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_kit: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,7 +54,13 @@ impl Suite {
     #[must_use]
     pub fn new(profile: &str, budget: u64, first_seed: u64) -> Self {
         let (profile, first_seed) = (profile.to_owned(), first_seed.to_string());
-        Self { profile, budget, first_seed, not_tested: Vec::new(), filtered: false }
+        Self { profile, budget, first_seed, not_tested: Vec::new(), filtered: false, is_kit: false }
+    }
+
+    /// Records that a kit hosts the Raft. Not part of the stable API.
+    #[doc(hidden)]
+    pub fn mark_as_kit(&mut self) {
+        self.is_kit = true;
     }
 
     pub(super) fn budget(&self) -> u64 {

@@ -34,6 +34,9 @@ const MAX_SAVED_REGRESSIONS: usize = 3;
 /// more than this many times as often per simulated step.
 const MIN_FAILURE_RATE_RATIO: u64 = 4;
 
+/// What a kit's `panic` contains if the mistake is in the user's test.
+const ADAPTER_ERROR: &str = "AdapterError: ";
+
 /// Saves the failures that no failing regression test covers yet. A single shard saves nothing and
 /// leaves saving to `merge`, because all shards must see the same regressions folder.
 pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) -> Result<(), CliError> {
@@ -57,6 +60,17 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
     let has_set_overrides =
         campaign_record.subjects.iter().any(|scenario_info| !scenario_info.asked.settings.is_empty());
     let groups = groups.filter(|group| !has_set_overrides || group.property != Property::Progress);
+    // A wrong inspection can cause any violation. And every run finds a bug that needs no fault.
+    let is_test_suspect = report.advice.suspects_inspection
+        || campaign_record
+            .groups
+            .iter()
+            .flat_map(|group| &group.facts)
+            .any(|fact| fact.contains(ADAPTER_ERROR));
+    if is_test_suspect {
+        eprint("Saved no regression of the Raft, because the mistake may be in its test");
+    }
+    let groups = groups.filter(|_| !is_test_suspect);
     let hung_run = campaign_record.hung.first().filter(|_| !has_failing_regression(None));
     let hung_run_test = hung_run.and_then(|hung_run| {
         Some(NewRegression::from_plan(
