@@ -84,16 +84,16 @@ func RunWith(program Program, config Config) {
 	if os.Getenv("WHITEWATER_ANNOUNCE") != "" {
 		fmt.Fprintln(os.Stderr, "serving Whitewater")
 	}
-	// Reserve stdout for the protocol.
-	output := os.Stdout
-	os.Stdout = os.Stderr
+	// Reserve stdout for the protocol. Loggers may hold the pointer os.Stdout already, so the file behind it changes.
+	output := *os.Stdout
+	*os.Stdout = *os.Stderr
 	// Collect garbage less often: the live heap is small and mostly freed after each run. It is larger with references.
 	if isDefault := os.Getenv("GOGC") == ""; isDefault && config.MessageReferences {
 		debug.SetGCPercent(300)
 	} else if isDefault {
 		debug.SetGCPercent(1000)
 	}
-	if err := serve(program, openPipe(os.Stdin), openPipe(output), config); err != nil {
+	if err := serve(program, openPipe(os.Stdin), openPipe(&output), config); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

@@ -73,6 +73,39 @@ func (p *Process) Option(name string, fallback uint64) uint64 {
 // It implements ForceTimeout for a Raft whose election timer is out of reach.
 func (p *Process) AdvanceClock(d time.Duration) { p.offset += d }
 
+// DelayGoroutines makes each new goroutine of this process start as much later as delay returns. It must not block.
+func (p *Process) DelayGoroutines(delay func() time.Duration) {
+	p.scheduler.WrapGo(func(f func()) func() {
+		pause := delay()
+		if pause == 0 {
+			return f
+		}
+		return func() {
+			time.Sleep(pause)
+			f()
+		}
+	})
+}
+
+// BeforeLock makes a goroutine call f, which may block, before it locks a mutex in the size bytes at address.
+func (p *Process) BeforeLock(address, size uintptr, f func()) {
+	p.scheduler.BeforeLock(address, size, f)
+}
+
+// skipToElection holds the node's messages while its timers fire, until it sends something.
+func (p *Process) skipToElection() {
+	p.catchUp()
+	limit, sent := p.now()+2*p.MaxElectionTimeout(), len(p.cluster.packets)
+	for p.nextTimer != 0 && p.nextTimer <= limit && len(p.cluster.packets) == sent {
+		if p.nextTimer > p.now() {
+			p.AdvanceClock(p.nextTimer - p.now())
+		}
+		p.nextTimer = p.runUntilBlocked(p.now(), nil)
+	}
+	p.wakeAt = 0
+	p.step(nil)
+}
+
 // MaxElectionTimeout returns the scenario's max election timeout, on the process's clock.
 func (p *Process) MaxElectionTimeout() time.Duration {
 	return p.Start.ElectionTimeout[1] * p.rate / normalRate

@@ -64,15 +64,22 @@ type Config struct {
 	// MeasureElectionTimeout sets MaxElectionTimeout and MinWakeInterval before the first run, from how long a node
 	// without peers waits until it starts an election.
 	MeasureElectionTimeout bool
+	// SkipsToElection supports the scenario action `timeout` for a Server that is no Elector: the node's clock runs
+	// ahead until it sends a message. The option forced_timeouts, set to 0, turns that off.
+	SkipsToElection bool
 	// BeforeStep is called before the goroutines of a process run, so that global hooks can tell whose they are.
 	BeforeStep func(*Process)
 }
+
+const forcedTimeoutsOption = "forced_timeouts"
 
 // scheduler is the type Sim that simbuild adds to package runtime.
 type scheduler interface {
 	Step(now int64, f func()) (nextTimer int64)
 	SetStackSize(size uint32)
 	Stacks(report func(reason string, calls []uintptr))
+	WrapGo(wrap func(func()) func())
+	BeforeLock(address, size uintptr, f func())
 	Kill()
 }
 
@@ -132,7 +139,10 @@ func Run[S Server](config Config, boot func(*Process) S) {
 	}
 	client.ElectionTimer = ww.UnforceableTimer
 	if _, ok := any(zero).(Elector); ok {
+		client.ElectionTimer, config.SkipsToElection = ww.OwnTimer, false
+	} else if config.SkipsToElection {
 		client.ElectionTimer = ww.OwnTimer
+		program.Options = append([]string{forcedTimeoutsOption}, program.Options...)
 	}
 	_, program.Transfer = any(zero).(Transferrer)
 	_, client.Snapshots = any(zero).(Snapshotter)
@@ -167,7 +177,11 @@ func (n node) State() ww.State { return n.state }
 
 func (n node) Timer(timer ww.Timer, _ *ww.Effects) {
 	if timer == ww.Election {
-		n.handle(func() { n.server.(Elector).ForceTimeout() })
+		if !n.cluster.config.SkipsToElection {
+			n.handle(func() { n.server.(Elector).ForceTimeout() })
+		} else if n.Option(forcedTimeoutsOption, 1) != 0 {
+			n.skipToElection()
+		}
 		return
 	}
 	n.catchUp()

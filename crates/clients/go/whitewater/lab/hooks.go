@@ -5,6 +5,7 @@ package lab
 
 import (
 	"fmt"
+	"reflect"
 
 	"whitewater/internal/kit"
 )
@@ -57,7 +58,29 @@ func Call(end any, method string, args, reply any) bool {
 	if !ok {
 		panic("Call on a copy of a ClientEnd; use the pointers that Make received")
 	}
-	return link.from.Send(link.to, method, args, reply).Wait(nil, rpcTimeout*link.from.MaxElectionTimeout()) == nil
+	return link.from.Send(link.to, route{}, method, args, reply).Wait(nil, rpcTimeout*link.from.MaxElectionTimeout()) == nil
+}
+
+// route leads to the Raft, which the tester registers under the name of its type.
+type route struct{}
+
+func (route) IsJSON() bool { return false }
+
+func (route) Receiver(peer *kit.Server, service, method string) (any, error) {
+	if service != "Raft" {
+		panic(fmt.Sprintf("there is no method %s.%s(args, *reply); pass Call a name that starts with Raft", service, method))
+	}
+	return peer.Raft(), nil
+}
+
+// checkHandler refuses what labrpc does.
+func checkHandler(name string, method, args reflect.Type) {
+	if method.NumOut() > 0 {
+		panic(fmt.Sprintf("labrpc does not serve %s, because it returns a value; put that in the reply", name))
+	}
+	if !args.AssignableTo(method.In(1)) {
+		panic(fmt.Sprintf("%s takes a %v, but Call got a %v; labrpc does not convert it", name, method.In(1), args))
+	}
 }
 
 // Saved follows each method of Persister that saves.

@@ -32,8 +32,8 @@ type installer interface {
 type Spec[R Raft] struct {
 	// Inspect must not lock: no other goroutine is running.
 	Inspect func(R) Inspection
-	// ForceTimeout does what the node does when its election timer expires, and locks as usual. With it, scenarios
-	// can force simultaneous elections, which finds voting bugs sooner.
+	// ForceTimeout does what the node does when its election timer expires, and locks as usual. Without it, a scenario
+	// starts an election by running the node's clock ahead, so the node's other timers expire too.
 	ForceTimeout func(R)
 	// CondInstallSnapshot is true if the service must call that method for each snapshot, as in 2021 and 2022.
 	CondInstallSnapshot bool
@@ -55,7 +55,8 @@ func Run[R Raft, End, Persister, Message, Made any](
 ) {
 	var started submissions
 	config := kit.Config{
-		Program: ww.Program{Name: "lab-raft", Version: "0.1"},
+		Program:      ww.Program{Name: "lab-raft", Version: "0.1"},
+		CheckHandler: checkHandler,
 		NewRun: func() {
 			disconnectAll()
 			started = submissions{}
@@ -81,14 +82,14 @@ func Run[R Raft, End, Persister, Message, Made any](
 			for message := range messages {
 				<-made
 				reader.receive(reflect.Indirect(reflect.ValueOf(message)))
+				s.PauseService()
 			}
 		}()
 		raft := any(makeRaft(connectPeers[End](s), s.Start.Node-1, persister, messages)).(R)
 		if spec.CondInstallSnapshot {
 			reader.installer = any(raft).(installer)
 		}
-		s.Register("Raft", raft)
-		s.Attach(spec.adapt(raft, started, hasSnapshots))
+		s.Attach(spec.adapt(s, raft, started, hasSnapshots))
 		s.Flush()
 		close(made)
 	})
@@ -101,13 +102,14 @@ func supportsSnapshots[R, Message any]() bool {
 	return ok && message.Kind() == reflect.Struct && message.FieldByName("SnapshotValid").IsValid()
 }
 
-func (spec Spec[R]) adapt(raft R, started submissions, hasSnapshots bool) kit.Raft {
+func (spec Spec[R]) adapt(s *kit.Server, raft R, started submissions, hasSnapshots bool) kit.Raft {
 	adapted := kit.Raft{
+		Value:        raft,
 		Inspect:      func() Inspection { return spec.Inspect(raft) },
 		ForceTimeout: func() { spec.ForceTimeout(raft) },
 		Submit: func(command string) bool {
-			spec.checkGetState(raft)
-			return started.record(command, func() (int, bool) { return spec.start(raft, command) })
+			checkGetState(s, raft)
+			return started.record(command, func() (int, bool) { return start(s, raft, command) })
 		},
 	}
 	if hasSnapshots {
@@ -116,24 +118,24 @@ func (spec Spec[R]) adapt(raft R, started submissions, hasSnapshots bool) kit.Ra
 	return adapted
 }
 
-func (spec Spec[R]) start(raft R, command string) (index int, isLeader bool) {
-	before := spec.Inspect(raft)
+func start(s *kit.Server, raft Raft, command string) (index int, isLeader bool) {
+	before := s.Inspect()
 	index, term, isLeader := raft.Start(command)
 	if isLeader {
-		checkTerm("Start", term, before, spec.Inspect(raft))
+		checkTerm("Start", term, before, s.Inspect())
 	}
 	return index, isLeader
 }
 
 // checkGetState lets a leader deny its role, as some do until their no-op is committed.
-func (spec Spec[R]) checkGetState(raft R) {
-	getter, ok := any(raft).(stateGetter)
+func checkGetState(s *kit.Server, raft Raft) {
+	getter, ok := raft.(stateGetter)
 	if !ok {
 		return
 	}
-	before := spec.Inspect(raft)
+	before := s.Inspect()
 	term, isLeader := getter.GetState()
-	after := spec.Inspect(raft)
+	after := s.Inspect()
 	checkTerm("GetState", term, before, after)
 	if isLeader && !before.Leader && !after.Leader && before.Term == after.Term {
 		panic(fmt.Sprintf("GetState says that this node leads term %d, but Inspect says that it does not", term))

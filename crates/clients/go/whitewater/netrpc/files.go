@@ -3,27 +3,38 @@
 package netrpc
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sort"
 	"strconv"
 	"strings"
 	"syscall"
 )
 
-type file struct {
-	path     string
-	data     []byte
-	isFolder bool
+// fileChange ends the history of a folder, which gives each version without a copy.
+type fileChange struct {
+	previous             *fileChange
+	path                 string
+	data                 []byte
+	isFolder, isDeletion bool
 }
 
 type folder struct {
 	path string
-	// files is the last version that was read or restored. isStale is true if the folder may differ from it.
-	files   []file
-	isStale bool
+	// last is the version that was last read or restored, and files has its contents by path.
+	last  *fileChange
+	files map[string]*fileChange
+	// changed has the paths that may differ from that version.
+	changed map[string]bool
+	// renamedTo has the later names of a file, whose open handles still report the first.
+	renamedTo map[string]string
 }
+
+// maxScannedFiles is the size up to which a folder is read whole, which also finds writes that bypass package os.
+const maxScannedFiles = 16
 
 var (
 	// folders are reused by all runs, because most Rafts leave them empty.
@@ -45,9 +56,10 @@ func foldersRoot() string {
 func enterFolder(node int) {
 	if folders[node] == nil {
 		path := filepath.Join(foldersRoot(), strconv.Itoa(os.Getpid()), strconv.Itoa(node))
-		check(os.MkdirAll(path, 0o700))
 		// An earlier process may have had the same ID.
-		folders[node] = &folder{path: path, isStale: true}
+		check(os.RemoveAll(path))
+		check(os.MkdirAll(path, 0o700))
+		folders[node] = &folder{path: path}
 	}
 	check(os.Chdir(folders[node].path))
 }
@@ -69,8 +81,9 @@ func check(err error) {
 	}
 }
 
-func (n *Node) beforeFileChange(paths ...string) {
-	for _, path := range paths {
+func (n *Node) beforeFileChange(path, otherPath string) {
+	paths := [...]string{path, otherPath}
+	for i, path := range paths {
 		if path == "" || path == "/dev/stdout" || path == "/dev/stderr" || path == os.DevNull {
 			return
 		}
@@ -81,48 +94,111 @@ func (n *Node) beforeFileChange(paths ...string) {
 		if full != n.folder.path && !strings.HasPrefix(full, n.folder.path+string(filepath.Separator)) {
 			panic(fmt.Sprintf("the Raft changes %s, which is not on its simulated disk; give it a relative path", path))
 		}
+		paths[i] = full
 	}
 	n.server.BeforeWrite(n.readDisk)
-	n.folder.isStale = true
+	n.folder.noteChange(paths[0], paths[1])
 }
 
 func (n *Node) checkSynced() {
 	if !hasSynced && n.Storage.last == nil {
 		panic("the Raft writes files but has not called File.Sync, so a power failure can lose its term, vote and log; " +
-			"call it before sending. To test the rest, set AtomicWrites, or NoPersistence if no file has that state")
+			"call it before sending. To test the rest, set AtomicWrites, or NoPersistence if no file has that state. " +
+			"The kit also sees O_SYNC and, on Linux, the system calls fsync and fdatasync, but no other way to sync")
 	}
 }
 
-func (f *folder) read() []file {
-	if !f.isStale {
-		return f.files
+// noteChange gets two different paths for a rename.
+func (f *folder) noteChange(path, otherPath string) {
+	if otherPath != path {
+		f.renamedTo[path] = otherPath
 	}
-	f.files, f.isStale = nil, false
-	check(filepath.WalkDir(f.path, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || path == f.path {
-			return err
+	f.changed[path] = true
+	// Names can form a cycle.
+	for later, count := f.renamedTo[path], 0; later != "" && count < len(f.renamedTo); later, count = f.renamedTo[later], count+1 {
+		f.changed[later] = true
+	}
+}
+
+// read returns the current version.
+func (f *folder) read() *fileChange {
+	if len(f.changed) == 0 {
+		return f.last
+	}
+	needsScan := len(f.files) <= maxScannedFiles
+	for path := range f.changed {
+		// A folder takes its files along.
+		needsScan = needsScan || f.update(path)
+	}
+	if needsScan {
+		f.scan()
+	}
+	f.changed = map[string]bool{}
+	return f.last
+}
+
+func (f *folder) scan() {
+	found := map[string]bool{}
+	check(filepath.WalkDir(f.path, func(path string, _ fs.DirEntry, err error) error {
+		if found[path] = true; err == nil && path != f.path {
+			f.update(path)
 		}
-		found := file{path: path, isFolder: entry.IsDir()}
-		if !found.isFolder {
-			found.data, err = os.ReadFile(path)
-		}
-		f.files = append(f.files, found)
 		return err
 	}))
-	return f.files
+	for path := range f.files {
+		if !found[path] {
+			f.update(path)
+		}
+	}
+}
+
+// update records what is at a path now. It reports whether that is or was a folder.
+func (f *folder) update(path string) bool {
+	old, now := f.files[path], &fileChange{previous: f.last, path: path}
+	var err error
+	if now.data, err = os.ReadFile(path); err != nil {
+		info, statErr := os.Stat(path)
+		if now.isDeletion = statErr != nil; !now.isDeletion && !info.IsDir() {
+			check(err)
+		}
+		now.isFolder = !now.isDeletion
+	}
+	switch {
+	case path == f.path, old == nil && now.isDeletion:
+	case now.isDeletion:
+		f.last = now
+		delete(f.files, path)
+	case old == nil || old.isFolder != now.isFolder || !bytes.Equal(old.data, now.data):
+		f.last, f.files[path] = now, now
+	}
+	return now.isFolder || old != nil && old.isFolder
 }
 
 // restore creates the files anew, so that the locks of the crashed process do not apply to them.
-func (f *folder) restore(files []file) {
-	for _, old := range f.read() {
-		check(os.RemoveAll(old.path))
-	}
-	for _, saved := range files {
-		if saved.isFolder {
-			check(os.Mkdir(saved.path, 0o700))
-		} else {
-			check(os.WriteFile(saved.path, saved.data, 0o600))
+func (f *folder) restore(last *fileChange) {
+	if len(f.files) > 0 || len(f.changed) > 0 {
+		entries, err := os.ReadDir(f.path)
+		check(err)
+		for _, entry := range entries {
+			check(os.RemoveAll(filepath.Join(f.path, entry.Name())))
 		}
 	}
-	f.files = files
+	f.last, f.files, f.changed, f.renamedTo = last, map[string]*fileChange{}, map[string]bool{}, map[string]string{}
+	var paths []string
+	seen := map[string]bool{}
+	for c := last; c != nil; c = c.previous {
+		if !seen[c.path] && !c.isDeletion {
+			f.files[c.path], paths = c, append(paths, c.path)
+		}
+		seen[c.path] = true
+	}
+	// A folder precedes its files.
+	sort.Strings(paths)
+	for _, path := range paths {
+		if saved := f.files[path]; saved.isFolder {
+			check(os.Mkdir(path, 0o700))
+		} else {
+			check(os.WriteFile(path, saved.data, 0o600))
+		}
+	}
 }

@@ -22,8 +22,8 @@ type Spec[R any] struct {
 	Submit func(raft R, command string)
 	// Inspect must not lock: no other goroutine is running.
 	Inspect func(R) Inspection
-	// ForceTimeout does what the node does when its election timer expires, and locks as usual. With it, scenarios
-	// can force simultaneous elections, which finds voting bugs sooner.
+	// ForceTimeout does what the node does when its election timer expires, and locks as usual. Without it, a scenario
+	// starts an election by running the node's clock ahead, so the node's other timers expire too.
 	ForceTimeout func(R)
 	// NoPersistence is for a Raft that keeps its state only in memory. Nodes are then never restarted.
 	NoPersistence bool
@@ -52,8 +52,9 @@ type Node struct {
 	// Storage survives a crash. So do files with relative paths, because each node has its own working directory.
 	Storage *Storage
 
-	server *kit.Server
-	folder *folder
+	server  *kit.Server
+	servers *servers
+	folder  *folder
 }
 
 // Apply reports that the Raft has applied its next entry. Pass the command, or any value that contains it.
@@ -65,6 +66,7 @@ func ApplyChannel[T any](n *Node) chan T {
 	go func() {
 		for entry := range entries {
 			n.Apply(entry)
+			n.server.PauseService()
 		}
 	}()
 	return entries
@@ -87,13 +89,13 @@ var installHooks = func() {}
 // Run hosts all nodes until stdin is closed.
 func Run[R any](spec Spec[R]) {
 	config := kit.Config{
-		Program:            ww.Program{Name: "net-rpc-raft", Version: "0.1"},
+		Program:            ww.Program{Name: "net-rpc-raft", Version: "0.1", Options: []string{handshakeOption}},
 		MaxElectionTimeout: spec.MaxElectionTimeout, MinNodes: spec.MinNodes, Waivers: spec.Waivers,
 		NoPersistence: spec.NoPersistence, AtomicWrites: spec.AtomicWrites, CanForceTimeout: spec.ForceTimeout != nil,
 		Limits: []string{
 			"one missing fsync among others, torn writes, and reconnecting",
 			"data races, your state machine, and snapshots",
-			"any reply of the Raft that Submit does not pass to Acknowledge",
+			"the Raft's own replies; they are checked only where Submit calls Acknowledge",
 		},
 		NewRun: func() { nodes, listeners, hasSynced = map[int]*Node{}, map[string]int{}, false },
 		BeforeStep: func(node int) {
@@ -114,12 +116,12 @@ func Run[R any](spec Spec[R]) {
 		if !spec.AtomicWrites && !spec.NoPersistence {
 			s.BeforeSync = node.checkSynced
 		}
-		s.Attach(spec.adapt(spec.Start(node)))
+		s.Attach(spec.adapt(s, spec.Start(node)))
 	})
 }
 
 func newNode(s *kit.Server) *Node {
-	n := &Node{Index: s.Start.Node - 1, server: s, folder: folders[s.Start.Node]}
+	n := &Node{Index: s.Start.Node - 1, server: s, servers: newServers(), folder: folders[s.Start.Node]}
 	for i := 0; i < s.Start.Voters; i++ {
 		n.Addresses = append(n.Addresses, addressOf(i+1))
 		n.Hosts = append(n.Hosts, fmt.Sprint(hostPrefix, i+1))
@@ -135,13 +137,14 @@ func newNode(s *kit.Server) *Node {
 	return n
 }
 
-func (spec Spec[R]) adapt(raft R) kit.Raft {
+func (spec Spec[R]) adapt(s *kit.Server, raft R) kit.Raft {
 	return kit.Raft{
+		Value:        raft,
 		Inspect:      func() Inspection { return spec.Inspect(raft) },
 		ForceTimeout: func() { spec.ForceTimeout(raft) },
 		Submit: func(command string) bool {
 			// An error from the Raft would not tell whether the command can still be committed.
-			if !spec.Inspect(raft).Leader {
+			if !s.Inspect().Leader {
 				return false
 			}
 			spec.Submit(raft, command)

@@ -4,6 +4,7 @@ package netrpc
 
 import (
 	"fmt"
+	"net"
 	"net/rpc"
 	"os"
 	"strconv"
@@ -50,17 +51,19 @@ func (network) Refuse(action string) {
 		"or write an adapter: see `whitewater manual goroutines`")
 }
 
-func (network) Listen(address string) string {
-	port := portOf(address)
-	if port == "" || port == "0" {
-		return addressOf(running)
+func (network) Listen(address string) (string, <-chan net.Conn) {
+	if port := portOf(address); port == "" || port == "0" {
+		address = addressOf(running)
 	}
+	port := portOf(address)
 	if owner := listeners[port]; owner == 0 {
 		listeners[port] = running
 	} else if owner != running {
 		listeners[port] = severalNodes
 	}
-	return address
+	backlogs := current().servers.backlogs
+	backlogs[port] = make(chan net.Conn)
+	return address, backlogs[port]
 }
 
 // Dial always succeeds, and the connection outlasts the peer's restarts, because many Rafts leave reconnecting to
@@ -75,9 +78,14 @@ func (network) Dial(address string) interface {
 type connection struct {
 	server   *kit.Server
 	address  string
+	route    kit.Route
 	deadline time.Time
 	closed   chan struct{}
 	isClosed bool
+}
+
+func (c *connection) SetProtocol(httpPath string, isJSON bool) {
+	c.route = endpoint{portOf(c.address), httpPath, isJSON}
 }
 
 func (c *connection) SetDeadline(deadline time.Time) error {
@@ -102,7 +110,7 @@ func (c *connection) Send(call *rpc.Call, done func()) {
 		done()
 		return
 	}
-	pending := c.server.Send(to, call.ServiceMethod, call.Args, call.Reply)
+	pending := c.server.Send(to, c.route, call.ServiceMethod, call.Args, call.Reply)
 	go func() {
 		call.Error = c.wait(pending)
 		done()

@@ -21,7 +21,7 @@ type change struct {
 // contents is a version of a node's disk.
 type contents struct {
 	last  *change
-	files []file
+	files *fileChange
 }
 
 func (n *Node) readDisk() any { return contents{n.Storage.last, n.folder.read()} }

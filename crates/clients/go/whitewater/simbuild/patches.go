@@ -74,6 +74,9 @@ var commonPatches = []patch{
 	{"runtime/synctest.go", "func (bubble *synctestBubble) incActive(", "", skipInSim},
 	{"runtime/synctest.go", "func (bubble *synctestBubble) decActive(", "", skipInSim},
 	{"runtime/proc.go", "func runqput(", "", "if simEnqueue(gp) { return }"},
+	{"runtime/proc.go", "func newproc(", "", "fn = simWrapGo(fn)"},
+	{"sync/mutex.go", "", "\npackage sync", "\npackage sync; import (\"runtime\"; \"unsafe\")"},
+	{"sync/mutex.go", "func (m *Mutex) Lock(", "", "runtime.SimLock(uintptr(unsafe.Pointer(m)))"},
 	{"runtime/proc.go", "func park_m(", "\n\tschedule()", "\n\tsimParked(gp); schedule()"},
 	{"runtime/proc.go", "func goexit0(", "gdestroy(gp)", "s := simOf(gp); gdestroy(gp); if s != nil { s.next() }"},
 	{"runtime/coro.go", "func coroswitch_m(", "gogo(&gnext.sched)",
@@ -150,6 +153,9 @@ func filePatches() []patch {
 	patches := []patch{
 		{"os/file.go", "func OpenFile(", "", "simOpen(name, flag); flag = simSyncFlag(flag)"},
 		{"os/file_posix.go", "func (f *File) Sync(", "", "if SimSync != nil { SimSync(); return nil }"},
+		// The functions of golang.org/x/sys/unix come here too.
+		{"syscall/syscall_linux.go", "func Syscall(", "",
+			"if SimSynced != nil && (trap == SYS_FSYNC || trap == SYS_FDATASYNC) { *SimSynced = true; return }"},
 		{"os/root.go", "func (r *Root) OpenFile(", "", "simOpen(" + inRoot + "name, flag)"},
 	}
 	change := func(file, paths string, functions ...string) {
@@ -182,6 +188,8 @@ func (r release) patchedFiles(src string) (map[string]string, error) {
 		"runtime/sim.go":       renames.Replace(runtimeSource),
 		mapsPackage + "sim.go": renames.Replace(mapsSource),
 		"os/sim.go":            osSource,
+		"syscall/sim.go":       "package syscall\n\nvar SimSynced *bool\n",
+		"net/http/sim.go":      "package http\n\nvar SimMux *ServeMux\n\nvar SimHandle func(string, Handler)\n",
 		"net/sim.go":           netSource,
 		"net/rpc/sim.go":       rpcSource,
 	}

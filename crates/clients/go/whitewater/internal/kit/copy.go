@@ -1,10 +1,12 @@
-// Copies of RPC arguments and replies, as labrpc and net/rpc make them with gob.
+// Copies of RPC arguments and replies, as labrpc and net/rpc make them.
 
 package kit
 
 import (
 	"bytes"
+	"encoding"
 	"encoding/gob"
+	"encoding/json"
 	"fmt"
 	"reflect"
 )
@@ -15,8 +17,21 @@ var (
 	encoder, decoder = gob.NewEncoder(&wire), gob.NewDecoder(&wire)
 )
 
-// transfer copies a value through gob, which drops private fields and does not overwrite with zero values.
-func transfer(from, to any) {
+// codec is gob, or the JSON of jsonrpc.
+type codec struct{ isJSON bool }
+
+// transfer copies a value through the codec, which drops private fields. Gob does not overwrite with zero values.
+func (c codec) transfer(from, to any) {
+	if c.isJSON {
+		data, err := json.Marshal(from)
+		if err == nil {
+			err = json.Unmarshal(data, to)
+		}
+		if err != nil {
+			panic(fmt.Sprintf("cannot send %T: %v", from, err))
+		}
+		return
+	}
 	err := encoder.Encode(from)
 	if err == nil {
 		err = decoder.Decode(to)
@@ -30,8 +45,8 @@ func transfer(from, to any) {
 
 // clone is transfer into a new value. It avoids gob where it can, because a leader resends its whole backlog
 // with every new entry.
-func clone(value any, as reflect.Type) reflect.Value {
-	if from := reflect.Indirect(reflect.ValueOf(value)); from.IsValid() && reflect.TypeOf(value) == as {
+func (c codec) clone(value any, as reflect.Type) reflect.Value {
+	if from := reflect.Indirect(reflect.ValueOf(value)); !c.isJSON && from.IsValid() && reflect.TypeOf(value) == as {
 		to := reflect.New(from.Type())
 		if to.Elem().Set(from); detach(to.Elem()) {
 			if as.Kind() == reflect.Pointer {
@@ -41,12 +56,12 @@ func clone(value any, as reflect.Type) reflect.Value {
 		}
 	}
 	to := reflect.New(as)
-	transfer(value, to.Interface())
+	c.transfer(value, to.Interface())
 	return to.Elem()
 }
 
 // convert returns a copy from clone as the type that its receiver declares. To gob, a pointer equals its target.
-func convert(value reflect.Value, as reflect.Type) reflect.Value {
+func (c codec) convert(value reflect.Value, as reflect.Type) reflect.Value {
 	switch {
 	case value.Type() == as:
 		return value
@@ -55,12 +70,12 @@ func convert(value reflect.Value, as reflect.Type) reflect.Value {
 	case value.CanAddr() && value.Addr().Type() == as:
 		return value.Addr()
 	}
-	return clone(value.Interface(), as)
+	return c.clone(value.Interface(), as)
 }
 
 // detach replaces the slices in a shallow copy with copies. It returns false if gob might give another result.
 func detach(value reflect.Value) bool {
-	if !value.CanSet() { // A private field.
+	if isPrivate := !value.CanSet(); isPrivate || hasOwnEncoding(value.Type()) {
 		return false
 	}
 	switch value.Kind() {
@@ -89,11 +104,34 @@ func detach(value reflect.Value) bool {
 	return isFlat(value.Type())
 }
 
+// ownEncodings caches hasOwnEncoding.
+var ownEncodings = map[reflect.Type]bool{}
+
+// hasOwnEncoding reports whether gob would call a method of the type.
+func hasOwnEncoding(t reflect.Type) bool {
+	// This is the usual case, and a predeclared type has no methods.
+	if t.Kind() != reflect.Struct && t.PkgPath() == "" {
+		return false
+	}
+	has, isKnown := ownEncodings[t]
+	if !isKnown {
+		switch reflect.New(t).Interface().(type) {
+		case gob.GobEncoder, gob.GobDecoder, encoding.BinaryMarshaler, encoding.BinaryUnmarshaler:
+			has = true
+		}
+		ownEncodings[t] = has
+	}
+	return has
+}
+
 // flatStructs caches isFlat.
 var flatStructs = map[reflect.Type]bool{}
 
 // isFlat reports whether an assignment copies a value as gob would.
 func isFlat(t reflect.Type) bool {
+	if hasOwnEncoding(t) {
+		return false
+	}
 	if t.Kind() != reflect.Struct {
 		return isInteger(t) || isBool(t) || t.Kind() == reflect.String
 	}

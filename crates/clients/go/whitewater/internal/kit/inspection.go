@@ -39,7 +39,7 @@ type conventions struct {
 
 func learnConventions(empty Inspection, entries int) conventions {
 	if entries > 1 {
-		panic(fmt.Sprintf("the log of a new node has %d entries; in Inspect, set Log to the part that is in use", entries))
+		panic(AdapterError("the log of a new node has %d entries; in Inspect, set Log to the part that is in use", entries))
 	}
 	c := conventions{areKnown: true, placeholders: entries}
 	if empty.Term < 0 {
@@ -63,11 +63,32 @@ type view struct {
 	term, snapshotIndex, snapshotTerm, lastApplied uint64
 	vote                                           int
 	log                                            memoryLog
+	summary                                        summary
+}
+
+// Inspect calls the test's function.
+func (s *Server) Inspect() Inspection {
+	s.isInspecting = true
+	defer func() {
+		// A deferred call still has the stack of the panic, which the report shows.
+		if s.isInspecting {
+			panic(AdapterError("Inspect panicked: %v", recover()))
+		}
+	}()
+	raw := s.raft.Inspect()
+	s.isInspecting = false
+	return raw
+}
+
+// AdapterError describes a mistake in the test. Whitewater knows the prefix, and saves no regression of the Raft.
+func AdapterError(format string, arguments ...any) string {
+	return "AdapterError: " + fmt.Sprintf(format, arguments...)
 }
 
 func (s *Server) inspect() view {
-	raw := s.raft.Inspect()
+	raw := s.Inspect()
 	v := view{log: openLog(raw.Log)}
+	v.summary = summarize(raw, v.log.length)
 	if !run.areKnown {
 		run.conventions = learnConventions(raw, v.log.length)
 	}
@@ -152,7 +173,7 @@ func nameOf(id any) nodeName {
 	case value.Kind() == reflect.String:
 		return nodeName{text: value.String()}
 	}
-	panic(fmt.Sprintf("Inspect returned a %T as ID or VotedFor; convert it to an integer or a string", id))
+	panic(AdapterError("Inspect returned a %T as ID or VotedFor; convert it to an integer or a string", id))
 }
 
 func (s *Server) learnID(id any) {
@@ -161,7 +182,7 @@ func (s *Server) learnID(id any) {
 	}
 	name := nameOf(id)
 	if other := run.ids[name]; other != 0 && other != s.Start.Node {
-		panic(fmt.Sprintf("two nodes have the ID %#v; correct Start or Inspect", id))
+		panic(AdapterError("two nodes have the ID %#v; correct Start or Inspect", id))
 	}
 	run.ids[name] = s.Start.Node
 }

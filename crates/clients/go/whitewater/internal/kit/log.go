@@ -3,7 +3,6 @@
 package kit
 
 import (
-	"fmt"
 	"reflect"
 	"sort"
 	"strings"
@@ -74,7 +73,7 @@ func inferEntryLayout(log reflect.Type) *entryLayout {
 	fields := listFields(log.Elem())
 	l := &entryLayout{term: find(fields, isInteger, termName, previousName), command: -1}
 	if l.term == nil {
-		panic(fmt.Sprintf("the entries of %v have no exported term; in Inspect, copy them to structs with "+
+		panic(AdapterError("the entries of %v have no exported term; in Inspect, copy them to structs with "+
 			"the fields Term and Command", log))
 	}
 	isText := func(t reflect.Type) bool { return t.Kind() == reflect.String || t.Kind() == reflect.Interface }
@@ -90,7 +89,7 @@ func openLog(log any) memoryLog {
 		entries = sortedValues(entries)
 	}
 	if entries.Kind() != reflect.Slice {
-		panic(fmt.Sprintf("Inspect returned %T as Log; return a slice of entries, or a map from index to entry", log))
+		panic(AdapterError("Inspect returned %T as Log; return a slice of entries, or a map from index to entry", log))
 	}
 	layout := entryLayouts[entries.Type()]
 	if layout == nil {

@@ -58,15 +58,27 @@ func (m *method) handler(receiver reflect.Type) reflect.Value {
 	return function
 }
 
-type rpc struct {
-	*method
-	args        reflect.Value
-	description ww.Message
+// Route leads from a caller to the handlers of a peer.
+type Route interface {
+	// Receiver runs on the peer, and may block. It returns a value that has the method.
+	Receiver(peer *Server, service, method string) (any, error)
+	// IsJSON is false if values are encoded with gob.
+	IsJSON() bool
 }
 
-// Register serves the methods of receiver.
-func (s *Server) Register(service string, receiver any) {
-	s.services[service] = append(s.services[service], receiver)
+// ConnectionError is an error of a Route that the caller gets as it is, and not as a RemoteError.
+type ConnectionError struct{ Err error }
+
+func (e ConnectionError) Error() string { return e.Err.Error() }
+
+type rpc struct {
+	*method
+	caller      *Server
+	route       Route
+	codec       codec
+	args        reflect.Value
+	description ww.Message
+	hasArrived  bool
 }
 
 // Pending is an RPC in flight.
@@ -79,11 +91,12 @@ type Pending struct {
 }
 
 // Send copies the arguments, and sends them without waiting.
-func (s *Server) Send(to int, name string, args, reply any) Pending {
+func (s *Server) Send(to int, route Route, name string, args, reply any) Pending {
 	<-s.started
 	s.Flush()
 	m := findMethod(signature{name, reflect.TypeOf(args), reflect.TypeOf(reply)})
-	request := &rpc{method: m, args: clone(args, m.argsType)}
+	request := &rpc{method: m, route: route, codec: codec{route.IsJSON()}, caller: s}
+	request.args = request.codec.clone(args, m.argsType)
 	request.description = s.describeRequest(&m.layout, request.args)
 	request.description.To = to
 	pending := Pending{server: s, request: request, reply: reply}
@@ -94,16 +107,20 @@ func (s *Server) Send(to int, name string, args, reply any) Pending {
 	return pending
 }
 
-// Wait fills in the reply. It returns a RemoteError, or io.ErrUnexpectedEOF after the timeout or if cancel is closed.
+// Wait fills in the reply. It returns a RemoteError, the error of a connection, or io.ErrUnexpectedEOF if the request
+// is lost, after the timeout or if cancel is closed.
 func (p Pending) Wait(cancel <-chan struct{}, timeout time.Duration) error {
 	var result any
 	if p.call == nil {
 		result, _ = p.server.Serve(p.server.Start.Node, p.request)
-	} else if result = p.call.WaitUnless(cancel, timeout); result == nil {
+	} else if result = p.await(cancel, timeout); result == nil {
 		return io.ErrUnexpectedEOF
 	}
-	if err, ok := result.(RemoteError); ok {
+	switch err := result.(type) {
+	case RemoteError:
 		return err
+	case ConnectionError:
+		return err.Err
 	}
 	if p.reply == nil {
 		return nil
@@ -111,41 +128,56 @@ func (p Pending) Wait(cancel <-chan struct{}, timeout time.Duration) error {
 	if target := reflect.ValueOf(p.reply).Elem(); target.IsZero() {
 		target.Set(reflect.ValueOf(result).Elem())
 	} else {
-		// A reply that is reused keeps the fields that the handler left zero.
-		transfer(result, p.reply)
+		// With gob, a reply that is reused keeps the fields that the handler left zero.
+		p.request.codec.transfer(result, p.reply)
 	}
 	return nil
 }
 
-// Serve returns a pointer to the reply, or a RemoteError.
+func (p Pending) await(cancel <-chan struct{}, timeout time.Duration) any {
+	if early := p.server.timeToFailure(p.request.description.To); early > 0 && early < timeout {
+		if result := p.call.WaitUnless(cancel, early); result != nil || !p.request.hasArrived {
+			return result
+		}
+		timeout -= early
+	}
+	return p.call.WaitUnless(cancel, timeout)
+}
+
+// Serve returns a pointer to the reply, a RemoteError or a ConnectionError.
 func (s *Server) Serve(from int, value any) (any, ww.Message) {
 	request := value.(*rpc)
+	request.hasArrived, request.caller.unreachedSince[s.Start.Node] = true, time.Time{}
 	reply, err := s.handle(request)
 	s.Flush()
 	if err != nil {
-		return RemoteError(err.Error()), ww.Message{Kind: request.customKind + "Error"}
+		if _, ok := err.(ConnectionError); !ok {
+			err = RemoteError(err.Error())
+		}
+		return err, ww.Message{Kind: request.customKind + "Error"}
 	}
 	if request.replyType != nil {
-		reply = clone(reply.Interface(), request.replyType)
+		reply = request.codec.clone(reply.Interface(), request.replyType)
 	}
 	return reply.Interface(), s.describeReply(from, request, reply)
 }
 
 func (s *Server) handle(request *rpc) (reply reflect.Value, err error) {
-	for _, receiver := range s.services[request.service] {
-		if handler := request.handler(reflect.TypeOf(receiver)); handler.IsValid() {
-			args := convert(request.args, handler.Type().In(1))
-			reply = reflect.New(handler.Type().In(2).Elem())
-			if results := handler.Call([]reflect.Value{reflect.ValueOf(receiver), args, reply}); len(results) > 0 {
-				err, _ = results[0].Interface().(error)
-			}
-			return reply, err
-		}
+	receiver, err := request.route.Receiver(s, request.service, request.function)
+	if err != nil {
+		return reply, err
 	}
-	// A goroutine may register the service shortly after the start.
-	if s.services[request.service] == nil && time.Since(s.startedAt) < 2*s.MaxElectionTimeout() {
-		return reply, RemoteError("rpc: can't find service " + request.name)
+	handler := request.handler(reflect.TypeOf(receiver))
+	if !handler.IsValid() {
+		panic(fmt.Sprintf("there is no method %s(args, *reply); check the name passed to Call", request.name))
 	}
-	panic(fmt.Sprintf("there is no method %s(args, *reply); check the name passed to Call, and that the node "+
-		"registers its service", request.name))
+	if check := s.config.CheckHandler; check != nil {
+		check(request.name, handler.Type(), request.argsType)
+	}
+	args := request.codec.convert(request.args, handler.Type().In(1))
+	reply = reflect.New(handler.Type().In(2).Elem())
+	if results := handler.Call([]reflect.Value{reflect.ValueOf(receiver), args, reply}); len(results) > 0 {
+		err, _ = results[0].Interface().(error)
+	}
+	return reply, err
 }

@@ -3,6 +3,7 @@
 package kit
 
 import (
+	"reflect"
 	"time"
 
 	ww "whitewater"
@@ -18,6 +19,8 @@ type Config struct {
 	NoPersistence, AtomicWrites, CanForceTimeout bool
 	// BeforeStep, unless it is nil, is called with the ID of the node that runs next.
 	BeforeStep func(node int)
+	// CheckHandler, unless it is nil, panics if the library would not pass such arguments to such a method.
+	CheckHandler func(name string, method, args reflect.Type)
 	// NewRun is called before each run.
 	NewRun func()
 	// Limits lists what the kit cannot test.
@@ -26,6 +29,8 @@ type Config struct {
 
 // Raft is a started node.
 type Raft struct {
+	// Value is the Raft itself.
+	Value   any
 	Inspect func() Inspection
 	// Submit returns false if the command certainly has no effect.
 	Submit       func(command string) bool
@@ -40,11 +45,12 @@ type Server struct {
 	config Config
 	raft   Raft
 	// started is closed when raft is set.
-	started   chan struct{}
-	startedAt time.Time
-	services  map[string][]any
+	started chan struct{}
+	// unreachedSince has, by node, the time of the first request since one last reached it.
+	unreachedSince []time.Time
 	// commitIndex is the highest that this process has had at an inspection, and lastIndex the latest.
 	commitIndex, lastIndex uint64
+	choices
 	service
 	storage
 }
@@ -75,6 +81,11 @@ func Run(config Config, start func(*Server)) {
 		// Most Rafts count votes only when a reply arrives.
 		config.MinNodes = 2
 	}
+	config.Program.Options = append(config.Program.Options, choiceNames[:]...)
+	if !config.CanForceTimeout {
+		config.Limits = append(config.Limits, "an election that starts before the node's other timers are due; "+
+			"set ForceTimeout in the test")
+	}
 	settings := goroutines.Config{
 		Program: config.Program,
 		Client: ww.Config{
@@ -90,12 +101,15 @@ func Run(config Config, start func(*Server)) {
 		MinWakeInterval:        config.MaxElectionTimeout / goroutines.WakesPerTimeout,
 		MeasureElectionTimeout: config.MaxElectionTimeout == 0,
 		LargeStacks:            true,
+		SkipsToElection:        true,
 	}
 	if config.BeforeStep != nil {
 		settings.BeforeStep = func(p *goroutines.Process) { config.BeforeStep(p.Start.Node) }
 	}
 	boot := func(p *goroutines.Process) *Server {
-		s := &Server{Process: p, config: config, started: make(chan struct{}), services: map[string][]any{}}
+		s := &Server{Process: p, config: config, started: make(chan struct{})}
+		s.unreachedSince = make([]time.Time, p.Start.Voters+1)
+		s.startChoices()
 		s.openStorage()
 		s.startService()
 		start(s)
@@ -112,9 +126,13 @@ type elector struct{ *Server }
 
 func (e elector) ForceTimeout() { e.raft.ForceTimeout() }
 
+// Raft returns the value that was attached.
+func (s *Server) Raft() any { return s.raft.Value }
+
 // Attach completes the start of a node.
 func (s *Server) Attach(raft Raft) {
-	s.raft, s.startedAt = raft, time.Now()
+	s.raft = raft
+	s.delayGoroutines(raft.Value)
 	close(s.started)
 }
 
@@ -125,5 +143,6 @@ func (s *Server) State() ww.State {
 	v := s.inspect()
 	s.showUnsavedLog(v)
 	s.applyUndelivered(v)
+	s.settled = v.summary
 	return ww.State{Role: v.role, Term: v.term, CommitIndex: s.commitIndex, LastApplied: s.applied}
 }
