@@ -58,7 +58,7 @@ class Adapter(ABC):
     async def call(self, peer: int, method: str, /, *arguments: object, **named: object) -> Any:
         """Calls a method of a peer's adapter, such as "raft.request_vote", over the simulated network.
 
-        Raises ConnectionError if the method raises, or after half of the max election timeout.
+        Raises ConnectionError if the method raises, or within half of the max election timeout if no reply comes.
         """
         return await self.__node.calls.call(peer, method, arguments, named)
 

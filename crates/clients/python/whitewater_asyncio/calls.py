@@ -30,17 +30,22 @@ class Calls:
     async def call(self, peer: int, method: str, arguments: tuple[object, ...], named: dict[str, object]) -> Any:
         loop = self._node.loop
         reply = loop.create_future()
-        self.send(peer, method, arguments, named, reply)
-        timer = loop.call_later(self._node.max_election_timeout / 2, _resolve, reply, None)
-        data = await reply
-        timer.cancel()
+        request = self.send(peer, method, arguments, named, reply)
+        timers = [loop.call_outside(self._node.max_election_timeout / 2, _resolve, reply, None)]
+        if (delay := loop.network.time_to_failure(peer)) is not None:
+            timers.append(loop.call_outside(delay, _fail_unless_arrived, request, reply))
+        try:
+            data = await reply
+        finally:
+            for timer in timers:
+                timer.cancel()
         if data is None:
             raise ConnectionError(f"node {peer} did not reply to {method}")
         return data()
 
     def send(
         self, peer: int, method: str, arguments: tuple[object, ...], named: dict[str, object], reply: Any = None
-    ) -> None:
+    ) -> Packet:
         node = self._node
         if peer != node.id and peer not in node.peers:
             node.loop.refuse(f"there is no node {peer!r}; pass a key of self.peers")
@@ -52,11 +57,14 @@ class Calls:
         data = self._copy((arguments, named))
 
         def arrive(network: Network, request: Packet) -> None:
+            node.loop.network.unreached_since.pop(peer, None)
             if not request.has_arrived and network.node.accepts_calls():
                 network.node.accept(request)
                 network.node.loop.create_task(network.node.calls._serve(request, method, data, reply))
 
-        node.transmit(Packet(node.id, peer, extract(dict(values), method.rpartition(".")[2]), arrive))
+        request = Packet(node.id, peer, extract(dict(values), method.rpartition(".")[2]), arrive)
+        node.transmit(request)
+        return request
 
     async def _serve(self, request: Packet, method: str, data: Copy, reply: asyncio.Future[Any] | None) -> None:
         arguments, named = data()
@@ -85,6 +93,11 @@ def _return(reply: Any, data: Copy, network: Network, _packet: Packet) -> None:
         network.late_replies += 1
     elif reply.get_loop() is network.node.loop:  # Otherwise the caller has crashed.
         _resolve(reply, data)
+
+
+def _fail_unless_arrived(request: Packet, reply: asyncio.Future[Any]) -> None:
+    if not request.has_arrived:
+        _resolve(reply, None)
 
 
 def _resolve(reply: asyncio.Future[Any], data: Copy | None) -> None:

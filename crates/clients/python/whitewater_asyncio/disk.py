@@ -9,13 +9,14 @@ from __future__ import annotations
 import os
 import pickle
 import shutil
+import time
 from collections.abc import Iterator, MutableMapping
 from pathlib import Path
 from typing import Any, Optional
 
 _PAGE = 4096
 Changes = dict[tuple[str, str], Optional[list[bytes]]]
-"""The pages of each "value", "file" or "folder" that has changed, by kind and name. None is a deletion."""
+"""The pages of each "value", "file", "folder" or file's "time" that has changed, by kind and name. None is a deletion."""
 
 
 class Storage(MutableMapping[str, Any]):
@@ -52,6 +53,8 @@ class Disk:
         self.storage = Storage(self)
         self.uses_files = False
         self._paths: dict[tuple[str, str], int] = {}
+        self._times: dict[str, int] = {}
+        """The simulated time of each file's last write. Any other modification time shows a new write."""
         self._pages: dict[bytes, bytes] = {}
         self._restore()
 
@@ -87,10 +90,19 @@ class Disk:
                     self.changes[key] = []
                 self._scan(entry.path, paths)
             # SQLite rebuilds its shared memory from the other files.
-            elif (is_new or entry.stat().st_mtime) and not entry.name.endswith("-shm"):
-                with open(entry.path, "rb", buffering=0) as file:
-                    self.changes[key] = self.split(file.read())
-                os.utime(entry.path, (0, 0))  # The next write then shows, however coarse the real clock is.
+            elif not entry.name.endswith("-shm"):
+                is_written = entry.stat().st_mtime_ns != self._times.get(entry.path)
+                if is_new or is_written:
+                    with open(entry.path, "rb", buffering=0) as file:
+                        self.changes[key] = self.split(file.read())
+                if is_written:
+                    now = time.time_ns() // 1000 * 1000  # Some file systems store no nanoseconds.
+                    self.changes["time", entry.path] = [b"%d" % now]
+                    self._set_time(entry.path, now)
+
+    def _set_time(self, path: str, nanoseconds: int) -> None:
+        self._times[path] = nanoseconds
+        os.utime(path, ns=(nanoseconds, nanoseconds))
 
     def _restore(self) -> None:
         os.makedirs(self.folder, exist_ok=True)
@@ -101,7 +113,7 @@ class Disk:
                 path.unlink()
         latest = {key: pages for version in self.versions for key, pages in version.items()}
         for (kind, name), pages in latest.items():
-            if pages is None:
+            if pages is None or kind == "time":
                 continue
             if kind == "value":
                 self.values[name] = b"".join(pages)
@@ -110,3 +122,4 @@ class Disk:
             os.makedirs(name if kind == "folder" else os.path.dirname(name), exist_ok=True)
             if kind == "file":
                 Path(name).write_bytes(b"".join(pages))
+                self._set_time(name, int(b"".join(latest["time", name] or [])))

@@ -4,16 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import inspect
 import socket
+import sys
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
 from .decoding import decode
 from .loop import Scheduler
 from .messages import Packet
-from .network import Address, Network
+from .network import Address, Network, normal
 from .streams import Server, Stream, socket_info
+from .threads import Threads
 
 _MAX_DATAGRAM = 65507
 USE_ENDPOINTS = "use asyncio's streams or datagram endpoints, or replace the transport with Adapter.call()"
@@ -31,23 +34,49 @@ class Datagrams(asyncio.DatagramTransport):
         self._is_closed = False
 
     def sendto(self, data: Any, addr: Any = None) -> None:
-        if len(data) > _MAX_DATAGRAM:
+        if not isinstance(data, (bytes, bytearray, memoryview)):
+            raise TypeError(f"data argument must be a bytes-like object, not {type(data).__name__!r}")
+        if self._remote and addr is not None and (type(addr) is not tuple or normal(addr) != normal(self._remote)):
+            raise ValueError(f"Invalid address: must be None or {self._remote}")
+        address, node = addr or self._remote, self._network.node
+        if self._is_closed or (not data and sys.version_info < (3, 13)):
+            return
+        if not (isinstance(address, tuple) and len(address) >= 2 and isinstance(address[1], int)):
+            # To asyncio, an error of the socket other than an OSError is fatal.
+            error = TypeError(f"sendto(): {address!r} is not a tuple of a host and a port number")
+            node.loop.log_error(error)
+            self._close(error)
+        elif len(data) > _MAX_DATAGRAM:
             self._protocol.error_received(OSError(errno.EMSGSIZE, "Message too long"))
-        elif not self._is_closed:
-            node, data = self._network.node, bytes(data)
-            to, port = self._network.route(addr or self._remote)
-            node.transmit(Packet(node.id, to, decode(data), partial(self._arrive, port, data)))
+        else:
+            to, port = self._network.route(address)
+            packet = Packet(node.id, to, decode(data := bytes(data)), partial(self._arrive, port, data))
+            packet.is_datagram = True
+            node.transmit(packet)
 
     def _arrive(self, port: int, data: bytes, network: Network, packet: Packet) -> None:
         if receiver := network.endpoints.get(("udp", port)):
-            network.node.accept(packet)
-            receiver._protocol.datagram_received(data, self._address)
+            # A connected socket hears only its peer.
+            if not receiver._remote or network.route(receiver._remote) == (packet.sender, self._address[1]):
+                network.node.accept(packet)
+                receiver._protocol.datagram_received(data, self._address)
+        elif self._remote:
+            refusal = Packet(packet.to, packet.sender, None, self._on_refusal)
+            refusal.metadata = '"kind":"PortUnreachable"'
+            network.node.transmit(refusal)
+
+    def _on_refusal(self, network: Network, _packet: Packet) -> None:
+        if network is self._network and not self._is_closed:
+            self._protocol.error_received(ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused"))
 
     def close(self) -> None:
+        self._close(None)
+
+    def _close(self, error: Exception | None) -> None:
         if not self._is_closed:
             self._is_closed = True
             del self._network.endpoints["udp", self._address[1]]
-            self._network.node.loop.call_soon(self._protocol.connection_lost, None)
+            self._network.node.loop.call_soon(self._protocol.connection_lost, error)
 
     abort = close
 
@@ -59,11 +88,18 @@ class Endpoints(Scheduler):
     """Options for sockets and TLS are ignored: they do not change what a peer reads."""
 
     network: Network
+    threads: Threads
+
+    def run_in_executor(self, executor: object, func: Any, *arguments: Any) -> asyncio.Future[Any]:
+        return self.threads.submit(executor, func, arguments)
+
+    def set_default_executor(self, executor: object) -> None:
+        self.threads.default_executor = executor
 
     async def create_datagram_endpoint(
         self, protocol_factory: Callable[[], Any], local_addr: Any = None, remote_addr: Any = None, **options: Any
     ) -> tuple[Datagrams, Any]:
-        self._refuse_socket(options)
+        self._check_options("create_datagram_endpoint", options)
         protocol = protocol_factory()
         transport = Datagrams(self.network, protocol, local_addr and local_addr[1], remote_addr)
         protocol.connection_made(transport)
@@ -72,24 +108,31 @@ class Endpoints(Scheduler):
     async def create_server(
         self, protocol_factory: Callable[[], Any], host: Any = None, port: Any = None, **options: Any
     ) -> Server:
-        self._refuse_socket(options)
-        return Server(self.network, protocol_factory, port)
+        self._check_options("create_server", options)
+        return Server(self.network, protocol_factory, port, is_serving=options.get("start_serving", True))
 
     async def create_connection(
         self, protocol_factory: Callable[[], Any], host: Any = None, port: Any = None, **options: Any
     ) -> tuple[Stream, Any]:
         if isinstance(options.get("sock"), tuple):
             host, port = options.pop("sock")  # From `choose_address`.
-        self._refuse_socket(options)
+        self._check_options("create_connection", options)
         peer, port = self.network.route((host, port))
         return await Stream(self.network, peer, self.network.allocate(), (host, port)).connect(protocol_factory)
 
     async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> list[Any]:
         return [(socket.AF_INET, options.get("type") or socket.SOCK_STREAM, 0, "", (host, port))]
 
-    def _refuse_socket(self, options: dict[str, Any]) -> None:
+    def _check_options(self, method: str, options: dict[str, Any]) -> None:
+        if options:
+            _real_signature(method).bind_partial(**options)
         if options.get("sock"):
             self.refuse("a real socket is not simulated; pass a host and a port instead of `sock`")
+
+
+@cache
+def _real_signature(method: str) -> inspect.Signature:
+    return inspect.signature(getattr(asyncio.BaseEventLoop, method))
 
 
 async def choose_address(addr_infos: Any, **options: Any) -> Address:
@@ -98,8 +141,9 @@ async def choose_address(addr_infos: Any, **options: Any) -> Address:
 
 
 def _refusal(name: str) -> Callable[..., None]:
-    remedy = "the kit runs the loop, so only create and await things in start()"
-    message = f"loop.{name}() is not simulated; {remedy if name in ('run_forever', 'stop', 'close') else USE_ENDPOINTS}"
+    is_about_the_loop = name.startswith(("run_", "stop", "close", "shutdown_")) or name.endswith("_factory")
+    remedy = "the kit runs the loop, so only create and await things in start()" if is_about_the_loop else USE_ENDPOINTS
+    message = f"loop.{name}() is not simulated; {remedy}"
     return lambda loop, *_, **__: loop.refuse(message)
 
 

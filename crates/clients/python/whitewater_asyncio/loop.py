@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+from asyncio import Handle, TimerHandle
 from collections import deque
 from collections.abc import Callable
-from contextvars import Context, copy_context
-from heapq import heappop, heappush
+from contextvars import Context
+from heapq import heapify, heappop, heappush
 from math import inf
 from typing import Any, NoReturn
 
@@ -24,25 +25,10 @@ class NotSimulatedError(RuntimeError):
     """The Raft has used something that would escape the simulation."""
 
 
-class Handle:
-    """A scheduled callback, like `asyncio.TimerHandle`."""
+class _OutsideTimer(TimerHandle):
+    """The time of something that happens outside the process: in the kernel, the network or another thread."""
 
-    __slots__ = ("arguments", "callback", "context", "deadline")
-
-    def __init__(self, deadline: float, callback: Callable[..., object], arguments: Any, context: Context | None):
-        self.deadline = deadline
-        self.callback: Callable[..., object] | None = callback
-        self.arguments = arguments
-        self.context = copy_context() if context is None else context
-
-    def cancel(self) -> None:
-        self.callback = None
-
-    def cancelled(self) -> bool:
-        return self.callback is None
-
-    def when(self) -> float:
-        return self.deadline
+    __slots__ = ()
 
 
 def _serial_hash(future: Any) -> int:
@@ -70,10 +56,12 @@ class Scheduler:
         self.failure: Exception | None = None
         """Ends the run after this step, even if the Raft has caught it."""
         self.last_error = ""
+        self._last_handled: object = None
         self._ready: deque[Handle] = deque()
-        self._timers: list[tuple[float, int, Handle]] = []
+        self._timers: list[tuple[float, int, TimerHandle]] = []
         self._finished: list[asyncio.Task[Any]] = []
         self._budget = _MAX_CALLBACKS
+        self._exception_handler: Callable[[Any, dict[str, Any]], object] | None = None
 
     # ---- For the kit ----
 
@@ -82,11 +70,8 @@ class Scheduler:
         while ready and budget:
             budget -= 1
             handle = ready.popleft()
-            if handle.callback is not None:
-                try:
-                    handle.context.run(handle.callback, *handle.arguments)
-                except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001
-                    self.log_error(error)
+            if not handle._cancelled:
+                handle._run()
         self._budget = _MAX_POLLING_CALLBACKS if ready else _MAX_CALLBACKS
         while self._finished:
             task = self._finished.pop()
@@ -100,9 +85,32 @@ class Scheduler:
             self._ready.append(heappop(self._timers)[2])
         self.run_ready()
 
+    def skip_time(self, seconds: float, is_done: Callable[[], bool]) -> None:
+        """Runs the Raft's timers ahead of the rest of the world, for at most this long."""
+        began = self.now
+        outside = [timer for timer in self._timers if type(timer[2]) is _OutsideTimer]
+        self._timers = [timer for timer in self._timers if type(timer[2]) is not _OutsideTimer]
+        heapify(self._timers)
+        while (deadline := self.next_timer()) <= began + seconds and not (self.failure or is_done()):
+            self.run_timers(deadline)
+        for deadline, serial, handle in outside:
+            heappush(self._timers, (deadline + self.now - began, serial, handle))
+
+    def call_outside(self, delay: float, callback: Any, *arguments: Any) -> TimerHandle:
+        """Like `call_later`, but `skip_time` does not bring it closer."""
+        return self._schedule(_OutsideTimer, delay, callback, arguments, None)
+
+    def _schedule(
+        self: Any, kind: type[TimerHandle], delay: float, callback: Any, arguments: Any, context: Context | None
+    ) -> TimerHandle:
+        deadline = self.now + delay if delay > 0 else self.now
+        handle = kind(deadline, callback, arguments, self, context)
+        heappush(self._timers, (deadline + _LATENESS, next(self.serials), handle))
+        return handle
+
     def next_timer(self) -> float:
         timers = self._timers
-        while timers and timers[0][2].callback is None:
+        while timers and timers[0][2]._cancelled:
             heappop(timers)
         return timers[0][0] if timers else inf
 
@@ -131,17 +139,15 @@ class Scheduler:
     def time(self) -> float:
         return self.now
 
-    def call_soon(self, callback: Any, *arguments: Any, context: Context | None = None) -> Any:
-        handle = Handle(self.now, callback, arguments, context)
+    def call_soon(self: Any, callback: Any, *arguments: Any, context: Context | None = None) -> Any:
+        handle = Handle(callback, arguments, self, context)
         self._ready.append(handle)
         return handle
 
     call_soon_threadsafe = call_soon
 
     def call_later(self, delay: float, callback: Any, *arguments: Any, context: Context | None = None) -> Any:
-        handle = Handle(self.now + delay if delay > 0 else self.now, callback, arguments, context)
-        heappush(self._timers, (handle.deadline + _LATENESS, next(self.serials), handle))
-        return handle
+        return self._schedule(TimerHandle, delay, callback, arguments, context)
 
     def call_at(self, when: float, callback: Any, *arguments: Any, context: Context | None = None) -> Any:
         return self.call_later(when - self.now, callback, *arguments, context=context)
@@ -155,14 +161,6 @@ class Scheduler:
         task.add_done_callback(lambda task: self._finished.append(self.tasks.pop(hash(task))))
         return task
 
-    def run_in_executor(self, executor: object, func: Any, *arguments: Any) -> asyncio.Future[Any]:
-        """Runs the function on the loop, which suits file I/O. Real sockets are refused there too."""
-
-        async def run() -> Any:
-            return func(*arguments)
-
-        return self.create_task(run())
-
     def run_until_complete(self: Any, future: Any) -> Any:
         if asyncio.current_task() is None:
             task = asyncio.ensure_future(future, loop=self)
@@ -172,8 +170,24 @@ class Scheduler:
         self.refuse("run_until_complete() cannot wait here; await the coroutine in `async def start`")
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        if "exception" in context and "future" not in context:
+        self.default_exception_handler(context)
+        if self._exception_handler:
+            try:
+                self._exception_handler(self, context)
+            except Exception as error:  # noqa: BLE001
+                self.log_error(error)
+
+    def default_exception_handler(self, context: dict[str, Any]) -> None:
+        # `run_ready` has logged the exception of a task. A user's handler may pass an exception on to this one.
+        if "exception" in context and "future" not in context and context["exception"] is not self._last_handled:
+            self._last_handled = context["exception"]
             self.log_error(context["exception"])
+
+    def set_exception_handler(self, handler: Any) -> None:
+        self._exception_handler = handler
+
+    def get_exception_handler(self) -> Any:
+        return self._exception_handler
 
     def is_running(self) -> bool:
         return True
@@ -185,6 +199,6 @@ class Scheduler:
         return False
 
     def _ignore(self, *arguments: Any, **named: Any) -> Any:
-        """These settings have no meaning here: no signal arrives, and errors go to the step's log."""
+        """These have no meaning here: no signal arrives, and `next_timer` drops the cancelled timers."""
 
-    add_signal_handler = remove_signal_handler = set_debug = set_default_executor = set_exception_handler = _ignore
+    add_signal_handler = remove_signal_handler = set_debug = _timer_handle_cancelled = _ignore

@@ -17,6 +17,10 @@ from .state import View
 class Packet:
     """One message on the simulated network. `arrive` is called with the receiver's `Network`, and the packet."""
 
+    is_datagram = False
+    sender_term = 0
+    """The term at the end of the step that sent it, whatever the message says."""
+
     def __init__(self, sender: int, to: int, fields: Fields | None, arrive: Callable[..., None]) -> None:
         self.sender = sender
         self.to = to

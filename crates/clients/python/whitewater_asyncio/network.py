@@ -25,7 +25,7 @@ _PROBE_INTERVAL = 8
 class Network:
     def __init__(self, node: AsyncioNode, addresses: dict[int, Address]) -> None:
         self.node = node
-        self.host = _normal(addresses[node.id])[0]
+        self.host = normal(addresses[node.id])[0]
         self.endpoints: dict[tuple[str, int], Any] = {}
         """The servers and datagram transports, by protocol and port."""
         self.streams: dict[Stream, None] = {}
@@ -33,9 +33,13 @@ class Network:
         """Deliveries that have waited for an earlier packet. Each gets a step, so that the checks see each state."""
         self.late_replies = 0
         """How many have arrived after the Raft gave up, since its last commit."""
-        self._nodes = {_normal(address): number for number, address in addresses.items()}
+        self._nodes = {normal(address): number for number, address in addresses.items()}
         self._in_flight: dict[int, list[tuple[float, Packet]]] = {}
         self._silence: dict[int, int] = {}
+        self.unreached_since: dict[int, float] = {}
+        """For each peer, the time of the first request since one last reached it."""
+        self.restarting: set[int] = set()
+        """The peers that refuse the next connection, because they do not listen yet."""
         self._timeout = node.max_election_timeout / 4
         self._has_timer = False
 
@@ -43,7 +47,7 @@ class Network:
         """Returns the node and the port."""
         if type(address) is tuple and address in self._nodes:
             return self._nodes[address], address[1]
-        host, port = _normal(address)
+        host, port = normal(address)
         on_host = [number for known, number in self._nodes.items() if known[0] == host]
         number = self._nodes.get((host, port)) or self.node.run.ports.get((host, port))
         if number is None and len(on_host) != 1:
@@ -62,6 +66,16 @@ class Network:
             raise OSError(errno.EADDRINUSE, f"port {port} is already in use")
         return address
 
+    def time_to_failure(self, peer: int) -> float | None:
+        """Draws when a new request fails if it has not arrived by then, as from a closed port or a firewall."""
+        node, timeout = self.node, self.node.max_election_timeout
+        is_cut_off = node.loop.now - self.unreached_since.setdefault(peer, node.loop.now) > timeout / 5
+        if not node.choices.happens("early_failures", 1 / 2):
+            return None
+        # A link that works gets enough time, or a slow one would lose requests even in the recovery check.
+        low, high = (0, 1 / 8) if is_cut_off else (1 / 5, 1 / 2)
+        return timeout * (low + (high - low) * node.choices.draw("early_failures"))
+
     def send_reliably(self, packet: Packet) -> None:
         """Sends it until it arrives. TCP's own acknowledgements would double the steps, so they are instant."""
         self.node.transmit(packet)
@@ -71,7 +85,7 @@ class Network:
     def _set_timer(self) -> None:
         if not self._has_timer:
             self._has_timer = True
-            self.node.loop.call_later(self._timeout, self._retransmit)
+            self.node.loop.call_outside(self._timeout, self._retransmit)
 
     def _retransmit(self) -> None:
         self._has_timer = False
@@ -92,5 +106,5 @@ class Network:
                 self._set_timer()
 
 
-def _normal(address: Any) -> Address:
+def normal(address: Any) -> Address:
     return "127.0.0.1" if address[0] in _LOCAL_HOSTS else address[0], int(address[1])

@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import AsyncGenerator, Callable, Iterable
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -53,6 +53,7 @@ class Sandbox:
         self._random = random.Random(0)
         self._folder = ""
         self._steps = self._module_count = 0
+        self._generators: dict[int, AsyncioNode | None] = {}
         self._handlers: dict[logging.Logger, list[logging.Handler]] = {}
 
     def enter(self, node: AsyncioNode) -> None:
@@ -108,6 +109,7 @@ class Sandbox:
             asyncio._set_running_loop(Loop(0))  # type: ignore[arg-type]
             gc.collect()
         self._steps = 0
+        self._generators.clear()
         vars(tempfile)["_name_sequence"] = None
         # A Raft that adds a handler at each start would otherwise log each line thousands of times.
         for logger in _loggers():
@@ -129,6 +131,7 @@ class Sandbox:
         self._install_randomness()
         self._install_guards()
         _order_awaitables()
+        sys.set_asyncgen_hooks(self._adopt_generator, self._close_generator)
         with contextlib.suppress(ImportError):
             _shorten_sqlite_logs()
         _patch_aiohttp()
@@ -140,6 +143,14 @@ class Sandbox:
         # Finalizers must run at the same steps in every process.
         gc.disable()
         gc.freeze()
+
+    def _adopt_generator(self, generator: AsyncGenerator[Any, Any]) -> None:
+        self._generators[id(generator)] = self.node
+
+    def _close_generator(self, generator: AsyncGenerator[Any, Any]) -> None:
+        """As on a real loop, a task runs the `finally` blocks of an abandoned generator."""
+        if node := self._generators.pop(id(generator), None):
+            node.loop.call_soon(lambda: node.loop.create_task(generator.aclose()))
 
     def _install_randomness(self) -> None:
         sources: dict[str, Callable[..., Any]] = {
@@ -222,11 +233,15 @@ def _order_awaitables() -> None:
 
     def in_order(real: Any) -> Callable[..., Any]:
         def call(fs: Iterable[Any], **options: Any) -> Any:
+            # The real function refuses these.
+            if asyncio.isfuture(fs) or asyncio.iscoroutine(fs):
+                return real(fs, **options)
             return real([asyncio.ensure_future(awaitable) for awaitable in fs], **options)
 
         return call
 
-    for name in ("as_completed", "wait"):
+    # Since Python 3.11, `wait` refuses coroutines.
+    for name in ("as_completed", "wait") if sys.version_info < (3, 11) else ("as_completed",):
         real = getattr(asyncio, name)
         for module in list(sys.modules.values()):
             if getattr(module, "__dict__", {}).get(name) is real:

@@ -7,6 +7,8 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
+from .state import AdapterError
+
 if TYPE_CHECKING:
     from .node import AsyncioNode
 
@@ -66,7 +68,7 @@ class Service:
 
     def _apply_reported(self, commands: list[str]) -> None:
         if self._view.last_applied is not None:
-            raise ValueError("the adapter calls applied(), and inspect() sets last_applied; remove one of them")
+            raise AdapterError("the adapter calls applied(), and inspect() sets last_applied; remove one of them")
         for command in commands:
             self.catch_up(until=command)
             self._apply(command)  # If it is not the next entry, the checks report that.

@@ -18,6 +18,10 @@ _WORD = re.compile(r"-?\w+")
 _MAX_DEPTH = 6
 
 
+class AdapterError(ValueError):
+    """A mistake in the adapter. Whitewater knows this name, and saves no regression of the Raft for it."""
+
+
 @dataclass
 class State:
     """What `Adapter.inspect` returns. All indexes are the Raft's own."""
@@ -162,7 +166,7 @@ class View:
 
     def _compacted_entry(self, index: int) -> Entry:
         if index not in self.history.committed and index > len(self.log):
-            raise ValueError(
+            raise AdapterError(
                 f"inspect(): the snapshot covers entry {index}, which no log has shown; check snapshot_index, "
                 "or declare min_nodes=2 if a lone node appends and compacts an entry at once"
             )
@@ -172,7 +176,7 @@ class View:
         is_pair = type(raw) in (list, tuple) and len(raw) == 2 and type(raw[0]) is int
         commands = self.history.commands_in(raw[1] if is_pair else raw)
         if len(commands) > 1:
-            raise ValueError(f"inspect(): the entry {raw!r:.80} has several commands; turn batching off")
+            raise AdapterError(f"inspect(): the entry {raw!r:.80} has several commands; turn batching off")
         return Entry(raw[0] if is_pair else _term_of(raw), commands[0] if commands else None)
 
 
@@ -193,7 +197,7 @@ def _term_of(entry: Any) -> int:
     if isinstance(term, int):
         return term
     if entry:
-        raise TypeError(f"inspect(): cannot find the term of the entry {entry!r:.80}; pass (term, command) pairs")
+        raise AdapterError(f"inspect(): cannot find the term of the entry {entry!r:.80}; pass (term, command) pairs")
     return 0
 
 
@@ -203,4 +207,4 @@ def _role(name: str) -> Role:
     for pattern, role in roles.items():
         if re.search(pattern, name.lower()):
             return role
-    raise ValueError(f'inspect(): cannot tell the role from `{name}`; pass "follower", "candidate" or "leader"')
+    raise AdapterError(f'inspect(): cannot tell the role from `{name}`; pass "follower", "candidate" or "leader"')

@@ -20,13 +20,14 @@ class Verdicts(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             result = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
         self.assertEqual(result.returncode, code, result.stdout + result.stderr)
-        return " ".join(result.stdout.split())
+        return " ".join((result.stdout + result.stderr).split())
 
     def test_example_passes(self):
         self.assertNotIn("acknowledged entries", self.whitewater(SMALL if BRIEF else "test", 0, "Check"))
 
     def test_correct_variants_pass_with_equal_digests(self):
-        for name in ("Check", "Streams", "Connections", "Calls", "Files", "Sqlite", "FromZero", "Globals"):
+        names = "Check Streams Connections Calls Files Sqlite FromZero Globals PersistsOnThread"
+        for name in names.split():
             with self.subTest(name):
                 self.whitewater(f"run suite/small --seeds 1..{2 if BRIEF else 20} --twice", 0, name)
 
@@ -36,7 +37,7 @@ class Verdicts(unittest.TestCase):
         self.assertRegex(output, "not tested:.*no persistence")
         self.assertRegex(output, "not tested:.*a missing fsync")
         self.assertRegex(output, "not tested:.*a commitIndex that falls")
-        self.assertNotIn("in `hello`", output)
+        self.assertNotRegex(output, "in `hello`|as `progress`|other values of")
         self.assertIn("own replies", output)
         self.assertNotIn("own replies", self.whitewater(SMALL, 0, "Acknowledges"))
 
@@ -57,6 +58,21 @@ class Verdicts(unittest.TestCase):
         }.items():
             with self.subTest(name):
                 self.assertRegex(self.whitewater(SEARCH, 1, name), expected)
+
+    def test_explanation_names_the_choice_that_a_bug_needs(self):
+        for name, code, choice in [
+            ("VotesAcrossThread", 1, "late_threads|batched_arrivals"),
+            ("StopsAtEof", 3, "eof_at_exit"),
+            ("TrustsRead", 3, "split_writes"),
+            ("Unframed", 1, "batched_arrivals"),
+        ]:
+            with self.subTest(name):
+                output = self.whitewater("fuzz suite/small --seeds 1..60 --fail-fast", code, name)
+                self.assertRegex(output, f"the kit's choice ({choice})")
+
+    def test_mistake_in_inspect_is_not_saved_as_a_regression(self):
+        output = self.whitewater(f"{SMALL} --fail-fast --no-shrink", 1, "InspectsWrongly")
+        self.assertRegex(output, "inspect.. raised AttributeError.*Saved no regression")
 
     def test_escape_fails_even_if_the_error_is_caught(self):
         with tempfile.TemporaryDirectory() as folder:

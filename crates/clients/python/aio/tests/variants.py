@@ -212,6 +212,61 @@ class VotesForStaleLog(Variant):
         Raft.on_request_vote(self.raft, sender, term, 0, term)
 
 
+class PersistsOnThread(Variant):
+    """Waits for a write on a thread before each message."""
+
+    lock = None
+
+    def raft_datagram_received(self, data, _):
+        self.lock = self.lock or asyncio.Lock()
+        asyncio.create_task(self.handle(json.loads(data)))
+
+    async def handle(self, message):
+        async with self.lock:
+            await asyncio.to_thread(self.storage.update, {"last message": message["type"]})
+            self.raft.receive(message)
+
+
+class VotesAcrossThread(Variant):
+    def raft_on_request_vote(self, **request):
+        asyncio.create_task(self.vote(self.raft.voted_for, request))
+
+    async def vote(self, old_vote, request):
+        await asyncio.to_thread(int)
+        if request["term"] == self.raft.term:
+            self.raft.voted_for = old_vote
+        Raft.on_request_vote(self.raft, **request)
+
+
+class StopsAtEof(Streams):
+    async def connect(self, peer):
+        while True:
+            with contextlib.suppress(ConnectionError):
+                reader, writer = await asyncio.open_connection(*self.peers[peer])
+                self.writers[peer] = writer, iter(range(10**9))
+                await reader.readexactly(1)
+
+
+class TrustsRead(Streams):
+    async def read(self, reader, writer):
+        while header := await reader.read(4):
+            self.raft.receive(pickle.loads(await reader.read(int.from_bytes(header, "big")))["body"])
+
+
+class Unframed(Streams):
+    async def read(self, reader, writer):
+        while data := await reader.read(1 << 20):
+            data += await reader.readexactly(max(0, 4 - len(data)))
+            assert len(data) <= 4 + int.from_bytes(data[:4], "big"), "two messages in one read"
+            data += await reader.readexactly(max(0, 4 + int.from_bytes(data[:4], "big") - len(data)))
+            self.raft.receive(pickle.loads(data[4:])["body"])
+
+
+class InspectsWrongly(Check):
+    def inspect(self):
+        return self.raft.state
+
+
 class Acknowledges(Check):
     def applied(self, command):
         super().applied(command)
