@@ -21,7 +21,7 @@ pub const KIT_CHOICES: [KitChoice; 9] = [
     drawn("early_failures", "a call or a connection to an unreachable node fails soon"),
     drawn("eof_at_exit", "a connection to a crashed node ends with EOF, not with a reset"),
     drawn("late_goroutines", "other events overtake a goroutine that starts, or is about to lock"),
-    drawn("late_threads", "other events overtake the result of to_thread or an executor"),
+    drawn("late_threads", "other events overtake a call of to_thread or an executor"),
     drawn("slow_service", "the service pauses before it reads the next applied entry"),
     drawn("split_writes", "a write to a stream arrives in two reads"),
     KitChoice { name: "forced_timeouts", effect: None },

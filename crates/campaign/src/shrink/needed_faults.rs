@@ -7,6 +7,7 @@ use crate::shrink::pool::new_runner;
 use crate::shrink::simplify::default_setting_restorers;
 use crate::shrink::{Candidate, FailingCase, Shrinker};
 use whitewater_check::exemptions::Exemptions;
+use whitewater_check::property::Property;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::run::Settings;
@@ -19,8 +20,9 @@ const MAX_EVENTS_PER_RERUN: u64 = 300_000;
 const BASE_FAULT_CHECK_WORK: u64 = 40_000;
 const FAULT_CHECK_WORK_DIVISOR: u64 = 8;
 
-/// Turning off a kit's choice shifts the schedule, so a failure counts as needing it only if this many seeds pass without.
-const SEEDS_WITHOUT_CHOICE: u64 = 12;
+/// Turning off a kit's choice shifts the schedule, so several seeds are tried without it, within this many events.
+const MAX_SEEDS_WITHOUT_CHOICE: u64 = 12;
+const EVENTS_PER_CHOICE: u64 = 4_000;
 
 /// A failing plan whose faults were each checked for being needed to reproduce the failure.
 #[derive(Clone, Debug)]
@@ -128,7 +130,10 @@ impl Shrinker<'_> {
                 None => self.target_failure.has_partial_writes = true,
             }
         }
-        if best_fault_checked.candidate.plan.system.name == EXTERNAL_SYSTEM {
+        // A slow program often reaches the time limit, and these runs are few. But each run of a hang takes seconds.
+        let has_time =
+            self.target_failure.property != Property::Panicked || !self.runner_pool.is_out_of_work(u64::MAX);
+        if has_time && best_fault_checked.candidate.plan.system.name == EXTERNAL_SYSTEM {
             best_fault_checked = self.keep_needed_choices(best_fault_checked);
         }
         best_fault_checked.candidate.plan =
@@ -136,21 +141,20 @@ impl Shrinker<'_> {
         best_fault_checked
     }
 
-    /// Sets each choice of a kit to 0, or to 1 if the failure needs it.
+    /// Sets each choice of a kit to 0, or to 1 if the failure does not recur without it.
     fn keep_needed_choices(&mut self, mut best: FaultCheckedCandidate) -> FaultCheckedCandidate {
         let mut needed = Vec::new();
         for choice in KIT_CHOICES.iter().filter(|choice| choice.effect.is_some()) {
             let (previous, runner) = (&best.candidate, &mut self.runner_pool);
             let plan = with_options(&previous.plan, [choice.name], 0);
-            if runner.is_out_of_work(u64::MAX) {
-                return best;
-            }
             if previous.plan.system.options.get(choice.name) == Some(&0)
                 || runner.runner().refusal(&plan).is_some()
             {
                 continue;
             }
-            let without_choice = (0..SEEDS_WITHOUT_CHOICE).find_map(|offset| {
+            let seed_count = EVENTS_PER_CHOICE / previous.failure_point.event_count.max(1);
+            let seed_count = seed_count.clamp(1, MAX_SEEDS_WITHOUT_CHOICE);
+            let without_choice = (0..seed_count).find_map(|offset| {
                 let plan = Plan { seed: plan.seed.wrapping_add(offset), ..plan.clone() };
                 let max_events = previous.failure_point.event_count * 2 + 100;
                 let failure_point =

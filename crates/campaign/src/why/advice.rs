@@ -1,6 +1,7 @@
 //! Finds out, with further runs, whether a failure is due to something that the user can assume or declare.
 
 use crate::jobs::batch::Batch;
+use crate::kit_choices::{KIT_CHOICES, with_options};
 use crate::why::run_and_explain_plan;
 use std::cell::Cell;
 use std::ops::ControlFlow;
@@ -54,26 +55,47 @@ pub fn advise(failures: &[(&Batch<'_>, u64)], settings: &Settings) -> Advice {
     let Some((batch, plan)) = smallest else { return Advice { ordered_writes, ..Advice::default() } };
     let mut runner = batch.new_runner();
     let limitations = runner.limitations();
-    let mut passes_with = |nodes| {
-        let trial = Plan { timeline: Vec::new(), ..restart_trial(&plan.system, nodes) };
-        runner.run(trial, &Settings::default()).is_ok_and(|verdict| verdict.outcome() == Outcome::Held)
-    };
     let size = voters(&plan);
     let usual_size = Limitation::min_nodes(limitations).max(USUAL_NODES) | 1;
+    let mut passes_calmly = |nodes| passes_without_faults(runner.as_mut(), &plan.system, nodes, false);
     // Two voters may just be too few, so a larger even size must fail too.
     let even_size = size.max(usual_size + 1);
-    let has_bad_majority =
-        size.is_multiple_of(2) && !passes_with(size) && !passes_with(even_size) && passes_with(even_size - 1);
+    let has_bad_majority = size.is_multiple_of(2)
+        && !passes_calmly(size)
+        && !passes_calmly(even_size)
+        && passes_calmly(even_size - 1);
+    let suspects_inspection = limitations.contains(&Limitation::Kit) && !passes_calmly(usual_size);
+    let mut passes_with = |nodes| passes_without_faults(runner.as_mut(), &plan.system, nodes, true);
     let is_too_small = size < USUAL_NODES && !has_bad_majority && !passes_with(size);
     let min_size = (size + 1..=USUAL_NODES).find(|nodes| is_too_small && passes_with(*nodes));
     Advice {
         ordered_writes,
         bad_even_size: has_bad_majority.then_some(even_size),
-        suspects_inspection: limitations.contains(&Limitation::Kit) && !passes_with(usual_size),
+        suspects_inspection,
         too_few_nodes: min_size.map(|min| (size, min)),
         no_persistence: restarts_empty(runner.as_mut(), &plan.system),
         is_for_program: plan.system.name == EXTERNAL_SYSTEM,
     }
+}
+
+/// The recovery check finds a cluster that commits nothing, but it also crashes a node of a cluster that can spare one.
+fn passes_without_faults(
+    runner: &mut dyn Runner,
+    system: &SystemConfig,
+    nodes: u8,
+    checks_recovery: bool,
+) -> bool {
+    let mut trial = Plan { timeline: Vec::new(), settles: checks_recovery, ..restart_trial(system, nodes) };
+    // A kit's choices are faults too.
+    for choice in
+        KIT_CHOICES.iter().filter(|choice| choice.effect.is_some() && system.name == EXTERNAL_SYSTEM)
+    {
+        let calmer = with_options(&trial, [choice.name], 0);
+        if runner.refusal(&calmer).is_none() {
+            trial = calmer;
+        }
+    }
+    runner.run(trial, &Settings::default()).is_ok_and(|verdict| verdict.outcome() == Outcome::Held)
 }
 
 fn voters(plan: &Plan) -> u8 {

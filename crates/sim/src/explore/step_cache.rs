@@ -4,6 +4,7 @@ use crate::explore::cluster::{ReplayCluster, StepResult};
 use crate::explore::state::{ExplorerState, InFlightMessage};
 use crate::explore::{AFTER_LAST_EFFECT, Bounds, Choice, ExploreEvent, FingerprintMap, Granularity, model};
 use crate::replica::{System, Unsupported, lacks_persistence};
+use crate::view::Declarations;
 use crate::world::systems::{NodeSystems, cannot_force_timeout_error};
 use std::rc::Rc;
 use whitewater_check::finding::Finding;
@@ -41,6 +42,10 @@ impl<S: System> StepCache<S> {
     ) -> Result<Self, Unsupported> {
         let systems = NodeSystems::<S>::configure(&plan)?;
         (0..plan.nodes).try_for_each(|node| systems.for_node(NodeId(node)).explorable())?;
+        if systems.is_kit() {
+            let reason = "`explore` cannot run a Raft in a kit, which has its own timers and draws its own choices; use `fuzz`";
+            return Err(Unsupported(reason.to_owned()));
+        }
         if !systems.can_force_timeouts() {
             return Err(cannot_force_timeout_error(&plan, "`explore`"));
         }

@@ -87,6 +87,11 @@ fn campaigns_agree(case: &Case) -> Check {
         case.whitewater(&format!("fuzz a.json {} --no-shrink --format json {options}", case.seeds))
     };
     let whole = fuzz("--report-dir whole");
+    // A scenario that the system refuses has no report.
+    if case.campaign.exit == 2 {
+        require_equal!(whole.exit, 2, "`fuzz` differs on many seeds");
+        return Ok(());
+    }
     let summary =
         |output: &Output| (conclusion(output), output.json()["scenarios"][0]["expectations"].clone());
     require_equal!(summary(&whole), summary(&case.campaign), "`fuzz` differs on many seeds");
