@@ -17,6 +17,10 @@ func (s *Server) describeRequest(l *layout, args reflect.Value) ww.Message {
 		Kind: l.kind, Term: l.term.number(args, run.termShift), Entries: int(l.entries.number(args, 0)),
 		PrevLogIndex: l.index.number(args, run.indexShift), CommitIndex: l.commitIndex.number(args, run.indexShift),
 	}
+	// Whatever its flag is called, a PreVote asks for a term that the sender has not reached.
+	if l.kind == ww.RequestVote && message.Term > s.inspect().term {
+		return ww.Message{Kind: l.customKind}
+	}
 	if l.kind == ww.InstallSnapshot {
 		message.PrevLogIndex = l.index.number(args, run.snapshotShift)
 	}
