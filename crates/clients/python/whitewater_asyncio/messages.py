@@ -18,6 +18,7 @@ class Packet:
     """One message on the simulated network. `arrive` is called with the receiver's `Network`, and the packet."""
 
     is_datagram = False
+    losses = 0
     sender_term = 0
     """The term at the end of the step that sent it, whatever the message says."""
 
@@ -47,6 +48,8 @@ class Describer:
         self.leader: int | None = None
         self._vote_requests: dict[int, int] = {}
         """The term of each peer's latest RequestVote."""
+        self._unanswered: dict[int, set[int]] = {}
+        """The terms of each peer's RequestVotes that have no reply yet."""
         self._grants: dict[int, int] = {}
         """The term of the last vote that was described, for each peer."""
         self._last_topic: dict[int, str] = {}
@@ -57,6 +60,7 @@ class Describer:
             self._last_topic[packet.sender] = "append"
         elif packet.kind == "request_vote":
             self._vote_requests[packet.sender] = packet.term
+            self._unanswered.setdefault(packet.sender, set()).add(packet.term)
             self._view.last_candidate[packet.term] = packet.sender
             self._last_topic[packet.sender] = "vote"
 
@@ -112,8 +116,14 @@ class Describer:
         if not topic and (asked or (cause is None and "term" in fields)):
             topic = _topic(asked) or self._last_topic.get(peer, "")
         voted, acknowledged = view.last_vote_for.get(peer), ""
+        unanswered, own_term = self._unanswered.get(peer, set()), fields.get("term", view.term)
+        # A reply that has waited for the disk may be for a term that the node has left, even within this step.
+        if topic == "vote" and granted is not None and own_term < view.term and own_term in unanswered:
+            kind, term = "request_vote_reply", own_term
+            if granted:
+                self._grants[peer] = own_term
         # A grant that went undescribed would make its leader seem to lack a quorum, so the state decides.
-        if voted and voted != self._grants.get(peer) and peer in self._vote_requests and granted is not False:
+        elif voted and voted != self._grants.get(peer) and peer in self._vote_requests and granted is not False:
             kind, term, granted = "request_vote_reply", voted, True
             self._grants[peer] = voted
         elif granted is None:
@@ -131,6 +141,8 @@ class Describer:
                 acknowledged = f',"acknowledged":{cause.last_index}'
         else:
             return ""
+        if kind == "request_vote_reply":
+            self._unanswered[peer] = {other for other in unanswered if other > term}
         packet.is_promise = granted
         packet.metadata = f'"kind":"{kind}","term":{term},"granted":{"true" if granted else "false"}'
         return packet.metadata + acknowledged

@@ -20,6 +20,7 @@ _FIRST_FREE_PORT = 32768
 # A silent peer gets the newest packet again after these numbers of timeouts, and then at the interval.
 _FIRST_PROBES = (1, 2, 4)
 _PROBE_INTERVAL = 8
+_MAX_LOSSES_AS_KIND = 5
 
 
 class Network:
@@ -101,6 +102,10 @@ class Network:
             if silence and (silence in _FIRST_PROBES or silence % _PROBE_INTERVAL == 0):
                 self.node.transmit(queue[-1][1])
             for packet in lost:
+                packet.losses += 1
+                # A scenario may drop one kind of request for good. On a stream, that would block all later messages.
+                if packet.kind and packet.losses == _MAX_LOSSES_AS_KIND:
+                    packet.metadata = '"kind":"TcpRetransmission"'
                 self.send_reliably(packet)
             if queue:
                 self._set_timer()

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 from functools import lru_cache
-from typing import Any
+from typing import Any, NamedTuple
 
 from whitewater import Entry, Role
 
@@ -40,6 +40,14 @@ class State:
     """The index of the first real entry of a new log."""
     snapshot_index: int | None = None
     """If the Raft compacts its log: the index just before the entries in `log`."""
+
+
+class Persistent(NamedTuple):
+    """What a write is assumed to save."""
+
+    term: int
+    vote: int | None
+    log: list[Entry]
 
 
 @dataclass
@@ -150,7 +158,7 @@ class View:
         return _term_of(entry) <= 0 and not self.history.commands_in(entry)
 
     def _update_log(self, raw: list[Any], compacted: int) -> int | None:
-        same = _common_prefix(self._raw_log, raw) if self._raw_log and compacted == self.snapshot_index else 0
+        same = common_prefix(self._raw_log, raw) if self._raw_log and compacted == self.snapshot_index else 0
         if same:
             kept = compacted + same - self._placeholders
             tail = [self._entry(entry) for entry in raw[same:]]
@@ -162,7 +170,7 @@ class View:
         self._raw_log = raw[:]
         self.snapshot_index = compacted
         old, self.log[kept:] = self.log[kept:], tail
-        return None if old == tail else kept + _common_prefix(old, tail) + 1
+        return None if old == tail else kept + common_prefix(old, tail) + 1
 
     def _compacted_entry(self, index: int) -> Entry:
         if index not in self.history.committed and index > len(self.log):
@@ -184,7 +192,7 @@ def _entries_of(log: Iterable[Any]) -> list[Any]:
     return [log[index] for index in sorted(log)] if isinstance(log, Mapping) else list(log)
 
 
-def _common_prefix(old: list[Any], new: list[Any]) -> int:
+def common_prefix(old: list[Any], new: list[Any]) -> int:
     if new[: len(old)] == old:
         return len(old)
     return next((index for index, (a, b) in enumerate(zip(old, new)) if a != b), len(new))

@@ -1,4 +1,4 @@
-"""Executors. A function runs on a real thread while the loop waits, and the seed decides when its result arrives."""
+"""Executors. A function runs on a real thread while the loop waits, and the seed decides when."""
 
 from __future__ import annotations
 
@@ -10,7 +10,9 @@ from queue import SimpleQueue
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from .loop import Scheduler
     from .node import AsyncioNode
+    from .state import Persistent
 
 
 class Threads:
@@ -19,6 +21,9 @@ class Threads:
         self.default_executor: object = None
         self._last_calls: dict[object, asyncio.Future[Any]] = {}
         """For each executor with one worker, whose calls end in order."""
+        self._late_call: tuple[Persistent, Persistent | None] | None = None
+        """The states in which a late call of this step was made, and was run."""
+        self._outputs_before_late_call = 0
 
     def submit(self, executor: object, function: Callable[..., Any], arguments: Any) -> asyncio.Future[Any]:
         executor = executor or self.default_executor
@@ -30,24 +35,41 @@ class Threads:
         return call
 
     async def _run(self, function: Callable[[], Any], previous: asyncio.Future[Any] | None) -> Any:
-        # The function runs at once, because a write is assumed to save what is in memory at that moment.
         node, loop = self._node, self._node.loop
-        began = loop.now
-        result, error = _call_on_worker(function)
-        delay = loop.now - began + node.choices.delay("late_threads", 1 / 2, began)
-        loop.now = began  # A sleep in the function does not block the loop.
-        has_written = node.disk.has_changes()
-        if delay:
-            finished = loop.create_future()
-            loop.call_outside(delay, lambda: None if finished.done() else finished.set_result(None))
-            await finished
+        # The writes of a step are atomic, so a save that takes several calls can be late only as a whole.
+        if not node.disk.has_changes() and (delay := node.choices.delay("late_threads", 1 / 2, loop.now)):
+            # The caller may have copied its state for the function, and the state can change meanwhile.
+            state, save_count = node.persistent_state(), node.save_count
+            await _timer(loop, delay)
+            # After a later save, a write that loses something is the Raft's bug, which the next restart shows.
+            if state and save_count == node.save_count:
+                self._late_call = state, node.persistent_state()
+                self._outputs_before_late_call = node.output_count()
         if previous and not previous.done():
             await asyncio.wait([previous])
-        if has_written and loop.now > began:
-            node.has_written_ahead = True
+        if node.output_count() > self._outputs_before_late_call:
+            self._late_call = None  # That save is over, and this one has the current state.
+        began = loop.now
+        result, error = _call_on_worker(function)
+        if slept := loop.now - began:
+            loop.now = began  # A sleep in the function does not block the loop.
+            await _timer(loop, slept)
         if error:
             raise error
         return result
+
+    def end_step(self) -> Persistent | None:
+        """Returns the state that the step has saved, if that is older than the one in memory."""
+        call, view = self._late_call, self._node.view
+        self._late_call = None
+        # If the memory has changed after the call, the Raft writes ahead of it.
+        return call[0] if call and call[1] == (view.term, view.vote, view.log) else None
+
+
+def _timer(loop: Scheduler, delay: float) -> asyncio.Future[Any]:
+    future = loop.create_future()
+    loop.call_outside(delay, lambda: None if future.done() else future.set_result(None))
+    return future
 
 
 def _call_on_worker(function: Callable[[], Any]) -> tuple[Any, BaseException | None]:

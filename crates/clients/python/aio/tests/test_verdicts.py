@@ -26,10 +26,21 @@ class Verdicts(unittest.TestCase):
         self.assertNotIn("acknowledged entries", self.whitewater(SMALL if BRIEF else "test", 0, "Check"))
 
     def test_correct_variants_pass_with_equal_digests(self):
-        names = "Check Streams Connections Calls Files Sqlite FromZero Globals PersistsOnThread"
+        names = "Check Streams Connections Calls Files Sqlite FromZero Globals"
         for name in names.split():
             with self.subTest(name):
                 self.whitewater(f"run suite/small --seeds 1..{2 if BRIEF else 20} --twice", 0, name)
+
+    def test_correct_saves_on_late_threads_pass(self):
+        for name in ("SendsAfterSaving", "SavesInSeveralCalls", "SavesBeforeChanging"):
+            with self.subTest(name):
+                self.whitewater(f"run suite/small --seeds 1..{6 if BRIEF else 40}", 0, name)
+
+    def test_filter_for_one_kind_does_not_block_a_stream(self):
+        self.whitewater("run suite/liveness --seed 1", 0, "Streams")
+
+    def test_explore_is_refused(self):
+        self.assertIn("cannot run a Raft in a kit", self.whitewater("explore", 2, "Check"))
 
     def test_pass_names_what_it_left_out(self):
         self.assertRegex(self.whitewater(SMALL, 0, "Opaque"), "not tested:.*elected_by_a_quorum")
@@ -62,13 +73,14 @@ class Verdicts(unittest.TestCase):
     def test_explanation_names_the_choice_that_a_bug_needs(self):
         for name, code, choice in [
             ("VotesAcrossThread", 1, "late_threads|batched_arrivals"),
-            ("StopsAtEof", 3, "eof_at_exit"),
+            ("StopsAtEof", 1, "eof_at_exit"),
             ("TrustsRead", 3, "split_writes"),
             ("Unframed", 1, "batched_arrivals"),
         ]:
             with self.subTest(name):
                 output = self.whitewater("fuzz suite/small --seeds 1..60 --fail-fast", code, name)
                 self.assertRegex(output, f"the kit's choice ({choice})")
+                self.assertNotIn("even without faults", output)
 
     def test_mistake_in_inspect_is_not_saved_as_a_regression(self):
         output = self.whitewater(f"{SMALL} --fail-fast --no-shrink", 1, "InspectsWrongly")

@@ -212,8 +212,37 @@ class VotesForStaleLog(Variant):
         Raft.on_request_vote(self.raft, sender, term, 0, term)
 
 
-class PersistsOnThread(Variant):
-    """Waits for a write on a thread before each message."""
+class SendsAfterSaving(Variant):
+    """Like etcd's Ready loop, it takes a copy of the state and the messages, saves on a thread, and then sends."""
+
+    async def open_storage(self):
+        self.outbox, self.sender = [], None
+        return json.loads(Path("state").read_text()) if Path("state").exists() else {}
+
+    def raft_send(self, peer, kind, **fields):
+        self.outbox.append((json.dumps(self.message(kind, fields)).encode(), self.peers[peer]))
+        self.sender = self.sender or asyncio.create_task(self.save_and_send())
+
+    async def save_and_send(self):
+        while self.outbox:
+            batch, self.outbox = self.outbox, []
+            await self.save(json.dumps(self.raft.storage))
+            for datagram in batch:
+                self.raft.transport.sendto(*datagram)
+        self.sender = None
+
+    async def save(self, text):
+        await asyncio.to_thread(Path("state").write_text, text)
+
+
+class SavesInSeveralCalls(SendsAfterSaving):
+    async def save(self, text):
+        await asyncio.to_thread(Path("new").write_text, text)
+        await asyncio.to_thread(os.replace, "new", "state")
+
+
+class SavesBeforeChanging(Variant):
+    """Saves a new term on a thread, and only then adopts it."""
 
     lock = None
 
@@ -222,8 +251,12 @@ class PersistsOnThread(Variant):
         asyncio.create_task(self.handle(json.loads(data)))
 
     async def handle(self, message):
+        def save():
+            if message["term"] > self.raft.term:
+                self.storage["vote"] = message["term"], None
+
         async with self.lock:
-            await asyncio.to_thread(self.storage.update, {"last message": message["type"]})
+            await asyncio.to_thread(save)
             self.raft.receive(message)
 
 
