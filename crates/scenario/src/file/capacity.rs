@@ -56,18 +56,19 @@ impl CapacitySpec {
     }
 }
 
-/// Serializes the section, omitting default values.
-pub(crate) fn capacity_to_json(capacity: &CapacityPlan) -> Json {
+/// Serializes the section, omitting default values. A file with a `slowdown` must name a time, even if all are zero.
+pub(crate) fn capacity_to_json(capacity: &CapacityPlan, has_slowdown: bool) -> Json {
     let default = CapacityPlan::default();
     let size = |bytes: u64, default_bytes: u64| (bytes != default_bytes).then(|| size_to_json(bytes));
     let time = |nanos: u64| (nanos > 0).then(|| duration_to_json(nanos));
+    let needs_zero = has_slowdown && [capacity.snapshot_time, capacity.restore_time] == [0, 0];
     object_of_present_fields([
         ("command_size", size(capacity.command_size, default.command_size)),
         ("state_size", size(capacity.state_size, default.state_size)),
         ("link_rate", capacity.link_rate.map(rate_to_json)),
         ("link_buffer", size(capacity.link_buffer, default.link_buffer)),
         ("disk_rate", capacity.disk_rate.map(rate_to_json)),
-        ("apply_time", time(capacity.apply_time)),
+        ("apply_time", time(capacity.apply_time).or_else(|| needs_zero.then(|| duration_to_json(0)))),
         ("snapshot_time", time(capacity.snapshot_time)),
         ("restore_time", time(capacity.restore_time)),
     ])

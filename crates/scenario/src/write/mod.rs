@@ -14,10 +14,12 @@ use crate::file::regions::regions_to_json;
 use crate::file::system::DEFAULT_SYSTEM;
 use crate::file::to_json::{duration_to_json, json_list, json_object, nodes_to_json, number_to_json};
 use crate::file::write_resolved::{compose_faults_to_json, retries_to_json, system_to_json};
-use crate::model::annotations::{capacity_of, client_settings_of, has_partial_writes, timeline_actions};
+use crate::model::annotations::{
+    capacity_of, chaos_actions, client_settings_of, has_partial_writes, timeline_actions,
+};
 use crate::model::client_settings::DEFAULT_OUTAGE_THRESHOLD;
 use crate::model::measure::catalog::{MeasureName, Quantity};
-use crate::model::plan::{Bound, Expect, InitialState, Plan, SystemConfig, Timing};
+use crate::model::plan::{Action, Bound, Expect, InitialState, Plan, SystemConfig, Timing, TrafficAction};
 use crate::syntax::json::Json;
 use crate::write::actions::{chaos_to_json, needs_beyond_raft, timeline_entry_to_json};
 use crate::write::environment::{clients_to_json, clock_to_json, disk_to_json, network_to_json};
@@ -62,7 +64,9 @@ pub(crate) fn format_plan(
     add_system_field(&mut file_json, &plan.system);
     add_timing_fields(&mut file_json, &plan.timing);
     let capacity = capacity_of(plan);
-    capacity.iter().for_each(|capacity| file_json.push_field("capacity", capacity_to_json(capacity)));
+    capacity.iter().for_each(|capacity| {
+        file_json.push_field("capacity", capacity_to_json(capacity, has_slowdown(plan)))
+    });
     let geography = client_settings_of(plan).geography;
     let sections = [
         ("network", network_to_json(&plan.network, all_nodes_mask(plan), &geography)),
@@ -208,4 +212,10 @@ fn measure_bound_to_json(measure: MeasureName, percent: u8, bound: Bound) -> Jso
         Bound::AtLeast(min) => json.push_field("at_least", limit_to_json(min)),
     }
     json_object([("measured", json)])
+}
+
+fn has_slowdown(plan: &Plan) -> bool {
+    let mut actions =
+        timeline_actions(plan).map(|entry| entry.action).chain(chaos_actions(plan).map(|(_, action)| action));
+    actions.any(|action| matches!(action, Action::Traffic(TrafficAction::Throttle(throttle)) if throttle.slowdown.is_some()))
 }

@@ -44,3 +44,11 @@ fn a_written_plan_keeps_its_sizes_throttles_and_bounds() {
     assert_eq!(Scenario::parse("written.json", &written).unwrap().plan(1), plan, "{written}");
     assert!(!plan.without_expectations().has_expectations());
 }
+
+#[test]
+fn saved_slowdown_of_no_time_can_be_read() {
+    let fields =
+        with_throttle("slowdown: 2").replace("capacity: {}", r#"capacity: { snapshot_time: "0ms" }"#);
+    let plan = Scenario::parse("a.json", &scenario_text(&fields)).unwrap().plan(1);
+    assert_eq!(Scenario::parse("saved.json", &Scenario::format_plan(&plan, None, "Saved.")).err(), None);
+}
