@@ -172,7 +172,14 @@ fn a_leader_that_floods_its_own_quorum_is_not_excused() {
     plan.system.options.insert("check_quorum".to_owned(), 1);
     // n3 needs the snapshot only if it has missed more than a window.
     plan.system.options.insert("max_in_flight".to_owned(), 8);
-    assert_fully_passes(&run(plan.clone()));
+    let verdict = run(plan.clone());
+    assert_eq!(verdict.outcome(), Outcome::Held, "{:?}", verdict.expected);
+    // The capacity check has no note, which would take precedence.
+    assert!(
+        verdict.omitted_probe().is_some_and(|note| note.contains("no quorum without it")),
+        "{:?}",
+        verdict.expected
+    );
     plan.system.bug = Some("heartbeats-repeat-chunks".to_owned());
     let verdict = run(plan);
     assert!(verdict.stalled.is_some(), "{:?}", verdict.omitted_probe());
