@@ -24,6 +24,7 @@ class Threads:
         self._late_call: tuple[Persistent, Persistent | None] | None = None
         """The states in which a late call of this step was made, and was run."""
         self._outputs_before_late_call = 0
+        self._has_run_in_step = False
 
     def submit(self, executor: object, function: Callable[..., Any], arguments: Any) -> asyncio.Future[Any]:
         executor = executor or self.default_executor
@@ -37,7 +38,9 @@ class Threads:
     async def _run(self, function: Callable[[], Any], previous: asyncio.Future[Any] | None) -> Any:
         node, loop = self._node, self._node.loop
         # The writes of a step are atomic, so a save that takes several calls can be late only as a whole.
-        if not node.disk.has_changes() and (delay := node.choices.delay("late_threads", 1 / 2, loop.now)):
+        # An assignment to the storage on the loop is complete by itself.
+        is_saving = (self._has_run_in_step or node.disk.uses_files) and node.disk.has_changes()
+        if not is_saving and (delay := node.choices.delay("late_threads", 1 / 2, loop.now)):
             # The caller may have copied its state for the function, and the state can change meanwhile.
             state, save_count = node.persistent_state(), node.save_count
             await _timer(loop, delay)
@@ -49,6 +52,7 @@ class Threads:
             await asyncio.wait([previous])
         if node.output_count() > self._outputs_before_late_call:
             self._late_call = None  # That save is over, and this one has the current state.
+        self._has_run_in_step = True
         began = loop.now
         result, error = _call_on_worker(function)
         if slept := loop.now - began:
@@ -62,6 +66,7 @@ class Threads:
         """Returns the state that the step has saved, if that is older than the one in memory."""
         call, view = self._late_call, self._node.view
         self._late_call = None
+        self._has_run_in_step = False
         # If the memory has changed after the call, the Raft writes ahead of it.
         return call[0] if call and call[1] == (view.term, view.vote, view.log) else None
 

@@ -111,6 +111,7 @@ async def sqlite_on_another_thread(_):
 
 @program
 async def thread_against_timer(_):
+    await asyncio.sleep(0.05)  # The kit is never late in the step of an earlier program's write.
     thread, timer = (asyncio.ensure_future(it) for it in (asyncio.to_thread(int), asyncio.sleep(0.001)))
     done, _ = await asyncio.wait([thread, timer], return_when=asyncio.FIRST_COMPLETED)
     return thread in done
