@@ -71,16 +71,21 @@ class Verdicts(unittest.TestCase):
                 self.assertRegex(self.whitewater(SEARCH, 1, name), expected)
 
     def test_explanation_names_the_choice_that_a_bug_needs(self):
-        for name, code, choice in [
-            ("VotesAcrossThread", 1, "late_threads|batched_arrivals"),
-            ("StopsAtEof", 1, "eof_at_exit"),
-            ("TrustsRead", 3, "split_writes"),
-            ("Unframed", 1, "batched_arrivals"),
-        ]:
+        for name, choice in [("VotesAcrossThread", "late_threads|batched_arrivals"), ("StopsAtEof", "eof_at_exit")]:
             with self.subTest(name):
-                output = self.whitewater("fuzz suite/small --seeds 1..60 --fail-fast", code, name)
+                output = self.whitewater("fuzz suite/small --seeds 1..60 --fail-fast", 1, name)
                 self.assertRegex(output, f"the kit's choice ({choice})")
                 self.assertNotIn("even without faults", output)
+
+    def test_framing_bug_fails_only_with_its_choice(self):
+        # A stall or an exception names its choice only if shrinking ends within the time limit.
+        for name, code, choices_off in [
+            ("TrustsRead", 3, "--set split_writes=0"),
+            ("Unframed", 1, "--set batched_arrivals=0"),
+        ]:
+            with self.subTest(name):
+                self.assertNotIn("even without faults", self.whitewater("run suite/small --seed 1", code, name))
+                self.whitewater(f"run suite/small --seed 1 {choices_off}", 0, name)
 
     def test_mistake_in_inspect_is_not_saved_as_a_regression(self):
         output = self.whitewater(f"{SMALL} --fail-fast --no-shrink", 1, "InspectsWrongly")
