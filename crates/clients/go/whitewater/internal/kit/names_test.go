@@ -5,6 +5,9 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	ww "whitewater"
+	"whitewater/goroutines"
 )
 
 type entry struct{ Term, Index int }
@@ -15,6 +18,13 @@ type success struct{ Conflict, Success bool }
 
 func TestUsualNamesAreRecognised(t *testing.T) {
 	type voteReply struct{ VoteGranted bool }
+	type dryRun struct {
+		Term   int
+		DryRun bool
+	}
+	resetRun()
+	sender := &Server{Process: &goroutines.Process{Start: ww.Start{Node: 1}}}
+	sender.raft.Inspect = func() Inspection { return Inspection{Term: 2, CommitIndex: 10, Log: []entry{}} }
 	// Each description is: kind, term, index, entries, commit index, and whether the reply's flag is set.
 	for _, test := range []struct {
 		method      string
@@ -52,12 +62,16 @@ func TestUsualNamesAreRecognised(t *testing.T) {
 			Term      int
 			IsPreVote bool
 		}{2, true}, voteReply{}, "RpcRequestVote 0 0 0 0 false"},
+		// With an unknown flag, only the term shows a PreVote: it is above the sender's.
+		{"RequestVote", dryRun{3, true}, voteReply{}, "RpcRequestVote 0 0 0 0 false"},
+		{"RequestVote", dryRun{2, false}, voteReply{}, "request_vote 2 0 0 0 false"},
+		{"RequestVote", dryRun{1, false}, voteReply{}, "request_vote 1 0 0 0 false"},
 		{"AppendEntriesResponse", Header{2}, 0, "RpcAppendEntriesResponse 0 0 0 0 false"},
 		{"AppendCommand", struct{ LastLogTerm, T int }{1, 2}, success{}, "RpcAppendCommand 0 0 0 0 false"},
 		{"Ping_" + strings.Repeat("x", 30), 7, 0, "RpcPing" + strings.Repeat("x", 19) + " 0 0 0 0 false"},
 	} {
 		l := inferLayout(test.method, reflect.TypeOf(test.args), reflect.TypeOf(test.reply))
-		m := (&Server{commitIndex: 10}).describeRequest(&l, reflect.ValueOf(test.args))
+		m := sender.describeRequest(&l, reflect.ValueOf(test.args))
 		got := fmt.Sprintln(m.Kind, m.Term, m.PrevLogIndex, m.Entries, m.CommitIndex,
 			l.granted.isTrue(reflect.ValueOf(test.reply)))
 		if got != test.want+"\n" {
