@@ -57,12 +57,6 @@ impl Suite {
         Self { profile, budget, first_seed, not_tested: Vec::new(), filtered: false, is_kit: false }
     }
 
-    /// Records that a kit hosts the Raft. Not part of the stable API.
-    #[doc(hidden)]
-    pub fn mark_as_kit(&mut self) {
-        self.is_kit = true;
-    }
-
     pub(super) fn budget(&self) -> u64 {
         self.budget
     }
@@ -121,12 +115,19 @@ impl Suite {
 pub trait SuiteExt {
     /// Records that `--only` left out this many scenarios.
     fn filter(&mut self, scenario_count: u64);
+
+    /// Records that a kit hosts the Raft.
+    fn mark_as_kit(&mut self);
 }
 
 impl SuiteExt for Suite {
     fn filter(&mut self, scenario_count: u64) {
         self.filtered = true;
         self.add_coverage_gap(pluralize(scenario_count, "other scenario"), "run without --only");
+    }
+
+    fn mark_as_kit(&mut self) {
+        self.is_kit = true;
     }
 }
 
