@@ -7,7 +7,6 @@ use crate::shrink::pool::new_runner;
 use crate::shrink::simplify::default_setting_restorers;
 use crate::shrink::{Candidate, FailingCase, Shrinker};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_check::property::Property;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::run::Settings;
@@ -130,10 +129,9 @@ impl Shrinker<'_> {
                 None => self.target_failure.has_partial_writes = true,
             }
         }
-        // A slow program often reaches the time limit, and these runs are few. But each run of a hang takes seconds.
-        let has_time =
-            self.target_failure.property != Property::Panicked || !self.runner_pool.is_out_of_work(u64::MAX);
-        if has_time && best_fault_checked.candidate.plan.system.name == EXTERNAL_SYSTEM {
+        // A slow program often reaches the time limit, so this ignores an abort. It then repeats the failure, which may
+        // be a hang, at most once for each choice of the kit.
+        if best_fault_checked.candidate.plan.system.name == EXTERNAL_SYSTEM {
             best_fault_checked = self.keep_needed_choices(best_fault_checked);
         }
         best_fault_checked.candidate.plan =
