@@ -58,6 +58,9 @@ pub use crate::compat::shrink::*;
 
 const MS: Nanos = 1_000_000;
 
+/// The shortest `run_for` of a scenario. A shorter plan cannot be saved, although a stall may need no time for faults.
+const MIN_RUN_FOR: Nanos = MS;
+
 /// A delay counts as short if the minimum election timeout is at least this many times longer. Such a
 /// delay cannot prevent an election (§5.6).
 const TIMEOUT_TO_DELAY_RATIO: Nanos = 10;

@@ -5,9 +5,9 @@
 //! debugging works poorly on a timing-dependent failure. With another seed, the scenario's random
 //! faults often produce the same failure early in the run.
 
-use crate::shrink::Shrinker;
 use crate::shrink::annealing::KeyedRng;
 use crate::shrink::candidate::plan_cost;
+use crate::shrink::{MIN_RUN_FOR, Shrinker};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{Key, KeyPurpose};
 use whitewater_scenario::plan::{ClientPacing, ClientPlan, Plan};
@@ -33,7 +33,7 @@ impl Shrinker<'_> {
                 let base_plan = if rng.next_below(2) == 0 { &plan } else { &original_plan };
                 // A stall is detected only after the faults end, so shorten the run to detect it sooner.
                 let run_duration = if is_stall {
-                    base_plan.run_for / rng.choose(&[1, 2, 4, 8])
+                    MIN_RUN_FOR.max(base_plan.run_for / rng.choose(&[1, 2, 4, 8]))
                 } else {
                     original_plan.run_for
                 };

@@ -3,7 +3,7 @@
 
 use crate::shrink::candidate::{is_fault, randomness_cost};
 use crate::shrink::scripted::{constant_latency_network, scheduled_time, with_constant_delays};
-use crate::shrink::{MS, Shrinker};
+use crate::shrink::{MIN_RUN_FOR, MS, Shrinker};
 use std::collections::BTreeSet;
 use whitewater_check::types::{Nanos, NodeId, Term};
 use whitewater_scenario::distribution::Distribution;
@@ -135,8 +135,8 @@ impl Shrinker<'_> {
                 .map(|scale_eighths| run_end / 8 * scale_eighths)
                 .into_iter()
                 .chain([run_end.saturating_sub(MS)]);
-            let mut candidates =
-                shorter_durations.map(|run_duration| Plan { run_for: run_duration, ..plan.clone() });
+            let mut candidates = shorter_durations
+                .map(|run_duration| Plan { run_for: run_duration.max(MIN_RUN_FOR), ..plan.clone() });
             if self.accept_first_cheaper(&mut candidates, self.current.cost).is_none() {
                 return;
             }
