@@ -50,6 +50,8 @@ type Server struct {
 	unreachedSince []time.Time
 	// commitIndex is the highest that this process has had at an inspection, and lastIndex the latest.
 	commitIndex, lastIndex uint64
+	// shownCommitIndex is the one that the checks see.
+	shownCommitIndex uint64
 	choices
 	service
 	storage
@@ -141,8 +143,14 @@ func (s *Server) State() ww.State {
 	s.Flush()
 	s.readContents = nil
 	v := s.inspect()
-	s.showUnsavedLog(v)
+	// A handler may wait for the service to read a snapshot, and save it only then. Until either has happened, the
+	// checks know nothing of that snapshot, so they must not see the log and commit index that depend on it.
+	isInstalling := v.snapshotIndex > s.disk.Snapshot.LastIndex && v.snapshotIndex > s.applied
+	if !isInstalling {
+		s.showUnsavedLog(v)
+		s.shownCommitIndex = s.commitIndex
+	}
 	s.applyUndelivered(v)
 	s.settled = v.summary
-	return ww.State{Role: v.role, Term: v.term, CommitIndex: s.commitIndex, LastApplied: s.applied}
+	return ww.State{Role: v.role, Term: v.term, CommitIndex: s.shownCommitIndex, LastApplied: s.applied}
 }
