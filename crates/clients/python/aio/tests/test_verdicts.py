@@ -2,9 +2,11 @@
 
 import os
 import shlex
+import signal
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
@@ -13,12 +15,17 @@ SMALL = "test -k small --budget 30000"
 SEARCH = "fuzz suite/small --seeds 1..20 --no-shrink --fail-fast"
 
 
+def command(arguments, *variant):
+    program = shlex.join([sys.executable, str(Path(__file__).with_name("variants.py")), *variant])
+    threads = [] if arguments.startswith("replay") else ["-j", "1"]
+    return [os.environ["WHITEWATER"], *arguments.split(), *threads, "--program", program]
+
+
 class Verdicts(unittest.TestCase):
     def whitewater(self, arguments, code, *variant):
-        program = shlex.join([sys.executable, str(Path(__file__).with_name("variants.py")), *variant])
-        command = [os.environ["WHITEWATER"], *arguments.split(), "-j", "1", "--program", program]
+        argv = command(arguments, *variant)
         with tempfile.TemporaryDirectory() as folder:
-            result = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+            result = subprocess.run(argv, cwd=folder, capture_output=True, text=True, check=False)
         self.assertEqual(result.returncode, code, result.stdout + result.stderr)
         return " ".join((result.stdout + result.stderr).split())
 
@@ -46,7 +53,7 @@ class Verdicts(unittest.TestCase):
         self.assertRegex(self.whitewater(SMALL, 0, "Opaque"), "not tested:.*elected_by_a_quorum")
         output = self.whitewater(SMALL, 0, "DeclaredVolatile")
         self.assertRegex(output, "not tested:.*no persistence")
-        self.assertRegex(output, "not tested:.*a missing fsync")
+        self.assertRegex(output, "not tested:.*a missing fsync, or a crash between consecutive writes, even awaited")
         self.assertRegex(output, "not tested:.*a commitIndex that falls")
         self.assertNotRegex(output, "in `hello`|as `progress`|other values of")
         self.assertIn("own replies", output)
@@ -71,14 +78,38 @@ class Verdicts(unittest.TestCase):
                 self.assertRegex(self.whitewater(SEARCH, 1, name), expected)
 
     def test_explanation_names_the_choice_that_a_bug_needs(self):
-        for name, choice in [("VotesAcrossThread", "late_threads|batched_arrivals"), ("StopsAtEof", "eof_at_exit")]:
-            with self.subTest(name):
-                output = self.whitewater("fuzz suite/small --seeds 1..60 --fail-fast", 1, name)
-                self.assertRegex(output, f"the kit's choice ({choice})")
-                self.assertNotIn("even without faults", output)
+        for name, code, choice in [
+            ("VotesAcrossThread", 1, "late_threads|batched_arrivals"),
+            ("StopsAtEof", 1, "eof_at_exit"),
+            ("TrustsRead", 3, "split_writes"),
+            ("Unframed", 1, "batched_arrivals"),
+        ]:
+            with self.subTest(name), tempfile.TemporaryDirectory() as folder:
+                search = f"fuzz suite/small --seeds 1..60 --no-shrink --fail-fast --report-dir {folder}"
+                self.assertNotIn("even without faults", self.whitewater(search, code, name))
+                capsule = min(Path(folder).glob("failures/*.json"))
+                # A budget cuts shrinking short at the same point on every machine, unlike the time limit of `fuzz`.
+                self.whitewater(f"shrink {capsule} --budget 1", 0, name)
+                self.assertRegex(self.whitewater(f"replay {capsule}", code, name), f"the kit's choice ({choice})")
+
+    def test_stall_that_needs_no_time_for_faults_names_its_choice(self):
+        with tempfile.TemporaryDirectory() as folder:
+            capsule = Path(folder, "stall.json")
+            self.whitewater(f"shrink suite/small --seed 1 --set run_for=2ms --budget 1 -o {capsule}", 0, "TrustsRead")
+            self.assertIn("the kit's choice split_writes", self.whitewater(f"replay {capsule}", 3, "TrustsRead"))
+
+    def test_exception_names_its_choice_after_an_aborted_shrink(self):
+        # An interrupt sets the same flag as the time limit.
+        with tempfile.TemporaryDirectory() as folder:
+            capsule = Path(folder, "exception.json")
+            shrink = command(f"shrink suite/small --seed 1 -o {capsule}", "Unframed")
+            with subprocess.Popen(shrink, cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+                while not capsule.exists() and process.poll() is None:
+                    time.sleep(0.01)
+                process.send_signal(signal.SIGINT)
+            self.assertIn("the kit's choice batched_arrivals", self.whitewater(f"replay {capsule}", 1, "Unframed"))
 
     def test_framing_bug_fails_only_with_its_choice(self):
-        # A stall or an exception names its choice only if shrinking ends within the time limit.
         for name, code, choices_off in [
             ("TrustsRead", 3, "--set split_writes=0"),
             ("Unframed", 1, "--set batched_arrivals=0"),
