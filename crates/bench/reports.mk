@@ -42,7 +42,7 @@ bench-service: ## measure the kv example with 500 MB of state, and write the rep
 bench-capacity: ## compare simulated catch-up times with those of the kv example, and write the report
 	cargo build --profile dist --package whitewater-cli --package whitewater-raft --features whitewater-raft/serde --bin whitewater --example kv
 	python3 crates/bench/benches/capacity.py $(TARGET)/dist/whitewater $(TARGET)/dist/examples/kv >reports/capacity.md
-bench-deployments: ## compare predicted outages with real ones, and write the report; needs Linux, etcd, Consul and strace
+bench-deployments: ## compare predicted outages with real ones, and write the report; needs root, etcd, Consul and strace
 	cargo build --profile dist --package whitewater-cli
 	python3 crates/bench/benches/deployments $(TARGET)/dist/whitewater --saved $(TARGET)/deployments/trials.jsonl \
 		--report reports/deployments.md $(DEPLOYMENTS)

@@ -1,25 +1,23 @@
-"""Runs experiments on real etcd and Consul clusters, simulates the same, and writes a report in Markdown."""
+"""Runs scenarios on real etcd and Consul clusters, simulates the same files, and compares the results."""
 
 from __future__ import annotations
 
 import argparse
+import os
 import shutil
+import signal
 import sys
+from fnmatch import fnmatch
 from pathlib import Path
 
 import report
 import trials
-from experiments import EXPERIMENTS, Experiment
-from predictions import Outcome, predict
+from predictions import load_blind, predict, record_blind
 from products import PRODUCTS
+from scenario import Scenario, load_scenarios
 
-CONDA = "micromamba create --name deployments --channel conda-forge etcd=3.4.16 consul=1.7.3"
-INSTALL_COMMANDS = {
-    "etcd": CONDA,
-    "consul": CONDA,
-    "strace": "apt-get install strace",
-    "setpriv": "apt-get install util-linux",
-}
+TOOL_PACKAGES = {"ip": "iproute2", "strace": "strace"} | dict.fromkeys(("setpriv", "unshare", "nsenter"), "util-linux")
+PRODUCT_PACKAGES = {"etcd": "etcd-server (Debian 13)", "consul": "consul (Debian 11)"}
 
 
 def positive(text: str) -> int:
@@ -32,69 +30,82 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="deployments", description=__doc__)
     add = parser.add_argument
     add("whitewater", type=Path, help="the path of the whitewater command")
-    names = [experiment.name for experiment in EXPERIMENTS]
-    add("--only", nargs="+", choices=names, default=names, metavar="NAME", help="the experiments: %(choices)s")
+    add("--only", nargs="+", metavar="NAME", help="only these experiments, such as kill, 'stall-*' or 'blind/*'")
     add("--product", choices=PRODUCTS, help="only this product")
     add("--saved", type=Path, default="target/deployments/trials.jsonl", metavar="FILE",
-        help="the raw trials; a run replaces those of its experiments, and puts the scenarios beside them (%(default)s)")
-    add("--report", type=Path, metavar="FILE", help="where to write the report (standard output)")
-    add("--trials", type=positive, metavar="N", help="trials per experiment (30, or 8 if the outcome is nearly constant)")
+        help="the raw trials; a run adds those that are missing (%(default)s)")
+    add("--report", type=Path, metavar="FILE", help="where to write the report, if all experiments are selected")
+    add("--trials", type=positive, default=12, metavar="N", help="trials per experiment (%(default)s)")
     add("--seeds", type=positive, default=1000, metavar="N", help="seeds per prediction (%(default)s)")
-    add("--clusters", type=positive, default=14, metavar="N", help="clusters that run at a time (%(default)s)")
-    add("--logs", type=Path, metavar="DIR", help="keep the logs of the nodes in this folder")
+    add("--clusters", type=positive, default=10, metavar="N", help="clusters that run at a time (%(default)s)")
+    add("--logs", type=Path, metavar="DIR", help="keep the nodes' logs from one trial of each experiment")
     mode = parser.add_mutually_exclusive_group().add_argument
-    mode("--reuse", action="store_true", help="start no clusters, and report on the saved trials")
-    mode("--predict-only", action="store_true", help="only print the predictions")
+    mode("--reuse", action="store_true", help="start no clusters, and compare with the saved trials")
     mode("--measure-only", action="store_true", help="only run and save the trials")
+    mode("--predict-blind", action="store_true", help="only record predictions for the new files in experiments/blind")
     return parser.parse_args()
 
 
-def check_programs(selected: list[tuple[Experiment, str]]) -> None:
-    needed = {"setpriv", *(product for _, product in selected)}
-    if any(experiment.fault and experiment.fault.kind.endswith("_disk") for experiment, _ in selected):
-        needed.add("strace")
-    for program in sorted(needed):
+def select(scenarios: list[Scenario], patterns: list[str], product: str | None) -> list[Scenario]:
+    selected = set()
+    for pattern in patterns:
+        matches = {each for each in scenarios if fnmatch("blind/" * each.is_blind + each.path.stem, pattern)}
+        matches = {each for each in matches if product in (None, each.product)}
+        if not matches:
+            sys.exit(f"error: no experiment on {product or 'either product'} matches `{pattern}`")
+        selected |= matches
+    return [scenario for scenario in scenarios if scenario in selected]
+
+
+def check_host(selected: list[Scenario]) -> None:
+    if os.geteuid() != 0:
+        sys.exit("error: real trials need root, to create namespaces and TUN devices")
+    packages = TOOL_PACKAGES | {scenario.product: PRODUCT_PACKAGES[scenario.product] for scenario in selected}
+    for program, package in packages.items():
         if not shutil.which(program):
-            sys.exit(f"error: {program} is not on PATH; install it with `{INSTALL_COMMANDS[program]}`")
+            sys.exit(f"error: {program} is not on PATH; it is in the package {package}")
 
 
 def main() -> None:
+    # The trials end with this process, and those that are complete are already saved.
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
     options = parse_arguments()
-    rows = [row for row in EXPERIMENTS if row.name in options.only]
-    selected = [(row, product) for row in rows for product in row.products if options.product in (None, product)]
-    if not selected:
-        sys.exit(f"error: none of these experiments applies to {options.product}")
-    runs_trials = not (options.reuse or options.predict_only)
-    if runs_trials:
-        check_programs(selected)
+    scenarios = load_scenarios()
+    selected = select(scenarios, options.only or ["*"], options.product)
     if not options.measure_only and not options.whitewater.is_file():
         sys.exit(f"error: {options.whitewater} does not exist; build it, or use `make bench-deployments`")
 
-    def prediction(row: Experiment, product: str) -> Outcome:
-        return predict(options.whitewater, options.saved.parent / "scenarios", row, product, options.seeds)
-
-    if options.predict_only:
-        line = "{:26} {:8} {:>9} {:>7} {:>9}"
-        print(line.format("experiment", "product", "median ms", "p90 ms", "election"))
-        for row, product in selected:
-            print(line.format(row.name, product, *report.cells(prediction(row, product))), flush=True)
+    recorded = load_blind(scenarios)
+    unrecorded = [scenario for scenario in selected if scenario.is_blind and scenario not in recorded]
+    if options.predict_blind:
+        for scenario, earlier_trials in trials.load(options.saved, unrecorded).items():
+            if earlier_trials:
+                sys.exit(f"error: {scenario.label} has already been measured, so it cannot be blind")
+            record_blind(scenario, predict(options.whitewater, scenario, options.seeds), options.seeds)
+        print(f"new blind predictions: {len(unrecorded)}; commit them before you measure")
         return
-    if runs_trials and not trials.run(selected, options.saved, options.trials, options.clusters, options.logs):
-        sys.exit("error: some trials failed; repeat their experiments with --only, or report on the rest with --reuse")
+    if unrecorded:
+        sys.exit(f"error: {unrecorded[0].label} has no blind prediction; record it with --predict-blind")
+
+    if not options.reuse:
+        check_host(selected)
+        if not trials.run(selected, options.saved, options.trials, options.clusters, options.logs):
+            sys.exit("error: some trials failed; run the command again to resume, or compare the rest with --reuse")
     if options.measure_only:
         return
 
-    saved = trials.load(options.saved)
-    groups = [[trial for trial in saved if trial.key == (row.name, product)] for row, product in selected]
-    for (row, product), group in zip(selected, groups):
-        if not group:
-            sys.exit(f"error: {options.saved} has no trials of {row.name} on {product}; run it with --only {row.name}")
-    comparisons = [report.Comparison(*pair, group, prediction(*pair)) for pair, group in zip(selected, groups)]
-    page = report.render(comparisons, saved, options.seeds)
-    if options.report:
-        options.report.write_text(page)
-    else:
-        print(page, end="")
+    saved = trials.load(options.saved, scenarios)
+    comparisons = []
+    print(report.HEADER)
+    for scenario in selected:
+        if saved[scenario]:
+            predicted = predict(options.whitewater, scenario, options.seeds)
+            comparisons.append(report.Comparison(scenario, saved[scenario], predicted, report.noise_floor(saved)))
+            print(comparisons[-1].row(scenario.label), flush=True)
+    if missing := [scenario.label for scenario in selected if not saved[scenario]]:
+        sys.exit(f"error: {options.saved} has no trials of {', '.join(missing)}")
+    if options.report and selected == scenarios:
+        options.report.write_text(report.render(comparisons, recorded, options.seeds))
 
 
 if __name__ == "__main__":

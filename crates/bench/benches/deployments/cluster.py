@@ -1,93 +1,80 @@
-"""The processes of one cluster, on loopback addresses that no other cluster uses."""
+"""The processes of one cluster, each in its own network namespace."""
 
 from __future__ import annotations
 
 import contextlib
 import os
 import random
-import socket
 import subprocess
 import time
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 
-from experiments import Experiment
-from products import CLIENT_PORT, Address, Product
-from relay import Link, Relay
+from network import SUBNET, Router
+from products import CLIENT_PORT, PRODUCTS
+from scenario import Scenario
 
-# The kernel kills a process with this prefix when its parent dies, even if it is frozen.
-DIE_WITH_PARENT = ("setpriv", "--pdeathsig", "KILL")
+
+class Unhealthy(Exception):
+    """The cluster did not form, or had an election before the first fault."""
 
 
 class Cluster:
-    def __init__(self, product: Product, experiment: Experiment, folder: Path) -> None:
-        self.product = product
-        self.experiment = experiment
+    def __init__(self, scenario: Scenario, folder: Path) -> None:
+        self.scenario = scenario
+        self.product = PRODUCTS[scenario.product]
         self.folder = folder
-        self.needs_relay = bool(experiment.round_trips or (experiment.fault and experiment.fault.affects_links))
-        high, low = divmod(os.getpid(), 256)
-        subnet = f"127.{1 + high % 254}.{low}"
-        offset = 100 if self.needs_relay else 0
-        self.addresses = [Address(f"{subnet}.{node}", f"{subnet}.{node + offset}") for node in experiment.nodes]
-        self.relay = Relay(list(self.addresses))
-        self.processes: dict[Address, subprocess.Popen[bytes]] = {}
+        self.members = [f"{SUBNET}.{number}" for number, _ in enumerate(scenario.nodes, 1)]
+        clients = {group.name: f"{SUBNET}.{number}" for number, group in enumerate(scenario.clients, 101)}
+        self.addresses = dict(zip(scenario.nodes, self.members)) | clients
+        self.router = Router(self.members, list(clients.values()))
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
 
-    def address(self, node: int) -> Address:
-        return self.addresses[node - 1]
+    def process(self, node: str) -> subprocess.Popen[bytes]:
+        return self.processes[self.addresses[node]]
 
-    def process(self, node: int) -> subprocess.Popen[bytes]:
-        return self.processes[self.address(node)]
+    def log(self, node: str) -> Path:
+        return self.folder / f"{self.addresses[node]}.log"
 
-    def link(self, one: int, other: int) -> Link:
-        return frozenset((self.address(one), self.address(other)))
+    def connection(self, client: str, node: str, timeout: float) -> HTTPConnection:
+        return HTTPConnection(self.addresses[node], CLIENT_PORT, timeout, (self.addresses[client], 0))
 
-    def connect(self, node: int, timeout: float) -> HTTPConnection:
-        return HTTPConnection(self.address(node).listening, CLIENT_PORT, timeout=timeout)
-
-    def start(self, node: int) -> None:
-        own = self.address(node)
-        # Fail here if the address is taken, before anything is written to another program.
-        socket.create_server((own.listening, CLIENT_PORT)).close()
-        command = self.product.command(self.experiment, own, self.addresses, str(self.folder / own.listening))
-        with (self.folder / f"{own.listening}.log").open("ab") as log:
+    def start(self, node: str) -> None:
+        own = self.addresses[node]
+        command = ["nsenter", f"--net=/run/netns/{own}"]
+        command += self.product.command(self.scenario, own, self.members, str(self.folder / own))
+        with self.log(node).open("ab") as log:
             # Both products would take settings and proxies from the environment.
-            environment = {"PATH": os.environ["PATH"]}
-            self.processes[own] = subprocess.Popen([*DIE_WITH_PARENT, *command], stdout=log, stderr=log, env=environment)
+            self.processes[own] = subprocess.Popen(command, stdout=log, stderr=log, env={"PATH": os.environ["PATH"]})
 
     def form(self) -> None:
-        """Starts the nodes, waits until each accepts a write, and renumbers them so that the leader is node 1."""
-        for node in self.experiment.nodes:
+        """Starts the nodes, waits until each accepts a write, renames them so that n1 leads, and adds the latencies."""
+        for node in self.scenario.nodes:
             self.start(node)
             # etcd nodes that start together also tick together, and would split the vote too often.
-            time.sleep(random.uniform(0, self.experiment.heartbeat))
-        deadline = time.monotonic() + 30 * self.experiment.election_timeout
+            time.sleep(random.uniform(0, self.scenario.heartbeat))
+        deadline = time.monotonic() + 20 + 10 * self.scenario.election_timeout
         while (leader := self.working_leader()) is None:
             if time.monotonic() > deadline:
-                raise TimeoutError("the cluster did not form")
+                raise Unhealthy
             time.sleep(0.3)
-        random.shuffle(self.addresses)
-        self.addresses.sort(key=lambda address: address != leader)
-        for (one, other), round_trip in self.experiment.round_trips.items():
-            self.relay.delays[self.link(one, other)] = round_trip / 2
+        leader_first = sorted(self.members, key=lambda address: (address != leader, random.random()))
+        self.addresses.update(zip(self.scenario.nodes, leader_first))
+        self.router.names = {address: name for name, address in self.addresses.items()}
+        self.router.latencies = self.scenario.latencies()
 
-    def working_leader(self) -> Address | None:
-        """Returns the leader, if there is exactly one and a write succeeds through every node."""
+    def working_leader(self) -> str | None:
+        """Returns the leader's address, if there is exactly one and a write succeeds through every node."""
         leaders = []
-        for node in self.experiment.nodes:
+        for node in self.scenario.nodes:
             try:
-                with contextlib.closing(self.connect(node, timeout=1)) as connection:
+                with contextlib.closing(self.connection("c1", node, timeout=1)) as connection:
                     self.product.write(connection)
                     if self.product.is_leader(connection):
-                        leaders.append(self.address(node))
+                        leaders.append(self.addresses[node])
             except (OSError, HTTPException):
                 return None
         return leaders[0] if len(leaders) == 1 else None
 
     def elections_won(self) -> int:
-        return sum(log.read_bytes().count(self.product.victory) for log in self.folder.glob("*.log"))
-
-    def close(self) -> None:
-        for process in self.processes.values():
-            process.kill()
-        for process in self.processes.values():
-            process.wait()
+        return sum(self.log(node).read_bytes().count(self.product.victory) for node in self.scenario.nodes)

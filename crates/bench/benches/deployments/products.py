@@ -1,26 +1,16 @@
-"""How to start, query and write to etcd and Consul."""
+"""How to start, query, read from and write to etcd and Consul."""
 
 from __future__ import annotations
 
 import json
 import re
 import subprocess
-from dataclasses import dataclass
 from http.client import HTTPConnection, HTTPException
 from typing import Protocol
 
-from experiments import Experiment
+from scenario import Scenario
 
-# These are not the products' defaults, so that a node that listens on all addresses is never mistaken for ours.
 CLIENT_PORT, PEER_PORT, GOSSIP_PORT = 24701, 24702, 24703
-
-
-@dataclass(frozen=True)
-class Address:
-    """The host on which a node listens, and the one that its peers dial. They differ if there is a relay."""
-
-    listening: str
-    advertised: str
 
 
 def request(connection: HTTPConnection, method: str, path: str, body: bytes | None = None) -> bytes:
@@ -38,11 +28,13 @@ class Product(Protocol):
     # What a node logs when it wins an election.
     victory: bytes
 
-    def command(self, experiment: Experiment, own: Address, cluster: list[Address], folder: str) -> list[str]: ...
+    def command(self, scenario: Scenario, own: str, cluster: list[str], folder: str) -> list[str]: ...
 
     def is_leader(self, connection: HTTPConnection) -> bool: ...
 
     def write(self, connection: HTTPConnection) -> None: ...
+
+    def read(self, connection: HTTPConnection) -> None: ...
 
 
 class Etcd:
@@ -50,20 +42,19 @@ class Etcd:
     version_argument = "--version"
     victory = b"became leader at term"
 
-    def command(self, experiment: Experiment, own: Address, cluster: list[Address], folder: str) -> list[str]:
-        members = (f"{node.listening}=http://{node.advertised}:{PEER_PORT}" for node in cluster)
+    def command(self, scenario: Scenario, own: str, cluster: list[str], folder: str) -> list[str]:
+        members = (f"{node}=http://{node}:{PEER_PORT}" for node in cluster)
         options = {
-            "name": own.listening,
+            "name": own,
             "data-dir": folder,
-            "logger": "zap",
-            "listen-client-urls": f"http://{own.listening}:{CLIENT_PORT}",
-            "advertise-client-urls": f"http://{own.listening}:{CLIENT_PORT}",
-            "listen-peer-urls": f"http://{own.listening}:{PEER_PORT}",
-            "initial-advertise-peer-urls": f"http://{own.advertised}:{PEER_PORT}",
+            "listen-client-urls": f"http://{own}:{CLIENT_PORT}",
+            "advertise-client-urls": f"http://{own}:{CLIENT_PORT}",
+            "listen-peer-urls": f"http://{own}:{PEER_PORT}",
+            "initial-advertise-peer-urls": f"http://{own}:{PEER_PORT}",
             "initial-cluster": ",".join(members),
-            "election-timeout": round(experiment.election_timeout * 1000),
-            "heartbeat-interval": round(experiment.heartbeat * 1000),
-            "pre-vote": json.dumps(experiment.pre_vote),
+            "election-timeout": round(scenario.election_timeout * 1000),
+            "heartbeat-interval": round(scenario.heartbeat * 1000),
+            "pre-vote": json.dumps(scenario.pre_vote),
         }
         return ["etcd", *(f"--{name}={value}" for name, value in options.items())]
 
@@ -74,29 +65,30 @@ class Etcd:
     def write(self, connection: HTTPConnection) -> None:
         request(connection, "POST", "/v3/kv/put", b'{"key": "a2V5", "value": "dmFsdWU="}')
 
+    def read(self, connection: HTTPConnection) -> None:
+        request(connection, "POST", "/v3/kv/range", b'{"key": "a2V5"}')
+
 
 class Consul:
     title = "Consul"
     version_argument = "version"
     victory = b"entering leader state"
 
-    def command(self, experiment: Experiment, own: Address, cluster: list[Address], folder: str) -> list[str]:
-        assert experiment.election_timeout % 1 == 0, f"{experiment.election_timeout} is not a raft_multiplier"
+    def command(self, scenario: Scenario, own: str, cluster: list[str], folder: str) -> list[str]:
         settings = {
             "server": True,
-            "node_name": own.listening.replace(".", "-"),
+            "node_name": own.replace(".", "-"),
             "data_dir": folder,
-            "bind_addr": own.listening,
-            "client_addr": own.listening,
-            "advertise_addr": own.advertised,
+            "bind_addr": own,
+            "client_addr": own,
             "bootstrap_expect": len(cluster),
-            "retry_join": [f"{node.advertised}:{GOSSIP_PORT}" for node in cluster],
+            "retry_join": [f"{node}:{GOSSIP_PORT}" for node in cluster],
             "retry_interval": "200ms",
             "disable_update_check": True,
         }
         blocks = (
             f"ports {{ http = {CLIENT_PORT} server = {PEER_PORT} serf_lan = {GOSSIP_PORT} serf_wan = -1 dns = -1 }}",
-            f"performance {{ raft_multiplier = {experiment.election_timeout:.0f} }}",
+            f"performance {{ raft_multiplier = {scenario.election_timeout:.0f} }}",
             "autopilot { cleanup_dead_servers = false }",
         )
         lines = [*(f"{name} = {json.dumps(value)}" for name, value in settings.items()), *blocks]
@@ -107,6 +99,9 @@ class Consul:
 
     def write(self, connection: HTTPConnection) -> None:
         request(connection, "PUT", "/v1/kv/key", b"value")
+
+    def read(self, connection: HTTPConnection) -> None:
+        request(connection, "GET", "/v1/kv/key?consistent")
 
 
 PRODUCTS: dict[str, Product] = {"etcd": Etcd(), "consul": Consul()}

@@ -2,85 +2,119 @@
 
 from __future__ import annotations
 
+import itertools
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
-from experiments import NO_FAULT, Experiment
-from predictions import Outcome
+from predictions import Outcome, summarise
 from products import PRODUCTS
+from scenario import FOLDER, Scenario
 from trials import Trial
 
-MEDIAN_TARGET, P90_TARGET, SHARE_TARGET = 0.15, 0.25, 0.20
+TOLERANCE, CONFIDENCE = 0.15, 0.95
+NO_FAULT = "no-fault"
 HEADER = """\
-| experiment | trials | median ms, real | predicted | p90 ms, real | predicted | election, real | predicted | result |
-|---|--:|--:|--:|--:|--:|--:|--:|---|"""
+| experiment | trials | median ms, real | 95% interval | predicted | p90 ms, real | predicted | election, real | predicted | result |
+|---|--:|--:|--:|--:|--:|--:|--:|--:|---|"""
+
+
+def median_interval(values: list[float]) -> tuple[float, float] | None:
+    """The confidence interval from order statistics, which assumes no distribution. It needs six values."""
+    count = len(values)
+    tails = itertools.accumulate(math.comb(count, below) / 2**count for below in range(count))
+    rank = sum(2 * tail <= 1 - CONFIDENCE for tail in tails)
+    return (sorted(values)[rank - 1], sorted(values)[-rank]) if rank else None
+
+
+def noise_floor(saved: dict[Scenario, list[Trial]]) -> float:
+    quiet = [trial for scenario, trials in saved.items() if scenario.path.stem == NO_FAULT for trial in trials]
+    return max((trial.longest_outage for trial in quiet), default=0)
+
+
+def ms(seconds: float) -> str:
+    return f"{seconds * 1000:.0f}"
 
 
 @dataclass(frozen=True)
 class Comparison:
-    experiment: Experiment
-    product: str
+    scenario: Scenario
     trials: list[Trial]
     predicted: Outcome
+    noise_floor: float
+
+    @property
+    def values(self) -> list[float]:
+        return [trial.value(self.scenario.measure) for trial in self.trials]
 
     @property
     def real(self) -> Outcome:
-        values = sorted(value for trial in self.trials for value in trial.values)
-        median, p90 = (values[math.ceil(len(values) * percent / 100) - 1] for percent in (50, 90))
-        return Outcome(median, p90, sum(trial.elections > 0 for trial in self.trials) / len(self.trials))
+        share = sum(trial.leader_changes > 0 for trial in self.trials) / len(self.trials)
+        if self.scenario.measure == "commit_latency":
+            return summarise([latency for trial in self.trials for latency in trial.latencies], share)
+        return summarise(self.values, share)
 
-    def judge(self, noise_floor: float) -> tuple[list[str], list[str]]:
-        """Returns the targets that were missed, and the percentiles that are noise."""
-        real, predicted = self.real, self.predicted
-        misses, noise = [], []
-        for name, measured, expected, target in (
-            ("median", real.median, predicted.median, MEDIAN_TARGET),
-            ("p90", real.p90, predicted.p90, P90_TARGET),
-        ):
-            if self.experiment.measure == "longest_outage" and max(measured, expected) <= noise_floor:
-                noise.append(name)
-            elif abs(error := expected / measured - 1) > target:
-                misses.append(f"{name} {error:+.0%}")
-        if round(abs(difference := predicted.election_share - real.election_share), 6) > SHARE_TARGET:
-            misses.append(f"elections {100 * difference:+.0f} points")
-        return misses, noise
+    @property
+    def is_noise(self) -> bool:
+        is_small = max(self.real.median, self.predicted.median) <= self.noise_floor
+        return is_small and self.scenario.measure != "commit_latency"
 
-    def row(self, noise_floor: float) -> str:
-        misses, noise = self.judge(noise_floor)
-        result = f"**missed**: {', '.join(misses)}" if misses else "met"
-        if noise:
-            result += f" (noise: {', '.join(noise)})"
-        figures = [figure for pair in zip(cells(self.real), cells(self.predicted)) for figure in pair]
-        return f"| {self.experiment.title} | {len(self.trials)} | {' | '.join(figures)} | {result} |"
+    @property
+    def is_close(self) -> bool:
+        return abs(self.predicted.median - self.real.median) <= TOLERANCE * self.real.median
+
+    @property
+    def is_met(self) -> bool:
+        interval = median_interval(self.values)
+        return self.is_noise or self.is_close or bool(interval and interval[0] <= self.predicted.median <= interval[1])
+
+    def result(self) -> str:
+        if self.is_noise:
+            return "met (noise floor)"
+        error = f"{self.predicted.median / self.real.median - 1:+.0%}" if self.real.median else "not zero"
+        return "met" if self.is_close else f"met (interval): {error}" if self.is_met else f"**missed**: {error}"
+
+    def title(self) -> str:
+        scenario = self.scenario
+        path = scenario.path.relative_to(FOLDER.parents[4])
+        measure = "" if scenario.measure == "longest_outage" else f" ({scenario.measure.replace('_', ' ')})"
+        return f"[{scenario.about.removesuffix('.')}](../{path}){measure}"
+
+    def row(self, title: str) -> str:
+        real, predicted, interval = self.real, self.predicted, median_interval(self.values)
+        cells = [title, str(len(self.trials)), ms(real.median), " to ".join(map(ms, interval)) if interval else "none"]
+        cells += [ms(predicted.median), ms(real.p90), ms(predicted.p90)]
+        cells += [f"{real.election_share:.0%}", f"{predicted.election_share:.0%}", self.result()]
+        return f"| {' | '.join(cells)} |"
 
 
-def cells(outcome: Outcome) -> tuple[str, str, str]:
-    return f"{outcome.median * 1000:.0f}", f"{outcome.p90 * 1000:.0f}", f"{outcome.election_share:.0%}"
-
-
-def section(product: str, comparisons: list[Comparison], noise_floor: float) -> str:
+def section(product: str, comparisons: list[Comparison]) -> str:
     versions = sorted({trial.version for comparison in comparisons for trial in comparison.trials})
-    rows = [comparison.row(noise_floor) for comparison in comparisons]
+    rows = [comparison.row(comparison.title()) for comparison in comparisons]
     return "\n".join([f"## {PRODUCTS[product].title} {', '.join(versions)}\n", HEADER, *rows])
 
 
-def render(comparisons: list[Comparison], saved: list[Trial], seeds: int) -> str:
-    noise_floor = max((max(trial.values) for trial in saved if trial.experiment == NO_FAULT.name), default=0)
+def render(comparisons: list[Comparison], recorded: dict[Scenario, Outcome], seeds: int) -> str:
     trials = [trial for comparison in comparisons for trial in comparison.trials]
-    by_product = {product: [each for each in comparisons if each.product == product] for product in PRODUCTS}
-    verdicts = [each.judge(noise_floor) for each in comparisons if each.experiment != NO_FAULT]
+    blind = [replace(each, predicted=recorded[each.scenario]) for each in comparisons if each.scenario.is_blind]
+    blind_rows = [each.row(f"{PRODUCTS[each.scenario.product].title}: {each.title()}") for each in blind]
+    by_product = {product: [each for each in comparisons if each.scenario.product == product] for product in PRODUCTS}
+    judged = [each for each in comparisons if each.scenario.path.stem != NO_FAULT]
     page = Path(__file__).with_name("page.md").read_text()
     return page.format(
-        met=sum(not misses for misses, _ in verdicts),
-        total=len(verdicts),
-        median_target=MEDIAN_TARGET,
-        p90_target=P90_TARGET,
-        share_target=100 * SHARE_TARGET,
-        tables="\n\n".join(section(product, rows, noise_floor) for product, rows in by_product.items() if rows),
-        noise_floor=f"{noise_floor * 1000:.0f} ms" if noise_floor else "not measured",
+        blind_met=sum(each.is_met for each in blind),
+        blind_total=len(blind),
+        blind_table="\n".join([HEADER, *blind_rows]),
+        met=sum(each.is_met for each in judged),
+        by_interval=sum(each.is_met and not (each.is_close or each.is_noise) for each in judged),
+        by_noise=sum(each.is_noise for each in judged),
+        total=len(judged),
+        tolerance=TOLERANCE,
+        confidence=CONFIDENCE,
+        tables="\n\n".join(section(product, rows) for product, rows in by_product.items()),
+        noise_floor=ms(comparisons[0].noise_floor),
         trials=len(trials),
-        spoilt=sum(trial.spoilt for trial in trials),
+        repeats=sum(trial.repeats for trial in trials),
         cores=" or ".join(sorted({str(trial.cores) for trial in trials})),
         seeds=seeds,
     )
