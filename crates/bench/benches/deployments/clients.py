@@ -5,14 +5,17 @@ from __future__ import annotations
 import math
 import random
 import select
+import threading
 import time
 from dataclasses import dataclass
-from http.client import HTTPException
+from http.client import HTTPConnection, HTTPException
 
 from cluster import Cluster
 from scenario import ClientGroup
 
 RETRY_PAUSE = 0.01
+
+Connections = dict[str, HTTPConnection]
 SETUP_TIMEOUT = 5
 
 
@@ -28,24 +31,34 @@ class Client:
         self.cluster, self.group = cluster, group
         self.nodes = [group.node] if group.node else cluster.scenario.nodes
         self.position = random.randrange(len(self.nodes))
-        self.connections = {node: cluster.connection(group.name, node, SETUP_TIMEOUT) for node in self.nodes}
-        for connection in self.connections.values():
-            # Any request will do. A connection that has never sent one keeps etcd from stopping.
-            cluster.product.is_leader(connection)
-            connection.timeout = group.timeout
+        # Each pending request has a connection to every node for itself.
+        self.idle_connections = [self.new_connections()]
+        for connection in self.idle_connections[0].values():
+            connection.connect()
         self.requests: list[Request] = []
 
-    def run(self) -> None:
-        time.sleep(random.uniform(0, self.group.think))
-        while True:
-            request = Request(random.random() < self.group.reads, time.monotonic())
-            self.requests.append(request)
-            while not self.attempt(request):
-                time.sleep(RETRY_PAUSE)
-            request.answered = time.monotonic()
-            time.sleep(self.group.think)
+    def new_connections(self) -> Connections:
+        return {node: self.cluster.connection(self.group.name, node, self.group.timeout) for node in self.nodes}
 
-    def attempt(self, request: Request) -> bool:
+    def run(self) -> None:
+        time.sleep(random.uniform(0, self.group.pause))
+        while True:
+            connections = self.idle_connections.pop() if self.idle_connections else self.new_connections()
+            if self.group.is_open_loop:
+                threading.Thread(target=self.complete_request, args=[connections], daemon=True).start()
+            else:
+                self.complete_request(connections)
+            time.sleep(self.group.pause)
+
+    def complete_request(self, connections: Connections) -> None:
+        request = Request(random.random() < self.group.reads, time.monotonic())
+        self.requests.append(request)
+        while not self.attempt(request, connections):
+            time.sleep(RETRY_PAUSE)
+        request.answered = time.monotonic()
+        self.idle_connections.append(connections)
+
+    def attempt(self, request: Request, connections: Connections) -> bool:
         is_round_robin = self.cluster.scenario.is_round_robin
         for _ in self.nodes:
             node = self.nodes[self.position % len(self.nodes)]
@@ -54,9 +67,9 @@ class Client:
             if is_round_robin and self.cluster.process(node).poll() is not None:
                 continue
             try:
-                self.send(node, request)
+                self.send(connections[node], request)
             except (OSError, HTTPException) as error:
-                self.connections[node].close()
+                connections[node].close()
                 if is_round_robin and isinstance(error, ConnectionRefusedError):
                     continue
                 return False
@@ -65,8 +78,8 @@ class Client:
             return True
         return False
 
-    def send(self, node: str, request: Request) -> None:
-        connection, product = self.connections[node], self.cluster.product
+    def send(self, connection: HTTPConnection, request: Request) -> None:
+        product = self.cluster.product
         deadline = time.monotonic() + self.group.timeout
         # An idle connection is readable only if the node has closed it.
         if not connection.sock or select.select([connection.sock], [], [], 0)[0]:

@@ -59,7 +59,9 @@ def seconds(text: object) -> float:
 class ClientGroup:
     name: str
     count: int
-    think: float
+    # The time from an answer to the next request or, in an open loop, between two requests.
+    pause: float
+    is_open_loop: bool
     timeout: float
     reads: float
     node: str | None
@@ -146,12 +148,15 @@ class Scenario:
         return known[target]
 
     def client_group(self, name: str, fields: Json) -> ClientGroup:
-        only(fields, "count think timeout reads node region")
+        only(fields, "count think every timeout reads node region")
         node = fields.get("node")
         require(node in (None, *self.nodes), "a client's `node` must be one node")
         region = fields.get("region", self.region_of.get(node or ""))
-        think, timeout = seconds(fields["think"]), seconds(fields.get("timeout", "500ms"))
-        return ClientGroup(name, int(fields["count"]), think, timeout, float(fields.get("reads", 0.25)), node, region)
+        is_open_loop = "every" in fields
+        require(node or self.is_round_robin or not is_open_loop, "`every` needs a `node`, or etcd's round robin")
+        pause = seconds(fields["every" if is_open_loop else "think"])
+        timeout, reads = seconds(fields.get("timeout", "500ms")), float(fields.get("reads", 0.25))
+        return ClientGroup(name, int(fields["count"]), pause, is_open_loop, timeout, reads, node, region)
 
     def fault(self, entry: Json) -> Fault:
         at = only(entry, "at do for")["at"]
