@@ -44,7 +44,17 @@ const SNIPPETS: [(&str, &str); 16] = [
 ];
 
 /// What is written in quite another way: the enclosing field, the words of the guess, and the advice.
-const REWRITES: [(&str, &str, &str); 8] = [
+const REWRITES: [(&str, &str, &str); 10] = [
+    (
+        "preset",
+        "vault Vault",
+        r#"Vault's integrated storage has Consul's Raft library and default timeouts, so "preset": "consul" approximates its elections; set `election_timeout` to its `performance_multiplier` (default 5) in seconds. Vault was not measured, and its forwarding, its retries and the time that a standby takes to become active are not modelled"#,
+    ),
+    (
+        "preset",
+        "nomad Nomad",
+        r#"Nomad has Consul's Raft library, but its `raft_multiplier` defaults to 1, so "preset": "consul", "election_timeout": "1s" approximates its elections. Nomad was not measured, and its own retries and its scheduling are not modelled"#,
+    ),
     (
         "partition",
         "from to way direction asymmetric",

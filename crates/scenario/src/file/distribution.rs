@@ -4,6 +4,7 @@
 
 use crate::duration::{DAY, DurationSpec};
 use crate::file::histogram::HistogramSpec;
+use crate::file::pasted::choice::Quantity;
 use crate::file::random_value::{MaybeRandom, Sampler};
 use crate::random::distribution::Distribution;
 use crate::syntax::path::JsonPath;
@@ -52,7 +53,7 @@ pub(crate) struct LognormalParams {
 impl DistributionSpec {
     /// A lower bound, in nanoseconds, on the distribution's median, whichever parameter values a seed
     /// samples.
-    pub(crate) fn median_lower_bound(&self) -> Nanos {
+    pub(crate) fn median_lower_bound(&self, quantity: Quantity) -> Nanos {
         let lower_bound =
             |value: &MaybeRandom<DurationSpec>| value.possible_range().map_or(0, |(low, _)| low);
         match self {
@@ -62,11 +63,13 @@ impl DistributionSpec {
                 Distribution::exponential(lower_bound(&params.mean)).sample(1 << 31)
             }
             Self::LognormalParams(params) => lower_bound(&params.median),
-            Self::Histogram(_) => self.typical_duration().unwrap_or(0),
+            Self::Histogram(spec) => {
+                spec.read(quantity).map_or(0, |reading| reading.histogram.sample(1 << 31))
+            }
         }
     }
 
-    /// A representative duration in nanoseconds: the constant, the uniform maximum, the exponential
+    /// A representative interval in nanoseconds: the constant, the uniform maximum, the exponential
     /// mean or else the median. If this parameter is random, returns its smallest possible value,
     /// or `None` if it has no possible value.
     pub(crate) fn typical_duration(&self) -> Option<Nanos> {
@@ -74,7 +77,7 @@ impl DistributionSpec {
             Self::Constant(time) | Self::Uniform(_, time) => time,
             Self::ExponentialParams(params) => &params.mean,
             Self::LognormalParams(params) => &params.median,
-            Self::Histogram(spec) => return Some(spec.read().ok()?.histogram.sample(1 << 31)),
+            Self::Histogram(spec) => return Some(spec.read(Quantity::Other).ok()?.histogram.sample(1 << 31)),
         };
         duration.possible_range().map(|(low, _)| low)
     }
@@ -101,9 +104,11 @@ impl DistributionSpec {
                     sampler.sample(&path.field("p99"), &params.p99).0.clamp(median, DAY),
                 )
             }
-            Self::Histogram(spec) => spec
-                .read()
-                .map_or(Distribution::constant(0), |reading| Distribution::measured(reading.histogram)),
+            Self::Histogram(spec) => {
+                spec.read(Quantity::of_field(path)).map_or(Distribution::constant(0), |reading| {
+                    Distribution::measured(reading.histogram.clone())
+                })
+            }
         }
     }
 }

@@ -1,13 +1,16 @@
-//! A `histogram` in a scenario file: pasted Prometheus buckets, alone or with their `unit` and `max`.
+//! A `histogram` in a scenario file: the pasted output of Prometheus or fio, alone or with `metric`, `unit` and `max`.
 
 use crate::duration::{DAY, DisplayDuration, DurationSpec};
-use crate::file::prometheus::{self, Buckets};
+use crate::file::pasted::choice::{Quantity, Wanted};
+use crate::file::pasted::unit::Unit;
+use crate::file::pasted::{self, Buckets};
 use crate::random::histogram::{COUNT_SCALE, Histogram};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{self, Deserializer, MapAccess, SeqAccess, Visitor};
 use std::fmt;
+use std::sync::{Arc, OnceLock};
 use whitewater_check::types::Nanos;
 
 /// No latency has such a median, so a name that implies one is probably wrong about its unit.
@@ -19,15 +22,20 @@ const MIN_PLAUSIBLE_BOUND: Nanos = 1_000;
 #[serde(deny_unknown_fields, remote = "Self")]
 #[schemars(rename = "Histogram")]
 pub(crate) struct HistogramSpec {
-    /// The lines of one Prometheus histogram, as one text or as a list.
+    /// The output of Prometheus or fio, as one text or as a list of lines.
     buckets: PastedLines,
+    /// The histogram to take, or one of fio's latencies, such as `write clat`. Default: the one that suits the field.
+    metric: Option<String>,
     /// The unit of the bounds. Default: the one that ends the metric's name, as in `_seconds`.
     unit: Option<Unit>,
-    /// The longest sample above the last finite bucket. Default: twice that bucket's bound.
+    /// The longest sample above the last finite bucket. Default: fio's max, or twice that bucket's bound.
     max: Option<DurationSpec>,
+    /// Every seed needs the result, and a page has thousands of lines.
+    #[serde(skip)]
+    reading: Arc<OnceLock<Result<Reading, String>>>,
 }
 
-/// The lines of a Prometheus histogram. Text between backticks may span lines.
+/// The output of Prometheus or fio. Text between backticks may span lines.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected the lines of a histogram, as a string or a list of strings")]
 pub(crate) enum PastedLines {
@@ -37,54 +45,28 @@ pub(crate) enum PastedLines {
     List(Vec<String>),
 }
 
-/// A unit of time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase", expecting = "\"s\", \"ms\", \"us\" or \"ns\"")]
-enum Unit {
-    /// Seconds.
-    S,
-    /// Milliseconds.
-    Ms,
-    /// Microseconds.
-    Us,
-    /// Nanoseconds.
-    Ns,
-}
-
-impl Unit {
-    fn of_metric(name: &str) -> Option<Self> {
-        match name.rsplit('_').next()? {
-            "seconds" => Some(Self::S),
-            "milliseconds" | "ms" => Some(Self::Ms),
-            "microseconds" | "us" => Some(Self::Us),
-            "nanoseconds" | "ns" => Some(Self::Ns),
-            _ => None,
-        }
-    }
-
-    fn nanos(self) -> u128 {
-        match self {
-            Self::S => 1_000_000_000,
-            Self::Ms => 1_000_000,
-            Self::Us => 1_000,
-            Self::Ns => 1,
-        }
-    }
-}
-
 /// A histogram that has been read.
+#[derive(Debug)]
 pub(crate) struct Reading {
     pub(crate) histogram: Histogram,
-    /// What was assumed for the samples above the last finite bucket, unless the file says it.
-    pub(crate) assumption: Option<String>,
+    /// What was chosen or assumed, unless the file says it.
+    pub(crate) warnings: Vec<String>,
 }
 
 impl HistogramSpec {
-    /// Validation reports the error.
-    pub(crate) fn read(&self) -> Result<Reading, String> {
+    fn new(buckets: PastedLines) -> Self {
+        Self { buckets, metric: None, unit: None, max: None, reading: Arc::default() }
+    }
+
+    /// `quantity` is that of the enclosing field, and so the same in every call. Validation reports the error.
+    pub(crate) fn read(&self, quantity: Quantity) -> Result<&Reading, &String> {
+        self.reading.get_or_init(|| self.parse(Wanted { quantity, metric: self.metric.as_deref() })).as_ref()
+    }
+
+    fn parse(&self, wanted: Wanted<'_>) -> Result<Reading, String> {
         let buckets = match &self.buckets {
-            PastedLines::Text(text) => prometheus::parse(text),
-            PastedLines::List(lines) => prometheus::parse(&lines.join("\n")),
+            PastedLines::Text(text) => pasted::parse(text, wanted),
+            PastedLines::List(lines) => pasted::parse(&lines.join("\n"), wanted),
         }?;
         let unit = self.unit_of(&buckets)?;
         let to_nanos =
@@ -95,13 +77,14 @@ impl HistogramSpec {
         let median_bucket = counts.partition_point(|(_, count)| 2 * count < buckets.total);
         let is_too_slow =
             counts[..median_bucket].last().is_some_and(|(bound, _)| *bound >= MAX_PLAUSIBLE_MEDIAN);
-        if self.unit.is_none() && (is_too_slow || last_bound < MIN_PLAUSIBLE_BOUND) {
+        if self.unit.is_none() && !buckets.is_in_nanos && (is_too_slow || last_bound < MIN_PLAUSIBLE_BOUND) {
             let doubt = if is_too_slow { "the median is above 10s" } else { "every bound is below 1us" };
             return Err(format!("in the unit that `{}` names, {doubt}; {UNIT_REMEDY}", buckets.name));
         }
         let mut assumption = None;
         if finite_count < buckets.total {
-            let max = self.max.map_or(last_bound.saturating_mul(2), |max| max.0);
+            let known_max = self.max.map(|max| max.0).or(buckets.max.map(to_nanos));
+            let max = known_max.unwrap_or(last_bound.saturating_mul(2));
             let (last, longest) = (DisplayDuration(last_bound), DisplayDuration(max));
             if max <= last_bound {
                 return Err(format!(
@@ -110,7 +93,7 @@ impl HistogramSpec {
             }
             counts.push((max, buckets.total));
             let one_in = buckets.total / (buckets.total - finite_count);
-            assumption = self.max.is_none().then(|| {
+            assumption = known_max.is_none().then(|| {
                 format!(
                     "1 sample in {one_in} is above the last finite bucket, and is assumed to take {last} to {longest}; \
                      for another limit, write {{\"buckets\": ..., \"max\": \"1m\"}}"
@@ -121,10 +104,16 @@ impl HistogramSpec {
         if histogram.sample(u32::MAX) > DAY {
             return Err(format!("the histogram has samples above a day; {UNIT_REMEDY}"));
         }
-        Ok(Reading { histogram, assumption })
+        Ok(Reading { histogram, warnings: buckets.warnings.into_iter().chain(assumption).collect() })
     }
 
-    fn unit_of(&self, Buckets { name, .. }: &Buckets) -> Result<Unit, String> {
+    fn unit_of(&self, Buckets { name, is_in_nanos, .. }: &Buckets) -> Result<Unit, String> {
+        if *is_in_nanos {
+            return match self.unit {
+                None => Ok(Unit::Ns),
+                Some(_) => Err("fio states its units; remove `unit`".to_owned()),
+            };
+        }
         if name.ends_with("_bytes") {
             return Err(format!("`{name}` measures sizes; paste a histogram of durations"));
         }
@@ -150,16 +139,16 @@ impl<'de> Visitor<'de> for HistogramVisitor {
     type Value = HistogramSpec;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the lines of a Prometheus histogram, or an object with them as `buckets`")
+        f.write_str("the output of Prometheus or fio, or an object with it as `buckets`")
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<HistogramSpec, E> {
-        Ok(HistogramSpec { buckets: PastedLines::Text(text.to_owned()), unit: None, max: None })
+        Ok(HistogramSpec::new(PastedLines::Text(text.to_owned())))
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, seq: A) -> Result<HistogramSpec, A::Error> {
         let lines = Vec::deserialize(SeqAccessDeserializer::new(seq))?;
-        Ok(HistogramSpec { buckets: PastedLines::List(lines), unit: None, max: None })
+        Ok(HistogramSpec::new(PastedLines::List(lines)))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<HistogramSpec, A::Error> {

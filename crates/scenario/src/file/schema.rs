@@ -318,7 +318,7 @@ impl JsonSchema for DistributionSpec {
                 single_field_object("uniform", "Uniform between a min and a max.", &pair_schema(&duration_schema)),
                 single_field_object("exponential", "Exponential: the intervals between independent events.", &exponential),
                 single_field_object("lognormal", "Lognormal: mostly near the median, with a long tail.", &lognormal),
-                single_field_object("histogram", "Measured: the pasted buckets of a Prometheus histogram.", &histogram),
+                single_field_object("histogram", "Measured: a pasted Prometheus histogram, or fio's percentiles.", &histogram),
             ],
             "examples": [
                 "5ms",

@@ -7,6 +7,7 @@
 
 use crate::advice;
 use crate::file::ScenarioFile;
+use crate::file::pasted;
 use crate::file::references::read_references;
 use crate::scenario::entries;
 use crate::scenario::overrides::{Overrider, VARIANT_PATH, variant_names};
@@ -92,6 +93,7 @@ fn parse_without_variants(source: Source<'_>, overrides: &[Setting]) -> Result<P
     }
     let has_short_options = overrider.has_short_options;
     let text = patched_text.text().to_owned();
+    pasted::json::quote_objects(&mut patched_text);
     let mut shorthand_errors = Vec::new();
     let origins = entries::split_lists(&mut patched_text, &mut shorthand_errors);
     entries::expand_names(&mut patched_text, &mut shorthand_errors);

@@ -73,7 +73,12 @@ impl Setting {
             .parse()
             .map_err(to_diagnostic)?;
         let value_start = path_text.len() + 1;
+        // Buckets without a name and a series of JSON reports also start with a brace.
+        let is_pasted = matches!(path_text.rsplit('.').next(), Some("histogram" | "buckets"))
+            && value_text.trim_start().starts_with('{')
+            && !value_text.contains("buckets");
         let is_json = is_json_value(value_text)
+            .or_else(|error| if is_pasted { Ok(false) } else { Err(error) })
             .map_err(|error| to_diagnostic(SyntaxError { at: value_start + error.at, ..error }))?;
         Ok(Self {
             argument: argument.to_owned(),

@@ -3,6 +3,7 @@
 
 use crate::duration::{DAY, DisplayDuration, DurationSpec};
 use crate::file::distribution::DistributionSpec;
+use crate::file::pasted::choice::Quantity;
 use crate::file::probability::Probability;
 use crate::file::random_value::{MaybeRandom, Sampleable};
 use crate::syntax::diagnostic::Severity;
@@ -28,15 +29,18 @@ impl Validator<'_> {
                 self.check_bounds_ordered(&path, low, high);
             }
             Some(DistributionSpec::Histogram(spec)) => {
+                let reading = spec.read(Quantity::of_field(path));
                 let path = path.field("histogram");
-                match spec.read() {
-                    Err(problem) if self.parsed_cleanly(&path) => self.report_problem(&path, problem),
+                match reading {
+                    Err(problem) if self.parsed_cleanly(&path) => self.report_problem(&path, problem.clone()),
                     Err(_) => {}
                     Ok(reading) => {
                         let range = self.byte_range_of(&path);
-                        let warning =
-                            |text| Problem { severity: Severity::Warning, ..Problem::new(range, text) };
-                        self.problems.extend(reading.assumption.map(warning));
+                        let warning = |text| Problem {
+                            severity: Severity::Warning,
+                            ..Problem::new(range.clone(), text)
+                        };
+                        self.problems.extend(reading.warnings.iter().map(warning));
                     }
                 }
             }

@@ -6,6 +6,7 @@ use crate::duration::DisplayDuration;
 use crate::file::action::{Action, CrashArgs, NodeArgs};
 use crate::file::distribution::DistributionSpec;
 use crate::file::expect::Expectation;
+use crate::file::pasted::choice::Quantity;
 use crate::file::random_value::{MaybeRandom, Sampleable};
 use crate::file::resolve::DEFAULT_LATENCY_RANGE;
 use crate::file::{LinkOverride, ScenarioFile, TimelineEntrySpec, default_heartbeat};
@@ -41,7 +42,7 @@ impl Validator<'_> {
         let latency = file.network.latency.as_ref();
         let median_round_trip = latency
             .map_or(DEFAULT_LATENCY_RANGE.0 + DEFAULT_LATENCY_RANGE.1, |latency| {
-                latency.median_lower_bound().saturating_mul(2)
+                latency.median_lower_bound(Quantity::OneWay).saturating_mul(2)
             });
         if max_value(&file.nodes) == 1 {
             return;
@@ -80,7 +81,7 @@ impl Validator<'_> {
 
     fn warn_slow_disk(&mut self, file: &ScenarioFile, root_path: &JsonPath<'_>) {
         let election_timeout = max_value(&file.election_timeout.0);
-        let median_fsync = file.disk.sync.as_ref().map_or(0, DistributionSpec::median_lower_bound);
+        let median_fsync = file.disk.sync.as_ref().map_or(0, |sync| sync.median_lower_bound(Quantity::Fsync));
         if median_fsync > election_timeout {
             let message = format!(
                 "the median fsync (at least {}) exceeds the min election timeout ({}), so elections can \

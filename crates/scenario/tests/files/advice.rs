@@ -56,3 +56,11 @@ fn one_mistake_gives_one_error_with_the_fix() {
         );
     }
 }
+
+#[test]
+fn relatives_of_consul_are_told_how_far_its_preset_applies() {
+    for (product, setting) in [("vault", "performance_multiplier"), ("Nomad", "raft_multiplier")] {
+        let errors = parse(&format!("preset: '{product}'"), &[]).unwrap_err();
+        assert!(errors[0].help.as_ref().is_some_and(|help| help.contains(setting)), "{errors:?}");
+    }
+}

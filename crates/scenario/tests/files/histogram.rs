@@ -107,13 +107,12 @@ fn doubtful_buckets_are_refused() {
         ),
         ("f_microseconds_bucket{le=0.5} 5|f_microseconds_bucket{le=+Inf} 5", "every bound is below 1us"),
         ("f_seconds_bucket{le=1} 5|f_seconds_bucket{le=1e6} 6|f_seconds_bucket{le=+Inf} 6", "above a day"),
-        ("f_seconds_bucket{le=1} 5|g_seconds_bucket{le=+Inf} 5", "another metric"),
-        ("f_seconds_bucket{le=1} 5|f_seconds_bucket{le=1} 6", "appears twice"),
+        ("f_seconds_bucket{le=1} 5|g_seconds_bucket{le=+Inf} 5", "`f_seconds`, `g_seconds`"),
+        ("f_seconds_bucket{le=1} 5|f_seconds_bucket{le=1} 6", "no `+Inf` bucket"),
         ("f_seconds_bucket{le=1} -5", "`-5` is not a count"),
         ("f_seconds_bucket{le=1} 1e99", "`1e99` is not a count"),
         ("f_seconds_bucket{le=1} 5 f_seconds_bucket{le=+Inf} 5", "line 1 of the histogram: expected a line"),
         ("f_seconds_bucket{le=1} 1 900", "expected a line"),
-        ("a.txt:f_seconds_bucket{le=1} 5", "expected a line"),
         ("f_seconds{quantile=0.5} 1", "a summary"),
     ] {
         let error = parse(&format!("`{}`", lines.replace('|', "\n"))).unwrap_err();

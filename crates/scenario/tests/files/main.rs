@@ -14,6 +14,7 @@ mod invalid_entries;
 mod json5;
 mod malformed;
 mod overrides;
+mod pasted;
 mod plan;
 mod predicate;
 mod resolve_check;
