@@ -122,7 +122,9 @@ pub(crate) fn find_scenarios(paths: &[PathBuf]) -> ScenarioSearchResult {
 /// Returns an error if no scenario matches, or if the name is ambiguous.
 pub(crate) fn find_single_scenario(path: &Path) -> Result<ScenarioSource, Box<FileError>> {
     match fs::symlink_metadata(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => resolve_scenario_name(path),
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+            resolve_scenario_name(path)
+        }
         Ok(_) | Err(_) => Ok(ScenarioSource::file(path)),
     }
 }
