@@ -12,7 +12,7 @@ impl<C: Clone> Node<C> {
     /// Records that a leader of any term has committed this index.
     #[inline]
     pub(crate) fn note_committed(&mut self, index: Index) {
-        if self.features.flow_control {
+        if self.features.flow_control && !self.features.habits.campaigns_when_behind {
             self.required_log.commit_index = self.required_log.commit_index.max(index);
         }
     }

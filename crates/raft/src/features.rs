@@ -90,6 +90,8 @@ pub struct Habits {
     /// With CheckQuorum: a node ignores candidates until its own election timer has fired, however long its leader
     /// has been silent.
     pub sticky_leader: bool,
+    /// A node starts elections even if a leader has told it of committed entries that it lacks.
+    pub campaigns_when_behind: bool,
     /// With CheckQuorum: for how long a reply counts, in place of the max election timeout.
     pub quorum_timeout: Option<Time>,
     /// With CheckQuorum: a leader checks only once per `quorum_timeout`, so it steps down after one to two of them.

@@ -25,6 +25,7 @@ pub use crate::syntax::likely_names::likely_names;
 pub use crate::validate::variants::MAX_VARIANTS;
 
 use crate::file::expect::Expectation;
+use crate::file::experiments;
 use crate::file::message::RaftMessageKind;
 use crate::file::preset::Preset;
 use crate::model::per_node::split_node_prefix;
@@ -160,6 +161,18 @@ pub fn parse_setting(flag: &'static str, argument: &str) -> Result<Setting, Box<
 #[must_use]
 pub fn preset_of(scenario: &Scenario) -> Option<&'static str> {
     scenario.file.preset.map(Preset::name)
+}
+
+/// Names what the scenario uses that no experiment with its `preset` has validated. `plan` is one of the scenario's.
+#[must_use]
+pub fn unvalidated_parts(scenario: &Scenario, plan: &Plan) -> Vec<String> {
+    scenario.file.preset.map_or_else(Vec::new, |preset| experiments::gaps(preset, &scenario.file, plan))
+}
+
+/// Says what to change if the product of the scenario's `preset` cannot be configured with the timeouts of this seed.
+#[must_use]
+pub fn refusal_by_product(scenario: &Scenario, seed: u64) -> Option<&'static str> {
+    scenario.file.preset?.refusal(&scenario.plan(seed).timing)
 }
 
 /// Returns true if the scenario's `preset` gives the option this value.

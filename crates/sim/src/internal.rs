@@ -7,6 +7,7 @@ use whitewater_check::property::Property;
 pub use crate::action_reports::{ActionReport, ActionReports, NoEffect};
 pub use crate::capacity::series::CapacitySample;
 pub use crate::measures::bounds::{bound_key, check_measure_bound, has_value_beyond};
+pub use crate::net::tcp::Transport;
 pub use crate::options::StandardOption;
 pub use crate::record::node_log::StagedValue;
 pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages, Periods};

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_scenario::internal::{
-    MeasureName, Measurements, Quantity, RunMeasure, RunValue, Statistic, VARIANT_PATH,
+    MeasureName, Measurements, Quantity, RunMeasure, RunValue, Statistic, VARIANT_PATH, refusal_by_product,
 };
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_sim::verdict::Verdict;
@@ -132,6 +132,8 @@ struct Row<'a> {
     name: String,
     variant: Variant<'a>,
     status: ScenarioStatus,
+    /// Whether the product of its preset cannot be configured like this.
+    is_refused: bool,
     measurements: Measurements<'a>,
     cells: Vec<Cell>,
 }
@@ -146,6 +148,7 @@ impl Row<'_> {
     /// variants of an interrupted comparison have all run the same seeds.
     fn is_comparable(&self) -> bool {
         matches!(self.status, ScenarioStatus::Held | ScenarioStatus::Unfinished)
+            && !self.is_refused
             && self.variant.summary.totals.runs > 0
     }
 
@@ -198,6 +201,8 @@ impl<'a> Comparison<'a> {
             name: variant.name(axes),
             variant,
             status: variant.summary.evaluate(&variant.subject.scenario).status(),
+            is_refused:
+                refusal_by_product(&variant.subject.scenario, variant.subject.seeds.first()).is_some(),
             measurements: Measurements::new(&variant.summary.measures),
             cells: Vec::new(),
         }));

@@ -201,6 +201,12 @@ impl Comparison<'_> {
             let (plan, runs) =
                 (row.variant.subject.scenario.plan(self.seeds().first()), row.variant.summary.totals.runs);
             warnings.extend(measure_warnings(&row.measurements, &plan, Some(outage_threshold), runs));
+            if row.is_refused && self.rows.len() > 1 {
+                warnings.insert(format!(
+                    "{} is not compared, because the product cannot have such timeouts",
+                    row.name
+                ));
+            }
             if row.variant.summary.violated > 0 {
                 warnings.insert(
                     "a violation ends its run early, so such a variant's numbers are not compared".to_owned(),

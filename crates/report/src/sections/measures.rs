@@ -249,7 +249,7 @@ pub(crate) fn measure_warnings(
         latencies.and_then(|latencies| latencies.quantile(1)).is_some_and(|fastest| fastest > limit)
     };
     let retries = client_settings_of(plan).retries;
-    let is_always_cancelled = retries == ClientRetries::NextNode
+    let is_always_cancelled = retries.takes_nodes_in_turn()
         && plan.clients.iter().map(|group| group.timeout).max().is_some_and(all_exceed);
     let is_always_slow = threshold.is_some_and(all_exceed) && !is_always_cancelled;
     let start_up = measurements.details.map_or(0, |details| details.longest_start_up);
@@ -260,6 +260,7 @@ pub(crate) fn measure_warnings(
             && matches!(entry.due, Trigger::At(time) if time < start_up && (time > 0 || entry.lasts.is_some()))
     };
     let mut links = plan.network.links.iter().map(|(_, _, link)| link).chain([&plan.network.all]);
+    let has_tcp = ["tcp_streams", "tcp_pool"].iter().any(|name| plan.system.options.get(*name) == Some(&1));
     let warnings = [
         (
             retries == ClientRetries::OnTimeout,
@@ -275,7 +276,7 @@ pub(crate) fn measure_warnings(
         ),
         (start_up > plan.run_for / 2, "the start-up, which is not counted, can take most of `run_for`"),
         (
-            plan.network.all.is_ordered() && links.any(|link| link.loss != Chance::NEVER),
+            plan.network.all.is_ordered() && !has_tcp && links.any(|link| link.loss != Chance::NEVER),
             "with `in_order`, `loss` costs no TCP timeout between nodes; `slow_link` models one",
         ),
         (

@@ -1,7 +1,9 @@
-//! Says which preset is in effect.
+//! Says which preset is in effect, and how far its predictions are validated.
 
+use crate::subject::Subject;
+use std::collections::BTreeSet;
 use whitewater_scenario::duration::DisplayDuration;
-use whitewater_scenario::internal::preset_of;
+use whitewater_scenario::internal::{preset_of, unvalidated_parts};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 
@@ -22,4 +24,23 @@ pub(crate) fn describe_preset(scenario: &Scenario, plan: &Plan, system: &str) ->
         text += &format!(", election timeout {min} to {max}, heartbeat {heartbeat}");
     }
     Some(text)
+}
+
+/// One note for each product, which names what no experiment has validated in these scenarios.
+pub(crate) fn validation_notes(subjects: &[Subject]) -> impl Iterator<Item = String> {
+    ["etcd", "consul"].into_iter().filter_map(move |preset| {
+        let mut gaps = BTreeSet::new();
+        for subject in subjects.iter().filter(|subject| preset_of(&subject.scenario) == Some(preset)) {
+            if subject.tested_system().system == "whitewater" {
+                gaps.extend(unvalidated_parts(
+                    &subject.scenario,
+                    &subject.scenario.plan(subject.seeds.first()),
+                ));
+            } else {
+                gaps.insert("any Raft but the built-in one".to_owned());
+            }
+        }
+        (!gaps.is_empty())
+            .then(|| format!("not validated against real {preset}: {}", Vec::from_iter(gaps).join(", ")))
+    })
 }

@@ -116,6 +116,7 @@ pub(crate) fn describe_event(record: &Record) -> String {
             format!("{message_count} held messages are released")
         }
         TraceEvent::Act { number: action_number } => format!("action {action_number}"),
+        TraceEvent::Torn { entries: 0, .. } => "torn write without entries".to_owned(),
         TraceEvent::Torn { readable: readable_entries, entries: entry_total } => {
             format!(
                 "torn write: {readable_entries} of {} readable, the last only in part",

@@ -13,6 +13,7 @@ pub(crate) mod decimal;
 pub(crate) mod distribution;
 pub(crate) mod exemptions;
 pub(crate) mod expect;
+pub(crate) mod experiments;
 pub(crate) mod groups;
 pub(crate) mod histogram;
 pub(crate) mod message;

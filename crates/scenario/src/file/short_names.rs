@@ -10,7 +10,7 @@ use serde::de::{self, DeserializeOwned, Deserializer, Visitor};
 use serde_json::Value;
 
 /// The options of the built-in Raft. At the top level of a file, any other name may as well be a guessed field.
-pub const KNOWN_OPTIONS: [&str; 30] = [
+pub const KNOWN_OPTIONS: [&str; 37] = [
     "pre_vote",
     "check_quorum",
     "read_index",
@@ -41,6 +41,13 @@ pub const KNOWN_OPTIONS: [&str; 30] = [
     "fail_fast",
     "leader_poll_ms",
     "transfer_on_stop",
+    "tick_advance",
+    "read_loop",
+    "scaled_request_timeout",
+    "replication_backoff",
+    "tcp_streams",
+    "tcp_pool",
+    "campaign_when_behind",
 ];
 
 /// The object that has this field, such as `network` for `loss`.

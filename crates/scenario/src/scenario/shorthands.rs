@@ -49,7 +49,7 @@ fn apply_preset(text: &mut PatchedText, preset: Preset, (source_index, location)
     if Overrider::new(text).make_room_for_options().is_some_and(|name| name == DEFAULT_SYSTEM) {
         arguments
             .extend(preset.options().map(|(name, value)| format!("system.{DEFAULT_SYSTEM}.{name}={value}")));
-        arguments.push("client_retries=next_node".to_owned());
+        arguments.push(format!("client_retries={}", preset.client_retries().name()));
     }
     for argument in arguments {
         let setting = Setting::parse(&argument).expect("a preset's settings are valid");

@@ -104,6 +104,8 @@ struct Client {
     operation_count: u64,
     /// The node that the client believes to be the leader.
     presumed_leader: NodeId,
+    /// With round robin, the node of its latest attempt.
+    turn: NodeId,
     nodes: NodeKnowledge,
     /// The only node to which the client sends requests.
     attached_to: Option<NodeId>,
@@ -123,6 +125,8 @@ pub(crate) struct Clients {
     sessions: Vec<Session>,
     node_count: u8,
     workload_retries: ClientRetries,
+    /// A bitmask of the nodes whose process has exited, and so has closed its connections.
+    pub exited_nodes: u64,
     /// Whether retries without backoff try every node in turn. Set if the run has membership changes, because removed
     /// nodes may give stale leader hints indefinitely.
     retries_round_robin: bool,
@@ -131,6 +135,9 @@ pub(crate) struct Clients {
     pub request_tracker: RequestTracker,
     scripted_writer: Option<u32>,
     pending_operation_count: u32,
+    /// How many requests from before the recovery check have been committed, however often each.
+    pub committed_request_count: u64,
+    pub recovery_started_at: Option<Nanos>,
 }
 
 impl Clients {
@@ -143,6 +150,9 @@ impl Clients {
         keys: &KeyGenerator,
     ) {
         self.workload_retries = retries;
+        self.exited_nodes = 0;
+        self.committed_request_count = 0;
+        self.recovery_started_at = None;
         self.plans.clear();
         self.plans.extend_from_slice(plans);
         self.clients.clear();
@@ -210,6 +220,19 @@ impl Clients {
     pub(crate) fn has_issued(&self, command: Command) -> bool {
         let session = self.sessions.get(command.client() as usize);
         session.is_some_and(|session| command.serial() <= session.last_serial)
+    }
+
+    /// Counts the request of a committed entry, unless an earlier entry had it too.
+    #[inline]
+    pub(crate) fn record_commit(&mut self, command: Command) {
+        if let Some(session) = self.sessions.get_mut(command.client() as usize)
+            && (session.committed_serial + 1..=session.last_serial).contains(&command.serial())
+        {
+            session.committed_serial = command.serial();
+            if self.recovery_started_at.is_none_or(|time| session.invoked_at < time) {
+                self.committed_request_count += 1;
+            }
+        }
     }
 
     /// Returns true if the session belongs to a client of the scenario's `clients`.
@@ -388,6 +411,7 @@ impl Clients {
             rng_key,
             operation_count: 0,
             presumed_leader,
+            turn: presumed_leader,
             nodes: NodeKnowledge::default(),
             attached_to: None,
             pending_count: 0,
@@ -439,9 +463,10 @@ impl Clients {
         op_number: u64,
         now: Nanos,
     ) -> Request {
+        let turn = self.take_turn(session_id);
         let session = &mut self.sessions[session_id as usize];
         let client = &mut self.clients[session.client as usize];
-        let to = client.presumed_leader;
+        let to = turn.unwrap_or(client.presumed_leader);
         session.begin_operation(operation, op_number, now);
         if let (true, Some(timeout)) = (session.backs_off, session.timeout) {
             session.search = Search::new(to, now);

@@ -62,8 +62,10 @@ impl Clients {
         }
         let invoked_at = session.invoked_at;
         if self.backs_off(session_id) {
-            let (circumstances, next_node) =
-                (self.circumstances(session_id, now), self.next_node_in_turn(session_id));
+            let (circumstances, next_node) = (
+                self.circumstances(session_id, now),
+                self.take_turn(session_id).or(self.next_node_in_turn(session_id)),
+            );
             let session = &mut self.sessions[session_id as usize];
             let nodes = &mut self.clients[session.client as usize].nodes;
             let attempt = match next_node {
@@ -147,9 +149,22 @@ impl Clients {
     #[inline]
     pub(super) fn next_node_in_turn(&self, session_id: u32) -> Option<NodeId> {
         let session = &self.sessions[session_id as usize];
-        let rotates = session.backs_off && self.workload_retries == ClientRetries::NextNode;
+        let rotates = session.backs_off && self.workload_retries.takes_nodes_in_turn();
         let next_node = || NodeId((session.target.0 + 1) % self.node_count);
         self.session_owner(session_id).attached_to.or_else(|| rotates.then(next_node))
+    }
+
+    /// The node for the session's next attempt, if its client uses round robin. All its requests share one turn.
+    #[inline]
+    pub(super) fn take_turn(&mut self, session_id: u32) -> Option<NodeId> {
+        if self.workload_retries != ClientRetries::RoundRobin || !self.backs_off(session_id) {
+            return None;
+        }
+        let client = &mut self.clients[self.sessions[session_id as usize].client as usize];
+        let after = |step| NodeId((client.turn.0 + step) % self.node_count);
+        let next = (1..=self.node_count).map(after).find(|node| self.exited_nodes & node.bit() == 0);
+        client.turn = client.attached_to.or(next).unwrap_or(after(1));
+        Some(client.turn)
     }
 
     /// The number of the latest attempt at `command`, if it is pending and its client does not choose its nodes.

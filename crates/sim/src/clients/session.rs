@@ -17,6 +17,8 @@ pub(super) struct Session {
     /// The serial number of the session's latest operation, which equals the number of operations
     /// started in the session.
     pub last_serial: u64,
+    /// The highest serial number that has been committed.
+    pub committed_serial: u64,
     /// The session's latest operation.
     pub operation: Option<Operation>,
     /// The position of the latest operation among the client's operations in all sessions.

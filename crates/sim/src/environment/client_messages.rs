@@ -166,9 +166,19 @@ impl Environment {
         let random_bits =
             self.clients.has_issued(command).then(|| self.clients.draw_network_bits(command, is_response))?;
         if self.client_routes.is_empty() {
-            self.network.client_latency(random_bits)
+            self.direct_client_latency(random_bits)
         } else {
             self.delay_on_route(command, node, is_response, random_bits)
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn direct_client_latency(&self, random_bits: u64) -> Option<Nanos> {
+        match self.network.client_latency(random_bits) {
+            None if self.connections.sockets.are_in_use() => {
+                self.network.retransmitted_client_latency(random_bits)
+            }
+            latency => latency,
         }
     }
 

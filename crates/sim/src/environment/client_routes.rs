@@ -36,13 +36,14 @@ impl Environment {
         is_response: bool,
         random_bits: u64,
     ) -> Option<Nanos> {
-        let delay = self.network.client_latency(random_bits)?;
+        let delay = self.direct_client_latency(random_bits)?;
         // A scripted client is in no region.
         let Some(group) = self.clients.group_of(command.client()) else { return Some(delay) };
         let Routes { local_nodes, latencies } = &self.client_routes[group];
-        let delay = latencies[node.slot()]
-            .as_ref()
-            .map_or(delay, |latency| latency.sample((random_bits >> 32) as u32));
+        let retransmission_time = if self.network.client_latency(random_bits).is_none() { delay } else { 0 };
+        let delay = latencies[node.slot()].as_ref().map_or(delay, |latency| {
+            latency.sample((random_bits >> 32) as u32).saturating_add(retransmission_time)
+        });
         if *local_nodes == 0 || local_nodes & node.bit() != 0 {
             return Some(delay);
         }
@@ -79,8 +80,7 @@ impl Environment {
         outcome: SendOutcome,
         random_bits: u64,
     ) -> Option<Nanos> {
-        match self.slowdowns.degrade(links, outcome, (self.now, self.connections.are_enabled()), random_bits)
-        {
+        match self.slowdowns.degrade(links, outcome, (self.now, self.connections.loss()), random_bits) {
             SendOutcome::Arrives { delay, .. } => Some(delay),
             SendOutcome::Cut | SendOutcome::Lost => None,
         }

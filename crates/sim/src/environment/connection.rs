@@ -5,10 +5,14 @@
 //! link, a crash or a drop action, the connection breaks and all later messages are lost too. The
 //! nodes then try to reconnect every heartbeat interval, and succeed once both are up and mutually
 //! reachable. Messages in flight on the old connection are lost, and both nodes are notified.
+//! Under a preset, `sockets` handles cuts and loss instead.
 
 use crate::environment::Environment;
 use crate::environment::node_messages::{DeliveryDecision, Envelope};
+use crate::environment::slowdowns::Loss;
+use crate::environment::sockets::{self, Sockets};
 use crate::net::intercept::HeldMessage;
+use crate::net::tcp::Transport;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::RecordKind;
 use whitewater_check::observe::Kind;
@@ -33,6 +37,7 @@ pub(crate) struct Connections {
     connected_peers: Vec<u64>,
     /// One channel per (sender, receiver) pair, grouped by sender.
     channels: Vec<Channel>,
+    pub sockets: Sockets,
 }
 
 impl Connections {
@@ -40,6 +45,7 @@ impl Connections {
     pub(crate) fn reset(&mut self, node_count: usize, in_order: bool) {
         self.connected_peers.clear();
         self.channels.clear();
+        self.sockets.clear();
         if in_order {
             self.connected_peers.resize(node_count, u64::MAX);
             self.channels.resize(node_count * node_count, Channel::default());
@@ -56,6 +62,17 @@ impl Connections {
     #[inline]
     pub(crate) fn is_message_lost(&self, from: NodeId, to: NodeId, sequence: u32) -> bool {
         self.are_enabled() && sequence <= self.channels[self.channel_index(from, to)].delivered_or_lost_up_to
+    }
+
+    /// How `from` uses TCP, if it does and is connected to `to`.
+    #[inline]
+    pub(super) fn transport(&self, from: NodeId, to: NodeId) -> Option<Transport> {
+        self.sockets.transport_of(from).filter(|_| from != to && self.is_connected(from, to))
+    }
+
+    /// What a slow link does to a message that has no socket.
+    pub(super) fn loss(&self) -> Loss {
+        if self.are_enabled() { Loss::Delays } else { Loss::Final }
     }
 
     fn channel_index(&self, from: NodeId, to: NodeId) -> usize {
@@ -127,7 +144,7 @@ impl Environment {
         let channel = self.connections.channel_mut(from, to);
         if sequence == channel.delivered_or_lost_up_to + 1 {
             channel.delivered_or_lost_up_to = sequence;
-            return true;
+            return !self.connections.sockets.are_in_use() || sockets::admit(self, message_slot);
         }
         let (delivered_or_lost_up_to, messages) = (channel.delivered_or_lost_up_to, &self.messages);
         let is_earlier_message = |other_slot: u32| {
@@ -183,6 +200,7 @@ impl Environment {
     /// Breaks all connections of a crashing node. Messages in flight to the node are lost, even if the
     /// node restarts before they would arrive.
     pub(crate) fn disconnect_all(&mut self, node: NodeId) {
+        self.connections.sockets.on_crash(node);
         for peer in (0..self.connections.connected_peers.len() as u8).map(NodeId).filter(|peer| *peer != node)
         {
             self.connections.drop_in_flight(peer, node);
@@ -197,6 +215,7 @@ impl Environment {
         if self.connections.is_connected(a, b) {
             self.connections.connected_peers[a.slot()] &= !b.bit();
             self.connections.connected_peers[b.slot()] &= !a.bit();
+            sockets::replace_between(self, a, b);
             self.schedule(self.timing.heartbeat, ScheduledEvent::Reconnect(a, b));
         }
     }
@@ -217,6 +236,7 @@ impl Environment {
         // Messages sent on the old connection must not arrive on the new one.
         self.connections.drop_in_flight(a, b);
         self.connections.drop_in_flight(b, a);
+        sockets::replace_between(self, a, b);
         true
     }
 }

@@ -13,6 +13,7 @@ mod fault_periods;
 pub(crate) mod lost_state;
 pub(crate) mod node_messages;
 pub(crate) mod slowdowns;
+pub(crate) mod sockets;
 pub(crate) mod step;
 pub(crate) mod storage;
 mod volatile;
@@ -492,7 +493,10 @@ impl Environment {
         // Count each index as a commit only once, when the first node applies the index.
         if index > self.counters.max_applied_index {
             (self.counters.max_applied_index, self.counters.last_commit_at) = (index, self.now);
-            self.counters.commits += u64::from(command.is_some());
+            if let Some(command) = command {
+                self.counters.commits += 1;
+                self.clients.record_commit(command);
+            }
             if self.checks_enabled {
                 self.checks.on_first_apply(at, index);
             }

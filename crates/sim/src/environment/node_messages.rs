@@ -6,6 +6,7 @@
 //! in `payloads`.
 
 use crate::environment::Environment;
+use crate::environment::slowdowns::Loss;
 use crate::net::intercept::InterceptionResult;
 use crate::net::network::SendOutcome;
 use crate::net::payloads::SentSlots;
@@ -147,6 +148,13 @@ impl Environment {
             duplicate_delay: forced_duplicate,
             ..
         } = interception;
+        let (mut loss, mut waits_for_link) = (self.connections.loss(), false);
+        if self.connections.transport(from, to).is_some() {
+            loss = Loss::LeftToSocket;
+            waits_for_link = interception.cut || outcome == SendOutcome::Cut;
+            outcome =
+                self.network.without_loss(from, to, self.network.extra_random_bits(from, to, info.kind));
+        }
         if !self.slowdowns.links.is_empty() {
             let is_slowed = interception.is_base_delay
                 && self.slowdowns.add_to_delays
@@ -156,19 +164,14 @@ impl Environment {
             }
             let (links, random_bits) =
                 ((from.bit(), to.bit()), self.network.extra_random_bits(from, to, info.kind));
-            outcome = self.slowdowns.degrade(
-                links,
-                outcome,
-                (self.now, self.connections.are_enabled()),
-                random_bits,
-            );
+            outcome = self.slowdowns.degrade(links, outcome, (self.now, loss), random_bits);
         }
 
         if let Some(action_log) = &mut self.action_log {
             action_log.record_send(from, to, info, outcome, interception != InterceptionResult::default());
         }
 
-        if dropped {
+        if dropped || interception.cut && !waits_for_link {
             return (RecordKind::Dropped(info.kind), 0, DeliveryDecision::Dropped);
         }
         let (delay, duplicate_delay) = match (outcome, forced_delay) {
@@ -183,10 +186,10 @@ impl Environment {
                 (delay, forced_duplicate.or(duplicate_delay))
             }
         };
-        match held {
-            true => (RecordKind::Held(info.kind), delay, DeliveryDecision::Held),
-            false => (RecordKind::Sent(info.kind), delay, DeliveryDecision::InFlight { duplicate_delay }),
-        }
+        let record_kind = if held || waits_for_link { RecordKind::Held } else { RecordKind::Sent };
+        let delivery =
+            if held { DeliveryDecision::Held } else { DeliveryDecision::InFlight { duplicate_delay } };
+        (record_kind(info.kind), delay, delivery)
     }
 
     /// Creates an envelope for a message, and returns the envelope's slot in `messages`.
@@ -227,7 +230,8 @@ impl Environment {
     #[inline]
     pub(crate) fn is_undeliverable(&self, slot: u32) -> bool {
         let Envelope { from, to, sequence, .. } = self.messages[slot];
-        self.network.is_cut(from, to) || self.connections.is_message_lost(from, to, sequence)
+        self.network.is_cut(from, to) && self.connections.transport(from, to).is_none()
+            || self.connections.is_message_lost(from, to, sequence)
     }
 
     /// Holds back an arriving message if its link is clogged (temporarily stalled). Returns true if the

@@ -3,13 +3,21 @@
 //! Nothing waits beyond the end of its fault, so that the recovery check meets no backlog that it does not know of.
 
 use crate::net::network::SendOutcome;
+use crate::net::tcp::MIN_RETRANSMISSION_TIMEOUT;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{mix, uniform_between};
 use whitewater_scenario::internal::Slowdown;
 
-/// Linux's `TCP_RTO_MIN`. The first retransmission waits for this and a round trip, and each later one twice as long.
-const MIN_RETRANSMISSION_TIMEOUT: Nanos = 200_000_000;
+/// What becomes of a message that a slow link loses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Loss {
+    Final,
+    /// It is sent again after a timeout, which doubles each time.
+    Delays,
+    /// Its socket draws the losses itself.
+    LeftToSocket,
+}
 
 /// The active `slow_link` and `slow_disk` faults.
 #[derive(Debug, Default)]
@@ -45,20 +53,30 @@ impl Slowdowns {
         self.disks.retain(|fault| !has_ended(fault.id));
     }
 
-    /// Applies each fault that covers all links from the nodes `from` to the nodes `to`. `is_ordered` says whether a
-    /// lost message is sent again.
+    /// The faults that cover all links from the nodes `from` to the nodes `to`.
+    fn covering(&self, (from, to): (u64, u64)) -> impl Iterator<Item = &SlowLinks> {
+        let covers = move |(senders, receivers): &(u64, u64)| from & !senders == 0 && to & !receivers == 0;
+        self.links.iter().filter(move |fault| fault.directions.iter().any(covers))
+    }
+
+    /// Returns true if a fault on these links loses one transmission.
+    pub(crate) fn loses(&self, links: (u64, u64), random_bits: u64) -> bool {
+        // Faults that end together must not lose the same transmissions.
+        (0..)
+            .zip(self.covering(links))
+            .any(|(position, fault)| fault.slowdown.loss.happens(mix(random_bits, position), 32))
+    }
+
+    /// Applies each fault on these links to a message.
     #[cold]
     pub(crate) fn degrade(
         &self,
-        (from, to): (u64, u64),
+        links: (u64, u64),
         mut outcome: SendOutcome,
-        (now, is_ordered): (Nanos, bool),
+        (now, loss): (Nanos, Loss),
         random_bits: u64,
     ) -> SendOutcome {
-        let covers = |(senders, receivers): &(u64, u64)| from & !senders == 0 && to & !receivers == 0;
-        for SlowLinks { until, slowdown, .. } in
-            self.links.iter().filter(|fault| fault.directions.iter().any(covers))
-        {
+        for SlowLinks { until, slowdown, .. } in self.covering(links) {
             let SendOutcome::Arrives { delay, duplicate_delay } = outcome else { break };
             // The fault's end is its address, which does not change if another fault is removed.
             let draw = |address| mix(mix(random_bits, *until), address);
@@ -68,9 +86,9 @@ impl Slowdowns {
             let mut timeout =
                 delay.saturating_add(extra).saturating_mul(2).saturating_add(MIN_RETRANSMISSION_TIMEOUT);
             for attempt in 2.. {
-                if !slowdown.loss.happens(draw(attempt), 32) {
+                if loss == Loss::LeftToSocket || !slowdown.loss.happens(draw(attempt), 32) {
                     break;
-                } else if !is_ordered {
+                } else if loss == Loss::Final {
                     return SendOutcome::Lost;
                 } else if extra >= time_left {
                     break;

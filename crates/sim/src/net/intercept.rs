@@ -26,6 +26,8 @@ struct Interception {
     interference: Interference,
     /// Whether the interception also applies to every match after the filter's n-th match.
     includes_later_matches: bool,
+    /// Whether it stands for a cut link, which drops packets and not messages.
+    is_cut: bool,
     tally: Tally,
     /// For each sender, a bitmask of the receivers to which at least one message has been intercepted.
     intercepted_links: [u64; NodeId::MAX],
@@ -56,6 +58,7 @@ impl Interception {
             filter,
             interference,
             includes_later_matches,
+            is_cut: false,
             tally: Tally::default(),
             intercepted_links: [0; NodeId::MAX],
         }
@@ -135,6 +138,7 @@ impl LinkStall {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct InterceptionResult {
     pub dropped: bool,
+    pub cut: bool,
     pub held: bool,
     /// Overrides the randomly drawn delay.
     pub delay: Option<Nanos>,
@@ -186,6 +190,19 @@ impl Interceptor {
         self.active_interceptions.push(Interception::new(id, filter, interference, false));
     }
 
+    /// Starts fault `id`, which cuts the links from the nodes in `from` to those in `to`.
+    pub(crate) fn begin_cut(&mut self, id: u32, from: u64, to: u64) {
+        let filter = MessageFilter { kind: None, from, to, term: None, nth: None };
+        self.active_interceptions
+            .push(Interception { is_cut: true, ..Interception::new(id, filter, Interference::Drop, false) });
+    }
+
+    pub(crate) fn cuts(&self, from: NodeId, to: NodeId) -> bool {
+        self.active_interceptions
+            .iter()
+            .any(|interception| interception.is_cut && interception.covers_link(from, to))
+    }
+
     /// Activates an interception that applies to the n-th matching message and all later matches.
     pub(crate) fn intercept_from_nth_match(
         &mut self,
@@ -229,6 +246,7 @@ impl Interceptor {
             self.has_new_intercepted_link |= interception.intercepted_links[from.slot()] & to.bit() == 0;
             interception.intercepted_links[from.slot()] |= to.bit();
             match interception.interference {
+                Interference::Drop if interception.is_cut => effect.cut = true,
                 Interference::Drop => effect.dropped = true,
                 Interference::Hold => {
                     effect.held = true;

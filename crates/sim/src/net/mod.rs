@@ -5,3 +5,4 @@ pub(crate) mod late_messages;
 pub(crate) mod network;
 pub(crate) mod payloads;
 pub(crate) mod tally;
+pub(crate) mod tcp;

@@ -9,6 +9,7 @@
 //! lost. Messages on a link may be reordered, unless the scenario enables in-order connections
 //! (`environment::connection`).
 
+use crate::net::tcp::MIN_RETRANSMISSION_TIMEOUT;
 use crate::ratio::scale_floor;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId, Term};
@@ -17,6 +18,9 @@ use whitewater_scenario::plan::{Direction, LinkPlan, NetworkPlan};
 
 /// A reordered message's delay is multiplied by this factor.
 const REORDER_DELAY_FACTOR: u64 = 4;
+
+/// Linux's `tcp_retries2`.
+const MAX_RETRANSMISSIONS: u64 = 15;
 
 /// The scale factor that leaves a link's latency unchanged, in parts per million.
 const UNSCALED_LATENCY_PPM: u32 = 1_000_000;
@@ -150,13 +154,30 @@ impl Network {
 
     /// The delay on a link of something that is no message of its own, and is not lost at random.
     pub(crate) fn carry(&self, from: NodeId, to: NodeId, random_bits: u64) -> SendOutcome {
+        if self.is_cut(from, to) { SendOutcome::Cut } else { self.without_loss(from, to, random_bits) }
+    }
+
+    /// The outcome on a link if it were neither cut nor lossy.
+    pub(crate) fn without_loss(&self, from: NodeId, to: NodeId, random_bits: u64) -> SendOutcome {
         let link = &self.links[from.slot() * self.node_count + to.slot()];
-        let plan = &self.link_plans[usize::from(link.plan_index)];
-        if self.is_cut(from, to) {
-            SendOutcome::Cut
-        } else {
-            draw_send_outcome(random_bits, plan, link.latency_scale_ppm, true)
-        }
+        draw_send_outcome(
+            random_bits,
+            &self.link_plans[usize::from(link.plan_index)],
+            link.latency_scale_ppm,
+            true,
+        )
+    }
+
+    /// Returns true if a link loses this transmission at random.
+    pub(crate) fn loses(&self, from: NodeId, to: NodeId, random_bits: u64) -> bool {
+        let link = &self.links[from.slot() * self.node_count + to.slot()];
+        let loss = self.link_plans[usize::from(link.plan_index)].loss;
+        !self.random_faults_stopped && loss.happens(random_bits, 32)
+    }
+
+    /// The key for the draws of TCP on a link, which no kind of message uses.
+    pub(crate) fn transmission_key(&self, from: NodeId, to: NodeId) -> Key {
+        self.links[from.slot() * self.node_count + to.slot()].rng_key.subkey(Kind::COUNT as u64)
     }
 
     /// Random bits for the latest message of this kind on a link, independent of those that `send` has used.
@@ -250,6 +271,19 @@ impl Network {
         let plan = &self.link_plans[0];
         let lost = !self.random_faults_stopped && plan.loss.happens(random_bits, 16);
         (!lost).then(|| plan.latency.sample((random_bits >> 32) as u32))
+    }
+
+    /// The delay of a client's message that was lost, and that TCP sends again until it arrives.
+    #[cold]
+    pub(crate) fn retransmitted_client_latency(&self, random_bits: u64) -> Option<Nanos> {
+        (0..MAX_RETRANSMISSIONS).find_map(|attempt| {
+            let latency = self.client_latency(mix(random_bits, attempt))?;
+            Some(
+                (MIN_RETRANSMISSION_TIMEOUT + 2 * latency)
+                    .saturating_mul(1 << attempt)
+                    .saturating_add(latency),
+            )
+        })
     }
 
     fn rebuild_blocked_links(&mut self) {

@@ -3,6 +3,14 @@
 use crate::contract_types::TimerId;
 use whitewater_check::types::NodeId;
 
+/// One direction of one of the two connections between two nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SocketId {
+    pub from: NodeId,
+    pub to: NodeId,
+    pub is_second: bool,
+}
+
 /// A link, a disk or a state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Resource {
@@ -40,6 +48,8 @@ pub(crate) enum ScheduledEvent {
     ClientTimeout(u32),
     /// Two nodes whose connection is broken try to connect again.
     Reconnect(NodeId, NodeId),
+    /// A retransmission or a keepalive may be due.
+    SocketTimer(SocketId),
     /// The first job of a link, a disk or a state machine may be done.
     Served(Resource),
     /// The lags and queues of a run with `capacity` are sampled.
@@ -48,6 +58,8 @@ pub(crate) enum ScheduledEvent {
 
 const VARIANT_TAG_SHIFT: u32 = 28;
 const INCARNATION_BITS: u32 = 22;
+/// All tags are in use, so this bit of the operand tells `SocketTimer` from `Reconnect`.
+const SOCKET_BIT: u32 = 1 << 17;
 
 impl ScheduledEvent {
     /// Packs the event into a `u32`: a 4-bit variant tag and a 28-bit operand. Larger operands are
@@ -73,6 +85,9 @@ impl ScheduledEvent {
             Self::Served(Resource::Machine(node)) => (14, u32::from(node.0)),
             Self::SampleCapacity => (15, 0),
             Self::Reconnect(a, b) => (2, u32::from(a.0) << 8 | u32::from(b.0)),
+            Self::SocketTimer(SocketId { from, to, is_second }) => {
+                (2, SOCKET_BIT | u32::from_be_bytes([0, is_second.into(), from.0, to.0]))
+            }
         };
         tag << VARIANT_TAG_SHIFT | operand & ((1 << VARIANT_TAG_SHIFT) - 1)
     }
@@ -83,6 +98,10 @@ impl ScheduledEvent {
         match packed_event >> VARIANT_TAG_SHIFT {
             0 => Self::DeliverMessage(operand),
             1 => Self::Timer(NodeId(operand as u8), TimerId((operand >> 8) as u16)),
+            2 if operand & SOCKET_BIT != 0 => {
+                let [_, flags, from, to] = operand.to_be_bytes();
+                Self::SocketTimer(SocketId { from: NodeId(from), to: NodeId(to), is_second: flags & 1 != 0 })
+            }
             2 => Self::Reconnect(NodeId((operand >> 8) as u8), NodeId(operand as u8)),
             3 => Self::SyncCompleted(
                 NodeId((operand >> INCARNATION_BITS) as u8),
@@ -124,6 +143,7 @@ mod tests {
             ScheduledEvent::DeliverResponse(4),
             ScheduledEvent::ClientTimeout(3),
             ScheduledEvent::Reconnect(node, NodeId(1)),
+            ScheduledEvent::SocketTimer(SocketId { from: node, to: NodeId(1), is_second: true }),
             ScheduledEvent::InjectRandomFault(5),
             ScheduledEvent::PhaseEnd,
         ] {

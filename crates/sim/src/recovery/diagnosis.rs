@@ -36,7 +36,6 @@ pub(crate) struct RecoveryReport {
     pub skip_reason: Option<String>,
     /// The first probe or stage that was needed but could not run.
     pub skipped_check: Option<&'static str>,
-    pub started_at: Option<Nanos>,
     /// The counts of administrative requests without those of the probes, if any probe ran.
     pub admin_counts: Option<AdminCounts>,
 }
@@ -47,7 +46,6 @@ impl RecoveryReport {
         stall: None,
         skip_reason: None,
         skipped_check: None,
-        started_at: None,
         admin_counts: None,
     };
 }
@@ -80,7 +78,6 @@ impl Recovery {
                 outcome != RecoveryOutcome::Impossible
                     || ![STANDING_FAULT_REASON, WIPED_FOLLOWER_REASON, NO_SPARE_NODE_REASON].contains(note)
             }),
-            started_at: Some(self.started_at),
             admin_counts: self.probes.saved_admin_counts,
         }
     }

@@ -68,9 +68,7 @@ const MAX_STAGE_REPEATS: u8 = 8;
 /// The state of the recovery check.
 #[derive(Debug, Default)]
 pub(crate) struct Recovery {
-    /// The virtual time at which the recovery phase began.
-    started_at: Nanos,
-    /// The highest durable term of any node at that time.
+    /// The highest durable term of any node when the recovery phase began.
     highest_term_at_start: Term,
     /// The write that the simulator sent to test liveness, which must complete. `None` before the
     /// `FirstWrite` stage.
@@ -105,7 +103,6 @@ impl Recovery {
         let view = &cluster.view();
         let terms = view.environment.processes.iter().map(|process| process.disk.hard_state().term);
         self.highest_term_at_start = terms.max().unwrap_or(0);
-        self.started_at = view.environment.now;
         self.probes.suspects = suspects;
         // Begin the first stage before restarting nodes, because a restarted node takes a step immediately.
         if view.environment.capacity.is_limited {

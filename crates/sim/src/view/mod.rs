@@ -52,7 +52,7 @@ pub(crate) struct RecoveryPhase {
     pub expects_all_nodes: bool,
     /// The leader that the check has crashed, and when.
     pub crashed_leader: Option<(NodeId, Nanos)>,
-    /// The number of client commands that were committed when the check began.
+    /// The number of requests that were committed when the check began.
     pub earlier_commits: u64,
 }
 

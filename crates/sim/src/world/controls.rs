@@ -2,6 +2,7 @@
 
 use crate::active_faults::{FaultKind, NodeFault};
 use crate::clients::{BurstRequest, Request};
+use crate::environment::sockets;
 use crate::monitors::lost_nodes::WipedVoters;
 use crate::monitors::step_down::Resignations;
 use crate::queue::event::ScheduledEvent;
@@ -44,10 +45,12 @@ impl<S: System> World<S> {
         self.nemesis.stop();
         self.delivery_times = DeliveryTimes::new_enabled(self.plan.nodes);
         self.recovery = Some(RecoveryPhase {
-            earlier_commits: self.environment.counters.commits,
+            earlier_commits: self.environment.clients.committed_request_count,
             ..RecoveryPhase::default()
         });
+        self.environment.clients.recovery_started_at = Some(self.environment.now);
         self.environment.network.stop_random_faults();
+        sockets::hurry(&mut self.environment);
         // The check needs clients that can reach whichever nodes it keeps up.
         self.environment.client_routes.clear();
         self.environment.clients.attach(&[]);

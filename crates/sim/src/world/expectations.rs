@@ -164,12 +164,7 @@ impl<S: System> World<S> {
                 make_result(passed, ExpectationKind::LeaderWithin(&format_duration(*time_limit)), measured)
             }
             Expect::CommittedAtLeast(min_commits) => {
-                // The expected minimum excludes commands issued during the recovery phase, such as the
-                // liveness check's own writes.
-                let later_commits = recovery
-                    .started_at
-                    .map_or(0, |time| self.environment.checks.count_commands_not_invoked_before(time));
-                let commits = counters.commits.saturating_sub(later_commits);
+                let commits = self.environment.clients.committed_request_count;
                 let in_time = self.recovery.map_or(commits, |recovery| recovery.earlier_commits);
                 let measured = if in_time < *min_commits && commits >= *min_commits {
                     format!("{commits}, but only {in_time} before the recovery check")

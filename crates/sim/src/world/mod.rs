@@ -46,12 +46,13 @@ use crate::clients::{Request, Response};
 use crate::contract_types::{Timer, TimerId};
 use crate::environment::Environment;
 use crate::environment::node_messages::Envelope;
+use crate::environment::sockets;
 use crate::monitors::Monitors;
 use crate::net::payloads::Payloads;
 use crate::node::disk::DiskCondition;
 use crate::node::process::{InboxEvent, Shutdown, TimerStatus};
 use crate::queue::EventQueue;
-use crate::queue::event::ScheduledEvent;
+use crate::queue::event::{ScheduledEvent, SocketId};
 use crate::record::request_outcomes::AdminRequestLog;
 use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::effects::Effects;
@@ -203,6 +204,7 @@ impl<S: System> World<S> {
             ScheduledEvent::DeliverResponse(response_slot) => self.on_response(response_slot),
             ScheduledEvent::ClientTimeout(session) => self.environment.handle_client_timeout(session),
             ScheduledEvent::Reconnect(a, b) => self.reconnect(a, b),
+            ScheduledEvent::SocketTimer(socket) => self.on_socket_timer(socket),
             ScheduledEvent::Served(resource) => {
                 if let Some(node) = self.environment.finish_job(resource) {
                     self.resume_after_sync(node);
@@ -226,7 +228,7 @@ impl<S: System> World<S> {
     #[inline(always)]
     pub(crate) fn deliver_ignoring_clog(&mut self, message_slot: u32) {
         let environment = &mut self.environment;
-        let Envelope { from, to, is_duplicate, sequence, .. } = environment.messages[message_slot];
+        let envelope @ Envelope { to, .. } = environment.messages[message_slot];
         // Check the link again on arrival, because a partition or crash may have happened since the send.
         if environment.is_undeliverable(message_slot) || !environment.processes[to.slot()].is_up {
             return environment.drop_undeliverable(message_slot);
@@ -236,6 +238,23 @@ impl<S: System> World<S> {
         if environment.connections.are_enabled() && !environment.accept_or_postpone(message_slot) {
             return;
         }
+        self.deliver_in_turn(message_slot, envelope);
+    }
+
+    #[cold]
+    fn on_socket_timer(&mut self, socket: SocketId) {
+        if sockets::on_timer(&mut self.environment, socket) {
+            // If a message makes the receiver crash, the rest are gone.
+            while let Some(slot) = self.environment.connections.sockets.pop(socket) {
+                self.deliver_in_turn(slot, self.environment.messages[slot]);
+            }
+        }
+    }
+
+    #[inline(always)]
+    fn deliver_in_turn(&mut self, message_slot: u32, envelope: Envelope) {
+        let Envelope { from, to, is_duplicate, sequence, .. } = envelope;
+        let environment = &mut self.environment;
         if environment.lost_state.outdated_nodes & to.bit() != 0
             && environment.drop_unless_from_witness(message_slot)
         {

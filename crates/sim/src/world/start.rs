@@ -71,6 +71,7 @@ impl<S: System> World<S> {
         lost_state.nodes_with_disk_errors &= !node.bit();
         (process.is_up, process.is_starting) = (true, true);
         process.shutdown = Shutdown::None;
+        self.environment.clients.exited_nodes &= !node.bit();
         process.incarnation += 1;
         // Give each incarnation its own random disk behaviour, so that the number of syncs before a crash
         // does not change the random numbers after the restart.

@@ -129,6 +129,16 @@ impl Server {
         });
     }
 
+    /// Marks the planted bug as triggered if the buggy and correct nodes start a ReadIndex differently.
+    #[cold]
+    pub(super) fn detect_bug_on_read(&mut self, token: u64, effects: &mut Effects<'_, Self>) {
+        self.compare_shadow_nodes(effects, |server, node, _| {
+            let mut hasher = EffectHasher::new(None, server.driver_state.options.chunks_per_snapshot);
+            _ = node.read(token, &mut hasher);
+            hasher.hash
+        });
+    }
+
     /// Marks the planted bug as triggered if the buggy and correct nodes take a snapshot differently.
     #[cold]
     pub(super) fn detect_bug_on_snapshot(&mut self, effects: &mut Effects<'_, Self>) {

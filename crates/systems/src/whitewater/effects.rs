@@ -5,7 +5,7 @@
 
 use crate::whitewater::Server;
 use crate::whitewater::driver::{Driver, FaultyDriverState};
-use crate::whitewater::habits::Habits;
+use crate::whitewater::habits::{BatchToken, Habits};
 use crate::whitewater::members::{
     decode_members, encode_members, snapshot_members, to_membership, to_node_set,
 };
@@ -36,6 +36,8 @@ pub(super) struct DriverState {
     pub(super) faulty_driver_state: FaultyDriverState,
     pub(super) options: Options,
     pub(super) habits: Option<Box<Habits>>,
+    /// The batches of reads that the node has confirmed in this step, each with its index.
+    pub(super) read_indexes: Vec<(BatchToken, Index)>,
     entry_buffer: Vec<Entry>,
     /// The term and vote, if a faulty driver has postponed writing them until the end of the step.
     pub(super) delayed_hard_state: Option<HardState>,
@@ -51,6 +53,7 @@ impl DriverState {
             faulty_driver_state: FaultyDriverState::default(),
             options,
             habits: None,
+            read_indexes: Vec::new(),
             entry_buffer: Vec::new(),
             delayed_hard_state: None,
             has_delayed_fsync: false,
@@ -85,6 +88,24 @@ impl DriverState {
     pub(super) fn record_reply(&mut self, from: raft::NodeId, effects: &Effects<'_, Server>) {
         if matches!(self.driver, Driver::TrustsItsLease | Driver::GivesUpOnFollowers) {
             self.faulty_driver_state.record_reply(from, effects.clock());
+        }
+    }
+
+    /// What a driver with habits or a bug sends in place of `message`, if anything.
+    #[inline(never)]
+    fn filter_outgoing<'a>(
+        &mut self,
+        to: raft::NodeId,
+        mut message: Message<'a, Command>,
+        effects: &mut Effects<'_, Server>,
+    ) -> Option<Message<'a, Command>> {
+        if let Some(backoff) = self.habits.as_mut().and_then(|habits| habits.backoff.as_mut()) {
+            message = backoff.filter(NodeId(to.0), message, effects)?;
+        }
+        if self.driver == Driver::Honest {
+            Some(message)
+        } else {
+            self.tamper_with_outgoing(to, message, effects)
         }
     }
 
@@ -218,11 +239,11 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
     }
 
     fn send(&mut self, to: raft::NodeId, message: Message<'_, Command>) {
-        if self.driver_state.driver == Driver::Honest {
+        if self.driver_state.driver == Driver::Honest && self.driver_state.habits.is_none() {
             self.effects.send_with(NodeId(to.0), &wire::message_info(&message), |wire_message| {
                 wire_message.copy_from(&message)
             });
-        } else if let Some(message) = self.driver_state.tamper_with_outgoing(to, message, self.effects) {
+        } else if let Some(message) = self.driver_state.filter_outgoing(to, message, self.effects) {
             let overwrites_terms = self.driver_state.driver == Driver::RestampsEntries;
             self.effects.send_with(NodeId(to.0), &wire::message_info(&message), |wire_message| {
                 wire_message.copy_from(&message);
@@ -347,6 +368,10 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
     }
 
     fn read(&mut self, read_id: u64, outcome: Result<Index, Refused>) {
+        if let Some(batch) = BatchToken::decode(read_id) {
+            // A batch whose leader has stepped down fails when its node learns of the next one.
+            return self.driver_state.read_indexes.extend(outcome.ok().map(|index| (batch, index)));
+        }
         let Some(command) = Command::from_word(read_id) else { return };
         match outcome {
             Ok(_) => self.effects.answer(command),
@@ -388,6 +413,18 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
 }
 
 impl Server {
+    /// Starts a ReadIndex for a batch of `node`. Any leader does this, whether or not it has a `read_loop` itself.
+    pub(super) fn request_read_index(&mut self, node: NodeId, id: u32, effects: &mut Effects<'_, Self>) {
+        let token = BatchToken { node, id }.encode();
+        // A lease is judged by the clock of the node, which no event has set in this step.
+        self.node.set_clock(self.node_time(effects));
+        self.detect_bug_on_read(token, effects);
+        let driver_effects = &mut DriverEffects { driver_state: &mut self.driver_state, effects };
+        // If this node does not lead, the other one asks again.
+        _ = self.node.read(token, driver_effects);
+        self.report_read_indexes(effects);
+    }
+
     /// Proposes a membership change to the node, and remembers the target until the change commits.
     pub(super) fn propose_membership(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
         let (voters, learners) = (to_node_set(target.voters), to_node_set(target.learners));

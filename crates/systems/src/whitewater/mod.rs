@@ -128,7 +128,7 @@ impl System for Whitewater {
         };
         let stored_state = to_stored_state(hard_state, &start_state, &log);
         let mut driver_state = DriverState::new(driver, start_state.heartbeat, *options);
-        driver_state.habits = Habits::new(options.habits, options.lease_reads, &start_state);
+        driver_state.habits = Habits::new(options.habits, options.lease_reads, &start_state, effects);
         driver_state.on_recovery(start_state.snapshot.last_index, &log, effects);
         let (features, now) =
             (options.features(&start_state), if options.needs_clock() { effects.clock() } else { 0 });
@@ -362,10 +362,17 @@ impl Server {
                 message: &Wire { relayed: Some(wire::Relayed::Request { command, read_only }), .. },
                 ..
             } => self.handle_request(command, read_only, effects),
+            Event::Message {
+                from,
+                message: &Wire { relayed: Some(wire::Relayed::ReadIndex { id }), .. },
+            } => self.request_read_index(from, id, effects),
             Event::Message { from, message } => {
                 self.receive(raft::NodeId(from.0), message.as_message(), effects)
             }
             Event::Request { command, read_only } => self.handle_request(command, read_only, effects),
+        }
+        if !self.driver_state.read_indexes.is_empty() {
+            self.report_read_indexes(effects);
         }
         if self.pending_membership.is_some() {
             self.report_membership_change(effects);

@@ -19,13 +19,36 @@ pub struct Wire {
 /// A message about a forwarded request. The driver handles it, not the node.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Relayed {
-    Request { command: Command, read_only: bool },
-    Appended { command: Command, index: raft::Index },
+    Request {
+        command: Command,
+        read_only: bool,
+    },
+    Appended {
+        command: Command,
+        index: raft::Index,
+    },
+    /// Asks the leader for the index that a batch of reads must wait for. The ID is that of the batch.
+    ReadIndex {
+        id: u32,
+    },
+    ReadIndexReply {
+        id: u32,
+        index: raft::Index,
+    },
 }
 
 impl Relayed {
+    pub(super) fn is_forwarding(kind: Kind) -> bool {
+        matches!(kind, Kind::Named(_)) && kind.name().starts_with("Forward")
+    }
+
     pub(super) fn info(self, term: raft::Term) -> MessageInfo {
-        let name = if matches!(self, Self::Request { .. }) { "Forward" } else { "ForwardReply" };
+        let name = match self {
+            Self::Request { .. } => "Forward",
+            Self::Appended { .. } => "ForwardReply",
+            Self::ReadIndex { .. } => "ReadIndex",
+            Self::ReadIndexReply { .. } => "ReadIndexReply",
+        };
         MessageInfo {
             kind: MessageName::new(name).map_or(Kind::Other, Kind::Named),
             term,

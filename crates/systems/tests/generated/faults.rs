@@ -141,6 +141,7 @@ struct Messages {
     has_deliveries: bool,
     /// On an ordered connection, a message shares the fate of those before it.
     is_ordered: bool,
+    has_tcp: bool,
 }
 
 impl Messages {
@@ -152,6 +153,7 @@ impl Messages {
             earliest_arrivals: BTreeMap::new(),
             has_deliveries,
             is_ordered: run.plan.network.all.is_ordered(),
+            has_tcp: run.plan.system.options.keys().any(|name| name.contains("tcp_")),
         }
     }
 
@@ -190,6 +192,8 @@ impl Messages {
             let is_certain =
                 !matches!(fault.effect, Effect::Filter(selector, _) if selector.nth != Nth::Every);
             let arrival = match fault.effect {
+                // TCP sends the message again after the cut.
+                Effect::Cut if record.what == RecordKind::Held(kind) && self.has_tcp => fault.end,
                 Effect::Cut | Effect::Filter(_, Interference::Drop) => Nanos::MAX,
                 Effect::Clogged | Effect::Filter(_, Interference::Hold) => fault.end,
                 Effect::SlowLink(latency) if !has_own_time => fault.end.min(record.time + latency),

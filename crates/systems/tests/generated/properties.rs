@@ -84,6 +84,8 @@ fn is_true_stall(run: &Run, kind: &str, text: &str) -> bool {
     has_option("sticky_leader") && keeps_useless_leader(text)
         || has_option("tick_timer")
             && has_standing_drift
-            && kind.contains("no node that could win requests votes")
+            && (kind.contains("no node that could win requests votes")
+// A leader of an old term that no message reaches gives the same stall another name.
+|| text.contains("is not connected to a quorum, but stays leader"))
         || has_option("max_log_bytes") && kind.contains("log is compacted during each snapshot")
 }

@@ -47,6 +47,8 @@ fn runs_with_election(fields: &str, faults: &[&str]) -> usize {
 }
 
 const ETCD: &str = r#"preset: "etcd""#;
+/// Here a cut ends with its fault.
+const WITHOUT_TCP: &str = r#"preset: "etcd", tcp_streams: false"#;
 const CONSUL: &str = r#"preset: "consul""#;
 
 #[test]
@@ -151,7 +153,12 @@ fn clients_are_cut_off_and_slowed_down_with_their_region() {
         r#"isolate: { node: "b", one_way: "in" }"#,
     ] {
         let fault = format!(r#"do: {{ {fault} }}, for: "5s""#);
-        assert_median_outage(4_900..=6_000, &fields, r#"region: "b""#, &[&fault]);
+        assert_median_outage(
+            4_900..=6_000,
+            &format!("{WITHOUT_TCP}, {REGIONS}"),
+            r#"region: "b""#,
+            &[&fault],
+        );
         assert_median_outage(80..=85, &fields, r#"node: "n1""#, &[&fault]);
     }
     let slow = [r#"do: { slow_link: { node: "b", latency: "100ms" } }, for: "5s""#];
@@ -169,11 +176,69 @@ fn link_faults_affect_only_their_links_and_only_for_a_while() {
         (r#"flap: { node: "n1", peer: "n2", every: "300ms" }"#, 300..=1_600),
         (r#"isolate: { node: "n1", peer: "n2" }"#, 4_900..=5_600),
     ] {
-        assert_median_outage(through_n2, ETCD, r#"node: "n2""#, &[&on_link(effect)]);
+        assert_median_outage(through_n2, WITHOUT_TCP, r#"node: "n2""#, &[&on_link(effect)]);
         assert_median_outage(0..=5, ETCD, r#"node: "n3""#, &[&on_link(effect)]);
     }
     let healed = [r#"do: { isolate: { node: "n1", peer: "n2" } } }, { at: "6s", do: "heal""#];
-    assert_median_outage(1_000..=2_600, ETCD, r#"node: "n2""#, &healed);
+    assert_median_outage(1_000..=2_600, WITHOUT_TCP, r#"node: "n2""#, &healed);
+}
+
+#[test]
+fn cut_lasts_until_the_next_retransmission() {
+    let cut = |length| format!(r#"do: {{ isolate: {{ node: "n1", peer: "n2" }} }}, for: "{length}""#);
+    let client = r#"timeout: "20s", node: "n2""#;
+    // A forwarded write is sent again 0.2, 0.6 and 1.4 s after its loss, or up to 0.2 s later if a probe came first.
+    assert_median_outage(1_300..=1_700, ETCD, client, &[&cut("900ms")]);
+    assert_median_outage(6_100..=6_700, ETCD, client, &[&cut("5s")]);
+    // Without TCP it is gone, and the node gives up on it.
+    assert_median_outage(7_000..=7_100, WITHOUT_TCP, client, &[&cut("900ms")]);
+    assert!(runs_with_election(ETCD, &[r#"do: { isolate: { node: "n1" } }, for: "900ms""#]) >= 7);
+}
+
+#[test]
+fn busy_connection_repairs_a_loss_sooner_than_an_idle_one() {
+    let loss = [r#"do: { slow_link: { node: "n1", peer: "n2", loss: 0.01 } }, for: "1s""#];
+    let [idle, busy] = [r#"think: "1ms""#, r#"every: "4ms""#].map(|pace| {
+        measure("longest_outage", CONSUL, &format!(r#"count: 1, {pace}, reads: 0, node: "n2""#), &loss)[7]
+    });
+    assert!(idle >= 200 && busy < 50, "{idle} {busy}");
+}
+
+#[test]
+fn consul_leader_is_slow_to_notice_a_follower_that_was_down() {
+    // The leader calls about 6 s and 11 s after the stop, and the follower times out in between.
+    let stop = [r#"do: "heal" }, { at: "500ms", do: { stop: { node: "n2" } }, for: "7500ms""#];
+    assert_eq!(runs_with_election(CONSUL, &stop), 15);
+    assert_eq!(runs_with_election(&format!("{CONSUL}, replication_backoff: false"), &stop), 0);
+}
+
+#[test]
+fn round_robin_returns_to_an_isolated_node_but_not_to_one_that_has_exited() {
+    let downtime = |fields: &str, action: &str| {
+        measure("downtime", fields, WRITER, &[&format!(r#"do: {{ {action}: {{ node: "n2" }} }}, for: "5s""#)])
+            [7]
+    };
+    assert!(downtime(ETCD, "isolate") > 4_000);
+    assert!(downtime(&format!(r#"{ETCD}, client_retries: "next_node""#), "isolate") < 600);
+    assert_median_outage(0..=5, ETCD, "", &[r#"do: { kill: { node: "n2" } }"#]);
+}
+
+#[test]
+fn restarted_etcd_cluster_elects_before_the_min_timeout() {
+    let restart = [r#"do: { kill: { node: "all" } }, for: "10ms""#];
+    assert_median_outage(150..=800, ETCD, "", &restart);
+    assert_median_outage(1_000..=1_700, &format!("{ETCD}, tick_advance: false"), "", &restart);
+}
+
+#[test]
+fn etcd_follower_serves_reads_in_batches_and_fails_them_for_a_new_leader() {
+    let reader = r#"think: "1ms", reads: 1, timeout: "5s", node: "n2""#;
+    let waits =
+        measure("longest_outage", ETCD, &format!("count: 1, {reader}"), &[r#"do: { kill: { node: "n1" } }"#]);
+    assert!((900..=1_700).contains(&waits[7]), "{waits:?}");
+    // One answer comes per two round trips, however many clients wait.
+    let waits = measure("longest_outage", &format!("{ETCD}, {REGIONS}"), &format!("count: 8, {reader}"), &[]);
+    assert!(waits[0] >= 160, "{waits:?}");
 }
 
 #[test]

@@ -12,6 +12,7 @@ use crate::outcome::test_report::{Regressions, Status, TestReport};
 use crate::sections::failure_groups::RetryResult;
 use crate::sections::headline::FailureSection;
 use crate::sections::no_effect::no_effect_warnings;
+use crate::sections::preset::validation_notes;
 use crate::sections::scenario_line::expected_violation_note;
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
@@ -21,7 +22,7 @@ use std::collections::BTreeSet;
 use whitewater_campaign::internal::{action_effects, overall_misses, pooled_bounds};
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ExpectationCounts, ScenarioStatus, Summary};
-use whitewater_scenario::internal::MeasureBound;
+use whitewater_scenario::internal::{MeasureBound, refusal_by_product};
 use whitewater_sim::internal::{DESIGN_REASONS, ExpectationKind};
 
 /// The overall conclusion of a test command, serialized as the JSON field `result`.
@@ -145,6 +146,11 @@ impl TestReport {
         }
     }
 
+    /// The scenarios whose results may be taken for those of a product. The suite only tests a preset for correctness.
+    fn predictions(&self) -> &[Subject] {
+        if self.suite.is_none() { &self.record.subjects } else { &[] }
+    }
+
     fn run_counts(&self) -> RunCounts {
         let counts = Vec::from_iter(self.parts().into_iter().filter_map(|part| part.run_counts(self)));
         let sum =
@@ -207,6 +213,7 @@ impl TestReport {
             self.coverage_summary_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
         notes.extend(DESIGN_REASONS.iter().filter_map(|reason| self.skipped_liveness_check_note(reason)));
         notes.extend(self.disabled_recovery_note());
+        notes.extend(validation_notes(self.predictions()));
         notes.extend(advice_notes(self.advice));
         notes.extend(self.components.iter().flat_map(component_notes));
         notes.extend(self.exemption_notes());
@@ -365,7 +372,12 @@ pub trait TestReportExt {
 
 impl TestReportExt for TestReport {
     fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
+        let refusals = self.predictions().iter().filter_map(|subject| {
+            let reason = refusal_by_product(&subject.scenario, subject.seeds.first())?;
+            Some(format!("{}: {reason}", subject.name))
+        });
+        let mut warnings = Vec::from_iter(refusals);
+        warnings.dedup();
         for (subject, summary) in self.record.results() {
             // An action may have had its effect in another shard, or in a run whose effects were not saved.
             if let Some(effects) = action_effects(&self.causes, &subject.scenario)

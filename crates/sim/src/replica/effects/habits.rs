@@ -1,5 +1,7 @@
 //! What the built-in Raft needs from the simulator to imitate a product. None of it is part of the stable API.
 
+use crate::environment::sockets;
+use crate::net::tcp::Transport;
 use crate::node::process::Shutdown;
 use crate::replica::Replica;
 use crate::replica::effects::Effects;
@@ -35,6 +37,20 @@ impl<R: Replica> Effects<'_, R> {
     #[doc(hidden)]
     pub fn relay_answer(&mut self, command: Command) {
         self.environment.clients.set_relay(command, self.node);
+    }
+
+    /// Sends this node's messages over TCP until it crashes, if the scenario's network is `in_order`.
+    #[doc(hidden)]
+    pub fn use_tcp(&mut self, transport: Transport) {
+        sockets::open(self.environment, self.node, transport);
+    }
+
+    /// Returns true if `peer` runs, and this node could connect to it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_reachable(&self, peer: NodeId) -> bool {
+        self.environment.processes[peer.slot()].is_up
+            && self.environment.network.are_connected(self.node, peer)
     }
 
     /// Returns true if a call to `peer` fails at once, because its machine answers but its process has exited.

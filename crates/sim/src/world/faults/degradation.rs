@@ -13,7 +13,7 @@ use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{Chance, Key};
 use whitewater_scenario::internal::{LinkEffect, LinkFault};
-use whitewater_scenario::plan::{Action, Direction, Interference, MessageFilter, Target, TrafficAction};
+use whitewater_scenario::plan::{Action, Direction, Target, TrafficAction};
 
 /// The links between two bitmasks of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,8 +108,7 @@ impl<S: System> World<S> {
         self.log_action(links.action(LinkEffect::Cut), duration);
         let fault @ Fault { id, .. } = self.faults.create(FaultKind::LinkCut, 0);
         for (from, to) in links.directions().into_iter().filter(|(from, _)| *from != 0) {
-            let filter = MessageFilter { kind: None, from, to, term: None, nth: None };
-            self.environment.interceptor.begin_interception(id, filter, Interference::Drop);
+            self.environment.interceptor.begin_cut(id, from, to);
         }
         self.environment.note_link_fault(
             id,

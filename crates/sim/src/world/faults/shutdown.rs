@@ -74,6 +74,7 @@ impl<S: System> World<S> {
 
     pub(super) fn exit(&mut self, node: NodeId) {
         self.environment.processes[node.slot()].shutdown = Shutdown::Exited;
+        self.environment.clients.exited_nodes |= node.bit();
         self.crash(node);
         // The clients that were waiting see their connections close.
         for command in self.environment.clients.commands_pending_at(node) {

@@ -1,6 +1,7 @@
 //! The ways in which production systems run the election timer.
 
 use crate::whitewater::Server;
+use crate::whitewater::habits::PEER_POLL_TIMER;
 use crate::whitewater::habits::options::{HabitOptions, MIN_HEARTBEATS};
 use whitewater_check::types::{Nanos, Term};
 use whitewater_raft::effects::Reason;
@@ -15,7 +16,19 @@ pub(super) struct ElectionTimer {
     min_timeout: Nanos,
     /// The node's term and role after its latest step.
     standing: (Term, Role),
+    advance: Option<Advance>,
 }
+
+/// `tick_advance`: once a node has reached its peers after a start, it skips all but two ticks of the min timeout.
+#[derive(Clone, Copy, Debug)]
+struct Advance {
+    started_at: Nanos,
+    skipped_time: Nanos,
+}
+
+/// How often, and for how long, etcd's `adjustTicks` looks for peers.
+const PEER_POLL_INTERVAL: Nanos = 50_000_000;
+const PEER_POLL_LIMIT: Nanos = 5_000_000_000;
 
 #[derive(Debug)]
 enum Style {
@@ -57,7 +70,11 @@ impl Ticks {
 }
 
 impl ElectionTimer {
-    pub(super) fn new(options: &HabitOptions, start_state: &StartState<'_>) -> Self {
+    pub(super) fn new(
+        options: &HabitOptions,
+        start_state: &StartState<'_>,
+        effects: &mut Effects<'_, Server>,
+    ) -> Self {
         let ((min_timeout, max_timeout), term) = (start_state.election_timeout, start_state.hard_state.term);
         let style = if options.tick_timer {
             // With so few ticks, the timeouts would differ too little to end a split vote.
@@ -79,11 +96,36 @@ impl ElectionTimer {
         } else {
             Style::Paper
         };
-        Self { style, min_timeout, standing: (term, Role::Follower) }
+        let advance = options.tick_advance.then(|| {
+            effects.set_timer(PEER_POLL_TIMER, PEER_POLL_INTERVAL);
+            Advance {
+                started_at: effects.clock(),
+                skipped_time: min_timeout.saturating_sub(2 * start_state.heartbeat),
+            }
+        });
+        Self { style, min_timeout, standing: (term, Role::Follower), advance }
+    }
+
+    /// Shortens the first timeout if the node has reached its peers, and otherwise looks again later.
+    pub(super) fn advance_if(&mut self, has_peers: bool, effects: &mut Effects<'_, Server>) {
+        let (Some(Advance { started_at, skipped_time }), Style::Ticks(ticks)) = (self.advance, &self.style)
+        else {
+            return;
+        };
+        let uptime = effects.clock() - started_at;
+        if has_peers {
+            let timeout = ticks.timeout(self.min_timeout, started_at);
+            effects.choose_election_timeout(timeout.saturating_sub(skipped_time + uptime));
+            effects.set_election_timer();
+        } else if uptime < PEER_POLL_LIMIT {
+            effects.set_timer(PEER_POLL_TIMER, PEER_POLL_INTERVAL);
+        }
     }
 
     /// Handles the node's request to restart the timer.
     pub(super) fn set(&mut self, reason: Reason, effects: &mut Effects<'_, Server>) {
+        // Only the first timeout is advanced: a leader's next heartbeat would undo any other advance.
+        self.advance.take_if(|_| reason != Reason::Started);
         match (&mut self.style, reason) {
             (Style::Polled { last_contact }, Reason::HeardLeader | Reason::GrantedVote) => {
                 *last_contact = Some(effects.clock());
@@ -129,6 +171,7 @@ impl ElectionTimer {
         match &mut self.style {
             // Even a candidate that is denied the vote restarts the timer, through its higher term.
             Style::Ticks(ticks) if (term, role) != (old_term, old_role) => {
+                self.advance = None;
                 if term != old_term {
                     ticks.draw_count = 0;
                 }

@@ -1,20 +1,21 @@
 //! `forward`: any node accepts a request. It holds the request until it knows a leader, passes it on, and replies when it
-//! applies the entry. The leader answers a read that needs no entry, and the answer returns the same way.
+//! applies the entry. The leader answers a read that needs no entry, and the answer returns the same way,
+//! unless the node has a `read_loop`.
 //!
 //! A product recognises its entry by a request ID in it. Entries here have no room for one, so the leader reports the index.
 
 use crate::whitewater::Server;
 use crate::whitewater::habits::backend::Backend;
-use crate::whitewater::habits::waiting::{RequestQueue, Stage, WaitingRequest};
+use crate::whitewater::habits::read_loop::ReadLoop;
+use crate::whitewater::habits::waiting::{RequestQueue, Stage, WaitingRequest, refuse};
 use crate::whitewater::habits::{HabitOptions, REQUEST_TIMER};
 use crate::whitewater::wire::Relayed;
 use whitewater_check::types::{Command, Index, Nanos, NodeId};
 use whitewater_raft::types::{Entry, Role};
 use whitewater_scenario::draws::{mix, uniform_between};
 use whitewater_scenario::text::nodes_in_mask;
-use whitewater_sim::contract_types::NotLeader;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::replica::Event;
+use whitewater_sim::replica::{Event, StartState};
 
 #[derive(Debug)]
 pub(super) struct Forwarding {
@@ -22,6 +23,8 @@ pub(super) struct Forwarding {
     /// The longest time between two looks for a leader; 0 if the node notices one at once.
     max_poll_interval: Nanos,
     random_key: u64,
+    request_timeout: Nanos,
+    pub(super) read_loop: Option<ReadLoop>,
     backend: Option<Backend>,
     requests: Requests,
     /// A bitmask of the followers at which a client waits for an entry that this step has applied.
@@ -59,12 +62,14 @@ impl Requests {
 }
 
 impl Forwarding {
-    pub(super) fn new(options: &HabitOptions, random_key: u64) -> Self {
+    pub(super) fn new(options: &HabitOptions, start_state: &StartState<'_>) -> Self {
         let interval = options.backend_commit_interval;
         Self {
             fails_fast: options.fail_fast,
             max_poll_interval: options.leader_poll_interval,
-            random_key,
+            random_key: start_state.luck,
+            request_timeout: options.request_timeout(start_state),
+            read_loop: options.read_loop.then(ReadLoop::default),
             backend: (interval > 0).then(|| Backend::new(interval)),
             requests: Requests::default(),
             followers_to_notify: 0,
@@ -82,24 +87,30 @@ impl Forwarding {
         let now = effects.clock();
         let fsync_latency = |start| effects.unrelated_sync_latency(start);
         let applied_at = self.backend.as_mut().map_or(now, |backend| backend.apply(now, fsync_latency));
+        if let Some(read_loop) = &mut self.read_loop {
+            read_loop.on_apply(first_index, applied_at);
+        }
         // Another leader may have put another entry there.
         let command_at = |index: Index| entries.get(index.checked_sub(first_index)? as usize)?.command;
-        self.requests.appended.retain(|request| {
-            let Stage::Appended(index) = request.stage else { unreachable!("each stage has its queue") };
-            if command_at(index) != Some(request.command) {
-                return true;
-            }
-            match request.follower {
-                _ if request.is_cancelled(effects) => {}
-                Some(follower) => self.followers_to_notify |= follower.bit(),
-                None => self.requests.applied.insert(WaitingRequest {
-                    stage: Stage::Applied(index),
-                    due: applied_at,
-                    ..*request
-                }),
-            }
-            false
-        });
+        self.requests.appended.retain_keys(
+            first_index..=first_index + entries.len() as Index - 1,
+            |request| {
+                let Stage::Appended(index) = request.stage else { unreachable!("each stage has its queue") };
+                if command_at(index) != Some(request.command) {
+                    return true;
+                }
+                match request.follower {
+                    _ if request.is_cancelled(effects) => {}
+                    Some(follower) => self.followers_to_notify |= follower.bit(),
+                    None => self.requests.applied.insert(WaitingRequest {
+                        stage: Stage::Applied(index),
+                        due: applied_at,
+                        ..*request
+                    }),
+                }
+                false
+            },
+        );
     }
 
     /// Notes the index that the leader has given to a request of this node.
@@ -120,16 +131,16 @@ impl Forwarding {
             false => appended.insert(WaitingRequest { stage: Stage::Appended(index), ..request }),
         };
         let mut was_submitted = false;
-        submitted.retain(|request| {
-            if request.command == command && !request.is_cancelled(effects) {
+        submitted.retain_keys(command.word()..=command.word(), |request| {
+            if !request.is_cancelled(effects) {
                 was_submitted = true;
                 advance(*request);
             }
-            request.command != command
+            false
         });
         // A leader without ReadIndex appends a read, which this node has left to it to answer.
         if !was_submitted {
-            advance(WaitingRequest::new(command, None, Stage::Submitted, effects));
+            advance(WaitingRequest::new(command, None, Stage::Submitted, self.request_timeout, effects));
         }
     }
 
@@ -140,7 +151,13 @@ impl Forwarding {
         read_only: bool,
         effects: &Effects<'_, Server>,
     ) {
-        self.requests.insert(WaitingRequest::new(command, follower, Stage::Held { read_only }, effects));
+        self.requests.insert(WaitingRequest::new(
+            command,
+            follower,
+            Stage::Held { read_only },
+            self.request_timeout,
+            effects,
+        ));
     }
 
     /// If the node polls for a leader, wakes the requests whose time has come, and puts those to sleep that find none.
@@ -200,7 +217,9 @@ impl Forwarding {
                 finish(&request, effects);
             }
         }
-        if let Some(due) = self.requests.queues().into_iter().filter_map(|queue| queue.next_look()).min()
+        let next_read = self.read_loop.as_ref().and_then(ReadLoop::next_look);
+        if let Some(due) =
+            self.requests.queues().into_iter().filter_map(|queue| queue.next_look()).chain(next_read).min()
             && (self.timer_due <= now || due < self.timer_due)
         {
             self.timer_due = due;
@@ -219,17 +238,22 @@ fn finish(request: &WaitingRequest, effects: &mut Effects<'_, Server>) {
     }
 }
 
-fn refuse(command: Command, effects: &mut Effects<'_, Server>) {
-    effects.refuse(command, NotLeader { hint: None });
-}
-
 impl Server {
-    fn forwarding(&mut self) -> &mut Forwarding {
+    pub(super) fn forwarding(&mut self) -> &mut Forwarding {
         self.habits().forwarding.as_mut().expect("only a driver that forwards gets here")
     }
 
     pub(super) fn accept_request(&mut self, command: Command, read_only: bool, effects: &Effects<'_, Self>) {
-        self.forwarding().hold(command, None, read_only, effects);
+        // A faulty driver that skips the ReadIndex must get the chance to.
+        let needs_read_index =
+            read_only && self.uses_read_index && !self.serves_read_locally(effects.clock());
+        let forwarding = self.forwarding();
+        if needs_read_index && let Some(read_loop) = &mut forwarding.read_loop {
+            let stage = Stage::Held { read_only };
+            read_loop.insert(WaitingRequest::new(command, None, stage, forwarding.request_timeout, effects));
+        } else {
+            forwarding.hold(command, None, read_only, effects);
+        }
     }
 
     pub(super) fn handle_relayed(&mut self, from: NodeId, relayed: Relayed, effects: &mut Effects<'_, Self>) {
@@ -245,11 +269,16 @@ impl Server {
                 let is_applied = index <= self.node.last_applied() && self.has_entry(index, command);
                 // So can a snapshot, after which the node cannot tell whether the entry was this one.
                 if index <= self.node.last_applied() && self.node.log().get(index).is_none() {
-                    self.forwarding().requests.submitted.retain(|request| request.command != command);
+                    self.forwarding()
+                        .requests
+                        .submitted
+                        .retain_keys(command.word()..=command.word(), |_| false);
                     return refuse(command, effects);
                 }
                 self.forwarding().on_appended(command, index, is_applied, effects);
             }
+            Relayed::ReadIndex { id } => self.request_read_index(from, id, effects),
+            Relayed::ReadIndexReply { id, index } => self.confirm_reads(id, index),
         }
     }
 
@@ -279,7 +308,7 @@ impl Server {
         self.node.log().get(index).is_some_and(|entry| entry.command == Some(command))
     }
 
-    fn relay(&self, to: NodeId, relayed: Relayed, effects: &mut Effects<'_, Self>) {
+    pub(super) fn relay(&self, to: NodeId, relayed: Relayed, effects: &mut Effects<'_, Self>) {
         let term = self.node.current_term();
         effects.send_with(to, &relayed.info(term), |wire| wire.set_relayed(term, relayed));
     }
@@ -314,6 +343,7 @@ impl Server {
         for follower in nodes_in_mask(std::mem::take(&mut self.forwarding().followers_to_notify)) {
             self.announce_commit(follower, effects);
         }
+        self.run_read_loop(effects);
         let is_leader = self.node.role() == Role::Leader;
         self.forwarding().respond(is_leader, effects);
     }

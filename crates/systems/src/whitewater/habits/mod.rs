@@ -4,17 +4,21 @@
 //! how it waits for the disk, how it runs the election timer, and what it does with a request that reaches a follower.
 
 mod backend;
+mod backoff;
 mod election_timer;
 mod forwarding;
 mod options;
+mod read_loop;
 mod waiting;
 
 pub(super) use options::{HABIT_NAMES, HabitOptions};
+pub(super) use read_loop::BatchToken;
 
 use crate::whitewater::{Server, Wire};
+use backoff::Backoff;
 use election_timer::ElectionTimer;
 use forwarding::Forwarding;
-use whitewater_check::types::{Command, Index, Nanos};
+use whitewater_check::types::{Command, Index, Nanos, NodeId};
 use whitewater_raft::effects::Reason;
 use whitewater_raft::types::Entry;
 use whitewater_sim::contract_types::Timer;
@@ -27,6 +31,8 @@ const START_SYNC_TIMER: u8 = 0;
 const END_SYNC_TIMER: u8 = 1;
 /// Fires when a reply or a request's timeout is due.
 const REQUEST_TIMER: u8 = 2;
+/// With `tick_advance`, fires while a node that has just started waits for its peers.
+const PEER_POLL_TIMER: u8 = 3;
 
 /// The token of a background fsync that another one follows. No log is that long.
 const EXTRA_SYNC_TOKEN: u64 = u64::MAX;
@@ -38,6 +44,7 @@ pub(super) struct Habits {
     heartbeat: Nanos,
     election_timer: ElectionTimer,
     forwarding: Option<Forwarding>,
+    pub(super) backoff: Option<Backoff>,
     /// When the blocking fsync in progress began, and the last index that it covers.
     blocking_sync: Option<(Nanos, Index)>,
     /// The time in which the process has counted no ticks, because it was blocked.
@@ -52,13 +59,18 @@ impl Habits {
         options: HabitOptions,
         has_leases: bool,
         start_state: &StartState<'_>,
+        effects: &mut Effects<'_, Server>,
     ) -> Option<Box<Self>> {
         options.concern_the_driver().then(|| {
+            if let Some(transport) = options.transport() {
+                effects.use_tcp(transport);
+            }
             Box::new(Self {
                 options,
                 heartbeat: start_state.heartbeat,
-                election_timer: ElectionTimer::new(&options, start_state),
-                forwarding: options.forward.then(|| Forwarding::new(&options, start_state.luck)),
+                election_timer: ElectionTimer::new(&options, start_state, effects),
+                forwarding: options.forward.then(|| Forwarding::new(&options, start_state)),
+                backoff: options.replication_backoff.then(|| Backoff::new(start_state)),
                 blocking_sync: None,
                 lost_time: 0,
                 has_leases,
@@ -151,6 +163,13 @@ impl Server {
     pub(super) fn handle_habit_timer(&mut self, timer_id: u8, effects: &mut Effects<'_, Self>) {
         self.resume_after_sync(effects);
         self.finish_step_with_habits(effects);
+        if timer_id == PEER_POLL_TIMER {
+            let members = &self.node.state().voters;
+            let reachable_count = members.iter().filter(|node| effects.is_reachable(NodeId(node.0))).count();
+            // etcd waits for two peers, unless it is the only member.
+            let has_peers = reachable_count > 2 || members.len() == 1;
+            self.habits().election_timer.advance_if(has_peers, effects);
+        }
         // The fsync comes last, because the step's other effects would wait for it.
         if timer_id == START_SYNC_TIMER {
             let (last_index, role) = (self.node.log().last_index(), self.node.role());

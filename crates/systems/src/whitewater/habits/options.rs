@@ -1,12 +1,14 @@
 //! The scenario options that select habits.
 
+use crate::whitewater::wire::Relayed;
 use whitewater_check::types::Nanos;
 use whitewater_raft::features::Habits;
 use whitewater_scenario::draws::mix;
+use whitewater_sim::internal::Transport;
 use whitewater_sim::replica::{StartState, Unsupported};
 
 /// The names of the options. `docs/reference/deployments.md` describes them, with their sources.
-pub(in crate::whitewater) const HABIT_NAMES: [&str; 15] = [
+pub(in crate::whitewater) const HABIT_NAMES: [&str; 22] = [
     "pipeline",
     "group_commit",
     "blocking_sync",
@@ -22,11 +24,37 @@ pub(in crate::whitewater) const HABIT_NAMES: [&str; 15] = [
     "fail_fast",
     "leader_poll_ms",
     "transfer_on_stop",
+    "tick_advance",
+    "read_loop",
+    "scaled_request_timeout",
+    "replication_backoff",
+    "tcp_streams",
+    "tcp_pool",
+    "campaign_when_behind",
 ];
 
 /// Neither product can be configured with fewer heartbeats per election timeout or lease. A scenario that has fewer gets
 /// timeouts that are not rounded to ticks, and a longer lease, so that its leaders last.
 pub(super) const MIN_HEARTBEATS: Nanos = 5;
+
+const SECOND: Nanos = 1_000_000_000;
+
+/// etcd sends a link heartbeat three times per `ConnReadTimeout`. In 3.5 that timeout itself has no effect, because its
+/// `Dial` yields to a `DialContext`. Only TCP's keepalive ends a silent stream: nine probes, 30 s apart.
+const ETCD_STREAMS: Transport = Transport {
+    timeout: 300 * SECOND,
+    keepalive: Some(5 * SECOND / 3),
+    has_pool: false,
+    uses_second_connection: |_| false,
+};
+
+/// Consul gives each call of Raft ten seconds, and forwards requests over a connection of its own.
+const CONSUL_POOL: Transport = Transport {
+    timeout: 10 * SECOND,
+    keepalive: None,
+    has_pool: true,
+    uses_second_connection: Relayed::is_forwarding,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::whitewater) struct HabitOptions {
@@ -47,6 +75,13 @@ pub(in crate::whitewater) struct HabitOptions {
     pub(super) fail_fast: bool,
     pub(super) leader_poll_interval: Nanos,
     transfer_on_stop: bool,
+    pub(super) tick_advance: bool,
+    pub(super) read_loop: bool,
+    scaled_request_timeout: bool,
+    pub(super) replication_backoff: bool,
+    tcp_streams: bool,
+    tcp_pool: bool,
+    campaign_when_behind: bool,
 }
 
 impl Default for HabitOptions {
@@ -67,6 +102,13 @@ impl Default for HabitOptions {
             fail_fast: false,
             leader_poll_interval: 0,
             transfer_on_stop: true,
+            tick_advance: false,
+            read_loop: false,
+            scaled_request_timeout: false,
+            replication_backoff: false,
+            tcp_streams: false,
+            tcp_pool: false,
+            campaign_when_behind: false,
         }
     }
 }
@@ -96,6 +138,13 @@ impl HabitOptions {
             "fail_fast" => self.fail_fast = flag()?,
             "leader_poll_ms" => self.leader_poll_interval = within(0, 60_000)? * 1_000_000,
             "transfer_on_stop" => self.transfer_on_stop = flag()?,
+            "tick_advance" => self.tick_advance = flag()?,
+            "read_loop" => self.read_loop = flag()?,
+            "scaled_request_timeout" => self.scaled_request_timeout = flag()?,
+            "replication_backoff" => self.replication_backoff = flag()?,
+            "tcp_streams" => self.tcp_streams = flag()?,
+            "tcp_pool" => self.tcp_pool = flag()?,
+            "campaign_when_behind" => self.campaign_when_behind = flag()?,
             _ => unreachable!("{name} is not a habit"),
         }
         Ok(())
@@ -108,6 +157,12 @@ impl HabitOptions {
                 "tick_timer and polled_timer exclude each other; turn one off".to_owned(),
             ));
         }
+        if self.tcp_streams && self.tcp_pool {
+            return Err(Unsupported("tcp_streams and tcp_pool exclude each other; turn one off".to_owned()));
+        }
+        self.tick_advance &= self.tick_timer;
+        self.read_loop &= self.forward;
+        self.scaled_request_timeout &= self.forward;
         self.group_commit |= self.blocking_sync;
         if !check_quorum {
             (self.sticky_leader, self.leader_lease, self.periodic_quorum_check) = (false, 0, false);
@@ -129,6 +184,9 @@ impl HabitOptions {
             "backend_commit_ms" => Some(self.backend_commit_interval / 1_000_000),
             "leader_poll_ms" => Some(self.leader_poll_interval / 1_000_000),
             "transfer_on_stop" => Some(self.transfer_on_stop.into()),
+            "tick_advance" => Some(self.tick_advance.into()),
+            "read_loop" => Some(self.read_loop.into()),
+            "scaled_request_timeout" => Some(self.scaled_request_timeout.into()),
             _ => None,
         }
     }
@@ -140,6 +198,17 @@ impl HabitOptions {
             || self.tick_timer
             || self.polled_timer
             || self.forward
+            || self.replication_backoff
+            || self.transport().is_some()
+    }
+
+    pub(super) fn transport(&self) -> Option<Transport> {
+        self.tcp_streams.then_some(ETCD_STREAMS).or(self.tcp_pool.then_some(CONSUL_POOL))
+    }
+
+    /// When a node gives up on a request: etcd's `ReqTimeout`, or else Consul's `rpc_hold_timeout`.
+    pub(super) fn request_timeout(&self, start_state: &StartState<'_>) -> Nanos {
+        if self.scaled_request_timeout { 5 * SECOND + 2 * start_state.election_timeout.0 } else { 7 * SECOND }
     }
 
     /// The habits of the node itself.
@@ -148,6 +217,7 @@ impl HabitOptions {
         habits.pipelines = self.pipeline;
         habits.group_commit = self.group_commit;
         habits.syncs_before_sending = self.sync_before_send;
+        habits.campaigns_when_behind = self.campaign_when_behind;
         habits.sticky_leader = self.sticky_leader;
         if self.leader_lease > 0 || self.periodic_quorum_check {
             habits.quorum_timeout = Some(self.quorum_timeout(start_state));
