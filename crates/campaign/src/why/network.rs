@@ -88,11 +88,22 @@ impl Explainer<'_> {
     /// another reason.
     pub(super) fn add_message_loss_lines(&mut self, positions: BTreeSet<usize>) {
         let mut cut_links = BTreeMap::new();
+        let (mut link_state, mut applied_up_to) = (LinkState::after_records(&[]), 0);
         let mut undelivered_by_sender: BTreeMap<(NodeId, &str), Vec<usize>> = BTreeMap::new();
         for pos in positions {
             let record = self.record_at(pos);
             let Some(link) = undelivered_endpoints(record) else { continue };
-            if matches!(record.what, RecordKind::Cut(_) | RecordKind::Severed(_)) {
+            for (pos, record) in self.records(applied_up_to, pos) {
+                link_state.apply(pos, record);
+            }
+            applied_up_to = pos;
+            let is_cut = matches!(record.what, RecordKind::Cut(_) | RecordKind::Severed(_));
+            // Over TCP, a partition holds messages back instead.
+            let is_held_by_cut = matches!(record.what, RecordKind::Held(_))
+                && link_state
+                    .partitions()
+                    .any(|(_, partition)| partition.cut_links().any(|other| other == link));
+            if is_cut || is_held_by_cut {
                 cut_links.entry(link).or_insert(pos);
             } else {
                 let fault_text =

@@ -46,3 +46,89 @@ fn suite_keeps_its_timeouts_under_a_preset() {
     let output = whitewater(&[&arguments[..], &["--report-dir", path_str(&folder)]].concat());
     assert!(output.status.success(), "{}", stdout(&output));
 }
+
+const EXPERIMENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../bench/benches/deployments/experiments");
+
+fn run_experiment(file: &str, preset: &str, options: &[&str]) -> String {
+    let (path, preset) = (format!("{EXPERIMENTS}/{file}"), format!("preset={preset}"));
+    unwrapped(&stdout(&whitewater(&[&["run", &path, "--set", &preset], options].concat())))
+}
+
+#[test]
+fn every_format_names_what_no_experiment_covers() {
+    let crash = r#"timeline[1].do={"crash": {"node": "n1"}}"#;
+    for format in ["human", "json", "markdown"] {
+        let text =
+            run_experiment("kill.json", "etcd", &["--format", format, "--set", crash, "--set", "nodes=7"]);
+        assert!(
+            text.contains("not validated against real etcd") && text.contains("a cluster of 7"),
+            "{text}"
+        );
+        assert!(!run_experiment("kill.json", "etcd", &["--format", format]).contains("not validated"));
+    }
+}
+
+#[test]
+fn experiment_that_the_report_lists_as_missed_is_not_validated() {
+    let report = include_str!("../../../../reports/deployments.md");
+    for (heading, preset) in [("etcd", "etcd"), ("Consul", "consul")] {
+        let section =
+            report.split("\n## ").find(|section| section.starts_with(heading)).expect("it has a table");
+        for row in section.lines().filter(|row| row.contains("**missed**")) {
+            let (_, link) = row.split_once("/experiments/").expect("a row links to its file");
+            let (file, _) = link.split_once(')').expect("the link ends");
+            assert!(run_experiment(file, preset, &[]).contains("not validated"), "{row}");
+        }
+    }
+}
+
+#[test]
+fn timeouts_that_the_product_refuses_get_a_warning_and_never_win() {
+    let text =
+        run_experiment("kill.json", "etcd", &["--vary", "election_timeout=300ms,1s,3s", "--seeds", "10"]);
+    assert!(
+        text.contains("less than five heartbeats") && text.contains("lowest with election_timeout=1s"),
+        "{text}"
+    );
+    assert!(
+        run_experiment("kill.json", "consul", &["--set", "election_timeout=1500ms"])
+            .contains("raft_multiplier")
+    );
+}
+
+#[test]
+fn explanation_of_an_outage_names_the_backoff() {
+    let bound = r#"expect=[{"measured": {"what": "longest_outage", "at_most": "1s"}}]"#;
+    let (tcp, restart) = ("waiting for TCP to retransmit", "has yet to reach a restarted node");
+    for (file, settings, cause) in [
+        ("network-down", ["preset=etcd", "seed=1"], tcp),
+        ("cut-link", ["preset=etcd", "clients[0].node=n2"], tcp),
+        ("consul-rolling-restart", ["timeline[1].for=14500ms", "election_timeout=10s"], restart),
+    ] {
+        let path = format!("{EXPERIMENTS}/{file}.json");
+        let text = unwrapped(&stdout(&whitewater(&[
+            "why",
+            &path,
+            "--set",
+            settings[0],
+            "--set",
+            settings[1],
+            "--set",
+            bound,
+        ])));
+        assert!(text.contains(cause), "{text}");
+    }
+}
+
+#[test]
+fn retries_do_not_count_as_commits() {
+    // There is time for 40 requests, and those during the stall are sent many times.
+    let settings = [
+        "run_for=8s",
+        r#"clients=[{"count": 1, "every": "200ms", "reads": 0, "timeout": "200ms", "node": "n1"}]"#,
+        r#"timeline[1]={"at": "2s", "do": {"stall_disk": {"node": "all"}}, "for": "2s"}"#,
+        r#"expect=[{"committed_at_least": 41}]"#,
+    ];
+    let text = run_experiment("kill.json", "consul", &settings.map(|setting| ["--set", setting]).concat());
+    assert!(text.contains("FAILED"), "{text}");
+}

@@ -5,10 +5,10 @@ use crate::text::pluralize;
 use crate::why::format::{NANOS_PER_MILLI, format_millis, format_node_list};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use whitewater_check::observe::Role;
+use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::plan::Interference;
-use whitewater_scenario::text::format_rate;
+use whitewater_scenario::plan::{Direction, Interference};
+use whitewater_scenario::text::{format_rate, nodes_in_mask};
 use whitewater_sim::decoded::LinkState;
 use whitewater_sim::internal::{FaultEffect, FaultPeriod};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
@@ -18,6 +18,8 @@ use whitewater_sim::trace::{DiskState, Record, RecordKind};
 enum Wait {
     /// No node has two-way links to a quorum of running nodes whose disks work.
     Quorum,
+    /// The links are back, but TCP has not yet sent again what they lost.
+    Retransmission,
     /// A leader reaches a quorum, which therefore starts no election, but does not hear from one.
     DeafLeader,
     /// No leader has such a quorum, and no election has begun since one had.
@@ -26,10 +28,14 @@ enum Wait {
     WonElection,
     /// A leader has a quorum, and entries that it has not applied.
     Commit,
+    /// The same, but its quorum needs a node that has had no entries or heartbeats since it restarted.
+    RestartedNode,
     /// A leader has a quorum, but has refused the latest request, as it does during a transfer.
     Refusal,
     /// A leader has a quorum, and nothing to do.
     Client,
+    /// The same, but the latest request went to a node that has no link to it.
+    CutOffClient,
     /// The recording has ended.
     Unrecorded,
 }
@@ -39,15 +45,64 @@ enum Wait {
 struct Faults {
     links: LinkState,
     cut_links: BTreeSet<(NodeId, NodeId)>,
+    /// The links on which nothing has arrived since TCP first held a message back for a cut.
+    stalled_links: Vec<(NodeId, NodeId)>,
     paused_nodes: u64,
     stalled_disks: u64,
     /// The nodes that have refused a request, and have neither answered one nor changed their role since.
     refusing_nodes: u64,
+    /// The nodes that no leader has reached since they crashed.
+    unreached_nodes: u64,
+    last_asked: Option<NodeId>,
+    /// When a cut of chosen links next begins or ends. The trace has no record of that.
+    next_change_at: Nanos,
 }
 
 impl Faults {
-    fn apply(&mut self, pos: usize, record: &Record) {
-        if record.what == RecordKind::Paused {
+    fn update_cuts(&mut self, recording: &Recording, time: Nanos) {
+        self.cut_links = self.links.cut_links();
+        self.next_change_at = Nanos::MAX;
+        for fault in recording.periods.faults.iter().filter(|fault| time < fault.end) {
+            let FaultEffect::CutLinks(links) = fault.effect else { continue };
+            if time < fault.start {
+                // The faults are ordered by their start.
+                self.next_change_at = self.next_change_at.min(fault.start);
+                break;
+            }
+            self.next_change_at = self.next_change_at.min(fault.end);
+            for node in nodes_in_mask(links.nodes) {
+                for peer in nodes_in_mask(links.peers & !node.bit()) {
+                    self.cut_links.extend((links.direction != Direction::In).then_some((node, peer)));
+                    self.cut_links.extend((links.direction != Direction::Out).then_some((peer, node)));
+                }
+            }
+        }
+    }
+
+    fn apply(&mut self, recording: &Recording, pos: usize, record: &Record) {
+        if record.time >= self.next_change_at {
+            self.update_cuts(recording, record.time);
+        }
+        if record.what == RecordKind::Crashed {
+            self.unreached_nodes |= record.node.bit();
+        } else if matches!(
+            record.what,
+            RecordKind::Received(Kind::AppendEntries | Kind::InstallSnapshot | Kind::Other)
+                | RecordKind::Applied
+                | RecordKind::Became(Role::Leader)
+        ) {
+            self.unreached_nodes &= !record.node.bit();
+        } else if matches!(record.what, RecordKind::Asked | RecordKind::AskedAgain) {
+            self.last_asked = Some(record.node);
+        }
+        if matches!(record.what, RecordKind::Held(_)) && self.cut_links.contains(&(record.node, record.peer))
+        {
+            if !self.stalled_links.contains(&(record.node, record.peer)) {
+                self.stalled_links.push((record.node, record.peer));
+            }
+        } else if matches!(record.what, RecordKind::Received(_) | RecordKind::Severed(_)) {
+            self.stalled_links.retain(|link| *link != (record.peer, record.node));
+        } else if record.what == RecordKind::Paused {
             self.paused_nodes |= record.node.bit();
         } else if matches!(record.what, RecordKind::Resumed | RecordKind::Crashed) {
             self.paused_nodes &= !record.node.bit();
@@ -64,22 +119,32 @@ impl Faults {
             RecordKind::Partitioned(_) | RecordKind::Healed | RecordKind::Settling
         ) {
             self.links.apply(pos, record);
-            self.cut_links = self.links.cut_links();
+            self.update_cuts(recording, record.time);
         }
     }
 
     /// `None` if there is a quorum without a leader.
     fn wait_at(&self, recording: &Recording, moment: Moment) -> Option<Wait> {
+        let wait = self.wait_without(&|link| self.cut_links.contains(&link), recording, moment);
+        let is_down = |link| self.cut_links.contains(&link) || self.stalled_links.contains(&link);
+        let is_stalled =
+            !self.stalled_links.is_empty() && wait != self.wait_without(&is_down, recording, moment);
+        if is_stalled { Some(Wait::Retransmission) } else { wait }
+    }
+
+    fn wait_without(
+        &self,
+        is_down: &dyn Fn((NodeId, NodeId)) -> bool,
+        recording: &Recording,
+        moment: Moment,
+    ) -> Option<Wait> {
         let states = recording.node_ids().map(|node| (node, recording.state(node, moment)));
         let running =
             Vec::from_iter(states.filter(|(node, state)| state.up && self.paused_nodes & node.bit() == 0));
         let (mut has_quorum, mut has_deaf_leader) = (false, false);
         for &(node, state) in &running {
             let peers = |max_term, needs_replies: bool| {
-                let is_linked = |peer| {
-                    !(self.cut_links.contains(&(node, peer))
-                        || needs_replies && self.cut_links.contains(&(peer, node)))
-                };
+                let is_linked = |peer| !(is_down((node, peer)) || needs_replies && is_down((peer, node)));
                 let linked =
                     running.iter().filter(|(peer, state)| is_linked(*peer) && state.term <= max_term);
                 linked.fold(0, |nodes, (peer, _)| nodes | peer.bit())
@@ -87,9 +152,18 @@ impl Faults {
             let leads = |nodes| {
                 state.role == Role::Leader && recording.quorum_sizes.is_commit_quorum(state.members, nodes)
             };
-            if leads(peers(state.term, true) & !self.stalled_disks) {
-                let idle = if self.refusing_nodes & node.bit() == 0 { Wait::Client } else { Wait::Refusal };
-                return Some(if state.last_applied < state.last_index { Wait::Commit } else { idle });
+            let followers = peers(state.term, true) & !self.stalled_disks;
+            if leads(followers) {
+                let is_cut_off = |peer| is_down((node, peer)) || is_down((peer, node));
+                return Some(if state.last_applied < state.last_index {
+                    if leads(followers & !self.unreached_nodes) { Wait::Commit } else { Wait::RestartedNode }
+                } else if self.refusing_nodes & node.bit() != 0 {
+                    Wait::Refusal
+                } else if self.last_asked.is_some_and(is_cut_off) {
+                    Wait::CutOffClient
+                } else {
+                    Wait::Client
+                });
             }
             has_deaf_leader |= leads(peers(state.term, false));
             has_quorum |= recording
@@ -114,7 +188,7 @@ pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> S
     {
         let mut failed_candidacies = 0;
         for (pos, record) in records.iter().enumerate().take(info.noted).skip(next_pos) {
-            faults.apply(pos, record);
+            faults.apply(recording, pos, record);
             if record.what == RecordKind::Became(Role::Candidate) && record.time >= period.start {
                 let is_won = winners.contains(&(record.node, record.term));
                 failed_candidacies += u64::from(!is_won);
@@ -138,11 +212,16 @@ pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> S
         let time = format_millis(time);
         match wait {
             Wait::Quorum => format!("{time} without a quorum"),
+            Wait::Retransmission => format!("{time} waiting for TCP to retransmit after a cut"),
             Wait::DeafLeader => format!("{time} with a leader that gets no replies from a quorum"),
             Wait::Timeout => format!("{time} waiting for an election timeout"),
             Wait::FailedElections => format!("{time} in {}", pluralize(failed_count, "failed election")),
             Wait::WonElection => format!("{time} electing a leader"),
             Wait::Commit => format!("{time} with a leader that has entries to commit or apply"),
+            Wait::RestartedNode => format!("{time} with a leader that has yet to reach a restarted node"),
+            Wait::CutOffClient => {
+                format!("{time} with an idle leader, while the client tries a node that is cut off from it")
+            }
             Wait::Refusal => format!("{time} with a leader that refuses requests"),
             Wait::Client => format!("{time} with an idle leader, in the client's own timeouts and retries"),
             Wait::Unrecorded => format!("{time} not recorded"),
@@ -176,6 +255,8 @@ pub(super) fn describe_interference(fault: &FaultPeriod) -> Option<String> {
         ("delays", Some(messages))
     } else if let FaultEffect::Clog(_) = fault.effect {
         ("holds", None)
+    } else if let FaultEffect::CutLinks(_) = fault.effect {
+        ("blocks", None)
     } else if let FaultEffect::SlowLinks(_) = fault.effect {
         ("delays or loses", None)
     } else {
