@@ -84,7 +84,7 @@ fn uncovered_settings(preset: Preset, file: &ScenarioFile, plan: &Plan) -> Vec<S
     settings.into_iter().filter(|(applies, _)| *applies).map(|(_, name)| name.to_owned()).collect()
 }
 
-/// Each of these has a row in the report that is marked as missed, for at least one product.
+/// For at least one product, each of these has a row in the report that is missed, or that misjudges the elections.
 fn misses(preset: Preset, file: &ScenarioFile, plan: &Plan) -> Vec<String> {
     let actions = || {
         timeline_actions(plan).map(|entry| entry.action).chain(chaos_actions(plan).map(|(_, action)| action))

@@ -65,7 +65,7 @@ impl Connections {
     }
 
     /// How `from` uses TCP, if it does and is connected to `to`.
-    #[inline]
+    #[inline(never)]
     pub(super) fn transport(&self, from: NodeId, to: NodeId) -> Option<Transport> {
         self.sockets.transport_of(from).filter(|_| from != to && self.is_connected(from, to))
     }
@@ -84,7 +84,7 @@ impl Connections {
         &mut self.channels[index]
     }
 
-    fn is_connected(&self, a: NodeId, b: NodeId) -> bool {
+    pub(super) fn is_connected(&self, a: NodeId, b: NodeId) -> bool {
         self.connected_peers[a.slot()] & b.bit() != 0
     }
 

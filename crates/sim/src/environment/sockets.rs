@@ -108,7 +108,14 @@ pub(crate) fn hurry(environment: &mut Environment) {
 /// Returns true if the message in `slot` arrives now. Otherwise its socket takes care of it.
 pub(super) fn admit(environment: &mut Environment, slot: u32) -> bool {
     let Envelope { from, to, sent_step, info, sequence, .. } = environment.messages[slot];
-    let Some(transport) = environment.connections.transport(from, to) else { return true };
+    let Some(transport) = environment.connections.transport(from, to) else {
+        // It may have been sent into a cut, and nothing retransmits it now that its connection has broken.
+        let is_lost = !environment.connections.is_connected(from, to) && is_cut(environment, from, to);
+        if is_lost {
+            discard(environment, slot);
+        }
+        return !is_lost;
+    };
     let id = SocketId { from, to, is_second: (transport.uses_second_connection)(info.kind) };
     let (last_step, last_term, mut arrives) = environment.connections.sockets.get(id).last_segment;
     if transport.has_pool && !id.is_second && info.term != last_term {
@@ -212,11 +219,18 @@ fn settle(environment: &mut Environment, id: SocketId) {
 
 fn discard_backlog(environment: &mut Environment, id: SocketId) {
     while let Some(slot) = environment.connections.sockets.pop(id) {
-        let Envelope { sent_step, info, .. } = environment.messages[slot];
-        let detail = message_trace_detail(id.from, sent_step, &info);
-        environment.trace_node_event(id.to, RecordKind::Severed(info.kind), detail);
-        environment.messages.release(slot);
+        discard(environment, slot);
     }
+}
+
+fn discard(environment: &mut Environment, slot: u32) {
+    let Envelope { from, to, sent_step, info, .. } = environment.messages[slot];
+    environment.trace_node_event(
+        to,
+        RecordKind::Severed(info.kind),
+        message_trace_detail(from, sent_step, &info),
+    );
+    environment.messages.release(slot);
 }
 
 fn arm_timer(environment: &mut Environment, id: SocketId) {
