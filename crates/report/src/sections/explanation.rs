@@ -6,6 +6,7 @@ use crate::sections::headline::{
     fail_line, property_heading, replay_line, system_line, unmet_expectation_lines, unmet_heading,
     violation_detail_lines, violation_heading,
 };
+use crate::sections::preset::validation_notes;
 use crate::sections::shrunk::{required_faults_text, scenario_seed_caption};
 use crate::sections::unchecked::unchecked_in_run;
 use crate::subject::Subject;
@@ -80,10 +81,14 @@ impl ExplainedRun<'_> {
         let mut output = system_line(self.subject);
         let seed_caption = scenario_seed_caption(&self.subject.scenario, self.verdict.seed, self.story);
         output.append(explanation_with_caption(self.verdict, self.story, seed_caption));
-        if self.verdict.outcome() == Outcome::Held {
-            for note in unchecked_in_run(self.subject, self.verdict) {
-                output.add(Style::Notice, "note: ").plain(note).end_line();
-            }
+        let notes = match self.verdict.outcome() {
+            Outcome::Held => unchecked_in_run(self.subject, self.verdict),
+            // A missed bound is a prediction too.
+            Outcome::Unmet => validation_notes(std::slice::from_ref(self.subject)).collect(),
+            Outcome::Violated => Vec::new(),
+        };
+        for note in notes {
+            output.add(Style::Notice, "note: ").plain(note).end_line();
         }
         if run_passed(self.verdict) {
             return output;

@@ -1,11 +1,13 @@
 //! Lists what one run has left unchecked, for the commands that show a single run.
 
+use crate::sections::preset::validation_notes;
 use crate::subject::Subject;
+use std::slice;
 use whitewater_scenario::internal::claims_of;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, claim_key};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
-/// One note for each check that was skipped, and for each expectation that this run does not decide.
+/// One note for each check that was skipped, each expectation that this run does not decide, and an unvalidated prediction.
 #[must_use]
 pub fn unchecked_in_run(subject: &Subject, verdict: &Verdict) -> Vec<String> {
     let is_skipped_check = |result: &&ExpectationResult| {
@@ -32,5 +34,6 @@ pub fn unchecked_in_run(subject: &Subject, verdict: &Verdict) -> Vec<String> {
             missing_keys.map(|key| format!("not checked, because the run ended before it was due: `{key}`")),
         );
     }
+    notes.extend(validation_notes(slice::from_ref(subject)));
     notes
 }
