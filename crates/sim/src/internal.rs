@@ -16,7 +16,9 @@ pub use crate::recovery::stall_text::{capacity_heading, is_stalled_request, keep
 pub use crate::run::details::RunDetails;
 pub use crate::run::window::TraceWindow;
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
-pub use crate::verdict::measured::{EarlyEnd, is_known_failure, is_unmet_cause, read_unmet_fact, unmet_fact};
+pub use crate::verdict::measured::{
+    EarlyEnd, has_late_commits, is_known_failure, is_unmet_cause, read_unmet_fact, unmet_fact,
+};
 pub use crate::world::expectations::claim_key;
 
 /// Functions that report whether a run ran out of memory, and whether there is enough memory to

@@ -39,6 +39,9 @@ pub struct ActionEffects {
     pub complete_runs: u64,
     /// How many nodes the recovery check crashed.
     pub recovery_crashes: u64,
+    /// In how many runs a `committed_at_least` was met only during the recovery check.
+    #[serde(default)]
+    pub late_commit_runs: u64,
     /// Ordered by place.
     pub no_effect: Vec<IdleAction>,
 }
@@ -61,6 +64,7 @@ impl ActionEffects {
             runs: 1,
             complete_runs: reports.is_complete.into(),
             recovery_crashes: reports.recovery_crashes,
+            late_commit_runs: 0,
             no_effect: timeline.chain(chaos).filter_map(to_idle_action).collect(),
         }
     }
@@ -72,6 +76,7 @@ impl ActionEffects {
         self.runs = self.runs.saturating_add(other.runs);
         self.complete_runs = self.complete_runs.saturating_add(other.complete_runs);
         self.recovery_crashes = self.recovery_crashes.saturating_add(other.recovery_crashes);
+        self.late_commit_runs = self.late_commit_runs.saturating_add(other.late_commit_runs);
         self.no_effect.retain_mut(|action| {
             let Ok(position) = other.no_effect.binary_search_by_key(&action.place, |other| other.place)
             else {

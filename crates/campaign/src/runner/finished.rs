@@ -10,7 +10,7 @@ use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::admin_requests::AdminCounts;
 use whitewater_sim::internal::RunDetails;
-use whitewater_sim::internal::memory;
+use whitewater_sim::internal::{has_late_commits, memory};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
@@ -35,13 +35,14 @@ impl FinishedRun {
         result: Result<(Verdict, Option<Difference>), Unsupported>,
         details: &RunDetails,
     ) -> Self {
+        let late_commit_runs = result.as_ref().is_ok_and(|(verdict, _)| has_late_commits(verdict)).into();
         Self {
             job_index,
             seed,
             result,
             admin_request_counts: details.admin_counts,
             failure_causes: details.causes.clone(),
-            effects: ActionEffects::of_run(&details.periods.actions),
+            effects: ActionEffects { late_commit_runs, ..ActionEffects::of_run(&details.periods.actions) },
             exercised_checks: details.exercised_checks,
         }
     }

@@ -264,6 +264,13 @@ fn passing_run_names_its_gaps_in_every_command() {
     );
     let case = Folder::new("named-gaps", &fields);
     case.expect(0, "run a.json", &["before the recovery check"]);
+    case.expect(0, "why a.json --seed 1", &["met only during the recovery check"]);
+    for shard in 1..=2 {
+        let command = format!("fuzz a.json --seeds 6 --shard {shard}/2 --report-dir s/{shard}");
+        case.expect(0, &command, &["met only during the recovery check in 3 runs"]);
+    }
+    case.expect(0, "merge s", &["met only during the recovery check in 6 runs"]);
+    assert!(!case.expect(0, "fuzz a.json --seeds 6 --set timeline=[]", &[]).contains("met only"));
     let stall = r#"a.json --seed 1 --bug waits-for-everybody --waive progress --set 'timeline[0].do.crash.node=n1'
         --set 'timeline[0].standing=true' --set 'expect[0].committed_at_least=0'"#;
     for command in ["why", "export ndjson -o a.ndjson"] {

@@ -4,8 +4,10 @@ use crate::sections::preset::validation_notes;
 use crate::subject::Subject;
 use std::slice;
 use whitewater_scenario::internal::claims_of;
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, claim_key};
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, claim_key, has_late_commits};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
+
+pub(crate) const LATE_COMMITS_NOTE: &str = "`committed_at_least` was met only during the recovery check";
 
 /// One note for each check that was skipped, each expectation that this run does not decide, and an unvalidated prediction.
 #[must_use]
@@ -34,6 +36,7 @@ pub fn unchecked_in_run(subject: &Subject, verdict: &Verdict) -> Vec<String> {
             missing_keys.map(|key| format!("not checked, because the run ended before it was due: `{key}`")),
         );
     }
+    notes.extend(has_late_commits(verdict).then(|| LATE_COMMITS_NOTE.to_owned()));
     notes.extend(validation_notes(slice::from_ref(subject)));
     notes
 }

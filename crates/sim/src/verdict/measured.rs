@@ -18,6 +18,9 @@ pub(crate) const LIVELOCK: &str = "livelock: virtual time";
 
 pub(crate) const KNOWN_FAILURE_SUFFIX: &str = " (known failure)";
 
+/// How the count of commits ends if it reached its minimum only during the recovery check.
+pub(crate) const LATE_COMMITS_SUFFIX: &str = " before the recovery check";
+
 /// How the cause of an unmet expectation begins.
 pub(crate) const UNMET_CAUSE_PREFIX: &str = "unmet `";
 
@@ -80,6 +83,15 @@ impl EarlyEnd {
 #[must_use]
 pub fn is_known_failure(result: &ExpectationResult) -> bool {
     result.held && result.measured.ends_with(KNOWN_FAILURE_SUFFIX)
+}
+
+/// Returns true if a `committed_at_least` was met only during the recovery check.
+#[must_use]
+pub fn has_late_commits(verdict: &Verdict) -> bool {
+    verdict.expected.iter().any(|result| {
+        result.measured.ends_with(LATE_COMMITS_SUFFIX)
+            && matches!(result.kind(), ExpectationKind::CommittedAtLeast(_))
+    })
 }
 
 /// Returns true if a cause under `progress` is an unmet expectation rather than a stall.

@@ -9,7 +9,7 @@ use crate::recovery::diagnosis::RecoveryReport;
 use crate::replica::System;
 use crate::verdict::ExpectationResult;
 use crate::verdict::kind::ExpectationKind;
-use crate::verdict::measured::actual_values;
+use crate::verdict::measured::{LATE_COMMITS_SUFFIX, actual_values};
 use crate::world::World;
 use crate::world::failures::expects_violation;
 use crate::world::watch::WatchedExpectation;
@@ -167,7 +167,7 @@ impl<S: System> World<S> {
                 let commits = self.environment.clients.committed_request_count;
                 let in_time = self.recovery.map_or(commits, |recovery| recovery.earlier_commits);
                 let measured = if in_time < *min_commits && commits >= *min_commits {
-                    format!("{commits}, but only {in_time} before the recovery check")
+                    format!("{commits}, but only {in_time}{LATE_COMMITS_SUFFIX}")
                 } else {
                     commits.to_string()
                 };

@@ -14,6 +14,7 @@ use crate::sections::headline::FailureSection;
 use crate::sections::no_effect::no_effect_warnings;
 use crate::sections::preset::validation_notes;
 use crate::sections::scenario_line::expected_violation_note;
+use crate::sections::unchecked::LATE_COMMITS_NOTE;
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText};
@@ -226,6 +227,11 @@ impl TestReport {
             let inconclusive_expectations = summary.evaluate(&subject.scenario).inconclusive();
             notes.extend(inconclusive_expectations.map(|expectation| {
                 format!("not checked in {} (needs {min_runs}): {expectation}", subject.name)
+            }));
+            let late_runs =
+                action_effects(&self.causes, &subject.scenario).map_or(0, |effects| effects.late_commit_runs);
+            notes.extend(describe_if_nonzero(late_runs, |runs| {
+                format!("{LATE_COMMITS_NOTE} in {} of {}", pluralize(runs, "run"), subject.name)
             }));
             // Only a condition has a time at which it is due. One that a failure has cut short needs no mention.
             let passed_without =
