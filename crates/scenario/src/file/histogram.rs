@@ -93,9 +93,11 @@ impl HistogramSpec {
             }
             counts.push((max, buckets.total));
             let one_in = buckets.total / (buckets.total - finite_count);
+            let share =
+                if one_in > 1 { format!("1 sample in {one_in}") } else { "the typical sample".to_owned() };
             assumption = known_max.is_none().then(|| {
                 format!(
-                    "1 sample in {one_in} is above the last finite bucket, and is assumed to take {last} to {longest}; \
+                    "{share} is above the last finite bucket, and is assumed to take {last} to {longest}; \
                      for another limit, write {{\"buckets\": ..., \"max\": \"1m\"}}"
                 )
             });
