@@ -110,7 +110,7 @@ jobs:
           mkdir new-regressions
           git ls-files -z --others -- '*.json' ':!new-regressions' ':!shards' \
             ':!reports/latest' ':!reports/failures' ':!reports/reproduced' |
-            xargs -0 -r cp --parents -t new-regressions
+            tar -c --null -T - -f - | tar -x -f - -C new-regressions
       - uses: actions/upload-artifact@v7
         if: always()
         with:

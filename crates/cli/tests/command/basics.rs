@@ -7,7 +7,7 @@ use assert_cmd::Command;
 use serde_json::Value;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read};
-use std::process::{Command as Process, Stdio};
+use std::process::Stdio;
 
 #[test]
 fn all_built_in_scenarios_pass() {
@@ -264,8 +264,7 @@ fn sigint_exits_with_130_and_prints_partial_results() {
         .unwrap();
     let mut first_line = String::new();
     BufReader::new(child.stderr.take().unwrap()).read_line(&mut first_line).unwrap();
-    let kill_status = Process::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap();
-    assert!(kill_status.success());
+    crate::common::send_signal(&child, "SIGINT");
     assert!(first_line.ends_with(", seeds 0..18446744073709551615\n"), "{first_line}");
     let mut results = String::new();
     child.stdout.take().unwrap().read_to_string(&mut results).unwrap();

@@ -61,7 +61,8 @@ pub(crate) fn command_with_ulimit(ulimit_args: &str, args: &[&str]) -> Command {
     if !cfg!(unix) {
         return cli_command(args);
     }
-    let mut shell = Command::new("sh");
+    // Bash counts file sizes in KiB, while the unit of `sh` depends on the platform.
+    let mut shell = Command::new("bash");
     let script = format!(r#"trap '' XFSZ; ulimit {ulimit_args} && exec "$0" "$@""#);
     shell.args(["-c", &script, env!("CARGO_BIN_EXE_whitewater")]);
     without_ci_env(shell, args)
@@ -73,6 +74,13 @@ fn without_ci_env(mut command: Command, args: &[&str]) -> Command {
         command.env_remove(env_var);
     }
     command
+}
+
+#[cfg(unix)]
+pub(crate) fn send_signal(child: &std::process::Child, name: &str) {
+    let pid = nix::unistd::Pid::from_raw(child.id().cast_signed());
+    let signal: nix::sys::signal::Signal = name.parse().expect("it names a signal");
+    nix::sys::signal::kill(pid, signal).expect("the child has not been waited for");
 }
 
 /// Runs the binary to completion and returns its output.

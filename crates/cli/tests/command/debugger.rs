@@ -55,6 +55,9 @@ fn debugger_script_prints_the_same_output_every_time() {
 #[cfg(target_os = "linux")]
 #[test]
 fn interactive_debugger_shows_a_hint_on_a_terminal() {
+    if crate::tools::skips_without(&["script"]) {
+        return;
+    }
     let capsule_file = figure_8_failure(Settings::default()).write("debug-hint", |_| ());
     let printed = crate::terminal::run_in_terminal("dumb", &["replay", path_str(&capsule_file), "-i"]);
     assert!(printed.contains("\n  Type `why` for an explanation, "), "{printed}");

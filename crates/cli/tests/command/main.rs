@@ -45,6 +45,8 @@ mod shrink;
 #[cfg(target_os = "linux")]
 mod store;
 mod terminal;
+#[cfg(target_os = "linux")]
+mod tools;
 mod usability;
 mod utility_commands;
 mod verdicts;

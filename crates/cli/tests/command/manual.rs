@@ -76,6 +76,9 @@ fn rendering_replaces_markup_and_leaves_templates_alone() {
 #[cfg(target_os = "linux")]
 #[test]
 fn terminal_gets_the_pager_or_else_the_whole_page() {
+    if crate::tools::skips_without(&["script"]) {
+        return;
+    }
     for (pager, start) in [
         ("sed 's/^/paged /'", "paged Getting"),
         ("", "Getting"),

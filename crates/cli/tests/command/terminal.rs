@@ -1,6 +1,8 @@
 //! Tests of progress output, pipes and signals: what the CLI writes to stdout and stderr, and how it
 //! handles write errors.
 
+#[cfg(unix)]
+use crate::common::send_signal;
 use crate::common::{
     FAULT_FREE_JSON, SCENARIOS_DIR, cli_command, cpu_limited_command, path_str, stderr, stdout, temp_dir,
     temp_dir_with, whitewater,
@@ -13,12 +15,6 @@ use std::thread;
 use std::time::Duration;
 
 const ALL_SEEDS_ARGS: [&str; 2] = ["--seeds", "0..0xffffffffffffffff"];
-
-fn send_sigint(child: &Child) {
-    let kill_status =
-        Process::new("kill").args(["-INT", &child.id().to_string()]).status().expect("kill starts");
-    assert!(kill_status.success());
-}
 
 #[cfg(unix)]
 #[test]
@@ -40,7 +36,7 @@ fn piped_progress_has_no_control_characters() {
         .unwrap();
         let mut line = String::new();
         BufReader::new(child.stderr.take().unwrap()).read_line(&mut line).unwrap();
-        send_sigint(&child);
+        send_signal(&child, "SIGINT");
         assert_eq!(child.wait().unwrap().code(), Some(130));
         assert!(line.contains(" of 18,446,744,073,709,551,616 runs, 0 failed, after 2 s\n"), "{line}");
         assert!(line.trim_end().chars().all(|c| !c.is_control()), "{line:?}");
@@ -77,7 +73,7 @@ fn sigint_writes_a_valid_output_file_with_partial_results() {
     let mut first_line = String::new();
     BufReader::new(child.stderr.take().unwrap()).read_line(&mut first_line).unwrap();
     assert!(!output_path.exists(), "a file has its name when it is whole");
-    send_sigint(&child);
+    send_signal(&child, "SIGINT");
     assert_eq!(child.wait().unwrap().code(), Some(130));
     let text = fs::read_to_string(output_path).unwrap();
     let summary: Value = serde_json::from_str(text.lines().last().unwrap()).unwrap();
@@ -93,8 +89,7 @@ fn sigterm_writes_partial_results_and_leaves_no_temp_file() {
     let mut child = cli_command(&args).stderr(Stdio::piped()).spawn().unwrap();
     BufReader::new(child.stderr.take().unwrap()).read_line(&mut String::new()).unwrap();
     assert_eq!(fs::read_dir(&folder).unwrap().count(), 1, "nothing is there before the end");
-    let kill_status = Process::new("kill").arg(child.id().to_string()).status().unwrap();
-    assert!(kill_status.success());
+    send_signal(&child, "SIGTERM");
     assert_eq!(child.wait().unwrap().code(), Some(130));
     let report = fs::read_to_string(&output_path).unwrap();
     assert!(report.starts_with("PART calm ") && report.contains(" runs finished\nINTERRUPTED "), "{report}");
@@ -142,7 +137,7 @@ fn sigint_cancels_a_long_run_in_progress() {
             assert_eq!(child.try_wait().unwrap(), None, "{args:?} ended before the signal");
             thread::sleep(Duration::from_millis(20));
         }
-        send_sigint(&child);
+        send_signal(&child, "SIGINT");
         let output = child.wait_with_output().unwrap();
         assert_eq!(output.status.code(), Some(130), "{args:?}: {}", output.status);
         assert!(stdout(&output).ends_with(expected_suffix), "{}", stdout(&output));
@@ -299,6 +294,9 @@ pub(crate) fn run_in_terminal(terminal_type: &str, args: &[&str]) -> String {
 #[cfg(target_os = "linux")]
 #[test]
 fn long_lines_are_fitted_to_a_terminal_but_not_in_a_pipe() {
+    if crate::tools::skips_without(&["script"]) {
+        return;
+    }
     let partition_dir = format!("{SCENARIOS_DIR}/partition");
     let figure_8 = format!("{SCENARIOS_DIR}/paper/figure-8.json");
     // Failure explanations wrap at 80 columns even in a pipe, so those cases have no long lines.
@@ -332,6 +330,9 @@ fn long_lines_are_fitted_to_a_terminal_but_not_in_a_pipe() {
 #[cfg(target_os = "linux")]
 #[test]
 fn progress_bar_shows_the_eta_on_a_narrow_terminal() {
+    if crate::tools::skips_without(&["script"]) {
+        return;
+    }
     let folder = temp_dir_with("narrow-bar", &[("calm.json", FAULT_FREE_JSON)]);
     let report_dir = folder.join("reports");
     let fuzz_args =
@@ -346,17 +347,24 @@ fn progress_bar_shows_the_eta_on_a_narrow_terminal() {
 #[cfg(unix)]
 #[test]
 fn signal_writes_a_checkpoint_from_which_the_campaign_resumes() {
-    for signal in ["-INT", "-TERM"] {
-        let folder = temp_dir(&format!("checkpoint{signal}"));
+    for signal in ["SIGINT", "SIGTERM"] {
+        let folder = temp_dir(&format!("checkpoint-{signal}"));
         let interrupt = |extra_args: &[&str]| {
             let mut command = cli_command(&["fuzz", "campaign/small", "--seeds", "100000000", "-j", "3"]);
-            command.args(extra_args).current_dir(&folder).stdout(Stdio::piped()).stderr(Stdio::piped());
-            let child = command.spawn().unwrap();
-            while !is_simulating(&child) {
-                thread::sleep(Duration::from_millis(20));
+            command.args(extra_args).current_dir(&folder).stdout(Stdio::null()).stderr(Stdio::piped());
+            let mut child = command.spawn().unwrap();
+            let mut messages = String::new();
+            let mut has_signalled = false;
+            for line in BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap) {
+                let has_runs = line.contains(" of 100,000,000 runs") && !line.starts_with("  0 ");
+                if !has_signalled && (has_runs || line.starts_with("resuming after")) {
+                    send_signal(&child, signal);
+                    has_signalled = true;
+                }
+                messages += &line;
             }
-            assert!(Process::new("kill").args([signal, &child.id().to_string()]).status().unwrap().success());
-            stderr(&child.wait_with_output().unwrap())
+            assert_eq!(child.wait().unwrap().code(), Some(130), "{messages}");
+            messages
         };
         let first = interrupt(&[]);
         let runs = first

@@ -75,6 +75,9 @@ fn planned_steps(target: &str) -> Vec<(String, String)> {
 #[test]
 #[cfg(unix)]
 fn each_push_runs_a_part_of_every_group_and_each_night_runs_everything() {
+    if crate::tools::skips_without(&["make"]) {
+        return;
+    }
     let (brief, whole) = (planned_steps("test-ci"), planned_steps("test-all"));
     let is_left_out = |name: &&str| brief.iter().all(|(brief_name, _)| brief_name != name);
     let left_out: Vec<&str> = whole.iter().map(|(name, _)| name.as_str()).filter(is_left_out).collect();

@@ -1,10 +1,10 @@
 //! Runs the shell steps that pack a release, and those with which the templates download it.
 
-use crate::REPO_ROOT;
 use crate::workflows::{RELEASE_WORKFLOW, WORKFLOW_TEMPLATE, load_workflow, workflow_steps};
+use crate::{REPO_ROOT, command_outside_github};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -15,7 +15,7 @@ fn script_of(workflow: &str, step_name: &str) -> String {
 }
 
 fn bash(folder: &Path, script: &str, variables: &[(&str, &str)]) -> Output {
-    let mut bash = Command::new("bash");
+    let mut bash = command_outside_github("bash");
     bash.current_dir(folder).args(["-e", "-o", "pipefail", "-c", script]).envs(variables.iter().copied());
     bash.output().expect("bash is installed")
 }
@@ -64,6 +64,9 @@ fn pack_release(folder: &Path) {
 
 #[test]
 fn templates_install_a_release_and_reject_a_damaged_one() {
+    if crate::tools::skips_without(&["curl", "tar", "gzip"]) {
+        return;
+    }
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("release");
     let _ = fs::remove_dir_all(&folder);
     fs::create_dir_all(&folder).unwrap();

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use yaml_rust2::{Yaml, YamlLoader};
 
-use crate::REPO_ROOT;
+use crate::{REPO_ROOT, command_outside_github};
 pub(crate) const WORKFLOW_TEMPLATE: &str = "crates/whitewater/docs/deploy/github-actions.yml";
 const FUZZ_WORKFLOW: &str = ".github/workflows/fuzz.yml";
 pub(crate) const CI_WORKFLOW: &str = ".github/workflows/ci.yml";
@@ -109,7 +109,7 @@ impl TempRepository {
             let script = script.replace("${{ matrix.shard }}", &shard.to_string());
             let script = script.replace("${{ strategy.job-total }}", &self.shard_count.to_string());
             assert!(!script.contains("${{"), "{script}");
-            let mut bash = Command::new("bash");
+            let mut bash = command_outside_github("bash");
             bash.current_dir(&self.folder).args(["-e", "-c", &script]).env("GITHUB_RUN_NUMBER", "7");
             for (name, value) in self.workflow["env"].as_hash().unwrap() {
                 let (name, value) = (name.as_str().unwrap(), value.as_str().unwrap());
@@ -132,6 +132,9 @@ impl TempRepository {
 #[test]
 #[cfg(unix)]
 fn workflow_template_runs_in_a_repository_with_one_scenario() {
+    if crate::tools::skips_without(&["git"]) {
+        return;
+    }
     let template_shard_count =
         load_workflow(WORKFLOW_TEMPLATE)["jobs"]["test"]["strategy"]["matrix"]["shard"]
             .as_vec()
@@ -176,7 +179,7 @@ fn kubernetes_pod_fails_only_if_the_run_produces_no_test_result() {
         assert_eq!(failure_policy.map(Yaml::as_str), ["Ignore", "DisruptionTarget", "Never"].map(Some));
     }
     let script = jobs[0]["spec"]["template"]["spec"]["containers"][0]["args"][0].as_str().unwrap();
-    let eviction_script = "trap 'exit 130' TERM; sleep 0.1; kill $$; for _ in 1 2 3 4 5; do sleep 0.1; done";
+    let eviction_script = "trap 'exit 130' TERM; sleep 0.1; kill $$; for _ in $(seq 600); do sleep 0.1; done";
     for (fake_cli_script, expected_code) in
         [("exit 0", 0), ("exit 1", 0), ("exit 3", 0), ("exit 2", 2), ("exit 74", 74), (eviction_script, 143)]
     {
@@ -212,6 +215,9 @@ fn every_deployment_template_passes_the_project_file_flag() {
 #[test]
 #[cfg(unix)]
 fn workflow_template_publishes_the_regressions_of_a_failed_build() {
+    if crate::tools::skips_without(&["git"]) {
+        return;
+    }
     let repository = TempRepository::new("pull_request", 2);
     let (folder, bug) = (&repository.folder, Some("votes-twice"));
     fs::write(
@@ -235,7 +241,7 @@ fn workflow_template_publishes_the_regressions_of_a_failed_build() {
 
     // Regressions in the default folder would never run.
     let warns = || {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
+        let mut command = command_outside_github(env!("CARGO_BIN_EXE_whitewater"));
         let output = command.current_dir(folder).args(["test", "--regressions"]).output().unwrap();
         String::from_utf8_lossy(&output.stderr).contains("do NOT RUN; move them to tests/saved")
     };

@@ -64,7 +64,11 @@ impl Case {
         let mut command =
             Command::new(std::env::var("WHITEWATER").unwrap_or(env!("CARGO_BIN_EXE_whitewater").to_owned()));
         command.args(shlex::split(arguments).expect("the quotes match")).current_dir(self.folder.path());
-        let output = command.env_remove("GITHUB_ACTIONS").output().expect("the command starts");
+        let output = command
+            .env_remove("GITHUB_ACTIONS")
+            .env_remove("GITHUB_STEP_SUMMARY")
+            .output()
+            .expect("the command starts");
         let [stdout, stderr] =
             [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).expect("it is text"));
         Output { exit: output.status.code().unwrap_or(-1), stdout, stderr }

@@ -425,12 +425,11 @@ fn sigint_exits_with_130_and_keeps_partial_results() {
         lines.next().unwrap().unwrap(),
         format!("Testing built-in Raft on {}, seeds 0..18446744073709551615", file.display())
     );
-    let progress_line = lines.next().unwrap().unwrap();
+    // The first lines have no estimate if few runs have finished.
+    let progress_line = lines.by_ref().take(6).map(Result::unwrap).find(|line| line.contains("eta")).unwrap();
     assert!(progress_line.contains(" of 18,446,744,073,709,551,616 runs, eta "), "{progress_line}");
-    assert!(progress_line.ends_with("x real time, after 2 s"), "{progress_line}");
-    let kill_status =
-        std::process::Command::new("kill").args(["-INT", &child.0.id().to_string()]).status().unwrap();
-    assert!(kill_status.success());
+    assert!(progress_line.contains("x real time, after "), "{progress_line}");
+    crate::common::send_signal(&child.0, "SIGINT");
     let printed = std::io::read_to_string(child.0.stdout.take().unwrap()).unwrap();
     assert_eq!(child.0.wait().unwrap().code(), Some(130));
     assert!(

@@ -36,10 +36,10 @@ fn failure_of_another_shard_is_kept_but_not_merged() {
 #[cfg(unix)]
 #[test]
 fn failure_of_a_concurrent_campaign_is_kept() {
-    use crate::common::{cli_command, stderr};
+    use crate::common::{cli_command, send_signal, stderr};
     use std::process::Stdio;
     let project = ComponentProject::new("shared-concurrent");
-    let args = ["fuzz", "campaign/small", "--seeds", "1..0xffffffff", "--for", "1m", "-j1"];
+    let args = ["fuzz", "campaign/small", "--seeds", "1..0xffffffff", "--for", "10m", "-j1"];
     let mut command = cli_command(&args);
     let mut other =
         command.current_dir(project.path()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
@@ -47,7 +47,7 @@ fn failure_of_a_concurrent_campaign_is_kept() {
         std::thread::sleep(std::time::Duration::from_millis(5));
     }
     let (exit, _) = project.try_run(FAILING);
-    std::process::Command::new("kill").args(["-INT", &other.id().to_string()]).status().unwrap();
+    send_signal(&other, "SIGINT");
     let output = other.wait_with_output().unwrap();
     assert_eq!(exit, 1);
     assert_failure_is_kept(&project, &stderr(&output));

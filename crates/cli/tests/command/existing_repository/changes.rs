@@ -24,12 +24,12 @@ fn read_only_file_or_folder_changes_nothing() {
 #[test]
 fn full_disk_changes_nothing() {
     let long_source = format!("{MACHINE_RS}{}", "\n".repeat(2_040 - MACHINE_RS.len()));
-    // The limits, in blocks of 512 bytes, stop the manifest, the test, the `mod` line and a file of a client.
+    // The limits, in KiB, stop the manifest, the test, the `mod` line and a file of a client.
     for (limit, args) in [
         ("-f 0", &["new", "src/short.rs"][..]),
         ("-f 1", &["new", "src/short.rs"]),
-        ("-f 4", &["new", "src/long.rs"]),
-        ("-f 8", &["new", "mine", "--language", "go"]),
+        ("-f 2", &["new", "src/long.rs"]),
+        ("-f 4", &["new", "mine", "--language", "go"]),
     ] {
         let project = repository("full", &[("src/short.rs", MACHINE_RS), ("src/long.rs", &long_source)]);
         let before = files_of(&project);
