@@ -62,6 +62,7 @@ impl Command {
     /// # Panics
     ///
     /// If the serial is 0, or if a number is too large for its field (2^24 clients, 2^40 serials).
+    #[inline]
     #[must_use]
     pub fn new(client: u32, serial: u64) -> Self {
         assert!(client < 1 << Self::CLIENT_BITS, "client {client} is out of range");

@@ -129,6 +129,7 @@ impl Progress {
 
     /// Records that the logs match up to `match_index`, and returns true if matchIndex has increased.
     /// A reply to the latest request ends probe mode. An older reply can only raise matchIndex.
+    #[inline]
     pub fn accept(&mut self, match_index: Index) -> bool {
         if match_index >= self.prev_log_index() {
             self.mode = Mode::Replicate;

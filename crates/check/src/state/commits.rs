@@ -56,6 +56,7 @@ impl CommittedLog {
     }
 
     /// The hash of the committed log up to `index`; `None` if `index` is not committed.
+    #[inline]
     pub(crate) fn hash_at(&self, index: Index) -> Option<PrefixHash> {
         self.0.hash_at(index)
     }

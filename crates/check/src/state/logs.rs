@@ -228,6 +228,7 @@ impl TrackedLog {
 
     /// Checks the first changed index that a node reports against the length of its log, and determines
     /// the index from which the log must be read.
+    #[inline]
     pub(crate) fn validate_reported_change(&self, state: &Observation) -> ReportedLogChange {
         let last_index = self.in_memory.last_index();
         // A log that grew or shrank has changed at the first index that only the longer version has,
@@ -247,6 +248,7 @@ impl TrackedLog {
 
     /// Pads the log up to `last_index` with placeholder entries that no other log has. This is needed if a
     /// replica has a snapshot that matches no observed log.
+    #[inline]
     fn pad_memory_log(&mut self, last_index: Index) {
         while self.in_memory.last_index() < last_index {
             self.in_memory.push(Entry { term: 0, command: None });
@@ -255,6 +257,7 @@ impl TrackedLog {
 
     /// Copies the hashes of the durable entries after `last_index` from the in-memory log to
     /// `disk_only_hashes`. Call this before changing those entries in memory, or their hashes are lost.
+    #[inline]
     fn unshare_entries_after(&mut self, last_index: Index) {
         while self.common_index > last_index {
             self.disk_only_hashes.push_front(

@@ -258,6 +258,7 @@ impl NodeGroup {
         all_nodes(cluster).filter(|&node| self.contains(node)).count() as u64
     }
 
+    #[inline]
     fn contains(self, node: NodeView) -> bool {
         match self {
             Self::Leaders => node.up && node.role == Role::Leader,

@@ -83,10 +83,11 @@ impl Distribution {
     /// The exponential distribution: the time until the next of many independent events.
     #[must_use]
     pub fn exponential(mean: Nanos) -> Self {
-        let quantile_values = std::array::from_fn(|i| {
-            let product = (u128::from(mean) * u128::from(EXPONENTIAL_QUANTILES[i])) >> FRACTION_BITS;
-            product.min(u128::from(DAY)) as Nanos
-        });
+        let mut quantile_values = EXPONENTIAL_QUANTILES;
+        for value in &mut quantile_values {
+            let product = (u128::from(mean) * u128::from(*value)) >> FRACTION_BITS;
+            *value = product.min(u128::from(DAY)) as Nanos;
+        }
         Self::Quantiles(Box::new(Quantiles {
             parameters: DistributionParams::Exponential { mean },
             quantile_values,

@@ -351,6 +351,7 @@ impl Clients {
 
     /// Returns 64 random bits that decide the delay or loss of the request for `command`, or of the
     /// response if `is_response` is set.
+    #[inline]
     pub(crate) fn draw_network_bits(&self, command: Command, is_response: bool) -> u64 {
         let session = &self.sessions[command.client() as usize];
         let rng_key = self.clients[session.client as usize].rng_key.subkey(session.op_number);

@@ -521,6 +521,7 @@ fn estimate_mean(distribution: &Distribution) -> Nanos {
 
 /// Encodes a command as a trace record's `RecordDetail`: `a` is the client ID plus 1, `b` is the serial
 /// number, and `term` holds the log index.
+#[inline]
 pub(crate) fn command_trace_detail(command: Option<Command>, index: Index) -> RecordDetail {
     let (client_id_plus_one, serial) =
         command.map_or((0, 0), |command| (u64::from(command.client()) + 1, command.serial()));

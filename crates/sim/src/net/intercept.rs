@@ -364,6 +364,7 @@ impl Interceptor {
 
     /// Returns the scripted delay of messages from `from` to `to`, if the round trip reaches
     /// `criteria.max_round_trip`.
+    #[inline]
     pub(crate) fn excessive_delay(
         &self,
         from: NodeId,

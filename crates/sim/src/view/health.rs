@@ -17,11 +17,13 @@ pub(crate) fn format_node_set(nodes: u64) -> String {
 impl ClusterView<'_> {
     /// Describes the injected fault that keeps `node` from working, as a phrase such as "is paused".
     /// Returns `None` if there is no such fault, even if the node has halted by itself.
+    #[inline]
     pub(crate) fn describe_node_fault(&self, node: NodeId) -> Option<&'static str> {
         self.describe_lost_state(node).or_else(|| self.describe_process_fault(node))
     }
 
     /// Like [`Self::describe_node_fault`], but ignores any loss of state.
+    #[inline]
     pub(crate) fn describe_process_fault(&self, node: NodeId) -> Option<&'static str> {
         let process = &self.environment.processes[node.slot()];
         let is_kept_down = self.recovery.is_some_and(|recovery| recovery.kept_down_nodes & node.bit() != 0);
