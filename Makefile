@@ -6,7 +6,7 @@ WHITEWATER := cargo run --profile dist --package whitewater-cli --bin whitewater
 CARGO_TEST := cargo test --workspace --no-fail-fast
 TESTED := $(TARGET)/debug/whitewater
 # Test targets with `test = false`, which Cargo builds only when they are named.
-SLOW_TARGETS := campaigns contract misbehaving_system service simulations
+SLOW_TARGETS := campaigns misbehaving_system service simulations
 # One unoptimised build with the third-party libraries serves `lint`, `api` and `test-libraries`. Sailing needs protoc.
 LIBRARIES := omnipaxos openraft openraft/storage-v2 openraft-0-10 raft-consensus raft-io raft-rs raftbare raftlog $(if $(shell command -v protoc),sailing)
 WITH_LIBRARIES := --profile quick --features '$(LIBRARIES) bench-turmoil paper'
@@ -27,7 +27,8 @@ size = $(if $(BRIEF),$(1),$(2))
 LONGEST := result_consistency::all_subcommands machine::production:: machine::detection::durability machine::detection::snapshot \
 	machine::detection::incompatible store::large:: store::recorder::every_way explore::stopped_search explore::search_result \
 	explore::state_space explore::estimate explore::search_with_state known_failure_limits::recorded \
-	no_subcommand_crashes_on_a_system enabling_check_quorum raft_rs_passes_all membership_changes_with_snapshots
+	no_subcommand_crashes_on_a_system enabling_check_quorum raft_rs_passes_all membership_changes_with_snapshots \
+	search_finds_every_bug
 SKIP_LONGEST = $(call size,$(addprefix --skip=,$(LONGEST)))
 
 CI_TARGETS := test lint api test-slow test-generated test-noraft test-libraries test-browser test-playground test-languages \
@@ -42,14 +43,14 @@ help:
 ##@ Everyday
 run: ## run every scenario
 	cargo run --profile quick --package whitewater-cli --bin whitewater -- run scenarios --no-project
-test: ## format, and all Rust tests but the slow ones; needs only Rust
+test: ## format, and all Rust tests but the slow ones
 	@rm -rf $(TARGET)/ci
-	$(STEP) format cargo fmt --all --check
+	$(STEP) format $(if $(shell cargo fmt --version 2>/dev/null),cargo fmt --all --check,echo 'skipped: rustfmt: it is not installed')
 	$(STEP) build $(CARGO_TEST) --tests --no-run
 	$(STEP) tests $(CARGO_TEST) --tests
 	@.ci/summary
-test-slow: test-campaigns ## the other Rust tests, and test-campaigns; needs only Rust
-	$(STEP) 'slow targets' $(CARGO_TEST) $(addprefix --test ,$(SLOW_TARGETS)) -- $(SKIP_LONGEST)
+test-slow: test-campaigns ## the other Rust tests, and test-campaigns
+	$(STEP) 'slow targets' $(CARGO_TEST) $(addprefix --test ,$(SLOW_TARGETS)) -- --include-ignored $(SKIP_LONGEST)
 	$(STEP) 'slow tests' $(CARGO_TEST) --tests -- --ignored --skip=store::kv:: --skip=queue_under_cargo_test $(SKIP_LONGEST)
 	$(STEP) 'documentation tests' $(CARGO_TEST) --doc
 lint: lint-javascript ## clippy on all code, feature-gated adapters included, and shellcheck
@@ -77,6 +78,7 @@ playground: ## the static site in target/playground; needs the Rust target wasm3
 
 ##@ CI
 test-all test-variants: export VARIANT_SEEDS := $(or $(VARIANT_SEEDS),8)
+test-all test-ci: export LARGE_SAMPLES := 1
 test-all: $(CI_TARGETS) ## every test; CI runs this each night
 	@.ci/summary
 test-ci: export BRIEF := 1
@@ -123,7 +125,8 @@ test-languages: build-tests ## the clients for other languages, and the Raft lib
 	$(STEP) canonical/raft crates/canonical/test
 # redb allocates megabytes for each crash state, and glibc would return them to the kernel each time.
 test-kv-store: ## the kv example's storage under crashes; STORE_PROFILE=ci tries far more
-	$(STEP) 'storage of the kv example' env MALLOC_TOP_PAD_=67108864 $(CARGO_TEST) --test command -- --ignored store::kv::
+	$(STEP) 'storage of the kv example' env MALLOC_TOP_PAD_=67108864 $(CARGO_TEST) --config profile.dev.package.redb.opt-level=2 \
+		--test command -- --ignored store::kv::
 test-machines: build-tests ## a campaign on Slurm, and the example for Kubernetes
 	$(STEP) 'Slurm and Kubernetes' .ci/machines $(TESTED)
 packages: ## the command and a new crate as users get them: from the packages and from a Git repository

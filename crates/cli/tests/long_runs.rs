@@ -193,6 +193,9 @@ fn window_has_the_states_of_the_whole_run_and_blames_no_other_step() {
             }
         }
         window_count += 1;
+        if window_count >= 20 && blame_count >= 10 && std::env::var_os("LARGE_SAMPLES").is_none() {
+            break;
+        }
     }
     assert!(false_blames.is_empty(), "{false_blames:#?}");
     assert!(window_count >= 20 && blame_count >= 10, "{blame_count} blamed steps in {window_count} windows");

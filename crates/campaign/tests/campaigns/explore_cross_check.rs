@@ -173,7 +173,6 @@ fn random_schedules_find_no_bug_that_the_search_misses() {
 
 #[test]
 #[ignore = "takes minutes"]
-#[expect(clippy::print_stdout, reason = "the result is a measurement")]
 fn search_finds_every_bug_that_random_schedules_find_across_configs() {
     for (node_count, bounds, system_option) in [
         (3, [2, 1, 1, 1], None),
@@ -183,9 +182,9 @@ fn search_finds_every_bug_that_random_schedules_find_across_configs() {
         (3, [2, 0, 0, 1], Some("pre_vote")),
     ] {
         let found_bugs = assert_search_finds_random_failures(node_count, bounds, system_option, 400);
-        println!(
-            "{node_count} nodes, {bounds:?}, {system_option:?}: both find {}: {found_bugs:?}",
-            found_bugs.len()
+        assert!(
+            found_bugs.len() >= 5,
+            "{node_count} nodes, {bounds:?}, {system_option:?}: only {found_bugs:?}"
         );
     }
 }

@@ -123,7 +123,8 @@ fn arbitrary_history(max_len: usize) -> impl Strategy<Value = Vec<Call>> {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 20_000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
+        cases: if std::env::var_os("LARGE_SAMPLES").is_some() { 20_000 } else { 2_000 },
+        rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
     })]
 
     #[test]

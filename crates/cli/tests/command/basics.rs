@@ -5,7 +5,7 @@ use crate::common::{
 };
 use assert_cmd::Command;
 use serde_json::Value;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::process::Stdio;
 
@@ -225,7 +225,7 @@ fn seeds_0_and_u64_max_are_accepted() {
 #[cfg(target_os = "linux")]
 #[test]
 fn full_disk_exits_with_74() {
-    let open_dev_full = || Stdio::from(File::options().write(true).open("/dev/full").unwrap());
+    let open_dev_full = || Stdio::from(fs::File::options().write(true).open("/dev/full").unwrap());
     let folder = temp_dir_with("full", &[("calm.json", FAULT_FREE_JSON)]);
     let run_args = ["run", path_str(&folder)];
     for args in

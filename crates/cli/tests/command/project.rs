@@ -237,8 +237,13 @@ fn assuming_ordered_writes_disables_reordering_of_unsynced_writes() {
 #[test]
 fn ordered_writes_is_suggested_only_if_the_run_passes_with_it() {
     let folder = create_project("ordered-writes-advice", "");
-    let failure_output =
-        |bug: &str| assert_exit(&folder, &format!("fuzz suite/disorder --bug {bug} --seeds 500"), 1);
+    let failure_output = |bug: &str| {
+        assert_exit(
+            &folder,
+            &format!("fuzz suite/disorder --bug {bug} --seeds 500 --fail-fast --no-shrink"),
+            1,
+        )
+    };
     assert_contains_all(&failure_output("writes-entries-apart"), &["`ordered_writes = true`"]);
     let output = assert_exit(&folder, "run suite/disorder --bug forgets-vote", 1);
     assert!(!output.contains("ordered_writes"), "{output}");

@@ -8,7 +8,7 @@ use crate::common::{
     temp_dir_with, whitewater,
 };
 use serde_json::Value;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, Command as Process, Stdio};
 use std::thread;
@@ -197,7 +197,7 @@ fn output_never_overwrites_an_input_scenario() {
 #[cfg(target_os = "linux")]
 #[test]
 fn full_disk_exits_with_74_for_every_command() {
-    let open_dev_full = || Stdio::from(File::options().write(true).open("/dev/full").unwrap());
+    let open_dev_full = || Stdio::from(fs::File::options().write(true).open("/dev/full").unwrap());
     let folder = temp_dir_with("full-disk", &[("calm.json", FAULT_FREE_JSON)]);
     for args in [
         &["check", path_str(&folder)][..],

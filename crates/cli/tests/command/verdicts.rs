@@ -265,8 +265,10 @@ fn passing_run_names_its_gaps_in_every_command() {
     let case = Folder::new("named-gaps", &fields);
     case.expect(0, "run a.json", &["before the recovery check"]);
     case.expect(0, "why a.json --seed 1", &["met only during the recovery check"]);
+    let none_in_time = "--set timeline[0].at=0s --set expect[0].committed_at_least=1";
     for shard in 1..=2 {
-        let command = format!("fuzz a.json --seeds 6 --shard {shard}/2 --report-dir s/{shard}");
+        let command =
+            format!("fuzz a.json --seeds 6 --shard {shard}/2 --report-dir s/{shard} {none_in_time}");
         case.expect(0, &command, &["met only during the recovery check in 3 runs"]);
     }
     case.expect(0, "merge s", &["met only during the recovery check in 6 runs"]);

@@ -336,8 +336,8 @@ pub(crate) fn for_target(word: &str, known: &[&str]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::Scenario;
     use serde_json::{Value, json};
+    use whitewater_scenario::scenario::Scenario;
 
     #[test]
     fn the_bound_of_every_measure_can_be_pasted() {

@@ -363,8 +363,8 @@ fn suggestion_for(message: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::file::schema::schema;
     use std::collections::BTreeSet;
+    use whitewater_scenario::scenario::schema;
 
     #[test]
     fn every_required_schema_field_has_an_error_recovery_placeholder() {

@@ -459,17 +459,17 @@ fn type_error_never_hides_an_independent_semantic_error() {
     let only_error_of = |(original_text, replacement, ..): &ErrorCase| {
         parse_errors(&VALID_SCENARIO.replacen(original_text, replacement, 1)).remove(0)
     };
+    let semantic_errors = Vec::from_iter(SEMANTIC_ERROR_CASES.iter().map(|case| (case, only_error_of(case))));
     let mut checked_pairs = 0;
     for type_error_case in TYPE_ERROR_CASES {
-        for semantic_error_case in SEMANTIC_ERROR_CASES
+        let type_error = only_error_of(type_error_case);
+        for (semantic_error_case, semantic_error) in semantic_errors
             .iter()
-            .filter(|semantic_error_case| !cases_conflict(type_error_case, semantic_error_case))
+            .filter(|(semantic_error_case, _)| !cases_conflict(type_error_case, semantic_error_case))
         {
             let text = scenario_with_both_errors(type_error_case, semantic_error_case);
             let errors = parse_errors(&text);
             let mut messages: Vec<&str> = errors.iter().map(|error| error.message.as_str()).collect();
-            let (type_error, semantic_error) =
-                (only_error_of(type_error_case), only_error_of(semantic_error_case));
             let mut expected = vec![type_error.message.as_str(), semantic_error.message.as_str()];
             messages.sort_unstable();
             expected.sort_unstable();

@@ -2,10 +2,12 @@
 
 mod actions;
 mod advice;
+mod annotations;
 mod capacity;
 mod client_settings;
 mod conditions;
 mod deployment;
+mod disruption;
 mod distribution;
 mod error_recovery;
 mod histogram;
@@ -22,4 +24,5 @@ mod resolved;
 mod round_trip;
 mod schema;
 mod shorthands;
+mod system_config;
 mod warn;

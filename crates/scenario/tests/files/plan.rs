@@ -443,6 +443,7 @@ fn checked_in_scenario_paths() -> Vec<PathBuf> {
 fn checked_in_scenarios_are_valid_and_have_expectations() {
     let files = checked_in_scenario_paths();
     assert!(files.len() >= 6, "{files:?}");
+    let seed_count = if std::env::var_os("LARGE_SAMPLES").is_some() { 50 } else { 10 };
     for path in files {
         let text = std::fs::read_to_string(&path).unwrap();
         let scenario = Scenario::parse(&path.display().to_string(), &text).unwrap_or_else(|errors| {
@@ -451,7 +452,7 @@ fn checked_in_scenarios_are_valid_and_have_expectations() {
         assert_eq!(path.file_stem().unwrap(), scenario.name(), "a file has the name of its scenario");
         assert_ne!(scenario.about(), scenario.name(), "it has no description");
         assert_eq!(scenario.warnings(), [], "{}", scenario.name());
-        for seed in 0..50 {
+        for seed in 0..seed_count {
             assert!(scenario.plan(seed).has_expectations(), "{}", scenario.name());
             check_derandomized_text(&scenario, seed).unwrap_or_else(|error| panic!("{error}"));
         }

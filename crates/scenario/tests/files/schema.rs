@@ -412,6 +412,7 @@ fn schema_and_parser_reject_null_fields() {
         .iter()
         .flat_map(|json_pointer| field_names.iter().map(move |name| (json_pointer, *name)));
     let accepted_nulls: Vec<(&String, &str)> = fields_to_set_null
+        .step_by(if std::env::var_os("LARGE_SAMPLES").is_some() { 1 } else { 11 })
         .filter(|(json_pointer, name)| {
             let mut value = feature_rich_scenario();
             value.pointer_mut(json_pointer).expect("it is there")[name] = Value::Null;

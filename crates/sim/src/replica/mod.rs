@@ -28,7 +28,7 @@
 //! - **Runaway steps.** A step that keeps sending messages or queueing effects behind a sync is reported as a
 //!   panic before it exhausts memory.
 //!
-//! `tests/contract` tests each guarantee. The `whitewater-systems` crate has complete adapters.
+//! The `whitewater` crate tests each guarantee in `tests/contract`, and `whitewater-systems` has complete adapters.
 
 pub mod effects;
 pub(crate) mod limitations;

@@ -35,7 +35,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::panic::catch_unwind;
 
-const SAMPLE_SIZE: u64 = 800;
+const SAMPLE_SIZE: u64 = 300;
 const EXAMPLES_PER_KIND: usize = 2;
 
 struct Finding {

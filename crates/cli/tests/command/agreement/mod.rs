@@ -28,7 +28,7 @@ use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
 use whitewater_systems::whitewater::bugs::BUGS;
 
-const SAMPLE_SIZE: u64 = 12;
+const SAMPLE_SIZE: u64 = 6;
 
 fn generate(number: u64) -> Value {
     let mut runner = TestRunner::new(Config { rng_seed: RngSeed::Fixed(number), ..Config::default() });

@@ -15,7 +15,6 @@ use std::process::{Child, Stdio};
 use std::sync::atomic::AtomicBool;
 use whitewater_cli::command;
 use whitewater_cli::exit::Exit;
-use whitewater_report::format::pluralize;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 
 /// A planted bug that fails a few seeds in a hundred.
@@ -445,6 +444,7 @@ fn sigint_exits_with_130_and_keeps_partial_results() {
 #[test]
 #[ignore = "slow"]
 fn failures_saved_by_a_killed_campaign_are_rerun_by_the_next_one() {
+    use whitewater_report::format::pluralize;
     let folder = temp_dir("fuzz-killed");
     let (scenario_path, report_dir) = (small_scenario_path(), folder.join("reports"));
     let base_args = ["fuzz", scenario_path.as_str(), "--report-dir", path_str(&report_dir), "-j", "2"];

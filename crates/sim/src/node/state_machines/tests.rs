@@ -234,7 +234,8 @@ impl StateMachineHarness {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 2_000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
+        cases: if std::env::var_os("LARGE_SAMPLES").is_some() { 2_000 } else { 400 },
+        rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
     })]
 
     /// Runs random operations on `StateMachines` and on the model, with checks enabled or disabled.

@@ -1,7 +1,7 @@
 //! Leadership transfer (thesis §3.10).
 
-use super::common::{Effect, TestServer, append_accepted, append_entries, node_id};
 use super::{MAX_ELECTION_TIMEOUT, extension_message, start_follower, start_leader};
+use crate::common::{Effect, TestServer, append_accepted, append_entries, node_id};
 use whitewater_raft::{Entry, Extension, Features, Index, MembershipError, NodeSet, Refused, Role};
 
 #[test]

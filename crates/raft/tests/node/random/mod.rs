@@ -5,20 +5,16 @@
 //! The random number generator is defined here, so that a seed always gives the same run. The
 //! safety checker must accept correct Raft and detect each injected bug, which shows that the
 //! checker can fail. The harness also checks that no message depends on state that is not durable.
-#![expect(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
-#[path = "../common/mod.rs"]
-mod common;
 
 mod checker;
 mod members;
 mod planted_bugs;
 
+use crate::common::cluster::TestCluster;
+use crate::common::disk::WriteRecord;
+use crate::common::members::parse_members;
+use crate::common::{Command, Effect, TestServer};
 use checker::{SafetyChecker, has_just_started};
-use common::cluster::TestCluster;
-use common::disk::WriteRecord;
-use common::members::parse_members;
-use common::{Command, Effect, TestServer};
 use whitewater_raft::{Index, NodeId, Rules, Stored, Timer};
 
 /// The `SplitMix64` random number generator.

@@ -3,17 +3,21 @@
 //! The system under test, named "probe" in plans, is a cluster of three scripted nodes. Each node only
 //! calls a test-supplied function (its script) on every event. Tests read from the trace what the nodes
 //! did, and when.
+//!
+//! Each system instantiates the simulator, so these tests are in a package that is not optimised.
 
 mod admin_requests;
 mod apply;
 mod check_quorum;
 mod combined_faults;
 mod connections;
+mod digest;
 mod explore;
 mod faults;
 mod liveness_probes;
 mod logs;
 mod message_names;
+mod messages;
 mod no_ops;
 mod operators;
 mod partial_writes;

@@ -3,8 +3,8 @@
 
 use whitewater_raft::{BackUp, Body, Install, PartialSnapshot, Rules, Splice, State, View, rules};
 
+use super::{Simulation, run_seed, simulate};
 use crate::common::{Command, TestServer};
-use crate::{Simulation, run_seed, simulate};
 
 /// Asserts that, for some seed, the faulty `rules` cause a violation whose message contains
 /// `expected_text`.

@@ -4,9 +4,9 @@ use whitewater_raft::{
     Features, IndexedMembers, Members, MembershipError, NodeSet, Rules, State, Stored, Time,
 };
 
+use super::{EventCounts, Rng, Simulation, simulate};
 use crate::common::cluster::TestCluster;
 use crate::common::{Command, TestServer};
-use crate::{EventCounts, Rng, Simulation, simulate};
 
 const NODE_COUNT: usize = 6;
 

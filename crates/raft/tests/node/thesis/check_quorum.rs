@@ -1,8 +1,8 @@
 //! CheckQuorum: a leader without a quorum steps down (thesis §6.2), and a node with an active
 //! leader ignores candidates (thesis §4.2.3).
 
-use super::common::{append_accepted, append_entries, request_vote, vote_reply};
 use super::{MAX_ELECTION_TIMEOUT, extension_message, start_follower, start_leader};
+use crate::common::{append_accepted, append_entries, request_vote, vote_reply};
 use whitewater_raft::{Extension, Features, Role};
 
 fn with_check_quorum(features: &mut Features) {

@@ -176,7 +176,8 @@ fn any_delivery_fault() -> impl Strategy<Value = Action> {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 300, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
+        cases: if std::env::var_os("LARGE_SAMPLES").is_some() { 300 } else { 60 },
+        rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
     })]
 
     #[test]

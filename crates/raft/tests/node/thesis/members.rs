@@ -1,11 +1,11 @@
 //! Cluster membership changes (thesis §4) and joint consensus (§6 of the paper).
 
-use super::common::members::{format_members, pack_snapshot, parse_members};
-use super::common::{
+use super::{MAX_ELECTION_TIMEOUT, build_features, extension_message, start_follower, start_leader};
+use crate::common::members::{format_members, pack_snapshot, parse_members};
+use crate::common::{
     Command, TestServer, append_accepted, append_entries, append_rejected, config, install_snapshot, no_ops,
     node_id, request_vote, snapshot, vote_reply,
 };
-use super::{MAX_ELECTION_TIMEOUT, build_features, extension_message, start_follower, start_leader};
 use whitewater_raft::{
     Config, Entry, Extension, Features, HardState, Index, MembershipError, NodeSet, Role, Rules, Stored, Term,
 };

@@ -1,8 +1,8 @@
 //! Tests the optional recovery of a follower that has lost acknowledged entries, for example after
 //! a disk wipe.
 
-use super::common::{append_accepted, append_rejected, node_id};
 use super::{extension_message, start_follower, start_leader};
+use crate::common::{append_accepted, append_rejected, node_id};
 use whitewater_raft::Extension;
 
 #[test]

@@ -1,9 +1,5 @@
 //! Conformance tests for the extended Raft paper, one per rule: figure 2, §5.1 to §5.4.2, the
 //! implemented parts of §7 and §8, and figures 7 and 8. Each test's name states the rule.
-#![expect(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
-#[path = "../common/mod.rs"]
-mod common;
 
 mod commitment;
 mod durability;

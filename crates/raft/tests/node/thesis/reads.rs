@@ -1,7 +1,7 @@
 //! ReadIndex reads (thesis §6.4) and lease reads (thesis §6.4.1).
 
-use super::common::{TestServer, append_accepted, node_id, vote_reply};
 use super::{MAX_ELECTION_TIMEOUT, MIN_ELECTION_TIMEOUT, extension_message, start_follower, start_leader};
+use crate::common::{TestServer, append_accepted, node_id, vote_reply};
 use whitewater_raft::{Extension, Features, Refused};
 
 fn request_read(server: &mut TestServer, read_id: u64) {
@@ -135,10 +135,10 @@ fn leadership_transfer_disables_leases_for_the_term() {
 #[test]
 fn restarted_node_ignores_vote_requests_while_a_lease_may_be_active() {
     let mut n1 = start_follower(3, &[1], with_lease_reads);
-    n1.receive(2, super::common::request_vote(2, 1, 1));
+    n1.receive(2, crate::common::request_vote(2, 1, 1));
     assert!(n1.effects().is_empty());
     n1.node.set_clock(MIN_ELECTION_TIMEOUT);
-    n1.receive(2, super::common::request_vote(2, 1, 1));
+    n1.receive(2, crate::common::request_vote(2, 1, 1));
     assert_eq!(n1.sent_messages(), ["-> n2 Vote@2 granted"]);
 }
 

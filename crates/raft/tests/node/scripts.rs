@@ -14,20 +14,17 @@
 //! | `settle` | runs until the cluster is idle, and prints only the final state |
 //! | `crash n1`, `restart n1` | n1 loses its unsynced writes; n1 starts from its durable state |
 //! | `letters`, `progress n1` | prints the messages in flight; prints leader n1's follower progress |
-#![expect(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
-mod common;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use common::cluster::TestCluster;
-use common::{TestServer, no_ops, node_id, notation};
+use crate::common::cluster::TestCluster;
+use crate::common::{TestServer, no_ops, node_id, notation};
 use expect_test::expect_file;
 use whitewater_raft::{HardState, NodeId, Rules, Stored, Term};
 
 fn scripts_dir() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/node/scripts")
 }
 
 fn parse_node(token: &str) -> NodeId {
@@ -105,7 +102,7 @@ impl ScriptRunner {
 
     fn oldest_message_position(&self, from: &str, to: &str) -> usize {
         let (from, to) = (parse_node(from), parse_node(to));
-        let is_match = |envelope: &common::Envelope| envelope.from == from && envelope.to == to;
+        let is_match = |envelope: &crate::common::Envelope| envelope.from == from && envelope.to == to;
         self.cluster
             .in_flight
             .iter()

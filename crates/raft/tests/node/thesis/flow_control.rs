@@ -1,7 +1,7 @@
 //! Flow control (thesis §10.2): limits on what is in flight to one follower, resends, and retained entries.
 
-use super::common::{Command, TestServer, append_accepted, append_rejected};
 use super::{MAX_ELECTION_TIMEOUT, start_leader};
+use crate::common::{Command, TestServer, append_accepted, append_rejected};
 use whitewater_raft::Entry;
 
 fn append_entry_counts(sent_messages: &[String], to: &str) -> Vec<usize> {

@@ -1,7 +1,7 @@
 //! PreVote (thesis §9.6): preventing disruptions when a server rejoins the cluster.
 
-use super::common::{TestServer, append_entries, request_vote, vote_reply};
 use super::{extension_message, start_follower};
+use crate::common::{TestServer, append_entries, request_vote, vote_reply};
 use whitewater_raft::{Extension, Features, Role};
 
 fn with_pre_vote(features: &mut Features) {

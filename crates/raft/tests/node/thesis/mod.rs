@@ -1,8 +1,4 @@
 //! Conformance tests for the extensions in Ongaro's thesis. n1 is the node under test.
-#![expect(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
-#[path = "../common/mod.rs"]
-mod common;
 
 mod check_quorum;
 mod flow_control;
@@ -12,7 +8,7 @@ mod reads;
 mod transfer;
 mod wiped_followers;
 
-use common::{Command, TestServer, config, no_ops, vote_reply};
+use crate::common::{Command, TestServer, config, no_ops, vote_reply};
 use whitewater_raft::{Body, Extension, Features, HardState, Message, Role, Rules, Stored, Term, Time};
 
 /// The lower bound of the randomised election timeout in these tests.

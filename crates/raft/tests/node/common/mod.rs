@@ -4,7 +4,6 @@
 //! The harness fails any test in which a node sends a term, vote or acknowledgement that is not
 //! durable, runs the wrong timer for its role, applies an entry out of order, or finishes handling
 //! an event without writing all its changes to disk.
-#![allow(dead_code, reason = "every test target includes this module and uses its own part of it")]
 
 pub(crate) mod cluster;
 pub(crate) mod disk;
