@@ -125,8 +125,7 @@ test-languages: build-tests ## the clients for other languages, and the Raft lib
 	$(STEP) canonical/raft crates/canonical/test
 # redb allocates megabytes for each crash state, and glibc would return them to the kernel each time.
 test-kv-store: ## the kv example's storage under crashes; STORE_PROFILE=ci tries far more
-	$(STEP) 'storage of the kv example' env MALLOC_TOP_PAD_=67108864 $(CARGO_TEST) --config profile.dev.package.redb.opt-level=2 \
-		--test command -- --ignored store::kv::
+	$(STEP) 'storage of the kv example' env MALLOC_TOP_PAD_=67108864 $(CARGO_TEST) --test command -- --ignored store::kv::
 test-machines: build-tests ## a campaign on Slurm, and the example for Kubernetes
 	$(STEP) 'Slurm and Kubernetes' .ci/machines $(TESTED)
 packages: ## the command and a new crate as users get them: from the packages and from a Git repository
