@@ -24,6 +24,17 @@ fn runs_that_end_during_an_outage_say_so() {
         let text = stdout(&whitewater(&["run", "maintenance", "--seeds", "2", "--set", run_for]));
         assert!(text.contains("preset consul, election timeout 1s to 2s"), "{text}");
         assert_eq!(text.contains("some runs end during an outage"), is_cut_off, "{text}");
+        let text = stdout(&whitewater(&[
+            "run",
+            "maintenance",
+            "--seed",
+            "2",
+            "--set",
+            run_for,
+            "--vary",
+            "nodes=3,5",
+        ]));
+        assert_eq!(text.contains("some runs end during an outage"), is_cut_off, "{text}");
     }
 }
 

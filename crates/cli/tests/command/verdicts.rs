@@ -281,6 +281,13 @@ fn passing_run_names_its_gaps_in_every_command() {
 }
 
 #[test]
+fn condition_that_the_recovery_check_makes_true_is_not_called_never_true() {
+    let fields = r#""run_for": "2s", "clients": [{ "count": 1, "every": "100ms", "reads": 0 }],
+        "timeline": [{ "at": "1s", "do": { "crash": { "node": "all" } } }], "expect": [{ "eventually": "commit >= 14" }]"#;
+    Folder::new("late-truth", fields).expect(3, "run a.json", &["own writes", "`commit >= 14` becomes true"]);
+}
+
+#[test]
 fn expected_violation_is_no_failure_beside_an_unexpected_one() {
     let fields = r#""nodes": 5, "run_for": "3s", "bug": "counts-refusals", "expect": [{ "violates": "election_safety" }],
         "timeline": [{ "at": "1s", "do": { "isolate": { "node": "follower" } }, "for": "1s" }]"#;

@@ -225,7 +225,9 @@ fn distribution_row(
     format_value: impl Fn(u64) -> String,
 ) -> Vec<String> {
     let quantile = |percent| histogram.quantile(percent);
-    let statistics = [quantile(50), quantile(90), quantile(99), histogram.max(), histogram.mean()];
+    let mean =
+        (histogram.count() > 0).then(|| (histogram.sum() as f64 / histogram.count() as f64).round() as u64);
+    let statistics = [quantile(50), quantile(90), quantile(99), histogram.max(), mean];
     let mut cells = vec![subject.name.clone(), label.to_owned()];
     cells.extend(statistics.map(|statistic| statistic.map_or(String::new(), &format_value)));
     cells.push(format_number(histogram.count()));

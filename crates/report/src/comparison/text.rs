@@ -198,9 +198,8 @@ impl Comparison<'_> {
                 .insert("`outage_threshold` differs, so the rows do not count the same outages".to_owned());
         }
         for (row, ClientSettings { outage_threshold, .. }) in self.rows.iter().zip(settings) {
-            let (plan, runs) =
-                (row.variant.subject.scenario.plan(self.seeds().first()), row.variant.summary.totals.runs);
-            warnings.extend(measure_warnings(&row.measurements, &plan, Some(outage_threshold), runs));
+            let plan = row.variant.subject.scenario.plan(self.seeds().first());
+            warnings.extend(measure_warnings(&row.measurements, &plan, Some(outage_threshold), false));
             if row.is_refused && self.rows.len() > 1 {
                 warnings.insert(format!(
                     "{} is not compared, because the product cannot have such timeouts",

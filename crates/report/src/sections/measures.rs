@@ -218,7 +218,7 @@ pub(crate) fn measure_notes(subject: &Subject, summary: &Summary) -> Vec<(Style,
         omissions(threshold, details.longest_start_up, summary.totals.runs).map(|text| (Style::Dim, text)),
     );
     notes.extend(
-        measure_warnings(&measurements, &plan, threshold, summary.totals.runs)
+        measure_warnings(&measurements, &plan, threshold, summary.totals.runs <= 1)
             .map(|text| (Style::Notice, text)),
     );
     notes
@@ -241,7 +241,7 @@ pub(crate) fn measure_warnings(
     measurements: &Measurements<'_>,
     plan: &Plan,
     threshold: Option<u64>,
-    runs: u64,
+    has_overview: bool,
 ) -> impl Iterator<Item = String> {
     let latencies = measurements.histograms.get(&MeasureName::Basic(Measure::CommitLatency));
     // Only then is every request slow, whatever share of them an outage has delayed.
@@ -285,7 +285,7 @@ pub(crate) fn measure_warnings(
         ),
         // The overview of a single run says so itself.
         (
-            runs > 1 && measurements.details.is_some_and(|details| details.unfinished_outages > 0),
+            !has_overview && measurements.details.is_some_and(|details| details.unfinished_outages > 0),
             "some runs end during an outage, which counts only until the end of `run_for`",
         ),
     ];

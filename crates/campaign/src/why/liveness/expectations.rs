@@ -102,7 +102,14 @@ impl Explainer<'_> {
             if !expects_never {
                 self.show_run_overview();
                 let times = if self.recording.omitted.is_some() { "recorded time" } else { "time so far" };
-                let text = format!("`{condition}` was not true at any {times}");
+                // An `eventually` fails if it is the recovery check that makes it true.
+                let (end_pos, text) =
+                    match value_changes.first().filter(|_| *quantifier == Quantifier::Eventually) {
+                        Some(&(time_point, _)) => {
+                            (self.recording.trace_len(time_point), format!("`{condition}` becomes true"))
+                        }
+                        None => (end_pos, format!("`{condition}` was not true at any {times}")),
+                    };
                 self.add_line(
                     Priority::UNMET_EXPECTATION,
                     end_pos.saturating_sub(1),
