@@ -100,22 +100,7 @@ impl Explainer<'_> {
             (if is_invariant { changes_to_failing.next() } else { changes_to_failing.next_back() })
         else {
             if !expects_never {
-                self.show_run_overview();
-                let times = if self.recording.omitted.is_some() { "recorded time" } else { "time so far" };
-                // An `eventually` fails if it is the recovery check that makes it true.
-                let (end_pos, text) =
-                    match value_changes.first().filter(|_| *quantifier == Quantifier::Eventually) {
-                        Some(&(time_point, _)) => {
-                            (self.recording.trace_len(time_point), format!("`{condition}` becomes true"))
-                        }
-                        None => (end_pos, format!("`{condition}` was not true at any {times}")),
-                    };
-                self.add_line(
-                    Priority::UNMET_EXPECTATION,
-                    end_pos.saturating_sub(1),
-                    "",
-                    (LineTopic::FinalState, text),
-                );
+                self.show_condition_not_reached(history, end_pos);
             }
             if expects_finally {
                 self.show_recovery_check_crashes();
@@ -157,6 +142,26 @@ impl Explainer<'_> {
             (LineTopic::ExpectationOutcome, text),
         );
         true
+    }
+
+    /// Shows that a condition did not become true in time, judging by the trace before `end_pos`.
+    fn show_condition_not_reached(&mut self, history: &ConditionHistory, end_pos: usize) {
+        let ConditionHistory { quantifier, condition, truth_changes, .. } = history;
+        self.show_run_overview();
+        let times = if self.recording.omitted.is_some() { "recorded time" } else { "time so far" };
+        // An `eventually` fails if it is the recovery check that makes it true.
+        let (end_pos, text) = match truth_changes.first().filter(|_| *quantifier == Quantifier::Eventually) {
+            Some(&(time_point, _)) => {
+                (self.recording.trace_len(time_point), format!("`{condition}` becomes true"))
+            }
+            None => (end_pos, format!("`{condition}` was not true at any {times}")),
+        };
+        self.add_line(
+            Priority::UNMET_EXPECTATION,
+            end_pos.saturating_sub(1),
+            "",
+            (LineTopic::FinalState, text),
+        );
     }
 
     fn show_late_first_election(&mut self) -> bool {
