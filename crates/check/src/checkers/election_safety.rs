@@ -26,7 +26,7 @@ impl ElectionSafetyChecker {
         self.first_leader_by_term.get(term).map(|at| at.node)
     }
 
-    #[inline(always)]
+    #[inline]
     pub(crate) fn on_step(&mut self, step: &ObservedStep, violations: &mut Findings) {
         if !step.became_leader() {
             return;

@@ -190,7 +190,7 @@ impl Checks {
     }
 
     /// Finishes the durability checks that were waiting for this node's configuration to become known.
-    #[inline(always)]
+    #[inline]
     pub(super) fn check_pending_effects(&mut self, node: NodeId) {
         while let Some(position) =
             self.commit_actions.unchecked_actions.iter().position(|(action, _)| action.at.node == node)

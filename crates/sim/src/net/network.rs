@@ -310,7 +310,6 @@ fn draw_latency_scale(asymmetry: Chance, rng_key: Key) -> u32 {
     ) as u32
 }
 
-#[inline(always)]
 fn draw_send_outcome(
     random_bits: u64,
     plan: &LinkPlan,
