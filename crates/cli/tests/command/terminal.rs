@@ -286,6 +286,8 @@ pub(crate) fn run_in_terminal(terminal_type: &str, args: &[&str]) -> String {
     script_command
         .args(["-qec", &shell_line, "/dev/null"])
         .stdin(Stdio::null())
+        .env_remove("GITHUB_ACTIONS")
+        .env_remove("GITHUB_STEP_SUMMARY")
         .env("NO_COLOR", "1")
         .env("TERM", terminal_type);
     stdout(&script_command.output().expect("`script` starts")).replace('\r', "")
