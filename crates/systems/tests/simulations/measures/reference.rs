@@ -245,13 +245,6 @@ impl Trace<'_> {
         states.next().unwrap_or((Role::Follower, 0))
     }
 
-    fn is_running(&self, node: NodeId, position: usize) -> bool {
-        let mut changes = self.records[..position].iter().rev().filter(|record| record.node == node);
-        changes
-            .find(|record| matches!(record.what, RecordKind::Started | RecordKind::Crashed))
-            .is_some_and(|record| record.what == RecordKind::Started)
-    }
-
     fn is_message(record: &Record) -> bool {
         matches!(record.what, RecordKind::Received(kind) if !matches!(kind, Kind::RequestVote | Kind::RequestVoteReply))
             && record.cause > 0
@@ -297,6 +290,18 @@ impl Trace<'_> {
 
     /// The time from each loss until one node, or every running node, has heard from a later leader.
     fn times_until_known(&self, losses: &[(Nanos, usize)], reigns: &[Reign], needs_all: bool) -> Vec<u64> {
+        // A trace can have millions of records, and a node that never hears is looked up for each message.
+        let starts_and_crashes = Vec::from_iter(
+            (0..)
+                .zip(self.records)
+                .filter(|(_, record)| matches!(record.what, RecordKind::Started | RecordKind::Crashed)),
+        );
+        let is_running = |node, before: usize| {
+            let latest = starts_and_crashes
+                .iter()
+                .rfind(|(position, record)| *position < before && record.node == node);
+            latest.is_some_and(|(_, record)| record.what == RecordKind::Started)
+        };
         let known_at = |&reign: &Reign| {
             let mut aware = self.records[reign.elected].node.bit();
             let mut messages = (reign.elected..reign.end)
@@ -306,7 +311,7 @@ impl Trace<'_> {
                 !needs_all
                     || (0..self.plan.nodes)
                         .map(NodeId)
-                        .all(|node| aware & node.bit() != 0 || !self.is_running(node, position))
+                        .all(|node| aware & node.bit() != 0 || !is_running(node, position))
             })
         };
         let (mut times, mut covered_until) = (Vec::new(), 0);
