@@ -65,6 +65,15 @@ impl Latest {
         self.waiting -= u32::from(self.sent == counts_from);
     }
 
+    /// If the latest request was abandoned, falls back on those that still wait, which may all be overtaken.
+    fn forget_abandoned(&mut self, waits: &[Option<Wait>], is_read: bool) {
+        if self.waiting == 0 {
+            self.sent = None;
+            let waits = waits.iter().flatten().filter(|wait| wait.group.is_some() && wait.is_read == is_read);
+            waits.filter_map(|wait| wait.counts_from).for_each(|time| self.begin_wait(time));
+        }
+    }
+
     fn is_overtaken(self) -> bool {
         self.sent < self.answered || self.sent == self.answered && self.waiting == 0
     }
@@ -266,6 +275,12 @@ impl OutageTracker {
                     periods.push(start..now);
                 }
             }
+        }
+        if self.awaits_write() {
+            self.latest_write.forget_abandoned(&self.waits, false);
+        }
+        if self.awaits_read() {
+            self.latest_read.forget_abandoned(&self.waits, true);
         }
         self.outage_start = (self.awaits_write() || self.awaits_read()).then_some(now);
     }

@@ -4,13 +4,16 @@
 mod reference;
 
 use crate::runs::run_plan;
+use std::collections::BTreeMap;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::{Key, KeyPurpose};
 use whitewater_scenario::internal::{MeasureName, Measurements};
 use whitewater_scenario::measure::Histogram;
+use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
-use whitewater_sim::trace::TraceRetention;
+use whitewater_sim::trace::{Record, RecordKind, TraceRetention};
+use whitewater_sim::verdict::Verdict;
 
 const MS: u64 = 1_000_000;
 
@@ -19,11 +22,11 @@ fn parse(text: &str) -> Scenario {
 }
 
 /// Faults of every sort begin after the first election, and many outlast the clients' patience or the run.
-fn stormy_scenario(system: &str, pace: &str, other_fault: &str) -> Scenario {
+fn stormy_scenario(system: &str, clients: &str, loss: f64, other_fault: &str) -> Scenario {
     parse(&format!(
         r#"{{ version: 1, name: "a", nodes: {{ one_of: [3, 5] }}, run_for: "6s", settle: false, system: {system},
-        network: {{ loss: {{ one_of: [0, 0.03] }} }}, outage_threshold: "120ms",
-        clients: [{{ count: 2, {pace}: {{ uniform: ["40ms", "200ms"] }}, reads: {{ one_of: [0, 0.5, 1] }}, timeout: "130ms" }}],
+        network: {{ loss: {{ one_of: [0, {loss}] }} }}, outage_threshold: "120ms",
+        clients: [{{ count: 2, {clients}, reads: {{ one_of: [0, 0.5, 1] }} }}],
         chaos: [{{ every: {{ uniform: ["900ms", "1500ms"] }}, pick: [
             {{ do: {{ crash: {{ node: "leader" }} }}, for: {{ uniform: ["100ms", "2s"] }} }},
             {{ do: {{ crash: {{ node: "all" }} }}, for: {{ uniform: ["100ms", "2s"] }} }},
@@ -34,6 +37,20 @@ fn stormy_scenario(system: &str, pace: &str, other_fault: &str) -> Scenario {
         measure: ["downtime", "longest_outage", "leader_changes", "election_time", "failover_time", "replacement_time",
             "commit_latency", "unavailability", "throughput"] }}"#
     ))
+}
+
+/// Returns the samples of each measure.
+fn assert_equals_reference(plan: &Plan, verdict: &Verdict, case: &str) -> BTreeMap<&'static str, Vec<u64>> {
+    let measured = Measurements::of_run(&verdict.measures).histograms;
+    let expected = reference::samples(plan, verdict, 120 * MS, true);
+    assert_eq!(measured.len(), expected.len());
+    for (measure, histogram) in measured {
+        let (samples, mut expected_histogram) = (&expected[measure.name()], Histogram::default());
+        samples.iter().for_each(|sample| expected_histogram.add(*sample));
+        let totals = (histogram.count(), histogram.sum(), histogram.max());
+        assert!(*histogram == expected_histogram, "{measure} of {case}: {totals:?}, not {samples:?}");
+    }
+    expected
 }
 
 #[test]
@@ -48,7 +65,8 @@ fn every_measure_equals_a_slow_computation_from_the_trace() {
         (with_features, "every", transfer),
         (r#""noraft""#, "think", timeout),
     ] {
-        let scenario = stormy_scenario(system, pace, fault);
+        let clients = format!(r#"{pace}: {{ uniform: ["40ms", "200ms"] }}, timeout: "130ms""#);
+        let scenario = stormy_scenario(system, &clients, 0.03, fault);
         for seed in 1..=40 {
             let verdict = run_plan(scenario.plan(seed), &settings);
             let untraced_verdict =
@@ -56,21 +74,31 @@ fn every_measure_equals_a_slow_computation_from_the_trace() {
             let [measured, untraced] =
                 [&verdict, &untraced_verdict].map(|run| Measurements::of_run(&run.measures).histograms);
             assert_eq!(measured, untraced, "{system} {pace} {seed}");
-            let expected = reference::samples(&scenario.plan(seed), &verdict, 120 * MS, true);
-            assert_eq!(measured.len(), expected.len());
-            for (measure, histogram) in measured {
-                let (samples, mut expected_histogram) = (&expected[measure.name()], Histogram::default());
-                samples.iter().for_each(|sample| expected_histogram.add(*sample));
-                let totals = (histogram.count(), histogram.sum(), histogram.max());
-                assert!(
-                    *histogram == expected_histogram,
-                    "{measure} of {system} {pace} {seed}: {totals:?}, not {samples:?}"
-                );
-            }
+            let expected =
+                assert_equals_reference(&scenario.plan(seed), &verdict, &format!("{system} {pace} {seed}"));
             longest_latency = expected["commit_latency"].iter().copied().fold(longest_latency, u64::max);
         }
     }
     assert!(longest_latency > 1_500 * MS, "no request outlasted its client's patience");
+}
+
+#[test]
+fn measures_are_right_when_clients_keep_old_requests_and_abandon_later_ones() {
+    let settings = Settings { keep: TraceRetention::All, history: true, ..Settings::default() };
+    let system = "{ whitewater: { pre_vote: true, check_quorum: true, read_index: true } }";
+    let clients = r#"every: { exponential: { mean: "150ms" } }, timeout: "15ms""#;
+    let scenario = stormy_scenario(system, clients, 0.2, r#"{ transfer: { node: "leader" } }"#);
+    for seed in 1..=1_000 {
+        let plan = scenario.plan(seed);
+        let verdict = run_plan(plan.clone(), &settings);
+        // Only a missing retry shows that a client gave up after ten timeouts, so the run must last for one more.
+        let is_undecided = |record: &Record| {
+            record.what == RecordKind::Asked && (plan.run_for - record.time) / plan.clients[0].timeout == 10
+        };
+        if !verdict.trace.iter().any(is_undecided) {
+            assert_equals_reference(&plan, &verdict, &format!("seed {seed}"));
+        }
+    }
 }
 
 /// The mean and the standard error of the longest outage, in milliseconds, with these names for the nodes.

@@ -112,9 +112,25 @@ fn periods_of_waiting(requests: &[Request], end: Nanos, skips_overtaken: bool) -
         };
         requests.iter().zip(&overtaken_at).filter(is_waiting).map(|(request, _)| request)
     };
-    let is_cut = |time| {
+    let pending_at = |time| {
+        requests.iter().filter(move |request| {
+            request.counts_from.is_some_and(|from| from <= time) && time < request.waits_until
+        })
+    };
+    // Giving up is no sign that the cluster works, so an overtaken request stands in for one abandoned in this outage.
+    let awaits_write = |start, time| {
+        let is_unserved = |(request, overtaken_at): (&Request, &Nanos)| {
+            !request.is_read
+                && request.counts_from.is_some_and(|from| from <= time)
+                && request.waits_until > start
+                && time < *overtaken_at
+        };
+        pending_at(time).any(|request| !request.is_read)
+            && requests.iter().zip(&overtaken_at).any(is_unserved)
+    };
+    let is_cut = |start, time| {
         let mut answered = requests.iter().filter(|request| request.answered_at == Some(time));
-        answered.any(|request| !request.is_read || waiting_at(time).all(|other| other.is_read))
+        answered.any(|request| !request.is_read || !awaits_write(start, time))
     };
     let mut times = Vec::from_iter(
         requests.iter().flat_map(|request| [request.counts_from, Some(request.waits_until)]).flatten(),
@@ -123,10 +139,11 @@ fn periods_of_waiting(requests: &[Request], end: Nanos, skips_overtaken: bool) -
     times.sort_unstable();
     times.dedup();
     let mut outages: Vec<(Nanos, Nanos)> = Vec::new();
-    for pair in times.windows(2).filter(|pair| waiting_at(pair[0]).next().is_some()) {
-        match outages.last_mut().filter(|(_, last_end)| *last_end == pair[0] && !is_cut(pair[0])) {
+    for pair in times.windows(2).filter(|pair| pending_at(pair[0]).next().is_some()) {
+        match outages.last_mut().filter(|(start, last_end)| *last_end == pair[0] && !is_cut(*start, pair[0]))
+        {
             Some((_, last_end)) => *last_end = pair[1],
-            None => outages.push((pair[0], pair[1])),
+            None => outages.extend(waiting_at(pair[0]).next().map(|_| (pair[0], pair[1]))),
         }
     }
     outages
