@@ -3,10 +3,12 @@
 use crate::Finding;
 use crate::model::{Effect, Fault, faults_of};
 use crate::run::Run;
+use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
 use whitewater_scenario::draws::Chance;
 use whitewater_scenario::plan::{Action, Interference};
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, keeps_useless_leader};
+use whitewater_sim::trace::RecordKind;
 
 pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     for result in run.verdict.unmet() {
@@ -79,13 +81,23 @@ fn is_true_stall(run: &Run, kind: &str, text: &str) -> bool {
     let has_option = |option| run.plan.system.options.keys().any(|name| name.ends_with(option));
     let has_standing_drift =
         run.plan.timeline.iter().any(|entry| entry.standing && matches!(entry.act, Action::Drift(..)));
+    // A leader of an old term that no message reaches gives the same stall another name. So does a candidate that could win
+    // only with the vote of a node that is cut off.
+    let is_winner_idle = kind.contains("no node that could win requests votes")
+        || text.contains("is not connected to a quorum, but stays leader")
+        || kind == "progress (no leader; votes are refused)" && is_follower_ahead_of_all_candidates(run);
     // Consul prefers its last leader, even one that gets no acknowledgements. etcd restarts its timer in each new term, so
     // a candidate with a faster clock keeps it from timing out. A small log cannot hold the writes during one transfer.
     has_option("sticky_leader") && keeps_useless_leader(text)
-        || has_option("tick_timer")
-            && has_standing_drift
-            && (kind.contains("no node that could win requests votes")
-// A leader of an old term that no message reaches gives the same stall another name.
-|| text.contains("is not connected to a quorum, but stays leader"))
+        || has_option("tick_timer") && has_standing_drift && is_winner_idle
         || has_option("max_log_bytes") && kind.contains("log is compacted during each snapshot")
+}
+
+/// Compares the last indexes at the changes of role during the recovery check.
+fn is_follower_ahead_of_all_candidates(run: &Run) -> bool {
+    let records = &run.verdict.trace[run.scenario_records().len()..];
+    let longest_log = |role| {
+        records.iter().filter(|record| record.what == RecordKind::Became(role)).map(|record| record.a).max()
+    };
+    longest_log(Role::Follower) > longest_log(Role::Candidate)
 }
