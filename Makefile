@@ -104,8 +104,8 @@ test-campaigns: build-tests ## every planted bug, and many seeds of every scenar
 test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how many
 	$(STEP) variants $(CARGO_TEST) --test simulations correct_variants
 test-generated: ## many generated scenarios; FIRST_SCENARIO selects other ones
-	$(STEP) 'generated scenarios' env SCENARIOS=$(call size,2000,50000) $(CARGO_TEST) --test generated
-	$(STEP) 'agreement of the commands' env SCENARIOS=$(call size,60,1000) $(CARGO_TEST) --test command agreement::
+	$(STEP) 'generated scenarios' env SCENARIOS=$(call size,2000,50000) $(CARGO_TEST) --test generated -- --nocapture
+	$(STEP) 'agreement of the commands' env SCENARIOS=$(call size,60,1000) $(CARGO_TEST) --test command agreement:: -- --nocapture
 test-noraft: build-tests ## every scenario on another Raft
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds $(call size,10,50) --system noraft --report-dir $(TARGET)/ci/reports
 test-libraries: ## the adapters for other Rust libraries, and what was found in them
