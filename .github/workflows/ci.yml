@@ -10,7 +10,8 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    # On two cores, `test-all` takes more than two hours.
+    timeout-minutes: 300
     container:
       # The libraries under test are Debian 12's. The API listing and the instruction counts belong to this toolchain.
       image: rust:1.95.0-bookworm
