@@ -235,3 +235,34 @@ fn only_voter_wins_its_elections_at_once_whatever_other_nodes_do() {
         assert!(code == 0 && !messages.contains("nothing can be committed"), "{text}{messages}");
     }
 }
+
+#[test]
+fn pass_says_that_late_replies_can_hide_an_outage() {
+    for (settings, client, warns) in [
+        (r#"client_retries: "round_robin""#, r#"timeout: "50ms""#, true),
+        (r#"client_retries: "next_node""#, r#"timeout: "50ms""#, true),
+        (r#"client_retries: "backoff""#, r#"timeout: "50ms", node: "n1""#, true),
+        (r#"client_retries: "backoff""#, r#"timeout: "50ms""#, false),
+        (r#"client_retries: "next_node""#, r#"timeout: "5s""#, false),
+        (r#"preset: "etcd""#, r#"timeout: "50ms""#, false),
+    ] {
+        let fields = format!(
+            r#"{settings}, latency: "40ms", settle: false, measure: ["commit_latency"], clients: [{{ count: 1, every: "200ms", {client} }}]"#
+        );
+        let (code, text, _) = run_in(&folder_with("measures-late-reply", &fields), "run a.json");
+        assert_eq!((code, text.contains("accepts a late reply")), (0, warns), "{fields}: {text}");
+    }
+}
+
+#[test]
+fn pass_says_that_runs_without_a_request_are_not_measured() {
+    for (every, warns) in [("20s", true), ("1s", false)] {
+        let fields =
+            format!(r#"clients: [{{ count: 1, every: "{every}" }}], {}"#, bounded("downtime", r#""1s""#));
+        let folder = folder_with("measures-no-request", &fields);
+        for command in ["run a.json", "fuzz a.json", "run a.json --vary pre_vote=false,true"] {
+            let (code, text, _) = run_in(&folder, &format!("{command} --seeds 10"));
+            assert_eq!((code, text.contains("some runs sent no request")), (0, warns), "{command}: {text}");
+        }
+    }
+}

@@ -2,7 +2,7 @@
 
 use crate::ci::markdown::escape_markdown;
 use crate::comparison::{COLUMNS, Cell, Column, Comparison, DOWNTIME, Row, noise};
-use crate::sections::measures::{format_short, measure_warnings, omissions};
+use crate::sections::measures::{format_short, measure_warnings, omissions, unmeasured_runs_warning};
 use crate::sections::preset::describe_preset;
 use crate::sections::scenario_line::status_label;
 use crate::text::format::format_number;
@@ -200,6 +200,7 @@ impl Comparison<'_> {
         for (row, ClientSettings { outage_threshold, .. }) in self.rows.iter().zip(settings) {
             let plan = row.variant.subject.scenario.plan(self.seeds().first());
             warnings.extend(measure_warnings(&row.measurements, &plan, Some(outage_threshold), false));
+            warnings.extend(unmeasured_runs_warning(&row.measurements, row.variant.summary));
             if row.is_refused && self.rows.len() > 1 {
                 warnings.insert(format!(
                     "{} is not compared, because the product cannot have such timeouts",

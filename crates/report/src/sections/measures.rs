@@ -219,6 +219,7 @@ pub(crate) fn measure_notes(subject: &Subject, summary: &Summary) -> Vec<(Style,
     );
     notes.extend(
         measure_warnings(&measurements, &plan, threshold, summary.totals.runs <= 1)
+            .chain(unmeasured_runs_warning(&measurements, summary))
             .map(|text| (Style::Notice, text)),
     );
     notes
@@ -283,6 +284,10 @@ pub(crate) fn measure_warnings(
             is_always_cancelled,
             "nearly every request takes longer than the clients' `timeout`, which cancels it",
         ),
+        (
+            may_accept_late_reply(measurements, plan),
+            "a client accepts a late reply from the node that it retries, which can hide an outage",
+        ),
         // The overview of a single run says so itself.
         (
             !has_overview && measurements.details.is_some_and(|details| details.unfinished_outages > 0),
@@ -290,6 +295,29 @@ pub(crate) fn measure_warnings(
         ),
     ];
     warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned())
+}
+
+/// Returns true if a client that should cancel its attempts may have timed out. Only a node that forwards requests tells
+/// the attempts apart.
+fn may_accept_late_reply(measurements: &Measurements<'_>, plan: &Plan) -> bool {
+    let settings = client_settings_of(plan);
+    let cancels = settings.retries.takes_nodes_in_turn()
+        || settings.geography.clients.iter().any(|place| place.node.is_some());
+    let latencies = measurements.histograms.get(&MeasureName::Basic(Measure::CommitLatency));
+    let slowest = latencies.and_then(|latencies| latencies.max());
+    cancels
+        && plan.system.options.get("forward") != Some(&1)
+        && plan.clients.iter().any(|group| slowest.is_none_or(|latency| latency > group.timeout))
+}
+
+/// A run without a request has no downtime, so it neither counts in a mean nor misses a campaign's bound.
+pub(crate) fn unmeasured_runs_warning(measurements: &Measurements<'_>, summary: &Summary) -> Option<String> {
+    let per_run = [RunMeasure::Downtime, RunMeasure::LongestOutage]
+        .into_iter()
+        .find_map(|measure| measurements.histograms.get(&MeasureName::PerRun(measure)))?;
+    // A run that ends in a violation may have had no time for a request.
+    (per_run.count() > 0 && per_run.count() + summary.violated < summary.totals.runs)
+        .then(|| "some runs sent no request, so their outages are not measured; send more often".to_owned())
 }
 
 /// The mean, which for a count is rarely a whole number.
