@@ -48,6 +48,16 @@ impl Recovery {
                 classes,
             )
         };
+        // Denying a vote does not restart the timer (figure 2), so no fast candidate explains why nobody else campaigns.
+        let only_denies_votes = |voter: NodeId| {
+            drifting_nodes & voter.bit() == 0
+                && still_sends(voter, &[MessageClass::VoteRefusal])
+                && !still_sends(
+                    voter,
+                    &[MessageClass::VoteGrant, MessageClass::VoteRequest, MessageClass::PreVoteRequest],
+                )
+                && !still_sends(voter, &MessageClass::SENT_BY_LEADER)
+        };
         let times_out = |&(node, leader): &(NodeId, NodeId)| {
             // A fast clock disrupts any leader. A slow one matters only while its node keeps winning.
             let has_led = still_sends(leader, &[MessageClass::Heartbeat, MessageClass::AppendWithEntries]);
@@ -55,6 +65,7 @@ impl Recovery {
                 if has_led { view.on_clock_of(leader, timing.heartbeat) } else { timing.heartbeat };
             drifting_nodes & (node.bit() | if has_led { leader.bit() } else { 0 }) != 0
                 && still_sends(node, &[MessageClass::VoteRequest])
+                && !only_denies_votes(leader)
                 && view.on_clock_of(node, timing.election_timeout_min) <= heartbeat + view.round_trip()
         };
         let with_others =
