@@ -39,6 +39,12 @@ struct FeatureRuns {
     exercised_checks: ExercisedChecks,
 }
 
+/// The first failing run of one feature's scenario.
+struct FeatureFailure {
+    text: String,
+    is_endless: bool,
+}
+
 impl ProgramCheck<'_> {
     /// Returns the lines that report success and warnings, or an error with each feature that fails.
     pub(super) fn check_features(
@@ -46,11 +52,14 @@ impl ProgramCheck<'_> {
         has_commits: bool,
         stray_metadata: &StrayMetadata,
     ) -> Result<String, CliError> {
-        // Every other scenario would fail for the same reason. A Raft that commits nothing yet is only unfinished.
+        // Every other scenario would fail for the same reason. A Raft that commits nothing yet is only unfinished,
+        // unless a storm of messages or timers is what keeps it from committing.
         match self.run_feature(&BASIC_CHECK, stray_metadata)? {
-            Err(failure) if has_commits => return Err(CliError::new(Exit::Violated, failure.trim_end())),
+            Err(failure) if has_commits || failure.is_endless => {
+                return Err(CliError::new(Exit::Violated, failure.text.trim_end()));
+            }
             Err(failure) => {
-                return Ok(format!("  not tested: the declared features, because of a {failure}"));
+                return Ok(format!("  not tested: the declared features, because of a {}", failure.text));
             }
             Ok(_) => {}
         }
@@ -90,7 +99,7 @@ impl ProgramCheck<'_> {
                             .find_map(amplification_warning),
                     );
                 }
-                Err(failure) => failures.push(format!("error: {}", failure.trim_end())),
+                Err(failure) => failures.push(format!("error: {}", failure.text.trim_end())),
             }
         }
         if !failures.is_empty() {
@@ -104,7 +113,7 @@ impl ProgramCheck<'_> {
         &self,
         check: &FeatureCheck,
         stray_metadata: &StrayMetadata,
-    ) -> Result<Result<FeatureRuns, String>, CliError> {
+    ) -> Result<Result<FeatureRuns, FeatureFailure>, CliError> {
         let name = check.scenario.qualified_name();
         let (loaded, mut runner, mut runs) =
             (self.load(&name)?, (self.system.runner)(), FeatureRuns::default());
@@ -117,7 +126,8 @@ impl ProgramCheck<'_> {
             };
             if verdict.outcome() != Outcome::Held {
                 let (feature, symptom, command) = (check.feature, symptom(&verdict), self.command);
-                let cause = cause_of_endless_run(&verdict).map_or_else(
+                let endless_cause = cause_of_endless_run(&verdict);
+                let cause = endless_cause.map_or_else(
                     || {
                         let explained_run = run_and_explain_plan(runner.as_mut(), plan, &settings);
                         describe_cause(
@@ -127,10 +137,11 @@ impl ProgramCheck<'_> {
                     },
                     |likely_bug| format!("likely bug: {likely_bug}"),
                 );
-                return Ok(Err(format!(
+                let text = format!(
                     "failure with {feature}: {symptom}\n       {cause}\n       \
                      {command} run {name} --seed {seed}\n"
-                )));
+                );
+                return Ok(Err(FeatureFailure { text, is_endless: endless_cause.is_some() }));
             }
             runs.exercised_checks.merge(runner.exercised().unwrap_or_default());
             runs.verdicts.push(verdict);
