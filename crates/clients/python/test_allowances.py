@@ -427,7 +427,10 @@ def check_allowances() -> None:
     for allowance, scenario, correct, faulty, symptom in HIDDEN_BUGS:
         hello = {"options": ["members", "snapshot_every"], "hibernates": allowance == "Hibernation"}
         output = check(correct, f"run {scenario}.json --seeds 3", 0, hello=hello)
-        assert ("partly checked" in output) == (allowance in ("ElectsOnDemand", "LongQueue")), output
+        lacks_spare_node = scenario in ("lost", "one-way", "degraded")
+        assert ("partly checked" in output) == (lacks_spare_node or allowance in ("ElectsOnDemand", "LongQueue")), output
+        if lacks_spare_node:
+            check(correct, f"run {scenario}.json", 0, "the leader was not crashed", hello=hello)
         # The waiver leaves each bug to the liveness check.
         check(faulty, f"run {scenario}.json --waive members_from_log", 3, symptom, hello=hello)
     check("RestartsWithOldConfiguration", "run shrinks.json", 1, "members_from_log", "at startup breaks", hello=MEMBERS)
