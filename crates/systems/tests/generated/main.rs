@@ -25,6 +25,7 @@ mod properties;
 #[path = "../simulations/measures/reference.rs"]
 mod reference;
 mod run;
+mod sample;
 mod spellings;
 
 use crate::generator::scenario_files;
@@ -85,14 +86,15 @@ fn shrink(number: u64, kind: &str) -> String {
 #[test]
 #[expect(clippy::print_stdout, reason = "a long run shows each finding at once, before any is shrunk")]
 fn generated_scenarios_do_what_they_say() {
-    let setting = |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
-    let first = setting("FIRST_SCENARIO", 0);
-    let mut numbers_by_kind = BTreeMap::<_, Vec<_>>::new();
-    for number in first..first + setting("SCENARIOS", SAMPLE_SIZE) {
+    let results = sample::judge_all(SAMPLE_SIZE, |number| {
         let file = generate(number).current();
-        for finding in judge(&file) {
-            println!("scenario {number}: {}: {file}", finding.kind);
-            numbers_by_kind.entry(finding.kind).or_default().push(number);
+        let kinds = judge(&file).into_iter().map(|finding| finding.kind);
+        Vec::from_iter(kinds.inspect(|kind| println!("scenario {number}: {kind}: {file}")))
+    });
+    let mut numbers_by_kind = BTreeMap::<_, Vec<_>>::new();
+    for (number, kinds) in results {
+        for kind in kinds {
+            numbers_by_kind.entry(kind).or_default().push(number);
         }
     }
     let mut report = String::new();

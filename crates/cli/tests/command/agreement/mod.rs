@@ -17,6 +17,8 @@ mod case;
 #[path = "../../../../systems/tests/generated/generator.rs"]
 mod generator;
 mod oracles;
+#[path = "../../../../systems/tests/generated/sample.rs"]
+mod sample;
 
 use case::Case;
 use proptest::strategy::{Strategy, ValueTree};
@@ -60,14 +62,18 @@ fn violates_a_property(file: &Value) -> bool {
 #[test]
 #[expect(clippy::print_stdout, reason = "a long run shows each finding at once")]
 fn all_commands_agree_on_generated_scenarios() {
-    let setting = |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
-    let (first, mut counts, mut exit_codes) =
-        (setting("FIRST_SCENARIO", 0), BTreeMap::<_, u32>::new(), BTreeMap::<_, u32>::new());
-    for number in first..first + setting("SCENARIOS", SAMPLE_SIZE) {
+    let results = sample::judge_all(SAMPLE_SIZE, |number| {
         let case = Case::new(generate(number));
-        *exit_codes.entry(case.campaign.exit).or_default() += 1;
-        for (kind, details) in oracles::ALL.iter().filter_map(|check| check(&case).err()) {
+        let findings = Vec::from_iter(oracles::ALL.iter().filter_map(|check| check(&case).err()));
+        for (kind, details) in &findings {
             println!("scenario {number}: {kind}: {details}\n  {}", case.file);
+        }
+        (case.campaign.exit, findings)
+    });
+    let (mut counts, mut exit_codes) = (BTreeMap::<_, u32>::new(), BTreeMap::<_, u32>::new());
+    for (exit, findings) in results.into_values() {
+        *exit_codes.entry(exit).or_default() += 1;
+        for (kind, _) in findings {
             *counts.entry(kind).or_default() += 1;
         }
     }
