@@ -266,3 +266,23 @@ fn pass_says_that_runs_without_a_request_are_not_measured() {
         }
     }
 }
+
+#[test]
+fn pass_says_that_an_outage_between_requests_is_not_counted() {
+    for measure in ["unavailability", "downtime", "longest_outage"] {
+        // Frequent requests see the outage that rare ones miss.
+        for (think, expected) in [("50ms", 3), ("5s", 0)] {
+            let fields = format!(
+                r#"clients: [{{ count: 1, think: "{think}" }}], {},
+                timeline: [{{ at: "7s", do: {{ crash: {{ node: ["n1", "n2"] }} }}, for: "500ms" }}]"#,
+                bounded(measure, r#""300ms""#)
+            );
+            let folder = folder_with("measures-between-requests", &fields);
+            for command in ["run --seed 1", "fuzz --seeds 2", "run --seeds 2 --vary pre_vote=false,true"] {
+                let (code, text, _) = run_in(&folder, &format!("{command} a.json"));
+                assert_eq!(code, expected, "{command}: {text}");
+                assert!(code != 0 || unwrapped(&text).contains("no request waits"), "{command}: {text}");
+            }
+        }
+    }
+}

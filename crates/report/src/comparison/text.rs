@@ -187,10 +187,8 @@ impl Comparison<'_> {
         };
         if let Some(start_up) = details().map(|details| details.longest_start_up).max() {
             let threshold = thresholds.first().copied().filter(|_| thresholds.len() == 1);
-            notes.extend(
-                omissions(threshold, start_up, self.rows[0].variant.summary.totals.runs)
-                    .map(|text| (Style::Dim, text)),
-            );
+            let runs = self.rows[0].variant.summary.totals.runs;
+            notes.push((Style::Dim, omissions(threshold, start_up, runs)));
         }
         let mut warnings = BTreeSet::new();
         if thresholds.len() > 1 {

@@ -214,9 +214,7 @@ pub(crate) fn measure_notes(subject: &Subject, summary: &Summary) -> Vec<(Style,
             .iter()
             .any(|measure| measurements.histograms.contains_key(measure));
     let threshold = has_threshold.then_some(settings.outage_threshold);
-    notes.extend(
-        omissions(threshold, details.longest_start_up, summary.totals.runs).map(|text| (Style::Dim, text)),
-    );
+    notes.push((Style::Dim, omissions(threshold, details.longest_start_up, summary.totals.runs)));
     notes.extend(
         measure_warnings(&measurements, &plan, threshold, summary.totals.runs <= 1)
             .chain(unmeasured_runs_warning(&measurements, summary))
@@ -226,15 +224,16 @@ pub(crate) fn measure_notes(subject: &Subject, summary: &Summary) -> Vec<(Style,
 }
 
 /// Names the time that the measures leave out.
-pub(crate) fn omissions(threshold: Option<u64>, longest_start_up: u64, runs: u64) -> Option<String> {
+pub(crate) fn omissions(threshold: Option<u64>, longest_start_up: u64, runs: u64) -> String {
     let up_to = if runs > 1 { "up to " } else { "" };
     let start_up = (longest_start_up > 0)
         .then(|| format!("start-up ({up_to}{})", format_short_time(longest_start_up as f64)));
     let short_outages = threshold
         .filter(|limit| *limit > 0)
         .map(|limit| format!("outages of {} or less", format_short_time(limit as f64)));
-    let parts = Vec::from_iter(start_up.into_iter().chain(short_outages));
-    (!parts.is_empty()).then(|| format!("not counted: {}", parts.join(", and ")))
+    let idle_time = "time when no request waits".to_owned();
+    let parts = Vec::from_iter(start_up.into_iter().chain(short_outages).chain([idle_time]));
+    format!("not counted: {}", parts.join(", "))
 }
 
 /// Names the settings that make the measures show outages which are none, or only a part of one.
