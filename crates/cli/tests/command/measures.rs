@@ -281,7 +281,7 @@ fn pass_says_that_an_outage_between_requests_is_not_counted() {
             for command in ["run --seed 1", "fuzz --seeds 2", "run --seeds 2 --vary pre_vote=false,true"] {
                 let (code, text, _) = run_in(&folder, &format!("{command} a.json"));
                 assert_eq!(code, expected, "{command}: {text}");
-                assert!(code != 0 || unwrapped(&text).contains("no request waits"), "{command}: {text}");
+                assert!(code != 0 || unwrapped(&text).contains("between requests"), "{command}: {text}");
             }
         }
     }

@@ -231,8 +231,8 @@ pub(crate) fn omissions(threshold: Option<u64>, longest_start_up: u64, runs: u64
     let short_outages = threshold
         .filter(|limit| *limit > 0)
         .map(|limit| format!("outages of {} or less", format_short_time(limit as f64)));
-    let idle_time = "time when no request waits".to_owned();
-    let parts = Vec::from_iter(start_up.into_iter().chain(short_outages).chain([idle_time]));
+    let unseen_outages = "outages between requests".to_owned();
+    let parts = Vec::from_iter(start_up.into_iter().chain(short_outages).chain([unseen_outages]));
     format!("not counted: {}", parts.join(", "))
 }
 
