@@ -16,7 +16,7 @@ use deadline::Deadline;
 use eventually::RecoveredState;
 use whitewater_check::markers::Markers;
 use whitewater_check::membership::Membership;
-use whitewater_check::observe::{Observe, Role};
+use whitewater_check::observe::{Observation, Observe, Role};
 use whitewater_check::types::{Command, Index, Nanos, NodeId};
 use whitewater_scenario::internal::{Claim, claims_of, negation_of};
 use whitewater_scenario::plan::{Plan, Quantifier};
@@ -169,6 +169,10 @@ impl<S: System> World<S> {
     /// Re-evaluates the timeline triggers, random fault triggers and expectations after a state change.
     #[inline(never)]
     fn evaluate_changed_conditions(&mut self) {
+        // Nodes start one after another, in order, and the cluster has no state to judge until the last has.
+        if self.environment.processes.last().is_some_and(|process| process.incarnation == 0) {
+            return;
+        }
         let changed_inputs = std::mem::take(&mut self.environment.changed_condition_inputs);
         self.poll_timeline();
         self.check_fault_triggers(changed_inputs);
@@ -186,9 +190,7 @@ impl<S: System> World<S> {
             }
             let holds = |condition: &Condition| condition.holds(&self.cluster_view());
             if let Some(negation) = &expectation.negation {
-                // Nodes start one after another, and have no state to judge until they do.
-                if holds(negation) && self.environment.processes.iter().all(|process| process.incarnation > 0)
-                {
+                if holds(negation) {
                     expectation.counterexample =
                         Some((self.environment.now, self.describe_condition_now(&expectation.condition)));
                     expectation.dependencies = StateDependencies::NOTHING;
@@ -245,7 +247,13 @@ impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
     }
 
     fn node(&self, node_index: usize) -> NodeView {
-        let observation = &self.environment.observations[node_index];
+        let observation = match &self.replicas[node_index] {
+            // A first step can take long to restore a snapshot. Until it ends, the node has its state but no role.
+            Some(replica) if self.environment.processes[node_index].is_starting => {
+                Observation { role: Role::Follower, ..replica.look() }
+            }
+            Some(_) | None => self.environment.observations[node_index],
+        };
         let (role, term) = match self.recovered.and_then(|state| state.leader) {
             Some((leader, term)) if observation.term > term => {
                 (if leader.slot() == node_index { Role::Leader } else { Role::Follower }, term)
