@@ -58,6 +58,10 @@ impl<K, T: 'static> InterleavedRuns<K, T> {
         self.session.is_some() && self.run_slots.iter().any(|run_slot| run_slot.run_id.is_none())
     }
 
+    pub(crate) fn running_count(&self) -> usize {
+        self.run_slots.iter().filter(|run_slot| run_slot.run_id.is_some()).count()
+    }
+
     /// Returns the ID of any one run in progress, or `None` if no run is in progress.
     pub(crate) fn any_running_id(&self) -> Option<&K> {
         self.run_slots.iter().find_map(|run_slot| run_slot.run_id.as_ref())

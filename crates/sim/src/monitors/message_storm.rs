@@ -6,7 +6,7 @@ use crate::verdict::kind::SIMULATOR_LIMIT;
 use crate::verdict::measured::MESSAGE_STORM;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use whitewater_check::observe::Kind;
+use whitewater_check::observe::{Kind, Role};
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Plan};
 
 const STEPS_PER_WINDOW: u32 = 5_000;
@@ -24,6 +24,14 @@ const WINDOWS_PER_STORM: u32 = 30;
 const MAX_MESSAGES_IN_STORMY_WINDOW: usize = 50_000;
 const MAX_ENTRIES_IN_STORMY_WINDOW: u64 = 2_000_000;
 
+/// A storm that achieves nothing is no backlog, so these lower limits apply while it grows.
+const MAX_FUTILE_MESSAGES_PER_OTHER_EVENT: u32 = 20;
+const MAX_FUTILE_MESSAGES_PER_NODE: usize = 8;
+const FUTILE_WINDOWS_PER_STORM: u32 = 2;
+
+/// Old messages that arrive together achieve nothing either, so a storm must have replaced its messages this often.
+const FUTILE_STEPS_PER_MESSAGE: usize = 4;
+
 /// The simulator stores all that an external program sends in a run, so such a run ends after this many steps.
 const MAX_PROGRAM_STEPS: u32 = 500_000;
 
@@ -35,6 +43,7 @@ pub(crate) struct StormDetector {
     pub(crate) message_step_count: u32,
     in_flight_before_storm: usize,
     stormy_window_count: u32,
+    futile_windows: FutileWindows,
     has_found_storm: bool,
     has_reached_step_limit: bool,
 }
@@ -47,6 +56,7 @@ impl StormDetector {
             message_step_count: 0,
             in_flight_before_storm: 0,
             stormy_window_count: 0,
+            futile_windows: FutileWindows::default(),
             has_found_storm: false,
             has_reached_step_limit: false,
         }
@@ -73,7 +83,8 @@ impl StormDetector {
         let is_large = in_flight > MAX_MESSAGES_IN_STORMY_WINDOW
             || environment.uncompacted_entry_count() > MAX_ENTRIES_IN_STORMY_WINDOW;
         self.has_found_storm = self.stormy_window_count >= WINDOWS_PER_STORM || is_stormy && is_large;
-        self.has_found_storm || self.has_reached_step_limit
+        self.futile_windows.end_window(environment, other_events);
+        self.has_found_storm || self.futile_windows.is_storm() || self.has_reached_step_limit
     }
 
     pub(crate) fn diagnosis(&self, environment: &Environment) -> Option<String> {
@@ -83,14 +94,55 @@ impl StormDetector {
                  reduce the load"
             ));
         }
-        self.has_found_storm.then(|| {
-            let description = format!(
-                "the last {} steps had over {MAX_MESSAGES_PER_OTHER_EVENT} messages per timer or request, and {} are in flight",
-                self.stormy_window_count * STEPS_PER_WINDOW,
-                environment.messages.used_slot_count()
-            );
-            describe_message_storm(environment, &description) + "; check the leader's flow control"
-        })
+        let in_flight = environment.messages.used_slot_count();
+        let description = if self.has_found_storm {
+            format!(
+                "the last {} steps had over {MAX_MESSAGES_PER_OTHER_EVENT} messages per timer or request, and {in_flight} are in flight",
+                self.stormy_window_count * STEPS_PER_WINDOW
+            )
+        } else if self.futile_windows.is_storm() {
+            format!(
+                "the last {} steps replicated and committed nothing, while the messages in flight grew to {in_flight}",
+                self.futile_windows.count * STEPS_PER_WINDOW
+            )
+        } else {
+            return None;
+        };
+        Some(describe_message_storm(environment, &description) + "; check the leader's flow control")
+    }
+}
+
+/// Counts the latest windows in which ever more AppendEntries were accepted without any effect.
+#[derive(Debug, Default)]
+struct FutileWindows {
+    count: u32,
+    in_flight: usize,
+    /// The number of commits, and the total length of the logs that only replication extends.
+    progress: (u64, u64),
+}
+
+impl FutileWindows {
+    fn end_window(&mut self, environment: &Environment, other_events: u32) {
+        let in_flight = environment.messages.used_slot_count();
+        let followers = environment.observations.iter().filter(|node| node.role != Role::Leader);
+        let progress =
+            (environment.counters.commits, followers.fold(0, |sum, node| node.last_index.wrapping_add(sum)));
+        // A leader that backs up or sends a snapshot, and a node with a stalled disk, make progress that no log shows.
+        let is_plain_replication = |Envelope { info, .. }: &Envelope| {
+            info.kind == Kind::AppendEntries
+                || info.kind == Kind::AppendEntriesReply && info.granted == Some(true)
+        };
+        let is_futile = progress == self.progress
+            && other_events < STEPS_PER_WINDOW / MAX_FUTILE_MESSAGES_PER_OTHER_EVENT
+            && in_flight > self.in_flight.max(MAX_FUTILE_MESSAGES_PER_NODE * environment.processes.len())
+            && environment.messages.used_values().all(is_plain_replication)
+            && environment.processes.iter().all(|process| !process.disk.is_stalled);
+        *self = Self { count: if is_futile { self.count + 1 } else { 0 }, in_flight, progress };
+    }
+
+    fn is_storm(&self) -> bool {
+        self.count >= FUTILE_WINDOWS_PER_STORM
+            && (self.count * STEPS_PER_WINDOW) as usize >= FUTILE_STEPS_PER_MESSAGE * self.in_flight
     }
 }
 

@@ -25,8 +25,15 @@ pub(super) fn run_worker(thread_index: usize, shared: &SharedState) {
     let thread_state = &shared.thread_states[thread_index];
     let worker = Worker::new(shared.options.settings, Arc::clone(&thread_state.monitor), &shared.is_stopped);
     let interleaved_runs = new_interleaved_runs(shared);
-    let mut thread =
-        FuzzThread { thread_index, shared, thread_state, worker, interleaved_runs, runs_started: 0 };
+    let mut thread = FuzzThread {
+        thread_index,
+        shared,
+        thread_state,
+        worker,
+        interleaved_runs,
+        runs_started: 0,
+        completed_count: 0,
+    };
     // Restore every failure group of the interrupted campaign, even if this campaign is stopped
     // meanwhile, because the runs in those groups already count as finished.
     let next_resumed_group = || lock_ignoring_poison(&shared.groups_to_restore).pop();
@@ -67,6 +74,7 @@ struct FuzzThread<'a> {
     worker: Worker<'a>,
     interleaved_runs: InterleavedRuns<ClaimedSeed, FinishedRun>,
     runs_started: u64,
+    completed_count: usize,
 }
 
 impl FuzzThread<'_> {
@@ -74,6 +82,7 @@ impl FuzzThread<'_> {
     fn run_next_seed(&mut self) -> Option<()> {
         // Start as many interleaved runs as possible before waiting, so that they overlap.
         while self.interleaved_runs.can_start_run()
+            && self.may_overlap_another_run()
             && let Some(claimed_seed) = self.claim_next_seed()
         {
             self.start_interleaved(claimed_seed);
@@ -93,7 +102,15 @@ impl FuzzThread<'_> {
         };
         let run = self.run_or_verify_seed(claimed_seed, interleaved_run)?;
         self.submit_run(claimed_seed, run);
+        self.completed_count += 1;
         Some(())
+    }
+
+    /// With fail-fast, a failure discards the runs beside it, which may be as slow as it is. So a thread starts with
+    /// few, and adds one for each run that it completes.
+    fn may_overlap_another_run(&self) -> bool {
+        self.shared.fail_fast_buffer.is_none()
+            || self.interleaved_runs.running_count() <= self.completed_count + 1
     }
 
     /// Reruns, one at a time, the interleaved runs that were aborted when the system's process failed.
