@@ -11,7 +11,8 @@
 //! entry is applied. At the end of the step, the checks observe the replica through [`observe::Observe`].
 //! An observation gives the first changed log index, so the cost of a step depends on the change and not on
 //! the length of the log. The audit reads whole logs, except for compacted entries, and detects replicas
-//! that misreported a change. Between steps, clients send requests and receive responses.
+//! that misreported a change. A step that never ends is judged by its effects, in `checks/unfinished_steps.rs`.
+//! Between steps, clients send requests and receive responses.
 //!
 //! # Properties
 //!
@@ -33,6 +34,7 @@
 //! | `state/model.rs` | the value of every key at every log index |
 //! | `state/observations.rs` | a node's observed state before and after a step |
 //! | [`membership`], `state/quorums.rs` | configurations, and which one a node's quorums are checked against |
+//! | `state/contacts.rs`, `state/timeouts.rs` | what last restarted each node's election timer, and how long that runs at least |
 //! | `state/by_term.rs` | a map keyed by term that stays small even if terms are huge |
 //! | `internal/window.rs` | a vector whose start a long run forgets, without weakening a check |
 //!
@@ -57,8 +59,8 @@
 //!
 //! # What is left out
 //!
-//! "A candidate's log is at least as new as the log of every node that voted for it" is not checked. It sounds like an
-//! invariant, but it is not one: a voter's log may grow before the candidate wins.
+//! A new leader's log is not compared with those of its voters, which may grow before it wins. Each vote is judged when
+//! it is sent.
 
 pub mod checks;
 mod compat;

@@ -53,7 +53,7 @@ pub enum Property {
     Progress,
     /// The system under test does not panic or break the simulator contract.
     Panicked,
-    /// A leader has votes for its term from a quorum of distinct voters.
+    /// A node that leads or sends entries has a quorum of its term's votes, and no voter's log was more up to date.
     ElectedByAQuorum,
     /// A committed entry is, and stays, durable on a quorum.
     CommitDurability,
@@ -84,8 +84,8 @@ pub enum Property {
     PreVoteByTheRule,
     /// A leader sends `TimeoutNow` only to a caught-up node, and nodes ignore a stale `TimeoutNow`.
     TransferByTheRule,
-    /// With CheckQuorum, a node with an active leader votes for no other candidate, except during a
-    /// leadership transfer.
+    /// A leader sends heartbeats, and a node that hears them starts no election. With CheckQuorum, it also votes for no
+    /// other candidate, except during a leadership transfer.
     StaysWithLeader,
     /// A leader appends a configuration only after the previous one is committed.
     OneChangeAtATime,
@@ -266,7 +266,8 @@ impl Property {
             Self::PreVoteChangesNothing | Self::PreVoteByTheRule => "thesis §9.6",
             Self::TransferByTheRule => "thesis §3.10",
             Self::StaysWithLeader => "thesis §4.2.3",
-            Self::OneChangeAtATime | Self::ChangeAfterOwnCommit => "thesis §4.1",
+            Self::OneChangeAtATime => "thesis §4.1",
+            Self::ChangeAfterOwnCommit => "thesis §4.1, corrected in 2015",
             Self::OnlyVotersLead => "thesis §4.2.2",
             Self::MembersFromLog => "§6",
             Self::FreshReads => "thesis §6.4",
@@ -277,6 +278,7 @@ impl Property {
 
     /// What the property requires, in one sentence.
     #[must_use]
+    #[expect(clippy::too_many_lines, reason = "a table with one arm for each property")]
     pub fn description(self) -> &'static str {
         match self {
             Self::ElectionSafety => "At most one leader is elected in a term.",
@@ -297,19 +299,22 @@ impl Property {
                 "After faults end, the cluster serves a new request and all live nodes catch up."
             }
             Self::Panicked => "The system under test does not panic or break the simulator contract.",
-            Self::ElectedByAQuorum => "A leader has votes for its term from a quorum of distinct voters.",
+            Self::ElectedByAQuorum => {
+                "A node that leads or sends entries has a quorum of its term's votes, and no voter's log was more up to date."
+            }
             Self::CommitDurability => "A committed entry is, and stays, durable on a quorum.",
             Self::CommittedByTheRule => "A leader advances commitIndex only to an entry from its own term.",
             Self::OneVoteATerm => "A node votes for at most one candidate per term, even across restarts.",
             Self::TermsGoUp => {
-                "A node's term never decreases, and any term it sent or persisted survives a restart."
+                "A node's term never decreases, any term it sent or persisted survives a restart, and it stores no entries from an earlier term's request."
             }
             Self::PersistBeforeSend => {
                 "A node persists a term or vote before sending it, and an entry before acknowledging it."
             }
             Self::Monotonicity => {
                 "commitIndex, lastApplied and matchIndex never decrease; lastApplied <= commitIndex (or the snapshot's index) <= \
-                 last log index, and matchIndex < nextIndex. No reply advances matchIndex to an entry of a later term."
+                 last log index, and matchIndex < nextIndex. No reply advances matchIndex to an entry of a later term. \
+                 prevLogIndex is in the leader's log."
             }
             Self::LogOrder => {
                 "An operation takes effect in log order, after all that completed before it began."
@@ -332,8 +337,8 @@ impl Property {
                 "A leader sends TimeoutNow only to a caught-up node, and nodes ignore a stale TimeoutNow."
             }
             Self::StaysWithLeader => {
-                "With CheckQuorum, a node with an active leader votes for no other candidate, except \
-                 during a leadership transfer."
+                "A leader sends heartbeats, and a node that hears them starts no election. With CheckQuorum, it also votes \
+                 for no other candidate, except during a leadership transfer."
             }
             Self::OneChangeAtATime => {
                 "A leader appends a configuration only after the previous one is committed."

@@ -36,6 +36,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use whitewater_check::finding::Findings;
+use whitewater_check::internal::departures::Departures;
 use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::Property;
 use whitewater_check::statement::Evidence;
@@ -295,6 +296,10 @@ impl Recording {
     #[must_use]
     pub fn evidence(&self, property: Property) -> &[Evidence] {
         self.checker_violations.evidence(property)
+    }
+
+    pub(crate) fn departures(&self) -> Departures {
+        Departures::from(&self.checker_violations)
     }
 
     /// Returns the steps in which a deliberately injected bug changed a node's behaviour, if the system

@@ -6,6 +6,7 @@ use crate::runner::effects::ActionEffects;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use whitewater_check::exemptions::{Cause, ExemptionSource, Exemptions, Waiver};
+use whitewater_check::internal::departures::Departures;
 use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
@@ -93,6 +94,9 @@ pub struct CauseCounts {
     /// request on the recovered cluster), keyed by the reason.
     #[doc(hidden)]
     pub omitted_probes: BTreeMap<String, CauseOccurrences>,
+    /// The runs in which a node departed from figure 2 without failing, keyed by the departure's name.
+    #[doc(hidden)]
+    pub departures: BTreeMap<String, CauseOccurrences>,
     /// For each cause of a liveness failure, the known-failure entries that name the same failure in an
     /// earlier release's format. Filled only while the list of known failures is being recorded.
     #[doc(hidden)]
@@ -118,6 +122,9 @@ impl CauseCounts {
         self.add_exercised_checks(other.exercised);
         for (reason, occurrences) in &other.omitted_probes {
             self.omitted_probes.entry(reason.clone()).or_default().merge(occurrences);
+        }
+        for (name, occurrences) in &other.departures {
+            self.departures.entry(name.clone()).or_default().merge(occurrences);
         }
         for (text, effects) in &other.effects {
             self.add_effects(text, effects);
@@ -176,17 +183,26 @@ impl CauseLog {
         self.lock().clone()
     }
 
-    /// Counts the failure causes of a run. If the run skipped a liveness check, also counts the reason.
-    pub(crate) fn add(&self, scenario: &Scenario, verdict: &Verdict, causes: Vec<Cause>) {
+    /// Counts the failure causes and the departures of a run. If the run skipped a liveness check, also counts the reason.
+    pub(crate) fn add(
+        &self,
+        scenario: &Scenario,
+        verdict: &Verdict,
+        causes: Vec<Cause>,
+        departures: Departures,
+    ) {
         let liveness_skip_reason = verdict.omitted_probe();
         // Most runs have nothing to record, and need not take the lock that all threads share.
-        if causes.is_empty() && liveness_skip_reason.is_none() {
+        if causes.is_empty() && liveness_skip_reason.is_none() && departures == Departures::default() {
             return;
         }
         let occurrence = CauseOccurrences::new(1, Some((verdict.seed, scenario.name().to_owned())));
         let mut counts = self.lock();
         if let Some(reason) = liveness_skip_reason {
             counts.omitted_probes.entry(reason.to_owned()).or_default().merge(&occurrence);
+        }
+        for (departure, _) in departures.iter() {
+            counts.departures.entry(departure.name().to_owned()).or_default().merge(&occurrence);
         }
         if scenario.exemptions().accepts_all_causes() {
             counts.map_legacy_stall_causes(scenario, &causes);

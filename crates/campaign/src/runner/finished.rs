@@ -5,6 +5,7 @@ use crate::runner::effects::ActionEffects;
 use crate::runner::exemptions::CauseLog;
 use crate::runner::summary::Summary;
 use whitewater_check::exemptions::Cause;
+use whitewater_check::internal::departures::Departures;
 use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
@@ -22,9 +23,10 @@ pub(crate) struct FinishedRun {
     pub(crate) result: Result<(Verdict, Option<Difference>), Unsupported>,
     admin_request_counts: AdminCounts,
     failure_causes: Vec<Cause>,
+    departures: Departures,
     effects: ActionEffects,
     /// The optional checks that the run exercised.
-    pub(crate) exercised_checks: Option<ExercisedChecks>,
+    exercised_checks: Option<ExercisedChecks>,
 }
 
 impl FinishedRun {
@@ -42,6 +44,7 @@ impl FinishedRun {
             result,
             admin_request_counts: details.admin_counts,
             failure_causes: details.causes.clone(),
+            departures: details.departures,
             effects: ActionEffects { late_commit_runs, ..ActionEffects::of_run(&details.periods.actions) },
             exercised_checks: details.exercised_checks,
         }
@@ -55,6 +58,7 @@ impl FinishedRun {
             result: Err(reason),
             admin_request_counts: AdminCounts::default(),
             failure_causes: Vec::new(),
+            departures: Departures::default(),
             effects: ActionEffects::default(),
             exercised_checks: None,
         }
@@ -76,7 +80,8 @@ impl FinishedRun {
             }
         };
         let has_failed = verdict.outcome() != Outcome::Held || difference.is_some();
-        cause_log.add(scenario, &verdict, self.failure_causes);
+        cause_log.add(scenario, &verdict, self.failure_causes, self.departures);
+        cause_log.add_exercised_checks(self.exercised_checks);
         cause_log.add_effects(scenario, &self.effects);
         summary.add(verdict);
         summary.orders.merge(&self.admin_request_counts);

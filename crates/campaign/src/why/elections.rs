@@ -8,7 +8,7 @@ use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{Before, NotYet, VotedFor};
 use crate::why::facts::{Act, State, say};
 use crate::why::format::{
-    candidate_name, format_entry, format_log_end, format_trigger, join_list, nodes_in_mask,
+    candidate_name, format_entry, format_log_end, format_trigger, join_list, message_name, nodes_in_mask,
 };
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
@@ -50,11 +50,13 @@ impl Explainer<'_> {
         let is_leader = |state: &crate::recording::node_history::NodeState| {
             state.role == Role::Leader && state.term == term
         };
-        let Some(time_point) = self.recording.history(node).first_moment_where(0, is_leader) else { return };
+        let Some(time_point) = self.recording.history(node).first_moment_where(0, is_leader) else {
+            return self.explain_unfinished_election(node, term);
+        };
         if self.check_leads_without_election(node, term, time_point) {
             return;
         }
-        let replies = self.vote_replies(node, term, time_point);
+        let replies = self.vote_replies_before(node, term, time_point, self.recording.trace_len(time_point));
         let voter_mask =
             replies.granted_votes.iter().fold(node.bit(), |node_mask, (voter, _)| node_mask | voter.bit());
         let can_count_votes = self.are_votes_observable(time_point) && !replies.has_unknown_result;
@@ -110,6 +112,33 @@ impl Explainer<'_> {
         self.queue_leader_log_explanations(node, term, time_point);
     }
 
+    /// Explains a leader whose election is visible only in its messages, because the step that elected it never ended.
+    fn explain_unfinished_election(&mut self, node: NodeId, term: Term) {
+        let Some(pos) = self.first_leader_message(node, term) else { return };
+        let before = self.recording.moment_before(pos);
+        let replies = self.vote_replies_before(node, term, before, pos);
+        let voters = replies.granted_votes.iter().fold(node.bit(), |voters, (voter, _)| voters | voter.bit());
+        let members = self.config_used_for_quorum(QuorumKind::Election, node, before, voters);
+        let tally =
+            self.describe_quorum_tally(QuorumKind::Election, "votes", (node, before), members, voters);
+        let can_count_votes = self.are_votes_observable(before) && !replies.has_unknown_result;
+        let votes = if can_count_votes { format!(" {tally}") } else { String::new() };
+        let text = format!(
+            "{node} becomes leader of term {term}{votes}, and sends {}",
+            message_name(self.record_at(pos))
+        );
+        if can_count_votes && !self.is_quorum(QuorumKind::Election, members, voters) {
+            self.blame_record(pos, "§5.2", (LineTopic::Election, text));
+        } else {
+            self.add_line(Priority::ELECTION, pos, "§5.2", (LineTopic::Election, text));
+        }
+        for (voter, pos) in replies.granted_votes {
+            self.check_election_restriction(node, voter, term, pos);
+            self.queue_explanation(ExplainTask::Votes(voter, term));
+        }
+        self.queue_explanation(ExplainTask::Votes(node, term));
+    }
+
     /// Blames a follower that makes itself leader of the term that it is in, in the step that ends at `time_point`.
     /// An election begins a new term (§5.2).
     fn check_leads_without_election(&mut self, node: NodeId, term: Term, time_point: Moment) -> bool {
@@ -155,15 +184,21 @@ impl Explainer<'_> {
         true
     }
 
-    /// Collects the RequestVote replies that `node` received up to `time_point`, since it entered `term` or
-    /// last restarted in that term.
-    fn vote_replies(&self, node: NodeId, term: Term, time_point: Moment) -> VoteReplies {
+    /// Collects the RequestVote replies that `node` received before the trace position `end_pos`, since it entered
+    /// `term` or last restarted in that term, as of `time_point`.
+    fn vote_replies_before(
+        &self,
+        node: NodeId,
+        term: Term,
+        time_point: Moment,
+        end_pos: usize,
+    ) -> VoteReplies {
         let is_in_term = |state: &crate::recording::node_history::NodeState| state.up && state.term == term;
         let term_start_time_point =
             self.recording.history(node).state_matches_since(time_point, is_in_term).unwrap_or(time_point);
         let start_pos = self.recording.trace_len(term_start_time_point.saturating_sub(1));
         let mut replies = VoteReplies::default();
-        for (pos, record) in self.records(start_pos, self.recording.trace_len(time_point)) {
+        for (pos, record) in self.records(start_pos, end_pos) {
             if record.node != node || record.what != RecordKind::Received(Kind::RequestVoteReply) {
                 continue;
             }

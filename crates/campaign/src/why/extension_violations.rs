@@ -24,7 +24,7 @@ impl Explainer<'_> {
     /// snapshots or reads) for which the checker has identified the faulty step. Returns false for any
     /// other violation.
     pub(super) fn explain_raft_feature_violation(&mut self, violation: &Finding) -> bool {
-        if self.explain_broken_detection_claim(violation) {
+        if self.explain_broken_detection_claim(violation) || self.explain_figure_2_violation(violation) {
             return true;
         }
         let Some((pos, event)) = self.recording.trace().step_start(violation.at.step) else { return false };

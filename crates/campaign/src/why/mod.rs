@@ -21,6 +21,7 @@
 //! | a node used a configuration | `membership` |
 //! | a pre-vote or a leadership transfer started an election | `pre_vote`, `transfer` |
 //! | a violation for which the checker identified the faulty step | `extension_violations` |
+//! | a message or a timer broke a rule of figure 2 | `figure_2` |
 //! | a node took, sent or restored a snapshot | `snapshots`, `snapshot_writes` |
 //! | a crash interrupted a step of the failing node | `interrupted_steps` |
 //! | a node ran on with lost state, or halted without a loss | `lost_state` |
@@ -45,6 +46,7 @@ mod explainer;
 mod extension_violations;
 mod facts;
 mod faults;
+mod figure_2;
 mod format;
 mod interrupted_steps;
 mod invariants;

@@ -95,6 +95,8 @@ impl Priority {
     pub(super) const INVARIANT_VIOLATION: Self = Self(150);
     /// A node's elections or pre-votes keep failing, or the node starts no election at all.
     pub(super) const FAILED_ELECTION: Self = Self(150);
+    /// A node departs from figure 2 in a way that can slow the cluster down.
+    pub(super) const DEPARTURE: Self = Self(150);
     /// A voter refuses to vote for a candidate, for a valid reason.
     pub(super) const REFUSED_VOTE: Self = Self(140);
 }

@@ -94,6 +94,9 @@ impl Explainer<'_> {
         // The stacks are from the end of the run, which can be long after a violation.
         if first_violation.is_none() {
             self.show_stacks();
+            if verdict.outcome() != Outcome::Held && !self.has_blamed_step() {
+                self.show_departures();
+            }
         }
         if let Some(first_violation) =
             first_violation.filter(|_| self.lines.len() < 2 || lacks_lines && !self.has_blamed_step())

@@ -6,6 +6,7 @@
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
+use crate::membership::Membership;
 use crate::observe::{Kind, MessageInfo};
 use crate::property::Property;
 use crate::state::by_term::TermMap;
@@ -35,6 +36,8 @@ struct VoteTally {
     /// Whether the candidate has already won with these votes. A node may resume as leader of the
     /// same term after a restart.
     has_won: bool,
+    /// The last step in which it led without a quorum.
+    reported_step: Option<u32>,
 }
 
 impl ElectionQuorumChecker {
@@ -97,25 +100,50 @@ impl ElectionQuorumChecker {
         quorums: &QuorumTracker,
         violations: &mut Findings,
     ) {
+        if step.became_leader() {
+            self.check_leader(step.at, step.after.term, (quorums, None), None, violations);
+        }
+    }
+
+    /// Returns true if the system's replies show which of them grant a vote.
+    pub(crate) fn exposes_vote_grants(&self) -> bool {
+        self.exposes_vote_grants
+    }
+
+    /// Checks a node that leads `term` from the step `at` on. `unobserved_config` is the configuration after that step, if it
+    /// has not ended. `unelected_statement` says what the node did, if it does not report that it leads.
+    pub(crate) fn check_leader(
+        &mut self,
+        at: At,
+        term: Term,
+        (quorums, unobserved_config): (&QuorumTracker, Option<Membership>),
+        unelected_statement: Option<Statement>,
+        violations: &mut Findings,
+    ) {
         // If vote replies do not expose their result, only a single-node cluster can be checked.
-        if !step.became_leader() || !(self.exposes_vote_grants || self.node_count == 1) {
+        if !(self.exposes_vote_grants || self.node_count == 1) {
             return;
         }
         violations.mark_checked(Property::ElectedByAQuorum);
-        let (node, term) = (step.at.node, step.after.term);
-        let late_voter_mask = self.late_voters(step.at, term);
+        let node = at.node;
+        let late_voter_mask = self.late_voters(at, term);
         let tally = self.vote_tallies[node.slot()].get_or_insert_with(term, VoteTally::default);
         // A candidate's vote for itself needs no message (§5.2).
         let voter_mask = tally.voter_mask & !late_voter_mask | node.bit();
-        if tally.has_won || quorums.is_election_quorum(node, voter_mask) {
-            tally.has_won = true;
+        tally.has_won |= quorums.is_election_quorum(node, voter_mask)
+            || unobserved_config.is_some_and(|members| quorums.sizes.is_election_quorum(members, voter_mask));
+        // A step that has waited for its disk is checked again when it ends.
+        if tally.has_won || tally.reported_step.replace(at.step) == Some(at.step) {
             return;
         }
         let tally = *tally;
-        violations.report(Property::ElectedByAQuorum, step.at, || {
+        violations.report(Property::ElectedByAQuorum, at, || {
+            if let Some(statement) = unelected_statement {
+                return vec![Evidence::new(at, statement)];
+            }
             // In the violation report, attribute the vote tally to the candidate, not to the last voter.
             let votes_at =
-                if tally.voter_mask == 0 || late_voter_mask != 0 { step.at } else { tally.last_vote_at };
+                if tally.voter_mask == 0 || late_voter_mask != 0 { at } else { tally.last_vote_at };
             let voter_count = quorums
                 .sizes
                 .voter_set_lacking_election_quorum(quorums.active_config(node), voter_mask)
@@ -127,7 +155,7 @@ impl ElectionQuorumChecker {
             };
             vec![
                 Evidence::for_node(node, votes_at, Statement::GrantedBy { term, nodes: voter_mask }),
-                Evidence::new(step.at, quorum_statement),
+                Evidence::new(at, quorum_statement),
             ]
         });
     }

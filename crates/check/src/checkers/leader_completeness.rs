@@ -62,22 +62,21 @@ impl LeaderCompletenessChecker {
         violations: &mut Findings,
     ) {
         if step.became_leader() {
-            self.check_new_leader(step, &logs[step.at.node.slot()], violations);
+            self.check_new_leader(step.at, step.after.term, &logs[step.at.node.slot()], violations);
         }
         if let Some(commit) = step.commit {
             self.check_new_commit(step, commit, nodes, logs, violations);
         }
     }
 
-    fn check_new_leader(&self, step: &ObservedStep, log: &TrackedLog, violations: &mut Findings) {
+    pub(crate) fn check_new_leader(&self, at: At, term: Term, log: &TrackedLog, violations: &mut Findings) {
         violations.mark_checked(Property::LeaderCompleteness);
-        let term = step.after.term;
         // A leader needs only the commits of earlier terms (§5.4). Later terms may have committed entries
         // while this leader's votes were in flight.
         let highest_commit = self.highest_commit_by_term.highest_below(term).map(|(_, prefix)| prefix);
         let conflicting_commits = self.conflicting_commits.iter().filter(|conflict| conflict.term < term);
         for prefix in highest_commit.into_iter().chain(conflicting_commits) {
-            check_leader_has_prefix(step.at, step.at, term, log, prefix, violations);
+            check_leader_has_prefix(at, at, term, log, prefix, violations);
         }
     }
 

@@ -10,6 +10,7 @@ pub(crate) mod committed_by_the_rule;
 pub(crate) mod elected_by_a_quorum;
 pub(crate) mod election_safety;
 pub(crate) mod exactly_once;
+pub(crate) mod figure_2;
 pub(crate) mod leader_append_only;
 pub(crate) mod leader_completeness;
 pub(crate) mod linearizability;

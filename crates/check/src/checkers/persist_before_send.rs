@@ -160,6 +160,20 @@ impl PersistBeforeSendChecker {
         acks.clear();
     }
 
+    /// Like [`Self::on_step`] for a step that never ends, if its log is unknown. Only a disk that is too short is then certain.
+    pub(crate) fn check_missing_entries(
+        &mut self,
+        at: At,
+        replica: &(impl Observe + ?Sized),
+        violations: &mut Findings,
+    ) {
+        for ack in self.senders[at.node.slot()].unchecked_acks.drain(..) {
+            if ack.durable_prefix_hash.is_none() && !ack.is_entry_replaced(replica) {
+                violations.report(Property::PersistBeforeSend, at, || ack.violation_evidence());
+            }
+        }
+    }
+
     /// Discards the crashed node's unchecked acknowledgements. If the node had voted for itself without
     /// persisting the vote, returns the lowest term in which such a vote may have been lost.
     pub(crate) fn on_crash(&mut self, node: NodeId) -> Option<Term> {

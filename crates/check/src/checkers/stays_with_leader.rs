@@ -12,6 +12,7 @@
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
+use crate::internal::exercised::OptionalCheck;
 use crate::observe::{Kind, MessageInfo, Role};
 use crate::property::Property;
 use crate::state::quorums::QuorumTracker;
@@ -256,6 +257,7 @@ impl LeaderStickinessChecker {
             return;
         }
         violations.mark_checked(Property::StaysWithLeader);
+        violations.mark_exercised(OptionalCheck::LeaderStickiness);
         if let Some((_, contact)) = last_vote_request.filter(|(from, _)| *from == candidate) {
             violations.report(Property::StaysWithLeader, at, || {
                 let vote_statement = match matches!(contact.says, Statement::Heard { .. }) {

@@ -1,9 +1,10 @@
 //! Checks that are deferred to the end of a step: acknowledged membership changes, reported
-//! leadership transfer outcomes, served reads and snapshot configurations.
+//! leadership transfer outcomes, served reads, snapshot configurations, votes and AppendEntries.
 //!
-//! These checks need the node's commit index and configuration, which are visible only once the
+//! These checks need the node's log, commit index and configuration, which are visible only once the
 //! step ends.
 
+use crate::checkers::figure_2::{prev_log_index, up_to_date_vote};
 use crate::checkers::membership::acknowledged_changes::{ConfigDurability, MembershipAckChecker};
 use crate::checkers::membership::configuration_use::ConfigHistory;
 use crate::checkers::membership::configurations::{ConfigEntries, IndexedConfig};
@@ -13,8 +14,8 @@ use crate::checkers::snapshots::SnapshotAssembly;
 use crate::checkers::transfer::completed_transfers::{ReportedTransferOutcome, TransferOutcomeChecker};
 use crate::checks::Checks;
 use crate::membership::Membership;
-use crate::observe::{Kind, MessageInfo, Observation, Observe};
-use crate::types::{At, Command, NodeId, Term};
+use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
+use crate::types::{At, Command, Index, NodeId, Term};
 
 /// The checkers for membership changes, transfers, reads, snapshots and pre-votes, with the checks
 /// that wait for the end of a step.
@@ -42,9 +43,15 @@ pub(super) struct DeferredCheckers {
 pub(super) enum DeferredCheck {
     MembershipAck(Membership, ConfigDurability),
     TransferOutcome(NodeId, ReportedTransferOutcome),
-    LeaderRead { command: Command, has_lease: bool },
+    LeaderRead {
+        command: Command,
+        has_lease: bool,
+    },
     FollowerRead(Command),
     SnapshotConfig(IndexedConfig),
+    /// A vote for this candidate, in this term.
+    Vote(NodeId, Term),
+    PrevLogIndex(NodeId, MessageInfo),
 }
 
 impl DeferredCheckers {
@@ -194,6 +201,27 @@ impl Checks {
                     if quorums.has_dynamic_membership {
                         config_history(self.commits.prefix_hashes()).check_snapshot(at, config, violations);
                     }
+                }
+                DeferredCheck::Vote(candidate, term) => {
+                    let candidacy = &self.nodes.last_observed[candidate.slot()];
+                    let log_end = |node: NodeId, index: Index| {
+                        let prefix_hash = self.logs[node.slot()].in_memory.hash_at(index)?;
+                        let last_term =
+                            if index == 0 { 0 } else { self.log_matching.entry(index, prefix_hash)?.term };
+                        Some((last_term, index))
+                    };
+                    // A leader of this term or a later one may have changed either log since the vote was decided.
+                    if (candidacy.state.role, candidacy.state.term, state.term)
+                        == (Role::Candidate, term, term)
+                        && self.election_safety.leader_of(term).is_none()
+                        && let Some(voter_log) = log_end(node, self.logs[node.slot()].shared_index())
+                        && let Some(candidate_log) = log_end(candidate, candidacy.state.last_index)
+                    {
+                        up_to_date_vote::check_vote(at, voter_log, candidacy.at, candidate_log, violations);
+                    }
+                }
+                DeferredCheck::PrevLogIndex(to, info) => {
+                    prev_log_index::check_request(at, to, &info, state, violations)
                 }
             }
         }

@@ -112,12 +112,15 @@ impl Checks {
 
     /// Call this when a node's step blocks in an fsync or ends in a crash. The step's messages may
     /// reach other nodes before the step ends, so the configurations that it has adopted are recorded
-    /// now.
+    /// now, and the node is judged as the leader that it has claimed to be.
     #[inline]
     pub fn on_suspend(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
         if self.quorums.has_dynamic_membership {
             self.record_mid_step_configs(replica);
             self.check_pending_effects(at.node);
+        }
+        if self.election_safety.has_unchecked_messages() {
+            self.check_leader_messages(at, replica);
         }
     }
 }

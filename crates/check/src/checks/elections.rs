@@ -113,6 +113,7 @@ impl Checks {
     /// Updates the election-related checkers after a node's role or term has changed.
     #[inline(never)]
     pub(super) fn on_role_or_term_change(&mut self, step: &ObservedStep) {
+        self.figure_2.on_role_or_term_change(step);
         let Self { deferred, quorums, violations, .. } = self;
         let at = step.at;
         if step.became_leader() {

@@ -9,6 +9,7 @@ mod audit;
 mod deferred;
 mod effects;
 mod elections;
+mod figure_2;
 mod forgetting;
 mod lost_state;
 mod membership;
@@ -18,6 +19,7 @@ mod results;
 mod simulator;
 mod snapshots;
 mod transfer;
+mod unfinished_steps;
 
 pub use crate::checkers::transfer::completed_transfers::ReportedTransferOutcome;
 pub use crate::types::StateMachineState;
@@ -39,9 +41,10 @@ use crate::checkers::persist_before_send::PersistBeforeSendChecker;
 use crate::checkers::reads::fresh_reads::ReadFreshnessChecker;
 use crate::checkers::state_machine_safety::{AppliedEntry, StateMachineSafetyChecker};
 use crate::checkers::terms_go_up::TermMonotonicityChecker;
-use crate::checks::deferred::DeferredCheckers;
+use crate::checks::deferred::{DeferredCheck, DeferredCheckers};
 use crate::checks::effects::CommitActionChecker;
 use crate::checks::elections::ElectionFeatureCheckers;
+use crate::checks::figure_2::Figure2Checkers;
 use crate::coverage::CoverageTracker;
 use crate::finding::Findings;
 use crate::finding::statement::Statement;
@@ -66,6 +69,8 @@ pub use crate::compat::checks::*;
 pub struct Checks {
     nodes: ObservedNodes,
     logs: Vec<TrackedLog>,
+    /// For each node, the last step that wrote to its log.
+    last_log_writes: Vec<u32>,
     commits: CommittedLog,
     history: History,
     election_safety: ElectionSafetyChecker,
@@ -82,6 +87,7 @@ pub struct Checks {
     persist_before_send: PersistBeforeSendChecker,
     monotonicity: MonotonicityChecker,
     election_features: ElectionFeatureCheckers,
+    figure_2: Figure2Checkers,
     deferred: DeferredCheckers,
     quorums: QuorumTracker,
     membership_changes: MembershipChangeChecker,
@@ -123,9 +129,11 @@ impl Checks {
         self.nodes.reset(node_count);
         self.logs.resize_with(node_count, TrackedLog::default);
         self.logs.iter_mut().for_each(TrackedLog::clear);
+        self.last_log_writes.clear();
+        self.last_log_writes.resize(node_count, 0);
         self.commits.clear();
         self.history.clear();
-        self.election_safety.reset();
+        self.election_safety.reset(node_count);
         self.log_matching.reset();
         self.leader_completeness.reset();
         self.state_machine_safety.reset(node_count);
@@ -139,6 +147,7 @@ impl Checks {
         self.persist_before_send.reset(node_count);
         self.monotonicity.reset(node_count);
         self.election_features.reset(node_count);
+        self.figure_2.reset(node_count);
         self.deferred.reset(node_count);
         self.quorums.reset(voter_count);
         self.membership_changes.reset(node_count);
@@ -181,7 +190,16 @@ impl Checks {
         self.monotonicity.record_peer_contact(at.node, to);
         match info.kind {
             Kind::AppendEntries => {
-                self.coverage.on_send_append_entries(info, log.in_memory.last_index());
+                let last_index = log.in_memory.last_index();
+                self.coverage.on_send_append_entries(info, last_index);
+                if info.entries > 0 {
+                    violations.mark_exercised(OptionalCheck::EntryPositions);
+                }
+                // The step may have appended entries, so its log is known only when it ends.
+                if info.prev_log_index > last_index {
+                    self.defer_check(at, DeferredCheck::PrevLogIndex(to, *info));
+                }
+                self.on_send_as_leader(at, to, info);
                 // Sending AppendEntries means that the node already acts as leader, so its vote for itself must be
                 // durable now. Syncing the vote later in this step is too late.
                 if self.persist_before_send.has_unsynced_self_vote(at.node, info.term) {
@@ -192,9 +210,24 @@ impl Checks {
             Kind::Named(_) => {
                 self.election_features.on_send(at, to, info);
                 self.deferred.on_send_nonstandard_message(at, to, info.kind);
+                self.figure_2.on_send_other(at, to, info, (&self.nodes, &self.quorums), violations);
             }
-            Kind::AppendEntriesReply => self.election_features.stickiness.on_reply(at.node, to),
-            Kind::InstallSnapshot | Kind::Other => {}
+            Kind::AppendEntriesReply => {
+                self.election_features.stickiness.on_reply(at.node, to);
+                self.figure_2.on_send_reply(at, to, info.term, violations);
+            }
+            Kind::InstallSnapshot => self.on_send_as_leader(at, to, info),
+            Kind::Other => {
+                self.figure_2.on_send_other(at, to, info, (&self.nodes, &self.quorums), violations)
+            }
+        }
+    }
+
+    #[inline]
+    fn on_send_as_leader(&mut self, at: At, to: NodeId, info: &MessageInfo) {
+        self.figure_2.on_send_request(at, info.term);
+        if self.election_safety.on_send(at, to, info, &mut self.violations) {
+            self.election_features.schedule_deferred_checks(at.node);
         }
     }
 
@@ -205,6 +238,12 @@ impl Checks {
             self.violations.mark_exercised(OptionalCheck::Votes);
             self.election_features.stickiness.on_vote(at, to, &mut self.violations);
             self.revoke_lease_grants(at, to, info.term);
+        }
+        let role = self.nodes.last_observed[at.node.slot()].state.role;
+        if info.kind == Kind::RequestVoteReply
+            && self.figure_2.on_send_vote(at, to, info, role, &mut self.violations)
+        {
+            self.defer_check(at, DeferredCheck::Vote(to, info.term));
         }
         let votes = &self.one_vote_per_term;
         self.coverage.on_send_vote_message(at, to, info, || votes.has_voted(at.node, info.term));
@@ -245,6 +284,7 @@ impl Checks {
         self.violations.cause_tracker.on_receive(at, info.kind);
         self.election_features.stickiness.on_receive(at, from, info, (term, role), &self.quorums);
         self.monotonicity.on_receive(at.node, from, info, term);
+        self.figure_2.on_receive(at, from, info, (&self.nodes, &self.quorums), &mut self.violations);
         // Adopting a received term must not be mistaken for an election without a pre-vote.
         if info.term > term {
             self.deferred.pre_vote_quorum.on_higher_term(at.node, info);
@@ -377,6 +417,7 @@ impl Checks {
         }
         self.monotonicity.on_crash(at.node);
         self.election_features.on_crash(at);
+        self.figure_2.on_crash(at.node);
         self.deferred.on_crash(at.node);
         self.check_acks_still_durable(at);
     }
@@ -573,9 +614,16 @@ impl Checks {
             self.track_membership(step, replica);
             self.check_configurations(step, config_state_before, replica);
         }
+        let must_only_append = self.must_only_append(step.at.node, &step.before, &step.after);
         let violations = &mut self.violations;
         self.election_safety.on_step(step, violations);
-        leader_append_only::on_step(step, violations);
+        if must_only_append {
+            let before = &self.nodes.last_observed[step.at.node.slot()];
+            leader_append_only::check(step.at, step.after.term, before, step.log_change, violations);
+        }
+        if let Some(log_change) = step.log_change {
+            self.figure_2.stale_entries.on_log_change(step.at, log_change, replica, violations);
+        }
         self.log_matching.on_step(step.at, violations);
         self.leader_completeness.on_step(step, &self.nodes, &self.logs, violations);
         self.election_quorum.on_step(step, &self.quorums, violations);
@@ -604,6 +652,20 @@ impl Checks {
         self.nodes.record_step(step);
     }
 
+    /// Returns true if Leader Append-Only applies to a step. A leader that steps down may have its log truncated by the new
+    /// leader in the same step.
+    #[inline]
+    fn must_only_append(&self, node: NodeId, before: &Observation, after: &Observation) -> bool {
+        // Paxos adopts another node's log as it wins, so the step that elects a leader counts only in a system with votes.
+        let is_elected_by_votes = || {
+            self.nodes.running_mask & node.bit() != 0
+                && (self.election_quorum.exposes_vote_grants()
+                    || self.quorums.is_election_quorum(node, node.bit()))
+        };
+        after.role == Role::Leader
+            && (before.role == Role::Leader && before.term == after.term || is_elected_by_votes())
+    }
+
     /// Runs the checks on a step's messages and peers. They are needed even if the node's observable
     /// state did not change.
     #[inline(always)]
@@ -616,6 +678,7 @@ impl Checks {
         self.monotonicity.check_contacted_peers(at, state, replica, (&self.nodes, &self.logs), violations);
         if self.election_features.has_deferred_checks(at.node) {
             self.election_features.on_step(at, state, replica, &self.logs[at.node.slot()], violations);
+            self.check_leader_messages(at, replica);
             self.run_deferred_checks(at.node, state, replica);
         }
     }

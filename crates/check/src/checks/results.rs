@@ -67,11 +67,10 @@ impl Checks {
     #[doc(hidden)]
     #[must_use]
     pub fn exercised_checks(&self) -> ExercisedChecks {
-        use OptionalCheck::{Configurations, LeaderStickiness, LocalReads, PreVoteRequests, StepDown};
+        use OptionalCheck::{Configurations, LocalReads, PreVoteRequests, StepDown};
         let mut exercised_checks = self.violations.exercised_checks;
         // These checks run whenever their property is checked, so they are not recorded separately.
-        let checks_implied_by_property =
-            [PreVoteRequests, StepDown, LeaderStickiness, LocalReads, Configurations];
+        let checks_implied_by_property = [PreVoteRequests, StepDown, LocalReads, Configurations];
         checks_implied_by_property
             .into_iter()
             .filter(|check| self.was_checked(check.property()))

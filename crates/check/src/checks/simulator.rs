@@ -5,9 +5,11 @@ use crate::checks::Checks;
 use crate::exemptions::Exemptions;
 use crate::finding::Finding;
 use crate::finding::statement::Evidence;
+use crate::internal::facts::SimulatorFacts;
 use crate::membership::{Membership, QuorumSizes};
+use crate::observe::Observe;
 use crate::property::Property;
-use crate::types::{At, Nanos, NodeId};
+use crate::types::{At, Nanos, NodeId, Term};
 
 impl Checks {
     /// Ignores violations of these properties until the next reset.
@@ -79,6 +81,8 @@ impl Checks {
     pub fn set_min_election_timeout(&mut self, node: NodeId, election_timeout: Nanos) {
         self.election_features.stickiness.set_election_timeout(node, election_timeout);
         self.deferred.read_quorum.set_election_timeout(node, election_timeout);
+        self.figure_2.timeouts.set_scenario_min(node, election_timeout);
+        self.figure_2.forget_contact(node);
     }
 
     /// Records that the node's election timer has fired, possibly early because the simulator forced
@@ -86,11 +90,44 @@ impl Checks {
     #[inline]
     pub fn on_election_timeout(&mut self, node: NodeId) {
         self.election_features.stickiness.on_election_timeout(node);
+        self.figure_2.on_election_timeout(node);
     }
 
     /// Declares that a started node ignores candidates while it has an active leader (thesis §4.2.3).
     /// With `sticky_after_restart`, the node also ignores them after a restart, as leases require (§6.4.1).
     pub fn enable_leader_stickiness(&mut self, node: NodeId, sticky_after_restart: bool) {
         self.election_features.stickiness.enable_stickiness(node, sticky_after_restart);
+    }
+}
+
+impl SimulatorFacts for Checks {
+    fn set_timing(&mut self, min_election_timeout: Nanos, heartbeat: Nanos) {
+        self.figure_2.timeouts.set_timing(min_election_timeout, heartbeat);
+    }
+
+    fn on_forced_timeout(&mut self, node: NodeId) {
+        self.figure_2.force_timeout(node);
+    }
+
+    #[inline]
+    fn on_election_timer_reset(&mut self, at: At) {
+        self.figure_2.timer_resets.on_timer_reset(at, &mut self.violations);
+    }
+
+    fn on_wake_up(&mut self, node: NodeId) {
+        self.figure_2.forget_contact(node);
+    }
+
+    fn on_election(&mut self, at: At, term: Term, waited_until: &dyn Fn(NodeId) -> Nanos) {
+        self.figure_2.on_election(at, term, (&self.nodes, &self.quorums), waited_until, &mut self.violations);
+    }
+
+    #[inline]
+    fn on_log_write(&mut self, at: At) {
+        self.last_log_writes[at.node.slot()] = at.step;
+    }
+
+    fn on_unfinished_step(&mut self, at: At, replica: &dyn Observe) {
+        self.check_unfinished_step(at, replica);
     }
 }

@@ -16,6 +16,7 @@ impl Checks {
         self.election_features
             .stickiness
             .on_transfer_request(at.node, self.nodes.last_observed[at.node.slot()].state.term);
+        self.figure_2.on_transfer(self.nodes.last_observed[at.node.slot()].state.term);
         // The target starts its election without a pre-vote.
         self.deferred.pre_vote_quorum.mark_transfer_target(target);
         // Watch incoming messages from now on, because the target's messages as leader may be the only sign

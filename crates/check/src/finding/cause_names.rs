@@ -113,6 +113,14 @@ pub(super) fn statement_name(statement: &Statement) -> &'static str {
         CountedStaleReply { .. } => "CountedStaleReply",
         UnacknowledgedMatch { .. } => "UnacknowledgedMatch",
         VotedAsLeader { .. } => "VotedAsLeader",
+        SentWithoutLeading { .. } => "SentWithoutLeading",
+        SentBeyondLog { .. } => "SentBeyondLog",
+        StoredStaleEntries { .. } => "StoredStaleEntries",
+        StoodSoon { .. } => "StoodSoon",
+        FellSilent { .. } => "FellSilent",
+        StoodAfterSilence { .. } => "StoodAfterSilence",
+        StoodWithLog { .. } => "StoodWithLog",
+        VotedWithLog { .. } => "VotedWithLog",
     }
 }
 
@@ -237,6 +245,14 @@ mod tests {
             (CountedStaleReply { peer: NODE, reply_term: 0, index: 0, entry_term: 0 }, "CountedStaleReply"),
             (UnacknowledgedMatch { peer: NODE, term: 0, index: 0 }, "UnacknowledgedMatch"),
             (VotedAsLeader { candidate: NODE, is_pre_vote: false }, "VotedAsLeader"),
+            (SentWithoutLeading { kind: Kind::Other, term: 0, to: NODE }, "SentWithoutLeading"),
+            (SentBeyondLog { to: NODE, index: 0, last: 0 }, "SentBeyondLog"),
+            (StoredStaleEntries { leader: NODE, of: 0, term: 0, from: 0 }, "StoredStaleEntries"),
+            (StoodSoon { term: 0, after: 0 }, "StoodSoon"),
+            (FellSilent { term: 0, has_sent: false }, "FellSilent"),
+            (StoodAfterSilence { term: 0, after: 0 }, "StoodAfterSilence"),
+            (StoodWithLog { term: 0, index: 0 }, "StoodWithLog"),
+            (VotedWithLog { candidate: NODE, term: 0, index: 0 }, "VotedWithLog"),
         ];
         for (statement, name) in released_names {
             assert_eq!(statement_name(&statement), name, "{statement:?}");

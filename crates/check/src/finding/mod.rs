@@ -12,6 +12,7 @@ mod triage;
 use crate::cause::Cause;
 use crate::finding::statement::Evidence;
 use crate::finding::triage::SignatureTracker;
+use crate::internal::departures::Departures;
 use crate::internal::exercised::{ExercisedChecks, OptionalCheck};
 use crate::property::{Property, PropertyClass};
 use crate::types::At;
@@ -67,9 +68,16 @@ pub struct Findings {
     evidence_by_property: Vec<(Property, Vec<Evidence>)>,
     checked_property_mask: u32,
     pub(crate) exercised_checks: ExercisedChecks,
+    pub(crate) departures: Departures,
     /// A bitmask of the properties whose violations are ignored.
     waived_property_mask: u32,
     pub(crate) cause_tracker: SignatureTracker,
+}
+
+impl From<&Findings> for Departures {
+    fn from(findings: &Findings) -> Self {
+        findings.departures
+    }
 }
 
 impl Findings {
@@ -156,6 +164,7 @@ impl Findings {
         self.invariant_violations.clear();
         self.evidence_by_property.clear();
         (self.checked_property_mask, self.exercised_checks) = (0, ExercisedChecks::default());
+        self.departures = Departures::default();
         self.waived_property_mask = 0;
     }
 

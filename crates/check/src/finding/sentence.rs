@@ -17,6 +17,14 @@ const WITHOUT_LOSS: &str = ", although its disk is intact and has reported no er
 const STALE_REPLY: &str = ", before that entry existed";
 const UNACKNOWLEDGED: &str = " has not acknowledged in this term";
 
+/// The endings of the sentences about the rules of figure 2.
+const NOT_LEADING: &str = ", although it does not lead that term";
+const BEYOND_LOG: &str = ", which is beyond its own log";
+const STALE_REQUEST: &str = ", which it must reject";
+const EARLY_ELECTION: &str = ", before an election timeout could elapse";
+const SILENCE: &str = " in which its leader sent nothing";
+const OUTDATED_CANDIDATE: &str = ", which is more up to date";
+
 /// Returns a heading for a violation with this sentence, if its property's heading would mislead. Saved
 /// failures and failure groups keep only sentences, so the heading cannot be derived from a [`Statement`].
 #[must_use]
@@ -27,6 +35,12 @@ pub fn specific_heading(sentence: &str) -> Option<&'static str> {
         (WITHOUT_LOSS, "node halted although its disk is intact"),
         (STALE_REPLY, "reply from an earlier term counted"),
         (UNACKNOWLEDGED, "matchIndex without an acknowledgement"),
+        (NOT_LEADING, "entries sent by a node that does not lead"),
+        (BEYOND_LOG, "AppendEntries starts beyond the leader's log"),
+        (STALE_REQUEST, "entries from a deposed leader accepted"),
+        (EARLY_ELECTION, "election just after hearing from the leader"),
+        (SILENCE, "leader sent no heartbeats"),
+        (OUTDATED_CANDIDATE, "vote for a candidate with an outdated log"),
     ];
     headings.into_iter().find(|(ending, _)| sentence.ends_with(ending)).map(|(_, heading)| heading)
 }
@@ -394,6 +408,42 @@ impl fmt::Display for Evidence {
                 write!(f, "{node} did not halt on a message from {witness}{AFTER_RESTORE}")
             }
             HaltedWithIntactDisk => write!(f, "{node} halted{WITHOUT_LOSS}"),
+
+            SentWithoutLeading { kind, term, to } => {
+                write!(f, "{node} sent {} with term {term} to {to}{NOT_LEADING}", kind.name())
+            }
+            SentBeyondLog { to, index, last } => write!(
+                f,
+                "{node}, whose last index is {last}, sent {to} an AppendEntries with prevLogIndex {index}{BEYOND_LOG}"
+            ),
+            StoredStaleEntries { leader, of, term, from } => write!(
+                f,
+                "{node}, in term {term}, changed its log from index {from} on {leader}'s AppendEntries of term {of}{STALE_REQUEST}"
+            ),
+            StoodSoon { term, after } => {
+                write!(
+                    f,
+                    "{node} started an election for term {term} {} later{EARLY_ELECTION}",
+                    Milliseconds(after)
+                )
+            }
+            FellSilent { term, has_sent: true } => {
+                write!(f, "{node}, leader of term {term}, sent its last request")
+            }
+            FellSilent { term, has_sent: false } => {
+                write!(f, "{node} became leader of term {term}, and sent nothing")
+            }
+            StoodAfterSilence { term, after } => {
+                write!(f, "{node} started an election for term {term} after {}{SILENCE}", Milliseconds(after))
+            }
+            StoodWithLog { index: 0, .. } => write!(f, "{node} is a candidate with an empty log"),
+            StoodWithLog { term, index } => {
+                write!(f, "{node} is a candidate with last entry {index} (term {term})")
+            }
+            VotedWithLog { candidate, term, index } => write!(
+                f,
+                "{node} voted for {candidate}, although its own log ends with entry {index} (term {term}){OUTDATED_CANDIDATE}"
+            ),
         }
     }
 }

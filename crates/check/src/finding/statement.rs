@@ -264,6 +264,23 @@ pub enum Statement {
     UnacknowledgedMatch { peer: NodeId, term: Term, index: Index },
     /// A leader that still had its quorum granted `candidate` its vote or, if `is_pre_vote` is true, its pre-vote.
     VotedAsLeader { candidate: NodeId, is_pre_vote: bool },
+
+    /// The node sent entries or a snapshot in `term`, and does not report that it leads that term.
+    SentWithoutLeading { kind: Kind, term: Term, to: NodeId },
+    /// The leader sent an AppendEntries with prevLogIndex `index`, while its log ended at `last`.
+    SentBeyondLog { to: NodeId, index: Index, last: Index },
+    /// The node, in `term`, changed its log from index `from` on, for an AppendEntries of the earlier term `of`.
+    StoredStaleEntries { leader: NodeId, of: Term, term: Term, from: Index },
+    /// The node started an election only `after` virtual nanoseconds after hearing from its leader.
+    StoodSoon { term: Term, after: Nanos },
+    /// The leader of `term` sent its last request or, if `has_sent` is false, was elected and sent none.
+    FellSilent { term: Term, has_sent: bool },
+    /// The node started an election `after` virtual nanoseconds in which its leader sent nothing.
+    StoodAfterSilence { term: Term, after: Nanos },
+    /// The node is a candidate, with a log whose last entry has this term and index.
+    StoodWithLog { term: Term, index: Index },
+    /// The node granted a vote. The last durable entry of its own log has this term and index.
+    VotedWithLog { candidate: NodeId, term: Term, index: Index },
 }
 
 /// The part of its state that a node wrongly changed while handling a pre-vote request.

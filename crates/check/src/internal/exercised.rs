@@ -45,11 +45,17 @@ pub enum OptionalCheck {
     SnapshotChunks,
     /// After faults ended, the cluster passed every stage of the liveness check.
     Recovery,
+    /// Only the elected leader of a term sends entries in it, and it does not fall silent.
+    LeaderMessages,
+    /// A follower starts no election while it hears from its leader.
+    LeaderContact,
+    /// An AppendEntries starts within its sender's log, and one of an earlier term changes no log.
+    EntryPositions,
 }
 
 impl OptionalCheck {
     /// Every check, with its identifier in JSON and the property that it belongs to.
-    const NAMES_AND_PROPERTIES: [(Self, &str, Property); 17] = [
+    const NAMES_AND_PROPERTIES: [(Self, &str, Property); 20] = [
         (Self::Votes, "votes", Property::ElectedByAQuorum),
         (Self::Acknowledgements, "acknowledgements", Property::PersistBeforeSend),
         (Self::SentCommitIndex, "sent_commit_index", Property::CommitDurability),
@@ -67,6 +73,9 @@ impl OptionalCheck {
         (Self::Snapshots, "snapshots", Property::StateMachineSafety),
         (Self::SnapshotChunks, "snapshot_chunks", Property::StateMachineSafety),
         (Self::Recovery, "recovery", Property::Progress),
+        (Self::LeaderMessages, "leader_messages", Property::ElectionSafety),
+        (Self::LeaderContact, "leader_contact", Property::StaysWithLeader),
+        (Self::EntryPositions, "entry_positions", Property::TermsGoUp),
     ];
 
     /// The property that a violation is reported under.

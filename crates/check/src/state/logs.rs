@@ -63,6 +63,16 @@ impl TrackedLog {
         self.snapshot.0.min(self.common_index)
     }
 
+    /// The index up to which the in-memory log is durable.
+    pub(crate) fn shared_index(&self) -> Index {
+        self.common_index
+    }
+
+    /// Returns true if this was the node's snapshot at its last observation.
+    pub(crate) fn has_snapshot(&self, snapshot: (Index, Term)) -> bool {
+        self.snapshot == snapshot
+    }
+
     /// Copies the prefix hashes of the durable log, up to `last_index`.
     pub(crate) fn durable_hashes(&self, last_index: Index) -> DurableHashes {
         (1..=last_index).map_while(|index| self.durable_hash_at(index)).collect()

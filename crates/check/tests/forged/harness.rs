@@ -3,7 +3,7 @@
 use whitewater_check::checks::{Checks, StateMachineState};
 use whitewater_check::finding::Finding;
 use whitewater_check::membership::Membership;
-use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Progress, Role};
+use whitewater_check::observe::{Kind, MessageInfo, MessageName, Observation, Observe, Progress, Role};
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, Command, Entry, Index, NodeId, Term};
@@ -128,8 +128,13 @@ impl Harness {
     /// Ends a step of node `n`, so that the checker reads and checks the node's current state.
     pub(crate) fn finish_step(&mut self, n: u8) {
         let at = self.next_event_at(n);
-        self.checks.on_step(at, &self.nodes[usize::from(n) - 1]);
-        self.node(n).seen();
+        self.end_step(at);
+    }
+
+    /// Like `finish_step`, for a step that has already had effects.
+    pub(crate) fn end_step(&mut self, at: At) {
+        self.checks.on_step(at, &self.nodes[at.node.slot()]);
+        self.nodes[at.node.slot()].seen();
     }
 
     pub(crate) fn crash(&mut self, n: u8) {
@@ -365,6 +370,15 @@ pub(crate) fn append_ack(term: Term, index: Index) -> MessageInfo {
         term,
         granted: Some(true),
         acknowledged: Some(index),
+        ..MessageInfo::default()
+    }
+}
+
+pub(crate) fn named(name: &str, term: u64, granted: Option<bool>) -> MessageInfo {
+    MessageInfo {
+        kind: Kind::Named(MessageName::new(name).expect("the name is short")),
+        term,
+        granted,
         ..MessageInfo::default()
     }
 }

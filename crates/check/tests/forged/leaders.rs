@@ -1,19 +1,10 @@
 //! Tests the rules that a leader can break by what it believes about its peers, or by giving way to a candidate.
 
-use crate::harness::{Harness, append_ack, append_entries, request_vote, vote_reply};
+use crate::harness::{Harness, append_ack, append_entries, named, request_vote, vote_reply};
 use crate::members::{append_config, append_entry, cluster_with_config, replicate_log, voter_config};
-use whitewater_check::observe::{Kind, MessageInfo, MessageName, Role};
+use whitewater_check::observe::{MessageInfo, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
-
-fn named(name: &str, term: u64, granted: Option<bool>) -> MessageInfo {
-    MessageInfo {
-        kind: Kind::Named(MessageName::new(name).expect("the name is short")),
-        term,
-        granted,
-        ..MessageInfo::default()
-    }
-}
 
 /// n1 leads term 2, has received `message` from n3, and shows a matchIndex for n3, which holds only entry 1.
 fn show_match_index(message: Option<MessageInfo>, match_index: u64) -> Harness {

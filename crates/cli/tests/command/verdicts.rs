@@ -50,6 +50,47 @@ fn bound(what: &str, percent: u8, at_most: &str) -> String {
 }
 
 #[test]
+fn leader_that_crashes_in_the_step_that_elects_it_has_led() {
+    let folder = Folder::new(
+        "crash-while-winning",
+        r#""nodes": 5, "run_for": "100ms", "network": { "latency": "4ms" }, "disk": { "sync": "500us" }, "timeline": [
+            { "at": "1ms", "do": { "partition": { "groups": [["n1", "n2", "n3"], ["n4", "n5"]] } } },
+            { "at": "10ms", "do": [{ "timeout": { "node": "n1" } }, { "timeout": { "node": "n4" } }] },
+            { "at": "16ms", "do": { "crash": { "node": "n4", "after_effects": 20 } } }]"#,
+    );
+    let parts = ["election_safety", "n4 becomes leader of term 1 with only 2 of 5 votes", "breaks §5.2"];
+    folder.expect(1, "run a.json --bug n4.half-is-a-majority-of-votes", &parts);
+}
+
+#[test]
+fn predicate_does_not_read_a_starting_node_as_empty() {
+    let logs = r#""run_for": "1s", "timeline": [{ "at": "0s", "do": { "isolate": { "node": "n3" } } }],
+        "start": [{ "node": ["n1", "n2"], "term": 3, "log": [1, 3] }, { "node": "n3", "term": 2, "log": [1, 2] }]"#;
+    let restart = r#""run_for": "3s", "snapshot_every": 10, "capacity": { "restore_time": "200ms" },
+        "clients": [{ "count": 2, "every": "50ms" }], "timeline": [{ "at": "2s", "do": { "crash": { "node": "n1" } }, "for": "100ms" }]"#;
+    for (fields, predicate) in [
+        (logs, "logs equal"),
+        (logs, "count(up) == 3 and n3.last == 0"),
+        (logs, "n2.term == 0"),
+        (restart, "crashes and n1.term == 0"),
+        (restart, "crashes and n1.last == 0"),
+    ] {
+        let folder =
+            Folder::new("starting", &format!(r#"{fields}, "expect": [{{ "never": "{predicate}" }}]"#));
+        folder.expect(0, "run a.json --seed 1", &[]);
+    }
+}
+
+#[test]
+fn pass_names_a_safe_departure_from_figure_2_once() {
+    let folder = Folder::new("departure", r#""run_for": "1s""#);
+    let text = folder.expect(0, "fuzz suite/refused-candidates --seeds 3 --set tick_timer=true", &[]);
+    assert_eq!(text.matches("resets its election timer when it refuses a vote").count(), 1, "{text}");
+    let text = folder.expect(0, "fuzz suite/refused-candidates --seeds 3", &[]);
+    assert!(!text.contains("figure 2"), "{text}");
+}
+
+#[test]
 fn replay_takes_a_scenario_and_a_seed() {
     let folder = Folder::new("replay", r#""run_for": "1s", "variants": { "lossy": { "loss": 0.5 } }"#);
     folder.expect(

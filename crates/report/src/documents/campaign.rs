@@ -10,7 +10,7 @@ use crate::documents::measure_details::MeasureDetailsJson;
 use crate::documents::run_json::{CommandSummary, Env, ScenarioResultJson, scenario_result_json};
 use crate::encoding::big_numbers::DecimalString;
 use crate::encoding::checksum::checksum;
-use crate::encoding::exemptions::{CauseCountsJson, ExemptionsJson, SkippedLivenessCheckJson};
+use crate::encoding::exemptions::{CauseCountsJson, ExemptionsJson, RunsByReasonJson};
 use crate::encoding::tagged::json_document;
 use crate::outcome::identity::Identity;
 use crate::outcome::record::{Record, Shards};
@@ -64,7 +64,9 @@ pub(crate) struct CampaignDocumentJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) checks_run: Option<Vec<String>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) omitted_probes: Vec<SkippedLivenessCheckJson>,
+    pub(crate) omitted_probes: Vec<RunsByReasonJson>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) departures: Vec<RunsByReasonJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) exemptions: Option<ExemptionsJson>,
     #[serde(flatten, skip_deserializing)]
@@ -225,8 +227,9 @@ impl TestReport {
                 .causes
                 .omitted_probes
                 .iter()
-                .map(SkippedLivenessCheckJson::from_reason_and_count)
+                .map(RunsByReasonJson::from_reason_and_count)
                 .collect(),
+            departures: self.causes.departures.iter().map(RunsByReasonJson::from_reason_and_count).collect(),
             exemptions: ExemptionsJson::from_exemptions(&self.exemptions),
             end: Some(CommandSummary::from_report(self, false, exit_code, env)),
             checksum: String::new(),

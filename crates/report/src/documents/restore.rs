@@ -15,7 +15,7 @@ use crate::documents::run_json::{
 };
 use crate::documents::totals::TotalsJson;
 use crate::encoding::checksum::has_valid_checksum;
-use crate::encoding::exemptions::{CauseCountsJson, ExemptionsJson, SkippedLivenessCheckJson};
+use crate::encoding::exemptions::{CauseCountsJson, ExemptionsJson, RunsByReasonJson};
 use crate::outcome::record::{Record, Shards};
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::admin_requests::AdminOutcomesJson;
@@ -118,8 +118,8 @@ pub fn restore_report(
     let mut cause_counts =
         document.causes.take().map(CauseCountsJson::restore).transpose()?.unwrap_or_default();
     cause_counts.exercised = document.checks_run.as_deref().map(ExercisedChecks::from_names);
-    cause_counts.omitted_probes =
-        document.omitted_probes.drain(..).map(SkippedLivenessCheckJson::restore).collect();
+    cause_counts.omitted_probes = document.omitted_probes.drain(..).map(RunsByReasonJson::restore).collect();
+    cause_counts.departures = document.departures.drain(..).map(RunsByReasonJson::restore).collect();
     let exemptions = document.exemptions.take().map(ExemptionsJson::restore).transpose()?.unwrap_or_default();
     let retry_details = document
         .earlier

@@ -160,16 +160,16 @@ impl CauseCountsJson {
     }
 }
 
-/// The number of runs that skipped part of the liveness check for one reason, with an example run.
+/// The number of runs that skipped part of the liveness check for one reason, or showed one departure, with an example run.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct SkippedLivenessCheckJson {
+pub(crate) struct RunsByReasonJson {
     reason: String,
     runs: u64,
     seed: Option<DecimalString>,
     scenario: Option<String>,
 }
 
-impl SkippedLivenessCheckJson {
+impl RunsByReasonJson {
     pub(crate) fn from_reason_and_count((reason, occurrences): (&String, &CauseOccurrences)) -> Self {
         let (seed, scenario) = occurrences.example.clone().unzip();
         Self { reason: reason.clone(), runs: occurrences.runs, seed: seed.map(DecimalString), scenario }

@@ -63,6 +63,10 @@ pub(crate) const CORE_RAFT_CHECKS: [OptionalCheck; 4] = [
     OptionalCheck::MatchIndex,
 ];
 
+/// The checks of figure 2's rules, which every run of several voters exercises if its messages are described.
+pub(crate) const FIGURE_2_CHECKS: [OptionalCheck; 3] =
+    [OptionalCheck::LeaderMessages, OptionalCheck::LeaderContact, OptionalCheck::EntryPositions];
+
 /// Returns two phrases: what `check` verifies, and what the system must report for it to run.
 fn purpose_and_required_input(check: OptionalCheck) -> (&'static str, &'static str) {
     match check {
@@ -96,6 +100,17 @@ fn purpose_and_required_input(check: OptionalCheck) -> (&'static str, &'static s
         }
         OptionalCheck::Snapshots => ("snapshots", "a snapshot that is written to disk"),
         OptionalCheck::SnapshotChunks => ("snapshot chunks", "the effect `store_chunk`"),
+        OptionalCheck::LeaderMessages => {
+            ("entries from a node that does not lead", "messages of the kind `append_entries`, with `term`")
+        }
+        OptionalCheck::LeaderContact => (
+            "early elections and missing heartbeats",
+            "an `append_entries_reply` in the step that receives its request",
+        ),
+        OptionalCheck::EntryPositions => (
+            "entries from a deposed leader",
+            "`prev_log_index` and `entries` in messages of the kind `append_entries`",
+        ),
         OptionalCheck::Recovery | _ => ("recovery", "a run that reaches the end of the recovery check"),
     }
 }
@@ -114,9 +129,12 @@ pub(crate) fn check_not_run_in_kit_message(check: OptionalCheck) -> String {
 }
 
 fn describe_check(check: OptionalCheck) -> String {
-    // Two more properties also depend on the `granted` field of vote replies, so name them too.
-    let other_properties_note =
-        if check == OptionalCheck::Votes { ", one_vote_a_term, persist_before_send" } else { "" };
+    // More properties depend on the `granted` field of vote replies, so name them too.
+    let other_properties_note = if check == OptionalCheck::Votes {
+        ", one_vote_a_term, persist_before_send, leader_append_only of a new leader"
+    } else {
+        ""
+    };
     format!("{} ({}{other_properties_note})", purpose_and_required_input(check).0, check.property().name())
 }
 
@@ -126,6 +144,7 @@ fn describe_check(check: OptionalCheck) -> String {
 pub fn unexercised_core_check_messages(exercised_checks: ExercisedChecks) -> Vec<String> {
     CORE_RAFT_CHECKS
         .into_iter()
+        .chain(FIGURE_2_CHECKS)
         .filter(|check| !exercised_checks.contains(*check))
         .map(check_not_run_message)
         .collect()

@@ -3,9 +3,9 @@
 use crate::sections::exemptions::{hint_line, slow_recovery_hint, waiver_hint};
 use crate::sections::explanation;
 use crate::sections::headline::{
-    Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, join_by_severity, property_heading,
-    replay_line, short_property_heading, unmet_expectation_lines, unmet_heading, violation_detail_lines,
-    violation_heading,
+    Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, heading_for_details, join_by_severity,
+    property_heading, replay_line, short_property_heading, unmet_expectation_lines, unmet_heading,
+    violation_detail_lines, violation_heading,
 };
 use crate::sections::shrunk::scenario_seed_caption;
 use crate::subject::Subject;
@@ -165,8 +165,10 @@ impl ScenarioFailures<'_> {
         for InvariantViolation { finding: violation, count } in
             verdict.early.iter().filter(|invariant| Some(invariant.finding.property) != first_property)
         {
-            let (step, title) =
-                (format_number(violation.at.step), short_property_heading(violation.property));
+            let step = format_number(violation.at.step);
+            let title =
+                heading_for_details(violation.property, violation.facts.iter().map(|fact| &fact.text))
+                    .unwrap_or_else(|| short_property_heading(violation.property));
             let repeat_count_suffix =
                 if *count > 1 { format!(", {} times", format_number(*count)) } else { String::new() };
             output.append(detail_line(format!("Also at step {step}: {title}{repeat_count_suffix}")));

@@ -47,6 +47,7 @@ use std::iter;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::checks::Checks;
+use whitewater_check::internal::facts::SimulatorFacts;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation};
@@ -260,6 +261,7 @@ impl Environment {
         self.is_memory_the_disk = false;
         self.has_partial_writes = has_partial_writes(plan);
         self.checks.reset(u32::from(plan.nodes));
+        self.checks.set_timing(plan.timing.election_timeout_min, plan.timing.heartbeat);
         self.configure_read_checks(plan);
         if let Some(initial_members) = plan.initial_members() {
             self.checks.set_initial_members(initial_members);

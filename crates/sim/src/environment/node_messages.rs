@@ -12,6 +12,7 @@ use crate::net::network::SendOutcome;
 use crate::net::payloads::SentSlots;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::{REPLY_RESULT_UNKNOWN, RecordDetail, RecordKind};
+use whitewater_check::internal::facts::SimulatorFacts;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Index, Nanos, NodeId};
 use whitewater_scenario::plan::MessageFilter;
@@ -68,6 +69,10 @@ impl Environment {
         if self.checks_enabled {
             if self.lost_state.wiped_voters & from.bit() != 0 {
                 self.check_send_by_wiped_voter(at, to, info);
+            }
+            if info.kind == Kind::RequestVote {
+                self.checks
+                    .on_election(at, info.term, &|node| self.processes[node.slot()].waited_until(at.time));
             }
             self.checks.on_send(at, to, info);
             self.checks.on_send_commit_index(at, info);

@@ -12,6 +12,7 @@ use crate::node::process::running_nodes;
 use crate::record::admin_requests::AdminEvent;
 use crate::record::trace::{RecordDetail, RecordKind};
 use whitewater_check::checks::ReportedTransferOutcome;
+use whitewater_check::internal::facts::SimulatorFacts;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageName, Observation, Role};
 use whitewater_check::statement::Changed;
@@ -137,6 +138,7 @@ impl Environment {
     /// Records that a step handles a reconnection to `peer`.
     pub(crate) fn record_reconnection(&mut self, at: At, peer: NodeId) {
         self.digest.add_words(pack_time_and_node(at), u64::from(peer.0) << 4 | 6);
+        self.checks.on_wake_up(at.node);
         let kind = MessageName::new("Connected").map_or(Kind::Other, Kind::Named);
         self.trace.record(at, RecordKind::Received(kind), RecordDetail { peer, ..RecordDetail::default() });
     }
@@ -213,6 +215,7 @@ impl Environment {
             Some(timeout) => timeout,
         };
         self.set_timer(node, TimerId::ELECTION, timeout);
+        self.checks.on_election_timer_reset(self.current_step_of(node));
         // Handling a pre-vote request must not change the receiver's state, including its timer.
         if self.checks.may_be_handling_pre_vote(node) {
             self.checks.on_pre_vote_side_effect(node, Changed::ElectionTimer);

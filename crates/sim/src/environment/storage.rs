@@ -7,6 +7,7 @@ use crate::node::disk::metadata::MetadataUpdate;
 use crate::queue::event::ScheduledEvent;
 use crate::record::contents::RecordContent;
 use crate::record::trace::{RecordDetail, RecordKind};
+use whitewater_check::internal::facts::SimulatorFacts;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
@@ -113,6 +114,9 @@ impl Environment {
         let term = hard_state.map_or(0, |hard_state| hard_state.term);
         let vote = hard_state.and_then(|hard_state| hard_state.vote).map_or(0, |vote| u64::from(vote.0) + 1);
         self.digest.add_words(first_index << 16 | vote << 8 | u64::from(node.0), term << 24 | entry_count);
+        if suffix.is_some() {
+            self.checks.on_log_write(self.current_step_of(node));
+        }
         if self.checks.may_be_handling_pre_vote(node) && hard_state.is_some() {
             self.check_pre_vote_write(node);
         }

@@ -188,6 +188,8 @@ pub(crate) struct Process {
     pub is_blocked_on_sync: bool,
     /// Whether the blocking sync finished while the process was paused.
     pub sync_done_while_paused: bool,
+    /// When an fsync, a blocking piece of work or a pause last ended.
+    pub last_wait_ended_at: Nanos,
     /// Whether the process is in its first step after starting.
     pub is_starting: bool,
     /// How many times the process has started.
@@ -253,6 +255,7 @@ impl Process {
             is_paused: false,
             is_blocked_on_sync: false,
             sync_done_while_paused: false,
+            last_wait_ended_at: 0,
             is_starting: false,
             incarnation: 0,
             current_step: 0,
@@ -313,6 +316,12 @@ impl Process {
     /// Returns true if the process can handle an event now.
     pub(crate) fn is_ready(&self) -> bool {
         self.is_up && !self.is_paused && !self.is_blocked_on_sync
+    }
+
+    /// The last time at which a fault or its disk may have kept the process from sending.
+    pub(crate) fn waited_until(&self, now: Nanos) -> Nanos {
+        let is_waiting = !self.is_ready() || self.shutdown != Shutdown::None || self.disk.is_busy_or_faulty();
+        if is_waiting { now } else { self.last_wait_ended_at }
     }
 
     /// Returns the next randomized election timeout. The value depends only on the seed, the node, the

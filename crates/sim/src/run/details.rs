@@ -4,6 +4,7 @@ use crate::record::admin_requests::AdminCounts;
 use crate::record::periods::Periods;
 use crate::record::trace::Record;
 use whitewater_check::exemptions::Cause;
+use whitewater_check::internal::departures::Departures;
 use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::types::Nanos;
 
@@ -15,6 +16,8 @@ pub struct RunDetails {
     pub causes: Vec<Cause>,
     /// The optional checks that could run; `None` if that is unknown.
     pub exercised_checks: Option<ExercisedChecks>,
+    /// The departures from figure 2 that fail nothing.
+    pub departures: Departures,
     /// How many administrative requests the run made.
     pub admin_counts: AdminCounts,
     /// The trace records of faults, elections and commits, if the runner keeps outlines.

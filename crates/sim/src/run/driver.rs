@@ -84,6 +84,9 @@ impl Driver {
         // The full-state checks are slow. Skip them if the run ended early or has violated safety.
         if self.has_fault_phase_ended && world.environment.checks.findings().safety_violation().is_none() {
             world.run_full_state_checks();
+            for node in world.nodes() {
+                world.check_unfinished_step(node);
+            }
         }
         Ok(())
     }

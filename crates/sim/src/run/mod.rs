@@ -31,6 +31,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use whitewater_check::exemptions::{Cause, Exemptions};
+use whitewater_check::internal::departures::Departures;
 use whitewater_check::internal::exercised::{ExercisedChecks, OptionalCheck};
 use whitewater_check::internal::window::ForgottenHistory;
 use whitewater_check::property::Property;
@@ -494,6 +495,7 @@ impl<S: System> Simulation<S> {
         self.last_run = RunDetails {
             causes,
             exercised_checks: Some(exercised_checks),
+            departures: Departures::from(world.environment.checks.findings()),
             admin_counts: world.environment.counters.admin_request_counts,
             outline: world.environment.trace.take_outline(),
             periods: if self.keeps_outlines {

@@ -67,6 +67,7 @@ use crate::world::faults::timeline::Timeline;
 use crate::world::scene::RunObserver;
 use crate::world::systems::NodeSystems;
 use crate::world::watch::ExpectationWatcher;
+use whitewater_check::internal::facts::SimulatorFacts;
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{At, NodeId};
@@ -296,6 +297,7 @@ impl<S: System> World<S> {
             return;
         }
         let Some(completed_sync) = process.disk.finish_sync() else { return };
+        process.last_wait_ended_at = self.environment.now;
         // The disk began to fail while the sync was running, so its records do not become durable.
         if process.disk.condition == DiskCondition::Failing {
             return self.deliver_disk_failure(node);
@@ -402,6 +404,7 @@ impl<S: System> World<S> {
             return;
         }
         process.is_blocked_on_sync = false;
+        process.last_wait_ended_at = self.environment.now;
         self.environment.changed_condition_inputs |= StateDependencies::TERMS_AND_LOGS;
         self.current_node = node;
         loop {
@@ -537,6 +540,7 @@ impl<S: System> World<S> {
         let count_in_flight = |environment: &Environment| {
             environment.messages.used_slot_count() + environment.responses.used_slot_count()
         };
+        self.environment.checks.on_wake_up(node);
         let in_flight_before = count_in_flight(&self.environment);
         self.call_replica(node, |replica, effects| replica.handle(request, effects));
         // If the node forwards or rejects any request, the liveness check expects it to handle reads too.
@@ -668,5 +672,16 @@ impl<S: System> World<S> {
             .collect();
         let at = self.environment.current_step_of(self.current_node);
         self.environment.checks.audit(at, &live_replicas);
+    }
+
+    /// Checks what the node has done in a step that will never end, if it is in one.
+    pub(crate) fn check_unfinished_step(&mut self, node: NodeId) {
+        let environment = &mut self.environment;
+        if let Some(replica) = &self.replicas[node.slot()]
+            && environment.checks_enabled
+            && !environment.processes[node.slot()].runs_effects_immediately()
+        {
+            environment.checks.on_unfinished_step(environment.current_step_of(node), replica);
+        }
     }
 }

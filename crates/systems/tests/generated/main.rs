@@ -25,6 +25,7 @@ mod properties;
 #[path = "../simulations/measures/reference.rs"]
 mod reference;
 mod run;
+mod safety;
 mod sample;
 mod spellings;
 

@@ -19,6 +19,12 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
             result.measured
         );
     }
+    // The other systems, and the timers of the products, depart from figure 2 by design.
+    let is_textbook = run.plan.system.name != "noraft"
+        && !run.plan.system.options.keys().any(|name| name.ends_with("_timer"));
+    if let Some((departure, at)) = run.details.departures.iter().next() {
+        require!(!is_textbook, departure.name(), "{at:?}");
+    }
     for failure in run.verdict.failures() {
         let cause = run.details.causes.iter().find(|cause| cause.property() == failure.property);
         let kind = format!("{} ({})", failure.property.name(), cause.map_or("", |cause| cause.text()));

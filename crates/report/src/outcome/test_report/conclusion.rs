@@ -214,6 +214,8 @@ impl TestReport {
             self.coverage_summary_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
         notes.extend(DESIGN_REASONS.iter().filter_map(|reason| self.skipped_liveness_check_note(reason)));
         notes.extend(self.disabled_recovery_note());
+        notes.extend(self.departure_notes());
+        notes.extend(self.unchecked_rule_notes());
         notes.extend(validation_notes(self.predictions()));
         notes.extend(advice_notes(self.advice));
         notes.extend(self.components.iter().flat_map(component_notes));

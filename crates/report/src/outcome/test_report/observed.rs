@@ -3,9 +3,12 @@
 
 use crate::outcome::test_report::{Suite, TestReport};
 use crate::sections::checks::{
-    CORE_RAFT_CHECKS, RAFT_FEATURES, RaftFeature, check_not_run_in_kit_message, check_not_run_message,
+    CORE_RAFT_CHECKS, FIGURE_2_CHECKS, RAFT_FEATURES, RaftFeature, check_not_run_in_kit_message,
+    check_not_run_message,
 };
+use crate::text::format::pluralize;
 use whitewater_campaign::shard::Shard;
+use whitewater_check::internal::departures::Departure;
 use whitewater_check::internal::exercised::OptionalCheck;
 use whitewater_check::property::Property;
 
@@ -83,6 +86,32 @@ impl TestReport {
         features.map(|feature| feature.name.to_owned()).collect()
     }
 
+    /// Names each departure from figure 2 that failed no run.
+    pub(super) fn departure_notes(&self) -> impl Iterator<Item = String> {
+        Departure::all().filter_map(|departure| {
+            let occurrences = self.causes.departures.get(departure.name())?;
+            Some(format!(
+                "a node {}, which departs from figure 2 but is safe; in {}, such as {}",
+                departure.behaviour(),
+                pluralize(occurrences.runs, "run"),
+                self.example_run(occurrences)?
+            ))
+        })
+    }
+
+    /// Outside the suite, names the rules of figure 2 that a system replicated entries without exposing.
+    pub(super) fn unchecked_rule_notes(&self) -> impl Iterator<Item = String> {
+        let has_replicated = self.suite.is_none()
+            && self.executed_scenarios().any(|(subject, summary)| {
+                let plan = subject.scenario.plan(subject.seeds.first());
+                summary.totals.commits > 0 && plan.nodes > 1 && plan.initial_members().is_none()
+            });
+        FIGURE_2_CHECKS
+            .into_iter()
+            .filter(move |check| has_replicated && self.unwaived_check_never_ran(*check))
+            .map(|check| format!("not checked: {}", check_not_run_message(check)))
+    }
+
     /// Returns one note for each applicable check that never ran, plus one note that lists the
     /// remaining properties that no run exercised.
     pub(super) fn unexercised_check_notes(&self) -> Vec<String> {
@@ -91,6 +120,7 @@ impl TestReport {
             .flat_map(|feature| feature.required_checks.iter().chain(feature.optional_checks).copied());
         let checks: Vec<OptionalCheck> = CORE_RAFT_CHECKS
             .into_iter()
+            .chain(FIGURE_2_CHECKS)
             .chain(feature_checks)
             .filter(|check| self.unwaived_check_never_ran(*check))
             .collect();

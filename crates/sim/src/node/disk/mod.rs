@@ -368,6 +368,11 @@ impl Disk {
         self.last_sync_ends_at
     }
 
+    /// Returns true if an fsync is pending, or writes fail.
+    pub(crate) fn is_busy_or_faulty(&self) -> bool {
+        !self.pending_syncs.is_empty() || self.condition != DiskCondition::Healthy
+    }
+
     /// The time until all pending fsyncs have finished.
     pub(crate) fn remaining_sync_time(&self, now: Nanos) -> Nanos {
         self.last_sync_ends_at.saturating_sub(now)

@@ -14,6 +14,7 @@ use crate::replica::{Ability, ElectionTimer, System, lacks_persistence};
 use crate::view::faults::DiskWipe;
 use crate::world::World;
 use crate::world::faults::lifetime;
+use whitewater_check::internal::facts::SimulatorFacts;
 use whitewater_check::markers::{Marker, RareEvent};
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{Nanos, NodeId};
@@ -71,6 +72,8 @@ impl<S: System> World<S> {
             environment.persist_crash_survivors(node)
         };
         environment.processes[node.slot()].disk.discard_unsynced();
+        self.check_unfinished_step(node);
+        let environment = &mut self.environment;
         let at = environment.current_step_of(node);
         environment.metrics.on_crash(node, environment.now);
         if environment.checks_enabled {
@@ -174,6 +177,8 @@ impl<S: System> World<S> {
                 return;
             }
             let sync_completed = std::mem::take(&mut process.sync_done_while_paused);
+            process.last_wait_ended_at = world.environment.now;
+            world.environment.checks.on_wake_up(node);
             world.environment.note_fault_end(FaultKey::Pause(node));
             world.environment.metrics.on_resume(node);
             world.environment.trace_node_event(node, RecordKind::Resumed, RecordDetail::default());
@@ -193,6 +198,7 @@ impl<S: System> World<S> {
     pub(crate) fn force_election_timeout(&mut self, node: NodeId) {
         if self.can_force_election_timeout(node) {
             let now = self.environment.now;
+            self.environment.checks.on_forced_timeout(node);
             // Set the timer's deadline to now, or the timer event would be discarded as stale.
             self.environment.processes[node.slot()].timer_state_mut(TimerId::ELECTION).deadline = now;
             self.receive(node, InboxEvent::Timer(TimerId::ELECTION, now));

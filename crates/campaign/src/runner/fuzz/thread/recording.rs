@@ -66,7 +66,6 @@ impl FuzzThread<'_> {
             }
         }
         lock_ignoring_poison(&shared.open_runs).finish((job_index, seed));
-        shared.cause_log.add_exercised_checks(run.exercised_checks);
         thread_state.runs_done.fetch_add(1, Ordering::Relaxed);
         thread_state.total_virtual_time.fetch_add(verdict.time, Ordering::Relaxed);
         // Stalled runs are excluded here, because the progress display counts them as violations of the

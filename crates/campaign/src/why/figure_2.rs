@@ -1,0 +1,175 @@
+//! Explains the violations of figure 2 that the checker has found in a message, and shows the harmless departures that
+//! may have slowed a cluster down.
+
+use crate::recording::indexed_trace::{is_receipt_of, sent_kind};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
+use crate::why::format::{format_log_end, format_message, format_millis, format_trigger, role_name};
+use crate::why::priority::Priority;
+use whitewater_check::finding::Finding;
+use whitewater_check::observe::{Kind, Role};
+use whitewater_check::property::Property;
+use whitewater_check::statement::{Evidence, Statement};
+use whitewater_check::types::{At, NodeId, Term};
+use whitewater_sim::trace::Record;
+
+impl Explainer<'_> {
+    /// Blames the step that broke a rule of figure 2. Returns false for any other violation.
+    #[expect(clippy::too_many_lines, reason = "a table with one arm for each kind of evidence")]
+    pub(super) fn explain_figure_2_violation(&mut self, violation: &Finding) -> bool {
+        match *self.recording.evidence(violation.property) {
+            [Evidence { at, says: Statement::SentWithoutLeading { term, .. } }] => {
+                self.blame_unelected_sender(at, term)
+            }
+            [first, second] if violation.property == Property::ElectionSafety => {
+                if [first, second].iter().all(|leader| matches!(leader.says, Statement::Leads { .. })) {
+                    return false;
+                }
+                for leader in [first, second] {
+                    if let Statement::Sent { term, .. } = leader.says {
+                        self.blame_unelected_sender(leader.at, term);
+                    } else if let Statement::Leads { term } = leader.says {
+                        self.queue_explanation(ExplainTask::Election(leader.at.node, term));
+                    }
+                }
+            }
+            [
+                Evidence { at: heard_at, says: Statement::Heard { leader, term: leader_term } },
+                Evidence { at, says: Statement::StoodSoon { term, after } },
+            ] => {
+                self.depends_on_clocks = true;
+                self.queue_explanation(ExplainTask::Election(leader, leader_term));
+                self.show_step(heard_at, |node, request| {
+                    format!("{node} answers {leader}'s {}", format_message(request))
+                });
+                self.blame_event(at, "§5.2", |node, event| {
+                    format!(
+                        "{node} starts an election for term {term}{}, only {} after hearing from its leader",
+                        format_trigger(event),
+                        format_millis(after)
+                    )
+                });
+            }
+            [
+                Evidence { at: silent_at, says: Statement::FellSilent { term: leader_term, has_sent } },
+                Evidence { at, says: Statement::StoodAfterSilence { term, after } },
+            ] => {
+                let silence = format_millis(after);
+                self.queue_explanation(ExplainTask::Election(silent_at.node, leader_term));
+                self.blame_event(silent_at, "§5.2", |node, _| {
+                    if has_sent {
+                        format!("{node} sends a request as leader of term {leader_term}, and then no heartbeat for {silence}")
+                    } else {
+                        format!("{node} sends no heartbeat in its first {silence} as leader of term {leader_term}")
+                    }
+                });
+                self.show_step(at, |node, _| {
+                    format!("{node} times out, and starts an election for term {term}")
+                });
+            }
+            [
+                Evidence {
+                    at: stood_at,
+                    says: Statement::StoodWithLog { term: candidate_term, index: candidate_index },
+                },
+                Evidence { at, says: Statement::VotedWithLog { candidate, term, index } },
+            ] => {
+                let candidate_log = format_log_end((candidate_index, candidate_term));
+                self.show_step(stood_at, |node, _| format!("{node} requests votes; its log {candidate_log}"));
+                self.blame_outdated_vote(at, candidate, &format_log_end((index, term)));
+            }
+            [Evidence { at, says: Statement::StoredStaleEntries { term, from, .. } }] => {
+                self.add_causal_chain_lines(at.step);
+                self.blame_event(at, "§5.1", |node, event| {
+                    format!(
+                        "{node}, in term {term}, changes its log from index {from}{}",
+                        format_trigger(event)
+                    )
+                });
+            }
+            [Evidence { at, says: Statement::SentBeyondLog { to, index, last } }] => {
+                self.add_causal_chain_lines(at.step);
+                self.blame_event(at, "§5.3", |node, event| {
+                    format!(
+                        "{node} sends {to} an AppendEntries with prevLogIndex {index}{}, although its log ends at index {last}",
+                        format_trigger(event)
+                    )
+                });
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    /// Shows the last step of each harmless departure from figure 2.
+    pub(super) fn show_departures(&mut self) {
+        for (departure, at) in self.recording.departures().iter() {
+            if let Some((pos, _)) = self.recording.trace().step_start(at.step) {
+                let text = format!("{} {}, which departs from figure 2", at.node, departure.behaviour());
+                self.add_line(Priority::DEPARTURE, pos, "", text);
+            }
+        }
+    }
+
+    /// The trace position of the first AppendEntries or InstallSnapshot that `node` sent in `term`.
+    pub(super) fn first_leader_message(&self, node: NodeId, term: Term) -> Option<usize> {
+        let is_leader_message = |record: &Record| {
+            matches!(sent_kind(record.what), Some((Kind::AppendEntries | Kind::InstallSnapshot, _)))
+                && (record.node, Term::from(record.term)) == (node, term)
+        };
+        self.records(0, usize::MAX).find(|(_, record)| is_leader_message(record)).map(|(pos, _)| pos)
+    }
+
+    fn blame_unelected_sender(&mut self, at: At, term: Term) {
+        let Some(pos) = self.first_leader_message(at.node, term) else { return };
+        let node = at.node;
+        let message = self.record_at(pos);
+        let state = self.recording.state(node, self.recording.moment_before(pos));
+        // A leader that was deposed just before is the usual sender.
+        let mut earlier_states = self.recording.history(node).frames.iter().rev();
+        let led = earlier_states.find(|(moment, earlier)| {
+            *moment <= self.recording.moment_before(pos) && earlier.role == Role::Leader
+        });
+        if let Some((_, earlier)) = led {
+            self.queue_explanation(ExplainTask::Election(node, earlier.term));
+        }
+        let text = format!(
+            "{node} sends {} to {}, although it does not lead that term; it was a {} in term {}",
+            format_message(message),
+            message.peer,
+            role_name(state.role),
+            state.term
+        );
+        self.blame_record(pos, "§5.2", (LineTopic::Election, text));
+    }
+
+    /// The vote may leave after an fsync, in a later step than the request that it answers.
+    fn blame_outdated_vote(&mut self, at: At, candidate: NodeId, voter_log: &str) {
+        let Some((step_pos, _)) = self.recording.trace().step_start(at.step) else { return };
+        let is_request = |record: &Record| {
+            (record.node, record.peer) == (at.node, candidate) && is_receipt_of(record, "RequestVote")
+        };
+        if let Some((pos, _)) = self.records(0, step_pos + 1).rfind(|(_, record)| is_request(record)) {
+            let decision = format!("{} votes for {candidate}", at.node);
+            let text = format!("{decision}, although its own log is more up-to-date: it {voter_log}");
+            self.blame_response(pos, "§5.4.1", &decision, (LineTopic::Vote, text));
+        }
+    }
+
+    /// Adds a line without blame about a step. `describe` gets its node and the event that began it.
+    fn show_step(&mut self, at: At, describe: impl FnOnce(NodeId, &Record) -> String) {
+        if let Some((pos, event)) = self.recording.trace().step_start(at.step) {
+            self.add_line(Priority::VIOLATION_CONTEXT, pos, "", (LineTopic::Vote, describe(at.node, event)));
+        }
+    }
+
+    fn blame_event(
+        &mut self,
+        at: At,
+        section: &'static str,
+        describe: impl FnOnce(NodeId, &Record) -> String,
+    ) {
+        if let Some((pos, event)) = self.recording.trace().step_start(at.step) {
+            self.blame_record(pos, section, describe(at.node, event));
+        }
+    }
+}
