@@ -34,9 +34,10 @@ pub(super) fn adapt_scenario(
     let mut fields: Map<String, Value> = serde_json::from_str(&text).expect("built-in scenarios are valid");
     fields.remove("$schema");
     fields.remove("seeds");
-    // A scenario's `expect` conditions are tuned to the built-in Raft, so remove them. The safety
+    // Most `expect` conditions are tuned to the built-in Raft, so remove them. The safety
     // properties and the liveness check apply to every Raft.
-    if !(suite_entry.has_performance_bounds(probe.system_name) && uses_default_config) {
+    let keeps_bounds = suite_entry.has_performance_bounds(probe.system_name) && uses_default_config;
+    if !keeps_bounds && !suite_entry.has_general_expectations {
         fields.remove("expect");
     }
     let mut scenario_json = Value::Object(fields);

@@ -34,6 +34,8 @@ pub(crate) struct SuiteScenario {
     requirement: FeatureRequirement,
     /// Whether the scenario's timeline forces an election timeout, with the `timeout` action.
     forces_timeout: bool,
+    /// Whether every correct Raft meets the scenario's expectations.
+    pub(super) has_general_expectations: bool,
 }
 
 /// The options or the action that a system must support. Otherwise the suite skips the scenario.
@@ -72,6 +74,7 @@ const fn randomized(source_name: &'static str, steps_per_run: u64, budget_share:
         is_optional: false,
         requirement,
         forces_timeout: false,
+        has_general_expectations: false,
     }
 }
 
@@ -94,6 +97,26 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
         program_steps_per_run: 500,
         program_share: 4,
         ..SuiteScenario::with_text("bridged-leader", include_str!("bridged-leader.json"))
+    },
+    SuiteScenario::with_text("calm-idle", include_str!("calm-idle.json")).keeping_expectations(),
+    SuiteScenario {
+        steps_per_run: 1_500,
+        program_steps_per_run: 1_500,
+        ..SuiteScenario::with_text("calm-busy", include_str!("calm-busy.json")).keeping_expectations()
+    },
+    SuiteScenario {
+        steps_per_run: 3_000,
+        ..SuiteScenario::with_text("busy-transfer", include_str!("busy-transfer.json"))
+            .keeping_expectations()
+            .for_programs(3_500, 25)
+            .requiring(FeatureRequirement::Action("transfer"))
+    },
+    SuiteScenario::with_text("refused-candidates", include_str!("refused-candidates.json"))
+        .for_programs(700, 5),
+    SuiteScenario {
+        steps_per_run: 200,
+        program_steps_per_run: 300,
+        ..SuiteScenario::with_text("late-rejection", include_str!("late-rejection.json")).forcing_timeout()
     },
     scripted_scenario("election/first-leader", 1_200),
     scripted_scenario("election/split-vote", 950).forcing_timeout(),
@@ -196,6 +219,10 @@ impl SuiteScenario {
     /// A short scripted scenario that exists only in the suite.
     pub(super) const fn with_text(name: &'static str, text: &'static str) -> Self {
         Self { own_text: Some(text), ..scripted_scenario(name, 1_000) }
+    }
+
+    const fn keeping_expectations(self) -> Self {
+        Self { has_general_expectations: true, ..self }
     }
 
     const fn mark_optional(self) -> Self {
