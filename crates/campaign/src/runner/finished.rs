@@ -64,14 +64,21 @@ impl FinishedRun {
         }
     }
 
-    /// Adds the run to the summary of its scenario, and its failure causes to `cause_log`. Returns true if the
-    /// run failed or was nondeterministic. A run that the system rejected does not count as failed.
+    /// Returns true if the run failed or was nondeterministic. A run that the system rejected does not count as failed.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.result
+            .as_ref()
+            .is_ok_and(|(verdict, difference)| verdict.outcome() != Outcome::Held || difference.is_some())
+    }
+
+    /// Adds the run to the summary of its scenario, and its failure causes to `cause_log`. Returns true if it failed.
     pub(crate) fn add_to_summary(
         self,
         summary: &mut Summary,
         scenario: &Scenario,
         cause_log: &CauseLog,
     ) -> bool {
+        let has_failed = self.has_failed();
         let (verdict, difference) = match self.result {
             Ok(result) => result,
             Err(Unsupported(reason)) => {
@@ -79,7 +86,6 @@ impl FinishedRun {
                 return false;
             }
         };
-        let has_failed = verdict.outcome() != Outcome::Held || difference.is_some();
         cause_log.add(scenario, &verdict, self.failure_causes, self.departures);
         cause_log.add_exercised_checks(self.exercised_checks);
         cause_log.add_effects(scenario, &self.effects);

@@ -22,14 +22,21 @@ struct BufferState<T> {
     recorded_count: u64,
     /// Finished runs that cannot be recorded until an earlier run finishes, keyed by start order.
     buffered_runs: BTreeMap<u64, T>,
+    /// Whether a finished run has failed, so that any run that starts now would be discarded.
+    has_failure: bool,
     is_closed: bool,
 }
 
 impl<T> FailFastBuffer<T> {
     /// Creates an empty buffer. If `is_closed` is true, no run can start.
     pub(super) fn new(is_closed: bool) -> Self {
-        let state =
-            BufferState { started_count: 0, recorded_count: 0, buffered_runs: BTreeMap::new(), is_closed };
+        let state = BufferState {
+            started_count: 0,
+            recorded_count: 0,
+            buffered_runs: BTreeMap::new(),
+            has_failure: false,
+            is_closed,
+        };
         Self { state: Mutex::new(state), run_may_start: Condvar::new() }
     }
 
@@ -50,13 +57,18 @@ impl<T> FailFastBuffer<T> {
             .wait_while(lock_ignoring_poison(&self.state), |state| may_block && too_many_unrecorded(state));
         let mut state = guard.unwrap_or_else(PoisonError::into_inner);
         // If `may_block` is false, the limit on unrecorded runs can still be reached here.
-        if state.is_closed || too_many_unrecorded(&state) {
+        if state.is_closed || state.has_failure || too_many_unrecorded(&state) {
             return None;
         }
         // Take the run under the lock, so that sequence numbers follow the order of the seed queue.
         let sequence_number_and_run = (state.started_count, take_next_run()?);
         state.started_count += 1;
         Some(sequence_number_and_run)
+    }
+
+    /// Lets no more runs start, since they would only slow down those that the failed run waits for.
+    pub(super) fn expect_failure(&self) {
+        lock_ignoring_poison(&self.state).has_failure = true;
     }
 
     /// Buffers a finished run, then passes every buffered run whose predecessors are all recorded to
@@ -102,6 +114,22 @@ mod tests {
             }
             assert_eq!((recorded_runs, buffer.start_run(true, || Some(()))), (vec![0, 1, 2], None));
         }
+    }
+
+    #[test]
+    fn no_run_starts_while_a_failure_waits_for_an_earlier_run() {
+        let (buffer, mut recorded_runs) = (FailFastBuffer::new(false), Vec::new());
+        let try_start = || buffer.start_run(true, || Some(())).is_some();
+        assert!(try_start() && try_start());
+        buffer.expect_failure();
+        for run in [1, 0] {
+            assert!(!try_start());
+            buffer.finish_run(run, run, |run| {
+                recorded_runs.push(run);
+                run == 1
+            });
+        }
+        assert_eq!(recorded_runs, [0, 1]);
     }
 
     #[test]

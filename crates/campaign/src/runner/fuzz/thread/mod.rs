@@ -147,18 +147,22 @@ impl FuzzThread<'_> {
     /// started earlier have been added.
     fn submit_run(&mut self, claimed_seed: ClaimedSeed, run: FinishedRun) {
         let shared = self.shared;
-        match &shared.fail_fast_buffer {
-            None => _ = self.add_run_to_results(run),
-            Some(fail_fast_buffer) => fail_fast_buffer.finish_run(claimed_seed.sequence_number, run, |run| {
-                let has_failed = self.add_run_to_results(run);
-                if has_failed {
-                    // The runs still in progress started after the failed run, so their results
-                    // would be discarded anyway.
-                    shared.cancel_runs();
-                }
-                has_failed
-            }),
+        let Some(fail_fast_buffer) = &shared.fail_fast_buffer else {
+            self.add_run_to_results(run);
+            return;
+        };
+        if run.has_failed() {
+            fail_fast_buffer.expect_failure();
         }
+        fail_fast_buffer.finish_run(claimed_seed.sequence_number, run, |run| {
+            let has_failed = self.add_run_to_results(run);
+            if has_failed {
+                // The runs still in progress started after the failed run, so their results
+                // would be discarded anyway.
+                shared.cancel_runs();
+            }
+            has_failed
+        });
     }
 
     fn claim_next_seed(&self) -> Option<ClaimedSeed> {
