@@ -306,7 +306,7 @@ impl Property {
             Self::CommittedByTheRule => "A leader advances commitIndex only to an entry from its own term.",
             Self::OneVoteATerm => "A node votes for at most one candidate per term, even across restarts.",
             Self::TermsGoUp => {
-                "A node's term never decreases, any term it sent or persisted survives a restart, and it stores no entries from an earlier term's request."
+                "A node's term never decreases, any term it sent or persisted survives a restart, and it accepts no AppendEntries of an earlier term."
             }
             Self::PersistBeforeSend => {
                 "A node persists a term or vote before sending it, and an entry before acknowledging it."

@@ -121,7 +121,10 @@ impl Explainer<'_> {
         let members = self.config_used_for_quorum(QuorumKind::Election, node, before, voters);
         let tally =
             self.describe_quorum_tally(QuorumKind::Election, "votes", (node, before), members, voters);
-        let can_count_votes = self.are_votes_observable(before) && !replies.has_unknown_result;
+        // A node that leads in the step of its election timeout cannot have received any vote.
+        let step_start = self.recording.trace().step_start(self.record_at(pos).step);
+        let can_count_votes = step_start.is_some_and(|(_, event)| event.what == RecordKind::ElectionTimeout)
+            || self.are_votes_observable(before) && !replies.has_unknown_result;
         let votes = if can_count_votes { format!(" {tally}") } else { String::new() };
         let text = format!(
             "{node} becomes leader of term {term}{votes}, and sends {}",

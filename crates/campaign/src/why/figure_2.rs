@@ -57,7 +57,7 @@ impl Explainer<'_> {
                 self.queue_explanation(ExplainTask::Election(silent_at.node, leader_term));
                 self.blame_event(silent_at, "§5.2", |node, _| {
                     if has_sent {
-                        format!("{node} sends a request as leader of term {leader_term}, and then no heartbeat for {silence}")
+                        format!("{node}, leader of term {leader_term}, sends no heartbeat for {silence} after this step")
                     } else {
                         format!("{node} sends no heartbeat in its first {silence} as leader of term {leader_term}")
                     }
@@ -84,6 +84,19 @@ impl Explainer<'_> {
                         "{node}, in term {term}, changes its log from index {from}{}",
                         format_trigger(event)
                     )
+                });
+            }
+            [Evidence { at, says: Statement::AcknowledgedStaleRequest { term, index, .. } }] => {
+                self.add_causal_chain_lines(at.step);
+                self.blame_event(at, "§5.1", |node, event| {
+                    format!("{node}, in term {term}, acknowledges index {index}{}", format_trigger(event))
+                });
+            }
+            [Evidence { at, says: Statement::StoodAsLeader { term } }] => {
+                self.queue_explanation(ExplainTask::Election(at.node, term - 1));
+                self.blame_event(at, "§5.2", |node, event| {
+                    let trigger = format_trigger(event);
+                    format!("{node} starts an election for term {term}{trigger}, although it leads and its followers answer")
                 });
             }
             [Evidence { at, says: Statement::SentBeyondLog { to, index, last } }] => {

@@ -3,6 +3,7 @@
 use crate::checkers::figure_2::early_election::EarlyElectionChecker;
 use crate::checkers::figure_2::later_term::LaterTermChecker;
 use crate::checkers::figure_2::requested_vote::RequestedVoteChecker;
+use crate::checkers::figure_2::restless_leader;
 use crate::checkers::figure_2::silent_leader::SilentLeaderChecker;
 use crate::checkers::figure_2::stale_entries::StaleEntriesChecker;
 use crate::checkers::figure_2::stubborn_candidate;
@@ -61,7 +62,7 @@ impl Figure2Checkers {
         let state = &cluster.0.last_observed[at.node.slot()].state;
         // Nearly every message is one of these two.
         if info.term == state.term && info.kind == Kind::AppendEntriesReply {
-            self.silent_leader.on_reply(at.node, info.term);
+            self.silent_leader.on_reply(at, info.term);
         } else if info.term == state.term && info.kind == Kind::AppendEntries && state.role == Role::Follower
         {
             self.contacts[at.node.slot()].last_request = Request { at, from, term: info.term };
@@ -104,7 +105,7 @@ impl Figure2Checkers {
             }
             contacts.last_request = Request { at, from, term: info.term };
         } else if is_reply_to_leader {
-            self.silent_leader.on_reply(at.node, info.term);
+            self.silent_leader.on_reply(at, info.term);
         } else if info.kind != Kind::RequestVoteReply && name != "PreVoteReply" {
             // Any other message may wake a node that hibernates, or tell it to start an election.
             contacts.contact = Contact::None;
@@ -135,11 +136,19 @@ impl Figure2Checkers {
 
     /// Records a reply to a leader's request.
     #[inline]
-    pub(super) fn on_send_reply(&mut self, at: At, to: NodeId, term: Term, violations: &mut Findings) {
+    pub(super) fn on_send_reply(
+        &mut self,
+        at: At,
+        to: NodeId,
+        info: &MessageInfo,
+        violations: &mut Findings,
+    ) {
         let contacts = &mut self.contacts[at.node.slot()];
-        if contacts.last_request.is_answered_by(at, to, term) {
+        if contacts.last_request.is_answered_by(at, to, info.term) {
             violations.mark_exercised(OptionalCheck::LeaderContact);
             contacts.on_leader_answered(at.time, self.timeouts.min(at.node));
+        } else {
+            self.stale_entries.on_reply(at, to, info, violations);
         }
     }
 
@@ -183,7 +192,7 @@ impl Figure2Checkers {
     ) {
         let term = cluster.0.last_observed[at.node.slot()].state.term;
         match info.kind.standard_name() {
-            "HeartbeatReply" => self.on_send_reply(at, to, info.term, violations),
+            "HeartbeatReply" => self.on_send_reply(at, to, info, violations),
             "PreVote" => self.on_send_pre_vote(at, term, cluster, violations),
             "PreVoteReply" => {}
             "TimeoutNow" => self.on_transfer(term),
@@ -214,6 +223,11 @@ impl Figure2Checkers {
         waited_until: &dyn Fn(NodeId) -> Nanos,
         violations: &mut Findings,
     ) {
+        let state = &cluster.0.last_observed[at.node.slot()].state;
+        if state.role == Role::Leader && state.term + 1 == term && state.term > self.transfer_term {
+            let heard_at = self.silent_leader.all_answered_at(at.node, state.term);
+            restless_leader::check_election(at, term, heard_at, &self.timeouts, violations);
+        }
         let contact = self.binding_contact(at.node, cluster);
         if let Some(request) = contact.request().filter(|request| request.term < term) {
             self.early_election.on_election(at, term, contact, &self.timeouts, violations);
@@ -278,6 +292,7 @@ impl Figure2Checkers {
     /// Forgets since when the node has been waiting for an election timeout.
     pub(super) fn forget_contact(&mut self, node: NodeId) {
         self.contacts[node.slot()].contact = Contact::None;
+        self.silent_leader.forget_reply(node);
         self.timer_resets.forget_wait(node);
     }
 

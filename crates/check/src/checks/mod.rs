@@ -214,7 +214,7 @@ impl Checks {
             }
             Kind::AppendEntriesReply => {
                 self.election_features.stickiness.on_reply(at.node, to);
-                self.figure_2.on_send_reply(at, to, info.term, violations);
+                self.figure_2.on_send_reply(at, to, info, violations);
             }
             Kind::InstallSnapshot => self.on_send_as_leader(at, to, info),
             Kind::Other => {

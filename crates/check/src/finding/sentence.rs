@@ -22,6 +22,7 @@ const NOT_LEADING: &str = ", although it does not lead that term";
 const BEYOND_LOG: &str = ", which is beyond its own log";
 const STALE_REQUEST: &str = ", which it must reject";
 const EARLY_ELECTION: &str = ", before an election timeout could elapse";
+const STILL_LEADING: &str = ", although it leads and its followers answer";
 const SILENCE: &str = " in which its leader sent nothing";
 const OUTDATED_CANDIDATE: &str = ", which is more up to date";
 
@@ -39,6 +40,7 @@ pub fn specific_heading(sentence: &str) -> Option<&'static str> {
         (BEYOND_LOG, "AppendEntries starts beyond the leader's log"),
         (STALE_REQUEST, "entries from a deposed leader accepted"),
         (EARLY_ELECTION, "election just after hearing from the leader"),
+        (STILL_LEADING, "leader started an election"),
         (SILENCE, "leader sent no heartbeats"),
         (OUTDATED_CANDIDATE, "vote for a candidate with an outdated log"),
     ];
@@ -420,6 +422,11 @@ impl fmt::Display for Evidence {
                 f,
                 "{node}, in term {term}, changed its log from index {from} on {leader}'s AppendEntries of term {of}{STALE_REQUEST}"
             ),
+            AcknowledgedStaleRequest { leader, of, term, index } => write!(
+                f,
+                "{node}, in term {term}, acknowledged index {index} on {leader}'s AppendEntries of term {of}{STALE_REQUEST}"
+            ),
+            StoodAsLeader { term } => write!(f, "{node} started an election for term {term}{STILL_LEADING}"),
             StoodSoon { term, after } => {
                 write!(
                     f,
@@ -428,7 +435,7 @@ impl fmt::Display for Evidence {
                 )
             }
             FellSilent { term, has_sent: true } => {
-                write!(f, "{node}, leader of term {term}, sent its last request")
+                write!(f, "{node}, leader of term {term}, sent its last message")
             }
             FellSilent { term, has_sent: false } => {
                 write!(f, "{node} became leader of term {term}, and sent nothing")

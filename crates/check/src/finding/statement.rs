@@ -271,6 +271,10 @@ pub enum Statement {
     SentBeyondLog { to: NodeId, index: Index, last: Index },
     /// The node, in `term`, changed its log from index `from` on, for an AppendEntries of the earlier term `of`.
     StoredStaleEntries { leader: NodeId, of: Term, term: Term, from: Index },
+    /// The node, in `term`, acknowledged `index` in reply to an AppendEntries of the earlier term `of`.
+    AcknowledgedStaleRequest { leader: NodeId, of: Term, term: Term, index: Index },
+    /// A leader whose followers were answering started an election for `term`.
+    StoodAsLeader { term: Term },
     /// The node started an election only `after` virtual nanoseconds after hearing from its leader.
     StoodSoon { term: Term, after: Nanos },
     /// The leader of `term` sent its last request or, if `has_sent` is false, was elected and sent none.

@@ -15,8 +15,8 @@ pub trait SimulatorFacts {
     /// Records that the step `at` has restarted the node's election timer.
     fn on_election_timer_reset(&mut self, at: At);
 
-    /// Records an event after which a node may rightly start an election early: the end of a pause, a new connection,
-    /// or a client's request to a node that does not lead.
+    /// Records an event after which a node may rightly start an election early: the end of a pause or a disk stall, a new
+    /// connection, or a client's request to a node that does not lead.
     fn on_wake_up(&mut self, node: NodeId);
 
     /// Checks the reason for an election, before `on_send` gets its RequestVote. `waited_until` tells when a node was

@@ -7,6 +7,8 @@ use crate::types::{Nanos, NodeId};
 
 /// The min election timeout that §5.2 gives as an example.
 const PAPER_MIN_TIMEOUT: Nanos = 150_000_000;
+/// The shortest election timeout that §9.3 measures.
+const SHORTEST_KNOWN_TIMEOUT: Nanos = 12_000_000;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Timeouts {
@@ -65,9 +67,13 @@ impl Timeouts {
         self.assumed_mins[node.slot()]
     }
 
-    /// Returns true if a node that counts heartbeat intervals as ticks may time out on its first one.
-    pub(crate) fn may_last_one_tick(&self) -> bool {
-        !self.uses_election_timer && self.heartbeat > self.scenario_min / 2
+    /// Returns true if no election timeout of the node can be as short as `wait`. Coarse ticks can cut one to a third of the min.
+    pub(crate) fn is_too_short(&self, node: NodeId, wait: Nanos) -> bool {
+        // A node that counts heartbeat intervals as ticks may time out on its first one.
+        let may_last_one_tick = self.heartbeat > self.scenario_min / 2;
+        wait < self.min(node) / 3
+            && (self.uses_election_timer
+                || !may_last_one_tick && wait < self.on_clock_of(node, SHORTEST_KNOWN_TIMEOUT))
     }
 
     /// The scenario's heartbeat interval on the node's clock.

@@ -80,10 +80,14 @@ fn follower_in_steady_contact_starts_no_election() {
         start_election(&mut harness, 2, 2, u64::from(heartbeats) * 50 * MS);
         harness
     };
-    election_after(4, 20, |_| ()).assert_only_violation(Property::StaysWithLeader);
+    let use_election_timer = |harness: &mut Harness| harness.checks.on_election_timeout(N1);
+    election_after(4, 10, |_| ()).assert_only_violation(Property::StaysWithLeader);
+    election_after(4, 40, use_election_timer).assert_only_violation(Property::StaysWithLeader);
+    // A system with its own timer may have far shorter timeouts than the scenario.
+    assert_only_departures(&election_after(4, 20, |_| ()), &[]);
     // Coarse ticks shorten a timeout, and a heartbeat can overtake a node that has timed out.
-    assert_only_departures(&election_after(4, 60, |_| ()), &[]);
-    assert_only_departures(&election_after(1, 20, |_| ()), &[]);
+    assert_only_departures(&election_after(4, 60, use_election_timer), &[]);
+    assert_only_departures(&election_after(1, 10, |_| ()), &[]);
     let excuses: [fn(&mut Harness); 7] = [
         |harness| {
             harness.checks.on_forced_timeout(N2);
@@ -209,6 +213,34 @@ fn stale_request_changes_no_log() {
 }
 
 #[test]
+fn stale_request_is_not_acknowledged_in_its_term() {
+    let rejection = MessageInfo { granted: Some(false), ..append_ack(1, 1) };
+    for (reply, is_allowed) in
+        [(append_ack(1, 1), false), (rejection, true), (append_ack(2, 1), true), (append_ack(1, 2), true)]
+    {
+        let mut harness = cluster();
+        harness.set_role(2, Role::Follower, 2);
+        exchange(&mut harness, 2, 1, append_entries(1, 0, 1), reply);
+        assert_eq!(harness.checks.findings().violation_of(Property::TermsGoUp).is_none(), is_allowed);
+    }
+}
+
+#[test]
+fn leader_whose_followers_answer_starts_no_election() {
+    let is_violated_after = |excuse: fn(&mut Harness)| {
+        let mut harness = cluster_with_leader();
+        send_heartbeats(&mut harness, 2);
+        excuse(&mut harness);
+        start_election(&mut harness, 1, 2, 0);
+        harness.checks.findings().violation_of(Property::StaysWithLeader).is_some()
+    };
+    assert!(is_violated_after(|_| {}));
+    assert!(!is_violated_after(|harness| wait(harness, 150)));
+    assert!(!is_violated_after(|harness| _ = harness.send(1, 3, append_entries(1, 0, 0))));
+    assert!(!is_violated_after(|harness| harness.checks.on_wake_up(N1)));
+}
+
+#[test]
 fn request_starts_within_the_log_of_its_sender() {
     for (prev_log_index, is_allowed) in [(1, true), (2, false)] {
         let mut harness = cluster_with_leader();
@@ -254,6 +286,22 @@ fn reset_of_a_hidden_timer_is_inferred_from_a_long_wait() {
         start_election(&mut harness, 1, 7, 0);
         assert_only_departures(&harness, expected);
     }
+}
+
+#[test]
+fn slow_requests_of_one_election_are_no_sample_of_the_timeout() {
+    let mut harness = cluster();
+    for term in 1..=6 {
+        wait(&mut harness, 25);
+        start_election(&mut harness, 3, term, 0);
+    }
+    start_election(&mut harness, 1, 6, 0);
+    for _ in 0..5 {
+        wait(&mut harness, 40);
+        exchange(&mut harness, 1, 3, request_vote(6), vote_reply(6, false));
+    }
+    start_election(&mut harness, 1, 7, 0);
+    assert_only_departures(&harness, &[]);
 }
 
 #[test]

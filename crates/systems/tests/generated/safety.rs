@@ -168,7 +168,6 @@ fn faulty_file(number: u64, property: Property) -> Option<Value> {
     let faults = json!({ "every": "40ms", "pick": [
         { "do": crash("candidate"), "for": "30ms" },
         { "do": crash("random"), "for": "30ms" },
-        { "do": [crash("all"), { "timeout": { "node": "all" } }], "for": "30ms" },
         { "do": { "timeout": { "node": "majority" } } },
         { "do": { "request": { "node": "all" } } },
         { "do": { "partition": { "groups": "halves" } }, "for": "200ms" },
@@ -177,8 +176,21 @@ fn faulty_file(number: u64, property: Property) -> Option<Value> {
     Some(file).filter(is_accepted)
 }
 
-/// Returns whether the trace violates `property`, and if so, whether a crash interrupted that step.
-fn compare(file: &Value, property: Property) -> Result<Option<bool>, Finding> {
+/// The first record of the step that violates a property, and whether a crash interrupted that step.
+struct Violation {
+    start: Record,
+    has_crash: bool,
+}
+
+/// Random crashes rarely meet a violation, so this adds one inside the step that `start` begins.
+fn with_crash_in_step(mut file: Value, start: &Record, effects: u64) -> Option<Value> {
+    let crash = json!({ "crash": { "node": start.node.to_string(), "after_effects": effects } });
+    let entry = json!({ "at": format!("{}ns", start.time.checked_sub(1)?), "do": crash, "for": "30ms" });
+    file["timeline"] = file["timeline"].as_array().into_iter().flatten().cloned().chain([entry]).collect();
+    Some(file).filter(is_accepted)
+}
+
+fn compare(file: &Value, property: Property) -> Result<Option<Violation>, Finding> {
     let scenario = Scenario::parse("generated.json", &file.to_string()).expect("the file is valid");
     let plan = scenario.plan(file["seed"].as_u64().expect("every file has a seed"));
     // Any other violation of safety would end the run first.
@@ -215,28 +227,38 @@ fn compare(file: &Value, property: Property) -> Result<Option<bool>, Finding> {
     );
     let is_crash =
         |record: &Record| record.step == step && matches!(record.event(), TraceEvent::Crashed { .. });
-    Ok(Some(verdict.trace.iter().any(is_crash)))
+    let start = *verdict.trace.iter().find(|record| record.step == step).expect("the step is in the trace");
+    Ok(Some(Violation { start, has_crash: verdict.trace.iter().any(is_crash) }))
+}
+
+/// Judges one file, and again with a crash in its violating step. Returns for each violation whether it had a crash.
+fn judge(number: u64, property: Property) -> Result<Vec<bool>, String> {
+    let compare_file = |file: &Value| {
+        compare(file, property).map_err(|finding| format!("{}: {}\n{file}", finding.kind, finding.details))
+    };
+    let Some(file) = faulty_file(number, property) else { return Ok(Vec::new()) };
+    let Some(first) = compare_file(&file)? else { return Ok(Vec::new()) };
+    let mut crashes = vec![first.has_crash];
+    if let Some(file) = with_crash_in_step(file, &first.start, 1 + mix(number, 3) % 12) {
+        crashes.extend(compare_file(&file)?.map(|second| second.has_crash));
+    }
+    Ok(crashes)
 }
 
 #[test]
 fn checks_report_every_violation_that_messages_and_writes_show() {
-    let results = sample::judge_all(SAMPLE_SIZE, |number| {
-        let property = PROPERTIES[number as usize % PROPERTIES.len()];
-        let file = faulty_file(number, property)?;
-        let result = compare(&file, property);
-        Some(
-            result
-                .map(|shown| (property, shown))
-                .map_err(|finding| format!("{}: {}\n{file}", finding.kind, finding.details)),
-        )
-    });
-    let failures =
-        results.iter().filter_map(|(number, result)| Some((number, result.as_ref()?.as_ref().err()?)));
-    let report = String::from_iter(failures.map(|(number, text)| format!("scenario {number}: {text}\n")));
+    let property_of = |number: u64| PROPERTIES[number as usize % PROPERTIES.len()];
+    let results = sample::judge_all(SAMPLE_SIZE, |number| judge(number, property_of(number)));
+    let (mut report, mut shown) = (String::new(), BTreeSet::new());
+    for (number, result) in &results {
+        match result {
+            Ok(crashes) => shown.extend(crashes.iter().map(|has_crash| (property_of(*number), *has_crash))),
+            Err(text) => report += &format!("scenario {number}: {text}\n"),
+        }
+    }
     assert!(report.is_empty(), "\n{report}");
-    let shown = BTreeSet::from_iter(results.values().flatten().flatten());
     if results.len() as u64 >= SAMPLE_SIZE {
-        assert!(PROPERTIES.iter().all(|property| shown.contains(&(*property, Some(false)))), "{shown:?}");
-        assert!(shown.contains(&(Property::ElectionSafety, Some(true))), "{shown:?}");
+        assert!(PROPERTIES.iter().all(|property| shown.contains(&(*property, false))), "{shown:?}");
+        assert!(shown.contains(&(Property::ElectionSafety, true)), "{shown:?}");
     }
 }

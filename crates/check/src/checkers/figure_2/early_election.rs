@@ -1,7 +1,7 @@
 //! A follower starts an election only if an election timeout has elapsed without an AppendEntries from its leader, and
 //! without a granted vote (§5.2).
 //!
-//! The node's real timeout is unknown, and coarse ticks can cut it to a third of the min. So only a shorter wait counts.
+//! The node's real timeout is unknown, so only a wait counts that is too short for any.
 //! A node may also time out rightly, and then handle a heartbeat before it acts. So its leader must have been in steady
 //! contact for a whole min timeout.
 
@@ -72,5 +72,5 @@ fn steady_contact(at: At, contact: Contact, timeouts: &Timeouts) -> Option<Reque
 }
 
 fn is_recent(at: At, request: Request, timeouts: &Timeouts) -> bool {
-    at.time - request.at.time < timeouts.min(at.node) / 3 && !timeouts.may_last_one_tick()
+    timeouts.is_too_short(at.node, at.time - request.at.time)
 }

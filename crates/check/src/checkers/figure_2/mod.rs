@@ -8,6 +8,7 @@ pub(crate) mod early_election;
 pub(crate) mod later_term;
 pub(crate) mod prev_log_index;
 pub(crate) mod requested_vote;
+pub(crate) mod restless_leader;
 pub(crate) mod silent_leader;
 pub(crate) mod stale_entries;
 pub(crate) mod stubborn_candidate;

@@ -23,6 +23,8 @@ struct LeaderActivity {
     last_active: At,
     request_count: u64,
     reply_count: u64,
+    /// When it last received a reply; 0 if a fault has disturbed it since.
+    last_reply_at: Nanos,
 }
 
 impl SilentLeaderChecker {
@@ -51,9 +53,21 @@ impl SilentLeaderChecker {
     }
 
     #[inline]
-    pub(crate) fn on_reply(&mut self, node: NodeId, term: Term) {
-        let leader = &mut self.leaders[node.slot()];
+    pub(crate) fn on_reply(&mut self, at: At, term: Term) {
+        let leader = &mut self.leaders[at.node.slot()];
         leader.reply_count += u64::from(leader.term == term);
+        leader.last_reply_at = at.time;
+    }
+
+    pub(crate) fn forget_reply(&mut self, node: NodeId) {
+        self.leaders[node.slot()].last_reply_at = 0;
+    }
+
+    /// When the leader of `term` last received a reply, if all of its requests have been answered.
+    pub(crate) fn all_answered_at(&self, node: NodeId, term: Term) -> Option<Nanos> {
+        let leader = &self.leaders[node.slot()];
+        (leader.term == term && leader.reply_count >= leader.request_count && leader.last_reply_at > 0)
+            .then_some(leader.last_reply_at)
     }
 
     /// When the node last sent a request as leader, or was elected.

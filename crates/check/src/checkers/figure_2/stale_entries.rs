@@ -1,7 +1,8 @@
-//! A node rejects an AppendEntries of an earlier term (§5.1). A deposed leader could otherwise overwrite committed entries.
+//! A node rejects an AppendEntries of an earlier term (§5.1). A deposed leader could otherwise overwrite committed entries,
+//! or commit its own.
 //!
 //! The step may also handle requests that a library had queued. So a change of the log counts only if it leaves exactly
-//! the stale request's entries at the log's end.
+//! the stale request's entries at the log's end, and an acknowledgement only if it has that request's term and last index.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
@@ -33,6 +34,25 @@ impl StaleEntriesChecker {
 
     pub(crate) fn on_stale_request(&mut self, at: At, from: NodeId, info: &MessageInfo, receiver_term: Term) {
         self.requests[at.node.slot()] = StaleRequest { step: at.step, from, info: *info, receiver_term };
+    }
+
+    /// Checks a reply that answers no request of the node's current leader.
+    #[inline(never)]
+    pub(crate) fn on_reply(&self, at: At, to: NodeId, reply: &MessageInfo, violations: &mut Findings) {
+        let StaleRequest { step, from, info, receiver_term } = self.requests[at.node.slot()];
+        if (step, from, info.term) == (at.step, to, reply.term)
+            && reply.granted != Some(false)
+            && let Some(index @ 1..) = reply.acknowledged
+            && index.checked_sub(info.prev_log_index) == Some(Index::from(info.entries))
+        {
+            let statement = Statement::AcknowledgedStaleRequest {
+                leader: from,
+                of: info.term,
+                term: receiver_term,
+                index,
+            };
+            violations.report(Property::TermsGoUp, at, || vec![Evidence::new(at, statement)]);
+        }
     }
 
     #[inline]

@@ -91,8 +91,10 @@ impl TimerResetChecker {
     ) {
         let wait = *self.wait_since(at.node, heard_at);
         let local = |duration| timeouts.local_duration(at.node, duration);
-        // The step's further requests have waited no time.
-        let Some(waited @ 1..) = wait.started_at.and_then(|time| local(at.time - time)) else { return };
+        // A shorter wait is no timeout, but the time between two requests of one election.
+        let waited =
+            wait.started_at.map(|time| at.time - time).filter(|waited| *waited >= timeouts.min(at.node));
+        let Some(waited) = waited.and_then(local) else { return };
         let Some(Refusals { last, longest_gap }) = wait.refusals else {
             self.longest_timeout = self.longest_timeout.max(waited);
             self.timeout_count += 1;

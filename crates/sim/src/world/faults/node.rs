@@ -341,6 +341,7 @@ impl<S: System> World<S> {
             (std::mem::take(&mut process.disk.stalled_sync_count), process.incarnation);
         self.environment.note_fault_end(FaultKey::DiskStall(node));
         self.environment.trace_disk_state(node, DiskState::Works);
+        self.environment.checks.on_wake_up(node);
         for _ in 0..stalled_syncs {
             self.on_sync_done(node, incarnation);
         }
