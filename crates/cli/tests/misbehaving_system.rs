@@ -498,13 +498,18 @@ fn panic_in_any_system_callback_is_attributed_to_the_system() {
         let scenario_path =
             write_scenario(&format!("panics-{callback_number}"), &format!(r#""panics": {callback_number}"#));
         let output_path = format!("{scenario_path}.out");
-        assert_no_crash(&["run", &scenario_path, "--seeds", "1..3", "-q", "-o", &output_path]);
+        // The liar sends entries in any term, which would end a run before a node restarts.
+        let run = ["run", &scenario_path, "--waive", "election_safety", "-q", "-o", &output_path];
+        assert_no_crash(&[&run[..], &["--seeds", "1..3"]].concat());
         let printed = fs::read_to_string(&output_path).expect("it was written");
         assert!(printed.contains("node panicked or broke the contract (panicked)"), "{printed}");
-        assert!(printed.ends_with("\nFAILED liar: 0 runs passed, 3 failed\n"), "{printed}");
+        assert!(
+            printed.ends_with("\nFAILED liar: 0 runs passed, 3 failed; WAIVED: election_safety\n"),
+            "{printed}"
+        );
         // Rerun a single seed. With several seeds, the main failure heading may show a safety violation
         // instead of the panic.
-        assert_no_crash(&["run", &scenario_path, "--seed", "1", "-q", "-o", &output_path]);
+        assert_no_crash(&[&run[..], &["--seed", "1"]].concat());
         let printed = fs::read_to_string(&output_path).expect("it was written");
         assert!(printed.contains("FAIL node panicked or broke the contract (panicked)\n"), "{printed}");
         let (location, message) = (

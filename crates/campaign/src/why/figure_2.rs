@@ -10,7 +10,7 @@ use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::statement::{Evidence, Statement};
 use whitewater_check::types::{At, NodeId, Term};
-use whitewater_sim::trace::Record;
+use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
     /// Blames the step that broke a rule of figure 2. Returns false for any other violation.
@@ -55,9 +55,9 @@ impl Explainer<'_> {
             ] => {
                 let silence = format_millis(after);
                 self.queue_explanation(ExplainTask::Election(silent_at.node, leader_term));
-                self.blame_event(silent_at, "§5.2", |node, _| {
+                self.blame_event(self.last_heartbeat_step(silent_at, leader_term), "§5.2", |node, _| {
                     if has_sent {
-                        format!("{node}, leader of term {leader_term}, sends no heartbeat for {silence} after this step")
+                        format!("{node} sends its last heartbeat as leader of term {leader_term}, before a silence of {silence}")
                     } else {
                         format!("{node} sends no heartbeat in its first {silence} as leader of term {leader_term}")
                     }
@@ -77,19 +77,20 @@ impl Explainer<'_> {
                 self.show_step(stood_at, |node, _| format!("{node} requests votes; its log {candidate_log}"));
                 self.blame_outdated_vote(at, candidate, &format_log_end((index, term)));
             }
-            [Evidence { at, says: Statement::StoredStaleEntries { term, from, .. } }] => {
+            [
+                Evidence {
+                    at,
+                    says:
+                        Statement::StoredStaleEntries { leader, term, .. }
+                        | Statement::AcknowledgedStaleRequest { leader, term, .. },
+                },
+            ] => {
                 self.add_causal_chain_lines(at.step);
-                self.blame_event(at, "§5.1", |node, event| {
+                self.blame_event(at, "§5.1", |node, request| {
                     format!(
-                        "{node}, in term {term}, changes its log from index {from}{}",
-                        format_trigger(event)
+                        "{node} accepts {leader}'s {}, although it is in term {term}",
+                        format_message(request)
                     )
-                });
-            }
-            [Evidence { at, says: Statement::AcknowledgedStaleRequest { term, index, .. } }] => {
-                self.add_causal_chain_lines(at.step);
-                self.blame_event(at, "§5.1", |node, event| {
-                    format!("{node}, in term {term}, acknowledges index {index}{}", format_trigger(event))
                 });
             }
             [Evidence { at, says: Statement::StoodAsLeader { term } }] => {
@@ -130,6 +131,24 @@ impl Explainer<'_> {
                 && (record.node, Term::from(record.term)) == (node, term)
         };
         self.records(0, usize::MAX).find(|(_, record)| is_leader_message(record)).map(|(pos, _)| pos)
+    }
+
+    /// The step that should have led to another heartbeat: the last one up to `silent_at` in which the leader sent on a timer,
+    /// or else its first. A later step may have sent entries for another reason.
+    fn last_heartbeat_step(&self, silent_at: At, term: Term) -> At {
+        let Some(first) = self.first_leader_message(silent_at.node, term) else { return silent_at };
+        let is_heartbeat = |record: &Record| {
+            record.node == silent_at.node
+                && sent_kind(record.what).is_some()
+                && record.step <= silent_at.step
+                && self
+                    .recording
+                    .trace()
+                    .step_start(record.step)
+                    .is_some_and(|(_, event)| event.what == RecordKind::Interval)
+        };
+        let last = self.records(first, usize::MAX).rfind(|(_, record)| is_heartbeat(record));
+        At { step: last.map_or(self.record_at(first), |(_, record)| record).step, ..silent_at }
     }
 
     fn blame_unelected_sender(&mut self, at: At, term: Term) {

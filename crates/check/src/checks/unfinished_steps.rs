@@ -36,6 +36,13 @@ impl Checks {
     }
 
     pub(super) fn check_unfinished_step(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
+        // A node that halts may be left half updated, so it is not read unless there is an effect to judge.
+        if self.last_log_writes[at.node.slot()] != at.step
+            && !self.persist_before_send.has_unchecked_acks(at.node)
+            && !self.election_features.has_deferred_checks(at.node)
+        {
+            return;
+        }
         let state = replica.look();
         let log = &self.logs[at.node.slot()];
         let reported_change = log.validate_reported_change(&state);

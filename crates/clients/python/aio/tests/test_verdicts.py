@@ -60,7 +60,7 @@ class Verdicts(unittest.TestCase):
         self.assertNotIn("own replies", self.whitewater(SMALL, 0, "Acknowledges"))
 
     def test_example_fails_with_a_planted_bug(self):
-        self.assertIn("leader_completeness", self.whitewater(SEARCH, 1, "VotesForStaleLog"))
+        self.assertIn("vote for a candidate with an outdated log", self.whitewater(SEARCH, 1, "VotesForStaleLog"))
 
     def test_stall_shows_the_blocked_tasks(self):
         self.assertIn("for a lock in submit (variants.py", self.whitewater("run suite/small --seed 1", 3, "Deadlocks"))

@@ -10,7 +10,7 @@ use whitewater_raft::types::Role;
 pub(super) const CHANGES_MEMBERSHIP_BEFORE_FIRST_COMMIT: Bug = Bug {
     name: "changes-before-its-first-commit",
     about: "A new leader starts a membership change before committing an entry from its own term.",
-    section: "thesis §4.1",
+    section: "thesis §4.1, corrected in 2015",
     properties: &[
         Property::ChangeAfterOwnCommit,
         Property::CommitDurability,

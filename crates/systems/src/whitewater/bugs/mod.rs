@@ -224,7 +224,7 @@ pub fn required_option(name: &str) -> Option<(&'static str, u64)> {
     let bug = find(name).filter(|bug| feature_campaigns.contains(&bug.hunted_in))?;
     match bug.section {
         "figure 13" => Some(("snapshot_pieces", 3)),
-        "thesis §4.1" => Some(("single_changes", 1)),
+        "thesis §4.1" | "thesis §4.1, corrected in 2015" => Some(("single_changes", 1)),
         "thesis §9.6" => Some(("pre_vote", 1)),
         "thesis §6.2" => Some(("check_quorum", 1)),
         "thesis §6.4" => Some(("read_index", 1)),
