@@ -29,7 +29,7 @@ impl Checks {
 
     /// Enables membership changes, with `members` as the initial configuration. Call this right after
     /// [`Checks::reset`], whose node count must include nodes that join later. Replicas expose their
-    /// own configuration through [`Observe::membership`](crate::observe::Observe::membership).
+    /// own configuration through [`Observe::membership`].
     pub fn set_initial_members(&mut self, members: Membership) {
         self.quorums.set_initial_config(members);
     }

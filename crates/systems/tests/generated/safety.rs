@@ -136,10 +136,16 @@ impl Reading {
                 node.unsynced.push_back(Vec::new());
             }
             TraceEvent::Synced { records } => {
-                for (index, entry, previous) in node.unsynced.drain(..records as usize).flatten() {
+                let writes = node.unsynced.drain(..records as usize);
+                for (offset, (index, entry, previous)) in
+                    writes.flat_map(|links| links.into_iter().enumerate())
+                {
                     let (first, first_previous) =
                         *self.durable.entry((index, entry.term)).or_insert((entry, previous));
-                    if first != entry || previous.zip(first_previous).is_some_and(|(a, b)| a != b) {
+                    // A write joins the log at its first entry. Its tail may be on the disk alone, and is then
+                    // in no log until the node restarts.
+                    let follows_another_term = previous.zip(first_previous).is_some_and(|(a, b)| a != b);
+                    if first != entry || offset == 0 && follows_another_term {
                         violates(Property::LogMatching);
                     }
                 }

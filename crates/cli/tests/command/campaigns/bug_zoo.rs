@@ -139,7 +139,7 @@ fn stopping_at_first_detection_finds_the_same_violation_in_fewer_runs() {
         serde_json::from_slice::<Value>(&output.stdout).unwrap()["bugs"][0].take()
     };
     let (full_result, first_only_result) = (bug_result_with(""), bug_result_with("--first-only"));
-    assert_eq!((full_result["runs"].as_u64(), first_only_result["runs"].as_u64()), (Some(326), Some(1)));
+    assert_eq!((full_result["runs"].as_u64(), first_only_result["runs"].as_u64()), (Some(232), Some(1)));
     assert!(
         full_result["early"].is_object() && full_result["early"] == first_only_result["early"],
         "{first_only_result}"

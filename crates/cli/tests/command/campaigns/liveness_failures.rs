@@ -8,8 +8,10 @@ use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Arguments that select a seed range and a planted bug for which four runs stop making progress.
-const LIVENESS_BUG_ARGS: [&str; 4] = ["--seeds", "1..26", "--bug", "gives-up-on-followers"];
+/// Arguments that select a seed range and a planted bug for which four runs stop making progress. Without the
+/// waiver, three of them would first fail for a silent leader.
+const LIVENESS_BUG_ARGS: [&str; 6] =
+    ["--seeds", "1..26", "--bug", "gives-up-on-followers", "--waive", "stays_with_leader"];
 
 const FAILURE_HEADING: &str = "FAIL cluster did not make progress (progress, §5.6)";
 
@@ -74,7 +76,7 @@ fn liveness_failure_is_shrunk_and_saved_for_replay() {
     );
 
     let (exit_code, printed) =
-        fuzz_small_scenario(&report_dir, &["--seeds", "1", LIVENESS_BUG_ARGS[2], LIVENESS_BUG_ARGS[3]]);
+        fuzz_small_scenario(&report_dir, &[&["--seeds", "1"], &LIVENESS_BUG_ARGS[2..]].concat());
     assert_eq!(exit_code, Some(3), "it fails as ever: {printed}");
     let fixed_json = fs::read_to_string(&capsule_file)
         .expect("it is there")

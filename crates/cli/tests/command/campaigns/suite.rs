@@ -50,11 +50,13 @@ fn merged_shards_equal_an_unsharded_run() {
 fn suite_scenarios_are_adapted_to_the_features_that_a_system_supports() {
     let folder = temp_dir("suite-fitted");
     let json = run_json(&folder, "test --system noraft --budget 1 -k snapshots -k late -k mixed -k leases");
-    assert_eq!((&json["result"]["runs"]["passed"], &json["exit"]), (&3.into(), &0.into()));
+    assert_eq!((&json["result"]["runs"]["passed"], &json["exit"]), (&4.into(), &0.into()));
     let notes = json["result"]["notes"].to_string();
     assert!(notes.contains("snapshot_every=0..10") && notes.contains("Ability::Transfer"), "{notes}");
     let rerun_json = run_json(&folder, "run suite/snapshots --system noraft --seed 1");
-    assert_eq!(rerun_json["scenarios"][0]["digest"].as_str().unwrap(), json["scenarios"][0]["digest"]);
+    let scenario =
+        json["scenarios"].as_array().unwrap().iter().find(|scenario| scenario["file"] == "suite/snapshots");
+    assert_eq!(rerun_json["scenarios"][0]["digest"].as_str().unwrap(), scenario.unwrap()["digest"]);
 }
 
 #[test]
@@ -62,24 +64,26 @@ fn suite_scenarios_are_adapted_to_the_features_that_a_system_supports() {
 fn test_profile_determines_the_seeds_and_scenarios_that_run() {
     let project_toml = "scenarios = ['own']\n[options]\nentries_per_append = [3, 5]\n\
                    [profile.default]\nbudget = 20000\n[profile.mine]\nseeds = 'new'\nskip = ['reads']";
-    let scenario = FAULT_FREE_JSON.replace(r#""leader_within": "2s""#, r#""sometimes": "term > 99""#);
+    // The suite has calm scenarios too, which `-k` must not select.
+    let fault_free_json = FAULT_FREE_JSON.replace("calm", "quiet");
+    let scenario = fault_free_json.replace(r#""leader_within": "2s""#, r#""sometimes": "term > 99""#);
     let folder =
-        temp_dir_with("suite-profiles", &[("whitewater.toml", project_toml), ("own/calm.json", &scenario)]);
+        temp_dir_with("suite-profiles", &[("whitewater.toml", project_toml), ("own/quiet.json", &scenario)]);
     for (profile, runs_text) in [("default", "2 runs passed"), ("ci", "20 runs passed")] {
-        let output = run_cli(&folder, &format!("test -k calm --profile {profile}"));
-        for expected in [runs_text, "term > 99` in calm", "entries_per_append=3..5", "PASSED"] {
+        let output = run_cli(&folder, &format!("test -k quiet --profile {profile}"));
+        for expected in [runs_text, "term > 99` in quiet", "entries_per_append=3..5", "PASSED"] {
             assert!(stdout(&output).contains(expected), "{expected}: {output:?}");
         }
     }
-    let command_line = "test -k calm -k reads --profile mine";
+    let command_line = "test -k quiet -k reads --profile mine";
     let random_seed_json = run_json(&folder, command_line);
     let seed = random_seed_json["suite"]["first_seed"].as_str().unwrap();
     assert_ne!(seed, "1");
     let gaps = random_seed_json["suite"]["not_tested"].as_array().unwrap();
     assert!(gaps.iter().any(|gap| gap["what"] == "suite/reads"), "{gaps:?}");
     assert_eq!(run_json(&folder, &format!("{command_line} --first-seed {seed}")), random_seed_json);
-    std::fs::write(folder.join("own/calm.json"), FAULT_FREE_JSON.replace("2s", "1ms")).unwrap();
-    assert_eq!(run_cli(&folder, "test -k calm").status.code(), Some(3));
+    std::fs::write(folder.join("own/quiet.json"), fault_free_json.replace("2s", "1ms")).unwrap();
+    assert_eq!(run_cli(&folder, "test -k quiet").status.code(), Some(3));
 }
 
 #[test]
