@@ -31,7 +31,7 @@ LONGEST := result_consistency::all_subcommands machine::production:: machine::de
 	search_finds_every_bug
 SKIP_LONGEST = $(call size,$(addprefix --skip=,$(LONGEST)))
 
-CI_TARGETS := test lint api test-slow test-generated test-noraft test-libraries test-browser test-playground test-languages \
+CI_TARGETS := test lint api test-slow test-generated test-mutants test-noraft test-libraries test-browser test-playground test-languages \
 	test-kv-store test-machines packages test-wheel bench-instructions
 .PHONY: $(CI_TARGETS) help run doc fuzz fast wheel playground test-all test-ci build-tests lint-javascript test-campaigns test-variants
 .NOTPARALLEL:
@@ -106,6 +106,8 @@ test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how
 test-generated: ## many generated scenarios; FIRST_SCENARIO selects other ones
 	$(STEP) 'generated scenarios' env SCENARIOS=$(call size,2000,50000) $(CARGO_TEST) --test generated -- --nocapture
 	$(STEP) 'agreement of the commands' env SCENARIOS=$(call size,60,1000) $(CARGO_TEST) --test command agreement:: -- --nocapture
+test-mutants: build-tests ## a sample of the C example's mutants; each must fail, get a note, or be listed as correct
+	$(STEP) mutants $(call with,python3,mutants) python3 crates/bench/benches/mutants $(TESTED) --sample $(call size,20,4)
 test-noraft: build-tests ## every scenario on another Raft
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds $(call size,10,50) --system noraft --report-dir $(TARGET)/ci/reports
 test-libraries: ## the adapters for other Rust libraries, and what was found in them
