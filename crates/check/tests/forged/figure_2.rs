@@ -236,7 +236,7 @@ fn leader_whose_followers_answer_starts_no_election() {
     };
     assert!(is_violated_after(|_| {}));
     assert!(!is_violated_after(|harness| wait(harness, 150)));
-    assert!(!is_violated_after(|harness| _ = harness.send(1, 3, append_entries(1, 0, 0))));
+    assert!(!is_violated_after(|harness| harness.send(1, 3, append_entries(1, 0, 0))));
     assert!(!is_violated_after(|harness| harness.checks.on_wake_up(N1)));
 }
 
