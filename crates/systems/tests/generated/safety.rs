@@ -255,7 +255,8 @@ fn judge(number: u64, property: Property) -> Result<Vec<bool>, String> {
 fn checks_report_every_violation_that_messages_and_writes_show() {
     let property_of = |number: u64| PROPERTIES[number as usize % PROPERTIES.len()];
     let results = sample::judge_all(SAMPLE_SIZE, |number| judge(number, property_of(number)));
-    let (mut report, mut shown) = (String::new(), BTreeSet::new());
+    let mut report = String::new();
+    let mut shown = BTreeSet::new();
     for (number, result) in &results {
         match result {
             Ok(crashes) => shown.extend(crashes.iter().map(|has_crash| (property_of(*number), *has_crash))),

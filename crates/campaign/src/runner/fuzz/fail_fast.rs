@@ -118,7 +118,8 @@ mod tests {
 
     #[test]
     fn no_run_starts_while_a_failure_waits_for_an_earlier_run() {
-        let (buffer, mut recorded_runs) = (FailFastBuffer::new(false), Vec::new());
+        let buffer = FailFastBuffer::new(false);
+        let mut recorded_runs = Vec::new();
         let try_start = || buffer.start_run(true, || Some(())).is_some();
         assert!(try_start() && try_start());
         buffer.expect_failure();
