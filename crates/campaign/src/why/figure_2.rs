@@ -109,6 +109,11 @@ impl Explainer<'_> {
                     )
                 });
             }
+            [first, Evidence { at, says: Statement::KeptOnDisk { index, entry } }] => {
+                let time_point = self.recording.step_end(first.at.step, first.at.node);
+                self.queue_explanation(ExplainTask::EntryOrigin(first.at.node, index, time_point));
+                self.explain_entry_left_on_disk(at, index, entry);
+            }
             _ => return false,
         }
         true

@@ -77,6 +77,35 @@ impl LogMatchingChecker {
         }
     }
 
+    /// Checks an entry that is on a node's disk, but not in its memory.
+    pub(crate) fn check_disk_entry(
+        &self,
+        at: At,
+        (index, entry): (Index, Entry),
+        prefix_hash: PrefixHash,
+        violations: &mut Findings,
+    ) {
+        if let Some(first) =
+            self.first_observed(index, entry.term).filter(|first| first.prefix_hash != prefix_hash)
+        {
+            let first_entry = Entry { term: first.term, command: first.command };
+            violations.report(Property::LogMatching, at, || {
+                vec![
+                    Evidence::new(
+                        first.at,
+                        Statement::Holds { index, entry: first_entry, after_others: false },
+                    ),
+                    Evidence::new(at, Statement::KeptOnDisk { index, entry }),
+                ]
+            });
+        }
+    }
+
+    fn first_observed(&self, index: Index, term: Term) -> Option<&ObservedEntry> {
+        let observed = self.entries.get(index.checked_sub(1)?)?;
+        if observed.term == term { Some(observed) } else { self.older_term_entries.get(&(index, term)) }
+    }
+
     /// The highest index that was observed in any log.
     pub(crate) fn last_index(&self) -> Index {
         self.entries.end()
@@ -85,12 +114,7 @@ impl LogMatchingChecker {
     /// The hash of the log prefix that ends at this index and term; `None` if no observed log has such
     /// an entry.
     pub(crate) fn prefix_hash_at(&self, index: Index, term: Term) -> Option<PrefixHash> {
-        let observed = self.entries.get(index.checked_sub(1)?)?;
-        if observed.term == term {
-            Some(observed.prefix_hash)
-        } else {
-            self.older_term_entries.get(&(index, term)).map(|observed| observed.prefix_hash)
-        }
+        self.first_observed(index, term).map(|observed| observed.prefix_hash)
     }
 
     /// The last entry of the log prefix with this last index and hash; `None` if it was never observed.

@@ -9,7 +9,7 @@ use crate::internal::facts::SimulatorFacts;
 use crate::membership::{Membership, QuorumSizes};
 use crate::observe::Observe;
 use crate::property::Property;
-use crate::types::{At, Nanos, NodeId, Term};
+use crate::types::{At, Entry, Index, Nanos, NodeId, Term};
 
 impl Checks {
     /// Ignores violations of these properties until the next reset.
@@ -129,5 +129,14 @@ impl SimulatorFacts for Checks {
 
     fn on_unfinished_step(&mut self, at: At, replica: &dyn Observe) {
         self.check_unfinished_step(at, replica);
+    }
+
+    fn on_final_disk(&mut self, at: At, snapshot_index: Index, entries: &[Entry]) {
+        let log = &self.logs[at.node.slot()];
+        let shared_count = log.shared_index().saturating_sub(snapshot_index) as usize;
+        for (index, entry) in (snapshot_index + 1..).zip(entries.iter().copied()).skip(shared_count) {
+            let Some(prefix_hash) = log.durable_hash_at(index) else { break };
+            self.log_matching.check_disk_entry(at, (index, entry), prefix_hash, &mut self.violations);
+        }
     }
 }

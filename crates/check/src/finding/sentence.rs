@@ -102,6 +102,11 @@ impl fmt::Display for Evidence {
                 let prefix_note = if after_others { ", but its earlier entries differ" } else { "" };
                 write!(f, "{node} has {} at index {index} (term {term}){prefix_note}", CommandName(command))
             }
+            KeptOnDisk { index, entry: Entry { term, command } } => write!(
+                f,
+                "{node}'s disk has {} at index {index} (term {term}) in a different log, which a restart would load",
+                CommandName(command)
+            ),
             Committed { index } => write!(f, "{node} committed index {index}"),
             CommittedDurably { index } => {
                 write!(f, "{node} committed index {index} while it was durable on a quorum")

@@ -269,6 +269,8 @@ pub enum Statement {
     SentWithoutLeading { kind: Kind, term: Term, to: NodeId },
     /// The leader sent an AppendEntries with prevLogIndex `index`, while its log ended at `last`.
     SentBeyondLog { to: NodeId, index: Index, last: Index },
+    /// When the run ended, the node's disk had this entry, which was not in its memory, and conflicts with another log.
+    KeptOnDisk { index: Index, entry: Entry },
     /// The node, in `term`, changed its log from index `from` on, for an AppendEntries of the earlier term `of`.
     StoredStaleEntries { leader: NodeId, of: Term, term: Term, from: Index },
     /// The node, in `term`, acknowledged `index` in reply to an AppendEntries of the earlier term `of`.

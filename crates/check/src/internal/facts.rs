@@ -1,7 +1,7 @@
 //! What only the simulator knows about a step: its timers, its waits, and that it will never end.
 
 use crate::observe::Observe;
-use crate::types::{At, Nanos, NodeId, Term};
+use crate::types::{At, Entry, Index, Nanos, NodeId, Term};
 
 /// The inputs of [`Checks`](crate::checks::Checks) that are not part of the stable API. Without the timing, no rule about
 /// timers is checked.
@@ -29,4 +29,8 @@ pub trait SimulatorFacts {
     /// Judges the effects of the node's last step, if that step has not ended and never will. Call this before
     /// `on_crash`, and at the end of a run.
     fn on_unfinished_step(&mut self, at: At, replica: &dyn Observe);
+
+    /// Judges the entries of a running node's disk that no restart has loaded. `entries` follow `snapshot_index`. Call this
+    /// at the end of a run.
+    fn on_final_disk(&mut self, at: At, snapshot_index: Index, entries: &[Entry]);
 }

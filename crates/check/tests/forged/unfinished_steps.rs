@@ -152,3 +152,20 @@ fn timeout_now_of_a_crashed_step_must_wait_for_its_target() {
     crash_in_step(&mut harness, at);
     harness.assert_only_violation(Property::TransferByTheRule);
 }
+
+#[test]
+fn entries_that_are_only_on_a_disk_are_judged_at_the_end() {
+    for (disk, is_wrong) in [([(1, 1), (1, 2)], false), ([(2, 3), (1, 2)], true), ([(1, 1), (1, 4)], true)] {
+        let mut harness = Harness::new(3);
+        harness.set_durable_log(1, 1, &[(1, 1), (1, 2)]);
+        harness.persist_log(2, 1, &entries(&disk));
+        harness.assert_no_violation();
+        let at = harness.next_event_at(2);
+        harness.checks.on_final_disk(at, 0, &entries(&disk));
+        if is_wrong {
+            assert_eq!(harness.assert_violated(Property::LogMatching).at, at);
+        } else {
+            harness.assert_no_violation();
+        }
+    }
+}

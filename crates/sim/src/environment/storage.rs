@@ -126,6 +126,16 @@ impl Environment {
         (term, first_index, entry_count)
     }
 
+    /// Checks the entries that a restart of the node would load, at the end of a run.
+    pub(crate) fn check_final_disk(&mut self, node: NodeId) {
+        let process = &self.processes[node.slot()];
+        // What a crash or damage has left behind is for the node to repair when it starts.
+        if self.checks_enabled && process.is_up && !process.is_starting && !process.disk.is_corrupted {
+            let at = self.current_step_of(node);
+            self.checks.on_final_disk(at, process.disk.snapshot().last_index, process.disk.log());
+        }
+    }
+
     pub(crate) fn capture_state(&mut self, node: NodeId, handle: StateName, blocks: bool) {
         self.state_machines.capture(node, handle);
         self.count_coverage_marker(Marker::SnapshotTaken);

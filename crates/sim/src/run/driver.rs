@@ -86,6 +86,7 @@ impl Driver {
             world.run_full_state_checks();
             for node in world.nodes() {
                 world.check_unfinished_step(node);
+                world.environment.check_final_disk(node);
             }
         }
         Ok(())

@@ -67,7 +67,10 @@ struct Node {
     /// The term that the node has last written, and whether it has sent entries in that term since it started.
     term: Term,
     leads: bool,
+    is_down: bool,
     written: Log,
+    /// The index of a durable entry that follows another term than elsewhere, in the tail of its write.
+    misplaced_index: Option<Index>,
     /// For each write that is not durable yet, its entries, each with its index and the term before it.
     unsynced: VecDeque<Vec<(Index, Entry, Option<Term>)>>,
 }
@@ -87,6 +90,11 @@ struct Reading {
 impl Reading {
     fn read(&mut self, position: usize, record: &Record, contents: &Contents) {
         let node = self.nodes.entry(record.node).or_default();
+        node.is_down = match record.event() {
+            TraceEvent::Crashed { .. } => true,
+            TraceEvent::Started { .. } => false,
+            _ => node.is_down,
+        };
         let mut violates = |property| _ = self.violations.entry(property).or_insert(record.step);
         match record.event() {
             TraceEvent::Sent { message }
@@ -119,6 +127,7 @@ impl Reading {
                 }
                 let (from, entries) =
                     contents.writes.get(&position).cloned().unwrap_or((Index::MAX, Vec::new()));
+                node.misplaced_index.take_if(|index| from <= *index);
                 let replaced = Vec::from_iter(node.written.split_off(&from).into_values());
                 if node.leads && !entries.starts_with(&replaced) {
                     violates(Property::LeaderAppendOnly);
@@ -133,6 +142,7 @@ impl Reading {
             // The entries around a snapshot are read again once they are written again.
             TraceEvent::WroteSnapshot { .. } => {
                 node.written.clear();
+                node.misplaced_index = None;
                 node.unsynced.push_back(Vec::new());
             }
             TraceEvent::Synced { records } => {
@@ -143,10 +153,12 @@ impl Reading {
                     let (first, first_previous) =
                         *self.durable.entry((index, entry.term)).or_insert((entry, previous));
                     // A write joins the log at its first entry. Its tail may be on the disk alone, and is then
-                    // in no log until the node restarts.
+                    // judged when the node restarts or the run ends.
                     let follows_another_term = previous.zip(first_previous).is_some_and(|(a, b)| a != b);
                     if first != entry || offset == 0 && follows_another_term {
                         violates(Property::LogMatching);
+                    } else if follows_another_term && node.written.get(&index) == Some(&entry) {
+                        node.misplaced_index = Some(index);
                     }
                 }
             }
@@ -217,6 +229,14 @@ fn compare(file: &Value, property: Property) -> Result<Option<Violation>, Findin
         property != Property::ElectionSafety || reported.is_none() || reading.has_two_leaders(),
         "false violation",
         "{reported:?}"
+    );
+    let ends_normally = verdict.failures().next().is_none() && verdict.events < MAX_EVENTS;
+    require!(
+        property != Property::LogMatching
+            || !ends_normally
+            || reading.nodes.values().all(|node| node.is_down || node.misplaced_index.is_none()),
+        "missed violation",
+        "a disk violates {property} when the run ends"
     );
     let Some(&step) = reading.violations.get(&property) else { return Ok(None) };
     // A panic or a limit can end a run in the middle of that step.

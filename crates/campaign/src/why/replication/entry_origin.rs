@@ -8,7 +8,7 @@ use crate::why::priority::Priority;
 use crate::why::replication::append_entries::ReceivedAppend;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
-use whitewater_check::types::{Entry, Index, NodeId};
+use whitewater_check::types::{At, Entry, Index, NodeId};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::RecordKind;
 
@@ -129,16 +129,7 @@ impl Explainer<'_> {
             );
             self.queue_explanation(ExplainTask::SnapshotWrite(node, snapshot_index, time_point_before_crash));
         } else {
-            if let Some(truncation_time_point) =
-                self.find_unpersisted_truncation(node, index, entry, time_point_before_crash)
-            {
-                let entry_text = format_entry(index, entry);
-                let text = (
-                    LineTopic::Log,
-                    format!("{node} truncates {entry_text} in memory but leaves it on disk"),
-                );
-                self.blame_step(node, truncation_time_point, "§5.3", text);
-            }
+            self.blame_unpersisted_truncation(node, index, entry, time_point_before_crash);
             self.add_step_line(Priority::RECOVERED_ENTRY, node, time_point, "", (LineTopic::StepStart, text));
         }
         let write_time_point = self.last_entry_write_time_point(node, index, entry, time_point_before_crash);
@@ -148,6 +139,33 @@ impl Explainer<'_> {
         last_in_log_time_point
             .into_iter()
             .for_each(|time_point| self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point)));
+    }
+
+    /// Explains an entry that is only on the node's disk when the run ends, after the node's step `at`.
+    pub(in crate::why) fn explain_entry_left_on_disk(&mut self, at: At, index: Index, entry: Entry) {
+        let node = at.node;
+        let time_point = self.recording.moments().len().saturating_sub(1);
+        self.blame_unpersisted_truncation(node, index, entry, time_point);
+        let text = format!(
+            "{node}'s disk has {}, which is not in its log; a restart would load it",
+            format_entry_with_command(index, entry)
+        );
+        let last_step = self.recording.step_end(at.step, node);
+        self.add_step_line(
+            Priority::VIOLATION_SYMPTOM,
+            node,
+            last_step,
+            "§5.3",
+            (LineTopic::FinalState, text),
+        );
+    }
+
+    fn blame_unpersisted_truncation(&mut self, node: NodeId, index: Index, entry: Entry, until: Moment) {
+        if let Some(time_point) = self.find_unpersisted_truncation(node, index, entry, until) {
+            let text =
+                format!("{node} truncates {} in memory but leaves it on disk", format_entry(index, entry));
+            self.blame_step(node, time_point, "§5.3", (LineTopic::Log, text));
+        }
     }
 
     /// Adds detail for a Log Matching violation. Returns a clause that names the entry just before the
