@@ -1,16 +1,15 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
 pub use crate::kit_choices::{KIT_CHOICES, with_options};
-pub use crate::recording::lean::{RecordedDetail, discard_explanation_data, record_lean};
-pub use crate::recording::window::{
-    MAX_EVENTS_RECORDED_WHOLE, Omitted, record_around_failure, record_window,
-};
+pub use crate::recording::lean::{RecordedDetail, record_lean};
+pub use crate::recording::window::{MAX_EVENTS_RECORDED_WHOLE, Omitted, record_window};
 pub use crate::runner::effects::{ActionEffects, ActionPlace, IdleAction};
 pub use crate::runner::fuzz::resume::Resumption;
+pub use crate::runner::seed::{Keep, SeedRequest, SeedRun, run_seed, run_seed_on};
 pub use crate::shrink::ddmin::ddmin;
 pub use crate::text::{format_number, pluralize, printable};
 pub use crate::why::advice::{Advice, advise};
-pub use crate::why::single_run::explain_unless_contents_are_missing;
+pub use crate::why::explained_run::{ExplainedRun, RunOutput};
 
 use crate::jobs::batch::Batch;
 use crate::recording::Recording;
@@ -83,11 +82,6 @@ pub fn overall_misses(
 /// Completes a summary that was read from a saved report, whose first seed is `seed`.
 pub fn declare_saved_expectations(summary: &mut Summary, scenario: &Scenario, seed: u64) {
     summary.declare_saved(scenario, seed);
-}
-
-/// Makes the verdict of a batch's only run that of the batch. With several seeds, it changes nothing.
-pub fn judge(batch: &Batch<'_>, verdict: &mut Verdict) {
-    batch.judge(verdict);
 }
 
 /// What the recording of a long run leaves out. `None` if it has the whole run.

@@ -17,7 +17,7 @@ use whitewater_check::types::NodeId;
 use whitewater_report::debugger::response;
 use whitewater_report::html::recorded::RecordedRun;
 use whitewater_report::html::run_page;
-use whitewater_report::internal::{LeanRun, RunOutput};
+use whitewater_report::internal::{RunOutput, record_for};
 use whitewater_report::subject::{CommandOptions, Subject};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::TraceWindow;
@@ -53,8 +53,8 @@ fn subject(scenario: Scenario) -> Subject {
     }
 }
 
-fn lean_run(subject: Subject) -> LeanRun {
-    LeanRun::new(subject, SYSTEMS[0].runner, RunOutput::Diagram).unwrap()
+fn lean_run(subject: Subject) -> RecordedRun {
+    record_for(subject, SYSTEMS[0].runner, RunOutput::Diagram).unwrap()
 }
 
 fn execute(debugger: &mut Debugger, line: &str) -> String {
@@ -166,7 +166,7 @@ fn window_has_the_states_of_the_whole_run_and_blames_no_other_step() {
             last_time: u64::MAX,
             forgets: true,
         };
-        let part = record_window(runner.as_mut(), &plan, &settings, &mut verdict, details, window).unwrap();
+        let part = record_window(runner.as_mut(), &plan, &settings, &mut verdict, &details, window).unwrap();
         let (_, whole) = record(runner.as_mut(), plan, &settings).unwrap();
         for (moment, info) in part.moments().iter().enumerate().skip(1) {
             let Some((step, node)) = info.ended else { continue };

@@ -3,6 +3,7 @@
 use crate::edit::Edit;
 use serde::Deserialize;
 use whitewater_campaign::batch::{Batch, Overrides};
+use whitewater_campaign::internal::{Keep, SeedRequest, run_seed_on};
 use whitewater_campaign::seeds::{SeedRange, parse_seed};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::{Runner, Settings, Simulation};
@@ -84,7 +85,11 @@ impl LoadedSetup {
     /// Runs one seed without recording a trace. Fails if the run reaches `MAX_EVENTS`.
     pub(crate) fn run_seed(&self, runner: &mut dyn Runner, seed: u64) -> Result<Verdict, String> {
         let settings = Settings { max_events: MAX_EVENTS, ..Settings::default() };
-        let verdict = runner.run(self.batch().plan(seed), &settings).map_err(|error| error.to_string())?;
+        // One seed among many decides no expectation over all seeds.
+        let batch =
+            Batch { seeds: SeedRange::new(0, u64::MAX).expect("the range is not empty"), ..self.batch() };
+        let run = run_seed_on(runner, &batch, seed, SeedRequest::new(settings, Keep::Verdict));
+        let verdict = run.map_err(|error| error.to_string())?.into_verdict();
         if verdict.events >= MAX_EVENTS {
             return Err(format!(
                 "Seed {seed} is too long for the playground: it has more than {MAX_EVENTS} events. Shorten `run_for`, or \

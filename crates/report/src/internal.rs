@@ -2,7 +2,7 @@
 
 pub use crate::comparison::{COMPARED_MEASURES, Comparison, SeedGroups, Variant};
 pub use crate::histories::history_import::initial::judge_history;
-pub use crate::html::lean_run::{LeanRun, RunOutput};
+pub use crate::html::recorded::record_for;
 pub use crate::outcome::supersede::supersedes;
 pub use crate::outcome::test_report::component::ComponentReportExt;
 pub use crate::outcome::test_report::conclusion::TestReportExt;
@@ -11,6 +11,7 @@ pub use crate::overview::RunOverview;
 pub use crate::sections::checks::{check_not_run_message, unexercised_core_check_messages};
 pub use crate::sections::component::{ComponentRunReport, component_failure_name};
 pub use crate::sections::headline::{FailureSection, failure_name};
+pub use whitewater_campaign::internal::RunOutput;
 
 use whitewater_check::types::Nanos;
 use whitewater_components::internal::ComponentResults;

@@ -6,7 +6,6 @@
 
 use crate::debug::causes::InFlightMessage;
 use crate::debug::command::MessageEdit;
-use crate::debug::judge;
 use crate::debug::recording::record_stops;
 use crate::debug::{Debugger, Response};
 use crate::failures::capsule::recorded_failure;
@@ -193,10 +192,14 @@ impl Debugger {
     fn rerun_edited_plan(&mut self) -> Result<(), String> {
         let plan = self.edited_plan();
         let breakpoints: Vec<_> = self.breakpoints.iter().map(|breakpoint| &breakpoint.trap).collect();
-        let (mut stop_table, log, hits) =
-            record_stops(self.runner.as_mut(), plan.clone(), self.stop_on_invariant, &breakpoints)
-                .map_err(|error| error.to_string())?;
-        judge(self.scenario.as_ref(), &mut stop_table.verdict);
+        let (stop_table, log, hits) = record_stops(
+            self.runner.as_mut(),
+            plan.clone(),
+            self.scenario.as_ref(),
+            self.stop_on_invariant,
+            &breakpoints,
+        )
+        .map_err(|error| error.to_string())?;
         self.breakpoints.iter_mut().zip(hits).for_each(|(breakpoint, hits)| breakpoint.hits = hits);
         (self.plan, self.stop_table, self.node_log, self.cached_cluster) = (plan, stop_table, log, None);
         self.refresh_conditional_breakpoints()

@@ -39,8 +39,8 @@ use crate::debug::recording::{
     Stop, StopTable, find_hits, full_trace_settings, record_stops, rerun_settings,
 };
 use crate::jobs::batch::Batch;
-use crate::runner::summary::judge_alone;
-use crate::why::{Explanation, record_and_explain};
+use crate::runner::seed::run_plan;
+use crate::why::{Explanation, explain_run, request_to_explain};
 use std::rc::Rc;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
@@ -159,12 +159,6 @@ pub enum StopReason {
     End,
 }
 
-fn judge(scenario: Option<&Scenario>, verdict: &mut Verdict) {
-    if let Some(scenario) = scenario {
-        judge_alone(scenario, verdict);
-    }
-}
-
 impl Debugger {
     /// Records a run of the plan and puts the cursor at its start. With `stop_on_invariant`, a protocol
     /// invariant violation ends the run.
@@ -183,8 +177,8 @@ impl Debugger {
         stop_on_invariant: bool,
         scenario: Option<Scenario>,
     ) -> Result<Self, Unsupported> {
-        let (mut stop_table, log, _) = record_stops(runner.as_mut(), plan.clone(), stop_on_invariant, &[])?;
-        judge(scenario.as_ref(), &mut stop_table.verdict);
+        let (stop_table, log, _) =
+            record_stops(runner.as_mut(), plan.clone(), scenario.as_ref(), stop_on_invariant, &[])?;
         Ok(Self {
             runner,
             original_plan: plan.clone(),
@@ -430,13 +424,14 @@ impl Debugger {
 
     /// Explains the whole run, regardless of the cursor.
     fn explain(&mut self) -> Response {
-        match record_and_explain(
+        let settings = full_trace_settings(self.stop_on_invariant);
+        match run_plan(
             self.runner.as_mut(),
             self.plan.clone(),
-            &full_trace_settings(self.stop_on_invariant),
-            &|verdict| judge(self.scenario.as_ref(), verdict),
+            self.scenario.as_ref(),
+            request_to_explain(settings),
         ) {
-            Ok((_, explanation)) => Response::Why(explanation),
+            Ok(run) => Response::Why(explain_run(run, &settings).1),
             Err(error) => Response::Cannot(error.to_string()),
         }
     }

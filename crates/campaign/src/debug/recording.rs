@@ -5,12 +5,14 @@
 
 use crate::debug::breakpoints::{Breakpoint, BreakpointTracker, Hit};
 use crate::recording::node_log::NodeLogCollector;
+use crate::runner::seed::{SeedRequest, run_plan};
 use std::cell::{Cell, RefCell};
 use std::ops::ControlFlow;
 use std::rc::Rc;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::predicate::Condition;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::ClusterState;
@@ -57,6 +59,7 @@ pub(crate) fn rerun_settings(stop_on_invariant: bool) -> Settings {
 pub(crate) fn record_stops(
     runner: &mut dyn Runner,
     plan: Plan,
+    scenario: Option<&Scenario>,
     stop_on_invariant: bool,
     breakpoints: &[&Breakpoint],
 ) -> Result<(StopTable, NodeLog, Vec<Vec<Hit>>), Unsupported> {
@@ -65,7 +68,7 @@ pub(crate) fn record_stops(
     let (observer_state, node_log) = ((Vec::new(), trackers), Rc::default());
     let (observer_state, verdict) = run_with_observer(
         runner,
-        plan,
+        (plan, scenario),
         &full_trace_settings(stop_on_invariant),
         Some(&node_log),
         observer_state,
@@ -98,7 +101,7 @@ pub(crate) fn find_hits(
         ControlFlow::Continue(())
     };
     let (settings, tracker) = (rerun_settings(stop_on_invariant), BreakpointTracker::new(breakpoint.clone()));
-    let (tracker, _) = run_with_observer(runner, plan, &settings, None, tracker, observe)?;
+    let (tracker, _) = run_with_observer(runner, (plan, None), &settings, None, tracker, observe)?;
     Ok(stop_table.map_hits_to_stops(tracker.into_hits()))
 }
 
@@ -113,7 +116,7 @@ pub(crate) fn states_where_condition_becomes_true(
     let (mut state_number, mut was_true) = (0, false);
     let (state_numbers, _) = run_with_observer(
         runner,
-        plan,
+        (plan, None),
         &rerun_settings(stop_on_invariant),
         None,
         Vec::new(),
@@ -132,7 +135,7 @@ pub(crate) fn states_where_condition_becomes_true(
 /// of `observer_state` and the verdict of the run.
 pub(crate) fn run_with_observer<T: 'static>(
     runner: &mut dyn Runner,
-    plan: Plan,
+    (plan, scenario): (Plan, Option<&Scenario>),
     settings: &Settings,
     node_log: Option<&Rc<Cell<NodeLog>>>,
     observer_state: T,
@@ -142,11 +145,10 @@ pub(crate) fn run_with_observer<T: 'static>(
     let shared_observer_state = Rc::clone(&observer_state);
     let on_state =
         move |cluster: &dyn ClusterState| observe(&mut shared_observer_state.borrow_mut(), cluster);
-    let verdict = runner.watched(
-        plan,
-        settings,
-        Box::new(NodeLogCollector { on_cluster_state: on_state, log_output: node_log.cloned() }),
-    )?;
+    let observer = NodeLogCollector { on_cluster_state: on_state, log_output: node_log.cloned() };
+    let request =
+        SeedRequest { settings: *settings, observer: Some(Box::new(observer)), ..SeedRequest::default() };
+    let verdict = run_plan(runner, plan, scenario, request)?.into_verdict();
     let observer_state = Rc::into_inner(observer_state).expect("a spectator goes when its run is over");
     Ok((observer_state.into_inner(), verdict))
 }

@@ -5,9 +5,9 @@
 
 use crate::failures::finding::matching_finding;
 use crate::jobs::batch::Batch;
-use crate::why::{Explanation, run_and_explain};
+use crate::runner::seed::{SeedRequest, run_seed};
+use crate::why::{Explanation, explain_run, request_to_explain};
 use whitewater_check::finding::Finding;
-use whitewater_check::property::PropertyClass;
 use whitewater_scenario::ladder::{DigestCheckpoints, Divergence};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::replica::Unsupported;
@@ -56,22 +56,11 @@ pub fn replay(
     failure_record: &RecordedFailure,
     original_digests: Option<&DigestCheckpoints>,
 ) -> Result<Replay, Unsupported> {
-    let full_replay = replay_once(batch, failure_record, original_digests, false)?;
-    if full_replay.is_identical() || failure_record.property.class() == PropertyClass::Outcome {
-        return Ok(full_replay);
-    }
-    let early_stop_replay = replay_once(batch, failure_record, original_digests, true)?;
-    Ok(if early_stop_replay.is_identical() { early_stop_replay } else { full_replay })
-}
-
-fn replay_once(
-    batch: &Batch<'_>,
-    failure_record: &RecordedFailure,
-    original_digests: Option<&DigestCheckpoints>,
-    stop_on_invariant: bool,
-) -> Result<Replay, Unsupported> {
-    let settings = Settings { ladder: true, stop_early: stop_on_invariant, ..Settings::default() };
-    let (verdict, explanation) = run_and_explain(batch, batch.seeds.first(), &settings)?;
+    let settings = Settings { ladder: true, ..Settings::default() };
+    let request = SeedRequest { capsule: Some(failure_record), ..request_to_explain(settings) };
+    let run = run_seed(batch, batch.seeds.first(), request)?;
+    let ended_early = run.stops_early();
+    let (verdict, explanation) = explain_run(run, &settings);
     let is_same_digest = verdict.digest == failure_record.digest;
     // Steps are counted from 1. A violation before the first step is recorded as step 1.
     let violation_step = |failure: &Finding| u64::from(failure.at.step.max(1));
@@ -91,7 +80,7 @@ fn replay_once(
         verdict,
         same_finding: is_same_violation,
         same_digest: is_same_digest,
-        ended_early: stop_on_invariant,
+        ended_early,
         parting: divergence,
         story: explanation,
     })

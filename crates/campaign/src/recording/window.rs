@@ -1,8 +1,5 @@
 //! Records only the part of a long run that is around its failure.
-//!
-//! A first run, which keeps only an outline, finds the failure. A second one records the window, and ends with it.
 
-use crate::recording::lean::{RecordedDetail, record_lean};
 use crate::recording::recorder::OptionalDetail;
 use crate::recording::{Footprint, Recording, run_and_record, second_pass};
 use std::ops::Range;
@@ -18,14 +15,11 @@ use whitewater_sim::internal::{
 };
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
-use whitewater_sim::trace::{RecordKind, TraceRetention};
-use whitewater_sim::verdict::{Outcome, Verdict};
+use whitewater_sim::trace::RecordKind;
+use whitewater_sim::verdict::Verdict;
 
 /// A run with this many events or more gets a window. A whole recording of that size takes about 200 MB.
 pub const MAX_EVENTS_RECORDED_WHOLE: u64 = 1_000_000;
-
-/// Most runs have fewer events, and are recorded at the first attempt. For a longer one, that attempt is wasted.
-const MAX_EVENTS_OF_FIRST_ATTEMPT: u64 = 100_000;
 
 /// The number of steps that a window has before a violation or the end of the run, and at most after the start of an outage.
 const WINDOW_STEPS: u32 = 50_000;
@@ -47,45 +41,6 @@ pub struct Omitted {
     pub elections: usize,
 }
 
-/// Like [`record_lean`], but records only a window of a long run. `judge` sees the verdict before the window is chosen.
-/// The verdict has the history of the recorded operations. A passing run is recorded whole if `draws_pass` is set.
-///
-/// # Errors
-///
-/// Returns an error if the system cannot run the plan.
-pub fn record_around_failure(
-    runner: &mut dyn Runner,
-    plan: Plan,
-    settings: &Settings,
-    detail: RecordedDetail,
-    draws_pass: bool,
-    judge: &dyn Fn(&mut Verdict),
-) -> Result<(Verdict, Recording), Unsupported> {
-    let record_whole = |runner: &mut dyn Runner, max_events: u64| {
-        let settings =
-            Settings { history: true, max_events: max_events.min(settings.max_events), ..*settings };
-        let (mut verdict, recording) = record_lean(runner, plan.clone(), &settings, u32::MAX, detail)?;
-        judge(&mut verdict);
-        Ok((verdict, recording))
-    };
-    let first_attempt = record_whole(runner, MAX_EVENTS_OF_FIRST_ATTEMPT)?;
-    if first_attempt.0.events < MAX_EVENTS_OF_FIRST_ATTEMPT {
-        return Ok(first_attempt);
-    }
-    drop(first_attempt);
-    runner.keep_outlines();
-    let mut verdict = runner.run(plan.clone(), &Settings { keep: TraceRetention::Nothing, ..*settings })?;
-    judge(&mut verdict);
-    let is_passing = verdict.outcome() == Outcome::Held && verdict.failures().next().is_none();
-    if verdict.events < MAX_EVENTS_RECORDED_WHOLE || is_passing && draws_pass {
-        return record_whole(runner, u64::MAX);
-    }
-    let details = runner.take_details();
-    let window = window_around_failure(&plan, &verdict, &details);
-    let recording = record_window(runner, &plan, settings, &mut verdict, details, window)?;
-    Ok((verdict, recording))
-}
-
 /// Records a window of the run that gave `verdict` and `details`, and adds its history to the verdict.
 ///
 /// # Errors
@@ -96,7 +51,7 @@ pub fn record_window(
     plan: &Plan,
     settings: &Settings,
     verdict: &mut Verdict,
-    details: RunDetails,
+    details: &RunDetails,
     window: TraceWindow,
 ) -> Result<Recording, Unsupported> {
     // The details cost little in a window, and finding out whether they are needed would cost another run.
@@ -117,8 +72,8 @@ pub fn record_window(
     };
     verdict.history = verdict.history.take().or(partial_verdict.history);
     let times = recording.moments().first().map_or(0, |moment| moment.time)..partial_verdict.time + 1;
-    let RunDetails { mut periods, outline, .. } = details;
-    let elections = outline.iter().filter(|record| record.what == RecordKind::Became(Role::Leader));
+    let mut periods = details.periods.clone();
+    let elections = details.outline.iter().filter(|record| record.what == RecordKind::Became(Role::Leader));
     recording.omitted = Some(Omitted {
         faults: periods.faults.iter().filter(|fault| !times.contains(&fault.start)).count(),
         elections: elections.filter(|record| !times.contains(&record.time)).count(),
@@ -131,7 +86,7 @@ pub fn record_window(
 }
 
 /// Chooses the window for the failure that an explanation starts with.
-fn window_around_failure(plan: &Plan, verdict: &Verdict, details: &RunDetails) -> TraceWindow {
+pub(crate) fn window_around_failure(plan: &Plan, verdict: &Verdict, details: &RunDetails) -> TraceWindow {
     if let Some(violation) = verdict.violations().next() {
         let at = violation.at;
         return TraceWindow {
@@ -204,14 +159,8 @@ pub(crate) fn failure_step(verdict: &Verdict) -> u32 {
     verdict.failures().next().map_or(verdict.steps, |failure| failure.at.step)
 }
 
-/// Runs a plan to its end, and keeps the trace that leads to `step`.
-pub(crate) fn trace_up_to(
-    runner: &mut dyn Runner,
-    plan: Plan,
-    settings: &Settings,
-    step: u32,
-) -> Result<Verdict, Unsupported> {
+/// The window with the trace that leads to `step`.
+pub(crate) fn window_up_to(step: u32) -> TraceWindow {
     // After a violation of a protocol invariant, the run can go on for hours.
-    runner.record_only(TraceWindow { focus: 0, steps_after_focus: 2 * WINDOW_STEPS, ..window_before(step) });
-    runner.run(plan, &Settings { keep: TraceRetention::All, ..*settings })
+    TraceWindow { focus: 0, steps_after_focus: 2 * WINDOW_STEPS, ..window_before(step) }
 }

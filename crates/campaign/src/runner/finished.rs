@@ -31,17 +31,12 @@ pub(crate) struct FinishedRun {
 
 impl FinishedRun {
     /// Combines the result of a run with the statistics and failure causes that its runner collected.
-    pub(crate) fn new(
-        job_index: usize,
-        seed: u64,
-        result: Result<(Verdict, Option<Difference>), Unsupported>,
-        details: &RunDetails,
-    ) -> Self {
-        let late_commit_runs = result.as_ref().is_ok_and(|(verdict, _)| has_late_commits(verdict)).into();
+    pub(crate) fn new(job_index: usize, verdict: Verdict, details: &RunDetails) -> Self {
+        let late_commit_runs = has_late_commits(&verdict).into();
         Self {
             job_index,
-            seed,
-            result,
+            seed: verdict.seed,
+            result: Ok((verdict, None)),
             admin_request_counts: details.admin_counts,
             failure_causes: details.causes.clone(),
             departures: details.departures,

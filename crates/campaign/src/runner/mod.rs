@@ -6,6 +6,7 @@ mod exemptions;
 mod finished;
 pub mod fuzz;
 pub mod run;
+pub(crate) mod seed;
 pub mod summary;
 pub mod test_api;
 pub(crate) mod worker;

@@ -13,8 +13,9 @@ use crate::failures::finding::failure_to_report;
 use crate::failures::group::FailureGroup;
 use crate::jobs::batch::{Batch, Overrides, RunnerFactory};
 use crate::jobs::seeds::SeedRange;
-use crate::recording::window::{failure_step, trace_up_to};
+use crate::recording::window::failure_step;
 use crate::runner::run::{RunOptions, run};
+use crate::runner::seed::{Keep, SeedRequest, run_seed};
 use crate::runner::summary::{ScenarioStatus, Summary};
 use std::env;
 use std::ffi::OsStr;
@@ -204,12 +205,10 @@ impl Trial<'_> {
     /// Reruns a failing seed and writes it to a capsule (saved failing run). Returns the path of the file,
     /// or `None` on any error.
     fn save_failing_run(&self, batch: &Batch<'_>, failed_run: &Verdict) -> Option<PathBuf> {
-        let (plan, settings) =
-            (batch.plan(failed_run.seed), Settings { ladder: true, ..Settings::default() });
-        let mut verdict =
-            trace_up_to(batch.new_runner().as_mut(), plan.clone(), &settings, failure_step(failed_run))
-                .ok()?;
-        batch.judge(&mut verdict);
+        let settings = Settings { ladder: true, ..Settings::default() };
+        let request = SeedRequest::new(settings, Keep::TraceUpTo(failure_step(failed_run)));
+        let verdict = run_seed(batch, failed_run.seed, request).ok()?.into_verdict();
+        let plan = batch.plan(failed_run.seed);
         let file_name = FailureGroup::from_verdict(self.scenario, &verdict)?.file_name(batch.scenario.name());
         let failure_file_text = capsule(batch, &plan, &verdict, failure_to_report(&verdict)?.as_ref(), None);
         let file = Path::new(self.capsules).join(file_name);

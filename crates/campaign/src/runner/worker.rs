@@ -5,19 +5,15 @@
 //! `run` returns. The threads of `fuzz` own their data, so the campaign can end even if a run hangs.
 
 use crate::jobs::batch::Batch;
-use crate::recording::window::MAX_EVENTS_RECORDED_WHOLE;
 use crate::runner::determinism::repeat_run;
 use crate::runner::finished::FinishedRun;
+use crate::runner::seed::{PreparedSeed, SeedRequest};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
-use whitewater_scenario::plan::Plan;
 use whitewater_sim::internal::RunDetails;
-use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{RunMonitor, Runner, Settings};
-use whitewater_sim::trace::TraceRetention;
-use whitewater_sim::verdict::{Outcome, Verdict};
 
 /// One thread of a campaign.
 pub(crate) struct Worker<'a> {
@@ -51,19 +47,17 @@ impl<'a> Worker<'a> {
         seed: u64,
         check_determinism: bool,
     ) -> FinishedRun {
-        let plan = batch.plan(seed);
+        let prepared_seed = PreparedSeed::new(batch, seed);
         let make_runner = || new_runner(batch, &self.monitor);
-        let runner = self.runners_by_system.entry(plan.system.name.clone()).or_insert_with(make_runner);
-        // The cached runner is reused across scenarios, so set this scenario's exemptions for every run.
-        runner.exempt(batch.scenario.exemptions());
-        self.outline.iter().for_each(|_| runner.keep_outlines());
+        let runner =
+            self.runners_by_system.entry(prepared_seed.plan.system.name.clone()).or_insert_with(make_runner);
         let settings = Settings { ladder: check_determinism, ..self.settings };
-        let (verdict, details) = match run_once(runner.as_mut(), batch, plan, &settings) {
-            Ok(verdict) => (verdict, runner.take_details()),
-            // Do not read statistics from the runner here: they may be left over from its previous run.
+        let request = SeedRequest { settings, outline: self.outline.is_some(), ..SeedRequest::default() };
+        let (verdict, details) = match prepared_seed.run(runner.as_mut(), request) {
+            Ok(run) => run.into_details(),
             Err(reason) => return FinishedRun::rejected(job_index, seed, reason),
         };
-        let mut run = FinishedRun::new(job_index, seed, Ok((verdict, None)), &details);
+        let mut run = FinishedRun::new(job_index, verdict, &details);
         if let Some(outline) = self.outline {
             _ = outline.set(details);
         }
@@ -97,34 +91,6 @@ impl Drop for Worker<'_> {
         if thread::panicking() {
             self.is_stopped.store(true, Ordering::Relaxed);
         }
-    }
-}
-
-/// Runs and judges a plan. A long run that fails gets no trace here, because its explanation records one around the failure.
-fn run_once(
-    runner: &mut dyn Runner,
-    batch: &Batch<'_>,
-    plan: Plan,
-    settings: &Settings,
-) -> Result<Verdict, Unsupported> {
-    let mut run = |plan, settings: &Settings| {
-        let mut verdict = runner.run(plan, settings)?;
-        batch.judge(&mut verdict);
-        Ok(verdict)
-    };
-    if settings.keep == TraceRetention::Nothing || settings.max_events <= MAX_EVENTS_RECORDED_WHOLE {
-        return run(plan, settings);
-    }
-    let verdict = run(plan.clone(), &Settings { max_events: MAX_EVENTS_RECORDED_WHOLE, ..*settings })?;
-    if verdict.events < MAX_EVENTS_RECORDED_WHOLE {
-        return Ok(verdict);
-    }
-    drop(verdict);
-    let verdict = run(plan.clone(), &Settings { keep: TraceRetention::Nothing, ..*settings })?;
-    if verdict.outcome() == Outcome::Held && batch.seeds.count() == 1 {
-        run(plan, settings)
-    } else {
-        Ok(verdict)
     }
 }
 

@@ -42,6 +42,7 @@ mod clients;
 mod committed_entries;
 mod durability;
 mod elections;
+pub(crate) mod explained_run;
 mod explainer;
 mod extension_violations;
 mod facts;
@@ -65,7 +66,6 @@ mod reads;
 mod replication;
 mod reported_fields;
 mod roots;
-pub(crate) mod single_run;
 mod snapshot_writes;
 mod snapshots;
 mod terms;
@@ -75,7 +75,7 @@ mod window;
 use crate::jobs::batch::Batch;
 use crate::recording::Recording;
 use crate::recording::lean::RecordedDetail;
-use crate::recording::window::record_around_failure;
+use crate::runner::seed::{Keep, SeedRequest, SeedRun, run_plan, run_seed};
 use crate::why::explainer::Explainer;
 use std::borrow::Cow;
 use whitewater_check::types::{At, NodeId};
@@ -158,9 +158,7 @@ pub fn run_and_explain(
     seed: u64,
     settings: &Settings,
 ) -> Result<(Verdict, Explanation), Unsupported> {
-    record_and_explain(batch.new_runner().as_mut(), batch.plan(seed), settings, &|verdict| {
-        batch.judge(verdict)
-    })
+    run_seed(batch, seed, request_to_explain(*settings)).map(|run| explain_run(run, settings))
 }
 
 /// Like [`run_and_explain`], but takes a runner and a plan instead of a batch and a seed.
@@ -173,19 +171,18 @@ pub fn run_and_explain_plan(
     plan: Plan,
     settings: &Settings,
 ) -> Result<(Verdict, Explanation), Unsupported> {
-    record_and_explain(runner, plan, settings, &|_| ())
+    run_plan(runner, plan, None, request_to_explain(*settings)).map(|run| explain_run(run, settings))
 }
 
-pub(crate) fn record_and_explain(
-    runner: &mut dyn Runner,
-    plan: Plan,
-    settings: &Settings,
-    judge: &dyn Fn(&mut Verdict),
-) -> Result<(Verdict, Explanation), Unsupported> {
-    let (mut verdict, recording) =
-        record_around_failure(runner, plan, settings, RecordedDetail::States, false, judge)?;
+pub(crate) fn request_to_explain<'a>(settings: Settings) -> SeedRequest<'a> {
+    SeedRequest::new(settings, Keep::Window(RecordedDetail::States))
+}
+
+/// Explains a run that [`request_to_explain`] has asked for with these settings. The verdict gets the recorded trace.
+pub(crate) fn explain_run(run: SeedRun, settings: &Settings) -> (Verdict, Explanation) {
+    let (mut verdict, recording) = run.into_recording();
     let explanation = explain(&recording, &verdict);
     verdict.trace = recording.into_records();
     verdict.history = verdict.history.filter(|_| settings.history);
-    Ok((verdict, explanation))
+    (verdict, explanation)
 }

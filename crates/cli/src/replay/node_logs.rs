@@ -5,9 +5,8 @@ use crate::output::eprint;
 use crate::program::has_written_to_stderr;
 use whitewater_campaign::batch::Batch;
 use whitewater_campaign::internal::{
-    MAX_EVENTS_RECORDED_WHOLE, RecordedDetail, judge, record_around_failure,
+    Keep, MAX_EVENTS_RECORDED_WHOLE, RecordedDetail, SeedRequest, SeedRun, run_seed,
 };
-use whitewater_campaign::recording::run_with_log;
 use whitewater_check::property::Property;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::NodeLog;
@@ -22,25 +21,19 @@ pub(crate) fn collect_node_logs(batch: &Batch<'_>, verdict: &Verdict, stop_early
     if verdict.trace.is_empty() || may_hang && !has_written_to_stderr() {
         return NodeLog::default();
     }
-    let (mut runner, settings) = (batch.new_runner(), Settings { stop_early, ..Settings::default() });
-    let rerun = if verdict.events < MAX_EVENTS_RECORDED_WHOLE {
-        run_with_log(runner.as_mut(), plan, &settings).map(|(rerun, log)| (rerun.trace == verdict.trace, log))
+    let keep = if verdict.events < MAX_EVENTS_RECORDED_WHOLE {
+        Keep::NodeLog
+    } else if batch.scenario.recorded_failure().is_none() {
+        Keep::WindowOrPass(RecordedDetail::NodeLog)
     } else {
-        // The trace is only a window, unless it is that of a passing seed.
-        let (is_whole, judge) =
-            (batch.scenario.recorded_failure().is_none(), |verdict: &mut Verdict| judge(batch, verdict));
-        let rerun = record_around_failure(
-            runner.as_mut(),
-            plan,
-            &settings,
-            RecordedDetail::NodeLog,
-            is_whole,
-            &judge,
-        );
-        rerun.map(|(_, recording)| (recording.trace().records() == verdict.trace, recording.log().clone()))
+        Keep::Window(RecordedDetail::NodeLog)
     };
-    match rerun {
-        Ok((is_same_run, node_log)) if is_same_run || node_log.lines().next().is_none() => node_log,
+    let rerun =
+        run_seed(batch, verdict.seed, SeedRequest::new(Settings { stop_early, ..Settings::default() }, keep));
+    match rerun.map(SeedRun::into_trace_and_log) {
+        Ok((rerun, node_log)) if rerun.trace == verdict.trace || node_log.lines().next().is_none() => {
+            node_log
+        }
         Ok(_) | Err(_) => {
             eprint(
                 "warning: log lines are not shown, because two runs of this seed differ; see `run --twice`",

@@ -1,4 +1,4 @@
-//! Loads a scenario or a saved failing run, and records it as a [`LeanRun`] for `report` and
+//! Loads a scenario or a saved failing run, and records it as a [`RecordedRun`] for `report` and
 //! `export`.
 
 use crate::args::{GlobalArgs, SingleRunArgs};
@@ -13,7 +13,8 @@ use crate::output::{eprint, refuse_to_overwrite_input};
 use std::path::Path;
 use std::slice;
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_report::internal::{LeanRun, RunOutput};
+use whitewater_report::html::recorded::RecordedRun;
+use whitewater_report::internal::{RunOutput, record_for};
 use whitewater_report::subject::{CommandOptions, Subject};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_systems::SystemEntry;
@@ -33,7 +34,7 @@ pub(crate) fn record_run(
     global_args: &GlobalArgs,
     program: &str,
     systems: &[SystemEntry],
-) -> Result<(LeanRun, Exit), CliError> {
+) -> Result<(RecordedRun, Exit), CliError> {
     refuse_to_overwrite_input(Some(&args.output), slice::from_ref(&args.which.file))?;
     let scenario_overrides = ScenarioOverrides::from_args(&args.which.changes, systems)?;
     let load_request = LoadRequest {
@@ -56,7 +57,7 @@ pub(crate) fn record_run(
     let batch = single_run::prepare_run(&loaded_scenario, seed, &overrides, program, systems)?;
     let scenario_info =
         single_run::scenario_info(&loaded_scenario, seed, args.which.changes.command_options(program));
-    let run = LeanRun::new(scenario_info, batch.runner, run_output).map_err(|unsupported| {
+    let run = record_for(scenario_info, batch.runner, run_output).map_err(|unsupported| {
         single_run::usage_error(&loaded_scenario, &unsupported_message(unsupported, &batch, program))
     })?;
     if run.is_reproduced() {
@@ -84,7 +85,7 @@ pub(crate) fn record_capsule(
     display_path: &Path,
     program: &str,
     systems: &[SystemEntry],
-) -> Option<LeanRun> {
+) -> Option<RecordedRun> {
     let file = display_path.display().to_string();
     let scenario = Scenario::parse(&file, &read_generated_file(capsule_path).ok()?).ok()?;
     let failure = scenario.recorded_failure().filter(|failure| failure.step <= MAX_EMBEDDED_RUN_STEPS)?;
@@ -96,5 +97,5 @@ pub(crate) fn record_capsule(
     );
     let scenario_info =
         Subject { name, file, scenario, seeds: SeedRange::single(seed), fixed: true, asked: options };
-    LeanRun::new(scenario_info, runner, RunOutput::Diagram).ok().filter(LeanRun::is_reproduced)
+    record_for(scenario_info, runner, RunOutput::Diagram).ok().filter(RecordedRun::is_reproduced)
 }

@@ -9,6 +9,7 @@ use crate::input::single_run;
 use crate::input::systems::unsupported_message;
 use crate::output::eprint;
 use whitewater_campaign::batch::{Batch, Overrides};
+use whitewater_campaign::internal::{SeedRequest, SeedRun, run_seed};
 use whitewater_report::exemptions::notes;
 use whitewater_report::styled::{Style, StyledText};
 use whitewater_sim::replica::Unsupported;
@@ -63,6 +64,18 @@ impl SelectedRun {
     /// Pairs the selected scenario and seed with the system under test, ready to run.
     pub(crate) fn prepare_run(&self, program: &str, systems: &[SystemEntry]) -> Result<Batch<'_>, CliError> {
         single_run::prepare_run(&self.loaded_scenario, self.seed, &self.overrides, program, systems)
+    }
+
+    /// Runs the selected seed of `batch`, which comes from [`Self::prepare_run`].
+    pub(crate) fn run(
+        &self,
+        batch: &Batch<'_>,
+        request: SeedRequest<'_>,
+        program: &str,
+    ) -> Result<Verdict, CliError> {
+        let run = run_seed(batch, self.seed, request);
+        run.map(SeedRun::into_verdict)
+            .map_err(|unsupported| self.unsupported_error(unsupported, batch, program))
     }
 
     /// Returns the usage error for a run that the system under test does not support.

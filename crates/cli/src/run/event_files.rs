@@ -7,8 +7,7 @@ use crate::exit::Exit;
 use crate::input::batches::PreparedScenario;
 use crate::output::{Output, eprint, print_and_silence, refuse_to_overwrite_input};
 use std::path::Path;
-use whitewater_campaign::internal::judge;
-use whitewater_campaign::internal::{RecordedDetail, record_lean};
+use whitewater_campaign::internal::{Keep, RecordedDetail, SeedRequest, SeedRun, run_seed};
 use whitewater_campaign::summary::Summary;
 use whitewater_check::history::History;
 use whitewater_report::{events, history_export};
@@ -117,19 +116,16 @@ fn write_events(
     settings: &Settings,
 ) -> Result<(), CliError> {
     let recorded_rerun = row.batch.as_ref().ok().and_then(|batch| {
-        let plan = batch.plan(verdict.seed);
-        record_lean(batch.new_runner().as_mut(), plan, settings, u32::MAX, RecordedDetail::Contents).ok()
+        run_seed(batch, verdict.seed, SeedRequest::new(*settings, Keep::Recording(RecordedDetail::Contents)))
+            .ok()
     });
-    let Some((mut rerun_verdict, recording)) = recorded_rerun else {
+    let Some((rerun_verdict, recording)) = recorded_rerun.map(SeedRun::into_recording) else {
         return write_lines(output, events::lines(&row.scenario_info, verdict));
     };
     if rerun_verdict.digest != verdict.digest {
         eprint(
             "warning: two runs of this seed differ; --events has the second run (compare them with --twice)",
         );
-    }
-    if let Ok(batch) = &row.batch {
-        judge(batch, &mut rerun_verdict);
     }
     write_lines(output, events::lines_with_state(&row.scenario_info, &rerun_verdict, &recording))
 }

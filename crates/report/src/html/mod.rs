@@ -3,7 +3,7 @@
 //! | part | file |
 //! |---|---|
 //! | the data of a run | `run` |
-//! | recording a run | [`recorded`], `lean_run` |
+//! | recording a run | [`recorded`] |
 //! | the log entry and client operations involved in a violation | `highlights` |
 //! | outages and faults | `periods` |
 //! | lags and queues | `plots` |
@@ -18,7 +18,6 @@
 pub mod campaign;
 mod columns;
 mod highlights;
-pub(crate) mod lean_run;
 mod periods;
 mod plots;
 pub mod recorded;

@@ -3,22 +3,12 @@
 //! Evaluation does not modify the summary, so a resumed or merged campaign can be evaluated again on
 //! all of its runs.
 
-use crate::jobs::batch::Batch;
 use crate::jobs::seeds::SeedRange;
 use crate::runner::summary::{ScenarioStatus, Summary};
 use whitewater_scenario::internal::{Claim, Measurements, ScenarioExt};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::{claim_key, has_value_beyond};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
-
-impl Batch<'_> {
-    /// If the batch has only one seed, makes the run fail for every expectation that fails the batch.
-    pub(crate) fn judge(&self, verdict: &mut Verdict) {
-        if self.seeds.count() == 1 {
-            judge_alone(self.scenario, verdict);
-        }
-    }
-}
 
 /// Judges a run as the only one of its scenario. Afterwards, its outcome is that of the scenario, and its results are in
 /// the scenario's order.

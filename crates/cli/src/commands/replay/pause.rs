@@ -9,10 +9,10 @@ use crate::replay::selection::{SelectedRun, exemption_notes, exit_code_for_verdi
 use std::ops::ControlFlow;
 use whitewater_campaign::batch::Batch;
 use whitewater_campaign::finding::matching_finding;
+use whitewater_campaign::internal::SeedRequest;
 use whitewater_check::types::At;
 use whitewater_report::debugger::result;
 use whitewater_sim::expectations::format_duration;
-use whitewater_sim::run::Settings;
 use whitewater_sim::scene::{ClusterState, RunObserver};
 use whitewater_systems::program::{NAME, pause_at_next_event};
 
@@ -57,8 +57,8 @@ pub(super) fn run_with_pause(
 ) -> Result<Exit, CliError> {
     let plan = batch.plan(selection.seed);
     let observer = PauseObserver { step, is_external_program: plan.system.name == NAME };
-    let verdict = batch.new_runner().watched(plan, &Settings::default(), Box::new(observer));
-    let verdict = verdict.map_err(|unsupported| selection.unsupported_error(unsupported, batch, program))?;
+    let request = SeedRequest { observer: Some(Box::new(observer)), ..SeedRequest::default() };
+    let verdict = selection.run(batch, request, program)?;
     output.write_styled(&exemption_notes(batch));
     output.write_styled(&result(&verdict));
     output.finish()?;

@@ -12,7 +12,7 @@ use std::fs::create_dir_all;
 use std::path::{Path, PathBuf};
 use std::slice;
 use whitewater_campaign::capsule::capsule;
-use whitewater_campaign::internal::judge;
+use whitewater_campaign::internal::{Keep, SeedRequest};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::unexpected_stall;
 use whitewater_sim::run::Settings;
@@ -76,10 +76,8 @@ pub(super) fn record_failure(
     let SelectedRun { loaded_scenario, seed, .. } = &selection;
     let batch = selection.prepare_run(program, systems)?;
     let plan = batch.plan(*seed);
-    let verdict = batch.new_runner().run(plan.clone(), &Settings { ladder: true, ..Settings::default() });
-    let mut verdict =
-        verdict.map_err(|unsupported| selection.unsupported_error(unsupported, &batch, program))?;
-    judge(&batch, &mut verdict);
+    let request = SeedRequest::new(Settings { ladder: true, ..Settings::default() }, Keep::Verdict);
+    let verdict = selection.run(&batch, request, program)?;
     let violation = match verdict.outcome() {
         Outcome::Unmet => {
             let error = || {

@@ -8,6 +8,7 @@ use crate::jobs::interleaved::{AbortedRuns, InterleavedRuns};
 use crate::runner::determinism::Difference;
 use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::shared::{SharedState, ThreadState};
+use crate::runner::seed::{Keep, PreparedSeed, SeedRequest, SeedRun};
 use crate::runner::worker::{Worker, lock_ignoring_poison};
 use std::sync::Arc;
 use whitewater_scenario::draws::mix;
@@ -186,11 +187,13 @@ impl FuzzThread<'_> {
     fn start_interleaved(&mut self, claimed_seed: ClaimedSeed) {
         let (ClaimedSeed { job_index, seed, .. }, settings) = (claimed_seed, self.shared.options.settings);
         let batch = self.shared.jobs[job_index].batch();
-        let (plan, exemptions) = (batch.plan(seed), batch.scenario.exemptions().clone());
-        let execute_run = move |runner: &mut dyn Runner| {
-            runner.exempt(&exemptions);
-            let result = runner.run(plan, &settings).map(|verdict| (verdict, None));
-            FinishedRun::new(job_index, seed, result, &runner.take_details())
+        let prepared_seed = PreparedSeed::new(&batch, seed);
+        let execute_run = move |runner: &mut dyn Runner| match prepared_seed
+            .run(runner, SeedRequest::new(settings, Keep::Verdict))
+            .map(SeedRun::into_details)
+        {
+            Ok((verdict, details)) => FinishedRun::new(job_index, verdict, &details),
+            Err(reason) => FinishedRun::rejected(job_index, seed, reason),
         };
         self.interleaved_runs.start(claimed_seed, || self.worker.new_runner(&batch), execute_run);
     }
@@ -201,13 +204,10 @@ impl FuzzThread<'_> {
     fn run_or_verify_seed(
         &mut self,
         ClaimedSeed { job_index, seed, .. }: ClaimedSeed,
-        mut interleaved_run: Option<FinishedRun>,
+        interleaved_run: Option<FinishedRun>,
     ) -> Option<FinishedRun> {
         if self.worker.is_cancelled() {
             return None;
-        }
-        if let Some(FinishedRun { result: Ok((verdict, _)), .. }) = &mut interleaved_run {
-            self.shared.jobs[job_index].batch().judge(verdict);
         }
         let needs_determinism_check =
             is_sampled_for_determinism_check(&self.shared.jobs[job_index].batch(), seed);

@@ -5,11 +5,12 @@ use crate::failures::capsule::capsule;
 use crate::failures::finding::failure_to_report;
 use crate::failures::group::{ExampleDecision, FailureGroup};
 use crate::jobs::batch::Batch;
-use crate::recording::window::{failure_step, trace_up_to};
+use crate::recording::window::failure_step;
 use crate::runner::determinism::Difference;
 use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::Job;
 use crate::runner::fuzz::thread::{FuzzThread, is_sampled_for_determinism_check};
+use crate::runner::seed::{Keep, SeedRequest, run_seed_on};
 use crate::runner::worker::lock_ignoring_poison;
 use std::sync::atomic::Ordering;
 use whitewater_check::property::Property;
@@ -143,14 +144,12 @@ impl FuzzThread<'_> {
             stop_early: false,
             ..self.shared.options.settings
         };
-        let (mut runner, plan) = (self.worker.new_runner(batch), batch.plan(seed));
-        let mut verdict = match traced_step {
-            Some(step) => trace_up_to(runner.as_mut(), plan.clone(), &settings, step).ok()?,
-            None => runner.run(plan.clone(), &settings).ok()?,
-        };
-        batch.judge(&mut verdict);
+        let request = SeedRequest::new(settings, traced_step.map_or(Keep::Verdict, Keep::TraceUpTo));
+        let verdict =
+            run_seed_on(self.worker.new_runner(batch).as_mut(), batch, seed, request).ok()?.into_verdict();
         // A rerun that was cancelled or ran out of memory is incomplete, so it cannot be saved for replay.
-        (!self.worker.is_cancelled() && !memory::ran_out_of_memory(&verdict)).then_some((plan, verdict))
+        (!self.worker.is_cancelled() && !memory::ran_out_of_memory(&verdict))
+            .then(|| (batch.plan(seed), verdict))
     }
 
     /// Restores a failure group of the interrupted campaign, and writes the group's capsule (saved failing
