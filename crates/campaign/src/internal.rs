@@ -6,6 +6,7 @@ pub use crate::recording::window::{MAX_EVENTS_RECORDED_WHOLE, Omitted, record_wi
 pub use crate::runner::effects::{ActionEffects, ActionPlace, IdleAction};
 pub use crate::runner::fuzz::resume::Resumption;
 pub use crate::runner::seed::{Keep, SeedRequest, SeedRun, run_seed, run_seed_on};
+pub use crate::runner::summary::evaluation::{EvaluatedExpectation, ExpectationStatus};
 pub use crate::shrink::ddmin::ddmin;
 pub use crate::text::{format_number, pluralize, printable};
 pub use crate::why::advice::{Advice, advise};
@@ -74,9 +75,16 @@ pub fn overall_misses(
     summary: &Summary,
     scenario: &Scenario,
 ) -> Vec<(String, Option<(MeasureBound, ExpectationResult)>)> {
-    let bounds = summary.pooled_bounds();
-    let misses = summary.evaluate(scenario).overall_misses();
-    misses.map(|(key, miss)| (key, miss.map(|(position, result)| (bounds[&position], result)))).collect()
+    summary.evaluate(scenario).overall_misses().collect()
+}
+
+/// Every expectation of the scenario, with its status.
+#[must_use]
+pub fn evaluated_expectations<'a>(
+    summary: &'a Summary,
+    scenario: &Scenario,
+) -> Vec<EvaluatedExpectation<'a>> {
+    summary.evaluate(scenario).expectations().collect()
 }
 
 /// Completes a summary that was read from a saved report, whose first seed is `seed`.

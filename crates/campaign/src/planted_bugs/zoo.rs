@@ -13,6 +13,7 @@ use crate::jobs::seeds::SeedRange;
 use crate::planted_bugs::blame_check::{BugFixOptions, with_bug_disabled};
 use crate::planted_bugs::scan::run_campaigns_in_parallel;
 use crate::runner::summary::Summary;
+use crate::runner::summary::evaluation::{Evaluation, ExpectationStatus};
 use std::ops::Range;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::property::{Property, PropertyClass};
@@ -329,14 +330,10 @@ fn record_detections(result: &mut CampaignResult, properties: &[Property], verdi
 /// stalled runs, unmet per-run expectations, then statistical bounds over all runs.
 fn first_failure_across_runs(summary: &Summary) -> Option<String> {
     let stall_failure = (summary.totals.stalled > 0).then(|| Property::Progress.name().to_owned());
-    let first_unmet_expectation = || {
-        let mut unmet_expectations =
-            summary.expectations.iter().filter(|(_, counts)| !counts.over_seeds && counts.unmet > 0);
-        unmet_expectations.next().map(|((_, text), _)| text.clone())
-    };
-    let first_unmet_quantile =
-        || summary.bound_results().find(|(_, bound)| !bound.held).map(|(_, bound)| bound.what);
-    stall_failure.or_else(first_unmet_expectation).or_else(first_unmet_quantile)
+    let misses = Evaluation::new(summary, 0).with_status(ExpectationStatus::Missed);
+    let first_miss =
+        misses.filter(|miss| !miss.is_unmet_sometimes()).min_by_key(|miss| miss.counts.over_seeds);
+    stall_failure.or(first_miss.map(|miss| miss.key.to_owned()))
 }
 
 #[cfg(test)]

@@ -18,8 +18,8 @@ use crate::subject::{Subject, SystemUnderTest};
 use crate::timeline::trace::lines;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use whitewater_campaign::internal::pooled_bounds;
-use whitewater_campaign::summary::{ExpectationCounts, ScenarioStatus, Summary};
+use whitewater_campaign::internal::{EvaluatedExpectation, ExpectationStatus, evaluated_expectations};
+use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
@@ -399,36 +399,22 @@ fn property_names(properties: &[Property]) -> Vec<String> {
 }
 
 fn expectations_json(subject: &Subject, summary: &Summary) -> Vec<ExpectationJson> {
-    let mut quantile_results: BTreeMap<usize, ExpectationResult> =
-        summary.evaluate(&subject.scenario).bound_results().collect();
-    let never_met_expectations: Vec<&str> = summary.evaluate(&subject.scenario).never_met().collect();
-    let bounds = pooled_bounds(summary);
-    let expectation_json =
-        |((expectation_index, description), counts): (&(usize, String), &ExpectationCounts)| {
-            let bound_result = quantile_results.remove(expectation_index);
-            let met_in_all_runs = (!counts.over_seeds).then_some(counts.unmet == 0);
-            let is_bound = bounds.contains_key(expectation_index);
-            let met_in_some_run = (counts.over_seeds && counts.met > 0 && !is_bound).then_some(true);
-            let met_in_no_run = never_met_expectations.contains(&description.as_str()).then_some(false);
-            let is_met = bound_result
-                .as_ref()
-                .map(|bound_result| bound_result.held)
-                .or(met_in_all_runs)
-                .or(met_in_some_run)
-                .or(met_in_no_run);
-            ExpectationJson {
-                place: *expectation_index,
-                what: description.clone(),
-                over_seeds: counts.over_seeds,
-                held: is_met.filter(|_| summary.is_complete() && counts.met + counts.unmet > 0),
-                measured: bound_result.map(|bound_result| bound_result.measured),
-                met: counts.met,
-                unmet: counts.unmet,
-                first_met: counts.first_met.map(DecimalString),
-                first_unmet: counts.first_unmet.map(DecimalString),
-            }
-        };
-    summary.expectations.iter().map(expectation_json).collect()
+    let expectation_json = |EvaluatedExpectation { position, key, counts, status, result, .. }| {
+        let is_decided = matches!(status, ExpectationStatus::Met | ExpectationStatus::Missed);
+        ExpectationJson {
+            place: position,
+            what: key.to_owned(),
+            over_seeds: counts.over_seeds,
+            held: (is_decided && summary.is_complete() && counts.met + counts.unmet > 0)
+                .then_some(status == ExpectationStatus::Met),
+            measured: result.filter(|_| is_decided).map(|result| result.measured),
+            met: counts.met,
+            unmet: counts.unmet,
+            first_met: counts.first_met.map(DecimalString),
+            first_unmet: counts.first_unmet.map(DecimalString),
+        }
+    };
+    evaluated_expectations(summary, &subject.scenario).into_iter().map(expectation_json).collect()
 }
 
 fn violation_counts(summary: &Summary) -> Vec<ViolationCountJson> {

@@ -4,10 +4,10 @@
 //! all of its runs.
 
 use crate::jobs::seeds::SeedRange;
-use crate::runner::summary::{ScenarioStatus, Summary};
-use whitewater_scenario::internal::{Claim, Measurements, ScenarioExt};
+use crate::runner::summary::{ExpectationCounts, ScenarioStatus, Summary};
+use whitewater_scenario::internal::{Claim, MeasureBound, Measurements, ScenarioExt};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::internal::{claim_key, has_value_beyond};
+use whitewater_sim::internal::{check_measure_bound, claim_key, has_value_beyond};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
 /// Judges a run as the only one of its scenario. Afterwards, its outcome is that of the scenario, and its results are in
@@ -34,12 +34,52 @@ pub(crate) fn judge_alone(scenario: &Scenario, verdict: &mut Verdict) {
     summary.totals.runs = 1;
     summary.count_results(verdict);
     summary.measures.extend(verdict.measures.iter().cloned());
-    let evaluation = summary.evaluate(scenario);
-    let missed_bounds =
-        evaluation.bound_results().filter(|(_, result)| !result.held).map(|(_, result)| result.what);
-    let missed = Vec::from_iter(evaluation.never_met().map(str::to_owned).chain(missed_bounds));
-    for result in verdict.expected.iter_mut().filter(|result| !result.held && missed.contains(&result.what)) {
+    let missed = Vec::from_iter(
+        summary.evaluate(scenario).with_status(ExpectationStatus::Missed).map(|miss| miss.key),
+    );
+    for result in
+        verdict.expected.iter_mut().filter(|result| !result.held && missed.contains(&result.what.as_str()))
+    {
         result.over_seeds = false;
+    }
+}
+
+/// What the runs of a scenario say about one expectation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExpectationStatus {
+    /// No further run of the campaign can miss it.
+    Met,
+    /// It fails the scenario.
+    Missed,
+    /// All runs together have missed it, but they are fewer than `min_runs`.
+    Inconclusive,
+    /// It needs runs that have not ended, or no run has reached it.
+    NotEvaluated,
+}
+
+/// An expectation with its status.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct EvaluatedExpectation<'a> {
+    /// Its position in the scenario.
+    pub position: usize,
+    /// The key of its results.
+    pub key: &'a str,
+    /// The results of the single runs.
+    pub counts: &'a ExpectationCounts,
+    /// What they amount to.
+    pub status: ExpectationStatus,
+    /// The bound, if it is one that applies to all runs together.
+    pub bound: Option<MeasureBound>,
+    /// The result of that bound, once all runs have ended.
+    pub result: Option<ExpectationResult>,
+}
+
+impl EvaluatedExpectation<'_> {
+    /// Returns true for a `sometimes` that the runs so far have not met.
+    #[must_use]
+    pub fn is_unmet_sometimes(&self) -> bool {
+        self.counts.over_seeds && self.bound.is_none() && self.counts.met == 0 && self.counts.unmet > 0
     }
 }
 
@@ -71,66 +111,105 @@ impl Summary {
 }
 
 impl<'a> Evaluation<'a> {
-    pub(super) fn new(summary: &'a Summary, min_runs: u64) -> Self {
+    pub(crate) fn new(summary: &'a Summary, min_runs: u64) -> Self {
         Self { summary, has_enough_runs: summary.totals.runs >= min_runs, single_run_can_fail: false }
+    }
+
+    /// Every expectation, in the scenario's order.
+    pub(crate) fn expectations(self) -> impl Iterator<Item = EvaluatedExpectation<'a>> {
+        let bounds = self.summary.pooled_bounds();
+        self.summary.expectations.iter().map(move |((position, key), counts)| {
+            let bound = bounds.get(position).copied();
+            let measurements = Measurements::new(&self.summary.measures);
+            let result = bound
+                .filter(|_| self.summary.is_complete())
+                .map(|bound| check_measure_bound(bound, &measurements, true));
+            let status = match bound.zip(result.as_ref()) {
+                Some((_, result)) if result.held => ExpectationStatus::Met,
+                // More runs cannot undo a value beyond a bound on the max or the min.
+                Some((bound, _)) if self.has_enough_runs || has_value_beyond(bound, &measurements) => {
+                    ExpectationStatus::Missed
+                }
+                Some(_) => ExpectationStatus::Inconclusive,
+                None if bound.is_some() && self.summary.missed_by.contains_key(key) => {
+                    ExpectationStatus::Missed
+                }
+                None if bound.is_some() => ExpectationStatus::NotEvaluated,
+                None => self.status_from_counts(counts),
+            };
+            EvaluatedExpectation { position: *position, key, counts, status, bound, result }
+        })
+    }
+
+    fn status_from_counts(self, counts: &ExpectationCounts) -> ExpectationStatus {
+        let is_complete = self.summary.is_complete();
+        if counts.met > 0 && (counts.over_seeds || counts.unmet == 0 && is_complete) {
+            ExpectationStatus::Met
+        } else if counts.unmet == 0 {
+            ExpectationStatus::NotEvaluated
+        } else if !counts.over_seeds {
+            ExpectationStatus::Missed
+        } else if !is_complete || self.summary.wanted == 1 && !self.single_run_can_fail {
+            // A missing run might still meet a `sometimes`. A single run misses one only if the scenario allows that.
+            ExpectationStatus::NotEvaluated
+        } else if self.has_enough_runs {
+            ExpectationStatus::Missed
+        } else {
+            ExpectationStatus::Inconclusive
+        }
+    }
+
+    pub(crate) fn with_status(
+        self,
+        status: ExpectationStatus,
+    ) -> impl Iterator<Item = EvaluatedExpectation<'a>> {
+        self.expectations().filter(move |expectation| expectation.status == status)
+    }
+
+    fn unmet_sometimes(self, status: ExpectationStatus) -> impl Iterator<Item = &'a str> {
+        self.with_status(status)
+            .filter(EvaluatedExpectation::is_unmet_sometimes)
+            .map(|expectation| expectation.key)
     }
 
     /// The conditions that the scenario expects to hold in at least one run (`sometimes`), but that
     /// held in none, and that therefore fail the scenario.
     pub fn never_met(self) -> impl Iterator<Item = &'a str> {
-        self.summary
-            .unmet_sometimes_expectations()
-            .filter(move |_| self.can_conclude_never_met() && self.has_enough_runs)
+        self.unmet_sometimes(ExpectationStatus::Missed)
     }
 
     /// The unmet `sometimes` expectations that are not evaluated, because the campaign is incomplete
     /// or has only one run.
     pub fn unevaluated(self) -> impl Iterator<Item = &'a str> {
-        self.summary.unmet_sometimes_expectations().filter(move |_| !self.can_conclude_never_met())
-    }
-
-    fn can_conclude_never_met(self) -> bool {
-        // In an incomplete campaign, a missing run might still meet a `sometimes` expectation. A campaign
-        // of one run can fail such an expectation only if the scenario allows that.
-        self.summary.is_complete() && (self.summary.wanted > 1 || self.single_run_can_fail)
+        self.unmet_sometimes(ExpectationStatus::NotEvaluated)
     }
 
     /// Like [`Summary::bound_results`], but leaves out an unmet quantile bound if there were too few
     /// runs to be sure.
     pub fn bound_results(self) -> impl Iterator<Item = (usize, ExpectationResult)> {
-        self.summary.bound_results().filter(move |(expectation_index, bound_result)| {
-            bound_result.held || self.is_miss_conclusive(*expectation_index)
-        })
+        let decided =
+            self.expectations().filter(|expectation| expectation.status != ExpectationStatus::Inconclusive);
+        decided.filter_map(|expectation| Some((expectation.position, expectation.result?)))
     }
 
     /// The missed expectations that have too few runs to be conclusive, with their measured values.
     pub fn inconclusive(self) -> impl Iterator<Item = String> {
-        let unmet_sometimes = self.summary.never_met().filter(move |_| !self.has_enough_runs);
-        let unmet_quantile_bounds =
-            self.summary.bound_results().filter(move |(expectation_index, bound_result)| {
-                !bound_result.held && !self.is_miss_conclusive(*expectation_index)
-            });
-        let unmet_quantile_bounds = unmet_quantile_bounds
-            .map(|(_, bound_result)| format!("`{}`, so far {}", bound_result.what, bound_result.measured));
-        unmet_sometimes
-            .map(|expectation_text| format!("`{expectation_text}`, so far never"))
-            .chain(unmet_quantile_bounds)
+        let bounds =
+            self.with_status(ExpectationStatus::Inconclusive).filter_map(|expectation| expectation.result);
+        self.unmet_sometimes(ExpectationStatus::Inconclusive)
+            .map(|key| format!("`{key}`, so far never"))
+            .chain(bounds.map(|result| format!("`{}`, so far {}", result.what, result.measured)))
     }
 
-    /// Returns true if missing this quantile bound fails the scenario. That requires enough runs, except
-    /// for an upper bound on the maximum or a lower bound on the minimum: more runs cannot undo such a miss.
-    fn is_miss_conclusive(self, expectation_index: usize) -> bool {
-        let bound = self.summary.pooled_bounds()[&expectation_index];
-        self.has_enough_runs || has_value_beyond(bound, &Measurements::new(&self.summary.measures))
-    }
-
-    /// The expectations that fail the scenario although no run has failed because of them. A bound has its position and
-    /// its result over all runs.
-    pub(crate) fn overall_misses(self) -> impl Iterator<Item = (String, Option<(usize, ExpectationResult)>)> {
-        let bounds = self.bound_results().filter(|(_, result)| !result.held);
+    /// The expectations that fail the scenario although no run has failed because of them. A bound comes with its result
+    /// over all runs.
+    pub(crate) fn overall_misses(
+        self,
+    ) -> impl Iterator<Item = (String, Option<(MeasureBound, ExpectationResult)>)> {
+        let bounds =
+            self.with_status(ExpectationStatus::Missed).filter_map(|miss| miss.bound.zip(miss.result));
         let misses = self.never_met().map(|key| (key.to_owned(), None));
-        let misses =
-            misses.chain(bounds.map(|(position, result)| (result.what.clone(), Some((position, result)))));
+        let misses = misses.chain(bounds.map(|(bound, result)| (result.what.clone(), Some((bound, result)))));
         misses.filter(move |(key, _)| !self.summary.missed_by.contains_key(key))
     }
 

@@ -3,7 +3,7 @@
 //! The summary does not depend on the order in which verdicts are added, because it keeps only sums,
 //! minimums, maximums, and the results of the lowest seed.
 
-mod evaluation;
+pub(crate) mod evaluation;
 mod expectations;
 mod totals;
 
@@ -345,26 +345,7 @@ impl Summary {
     /// The `sometimes` expectations that no run met. They are evaluated only when all runs are done,
     /// and never for a single seed.
     pub fn never_met(&self) -> impl Iterator<Item = &str> {
-        let can_evaluate = self.is_complete() && self.wanted > 1;
-        self.unmet_sometimes_expectations().filter(move |_| can_evaluate)
-    }
-
-    /// The `sometimes` expectations that no run has met so far.
-    fn unmet_sometimes_expectations(&self) -> impl Iterator<Item = &str> {
-        let bounds = self.pooled_bounds();
-        let is_never_met = move |expectation_index: &usize, counts: &ExpectationCounts| {
-            // Exclude quantile bounds. They also apply to all seeds together, but `bound_results`
-            // evaluates them.
-            counts.over_seeds
-                && counts.met == 0
-                && counts.unmet > 0
-                && !bounds.contains_key(expectation_index)
-        };
-        let unmet_sometimes = self
-            .expectations
-            .iter()
-            .filter(move |((expectation_index, _), counts)| is_never_met(expectation_index, counts));
-        unmet_sometimes.map(|((_, expectation_text), _)| expectation_text.as_str())
+        Evaluation::new(self, 0).never_met()
     }
 
     /// Evaluates each quantile bound on the measurements of all runs together. Yields the position of the

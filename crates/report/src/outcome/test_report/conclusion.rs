@@ -20,10 +20,12 @@ use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText};
 use serde::Serialize;
 use std::collections::BTreeSet;
-use whitewater_campaign::internal::{action_effects, overall_misses, pooled_bounds};
+use whitewater_campaign::internal::{
+    ExpectationStatus, action_effects, evaluated_expectations, overall_misses,
+};
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ExpectationCounts, ScenarioStatus, Summary};
-use whitewater_scenario::internal::{MeasureBound, refusal_by_product};
+use whitewater_scenario::internal::refusal_by_product;
 use whitewater_sim::internal::{DESIGN_REASONS, ExpectationKind};
 
 /// The overall conclusion of a test command, serialized as the JSON field `result`.
@@ -305,17 +307,14 @@ impl TestReport {
         let has_one_scenario = self.record.results().len() == 1;
         for (subject, summary) in self.record.results() {
             let place = if has_one_scenario { String::new() } else { format!(" in {}", subject.name) };
-            let undecided_metric_bounds = summary.expectations.iter().filter(|((index, _), counts)| {
-                // One run beyond such a bound has decided it.
-                let is_open = |bound: &MeasureBound| !bound.limits_every_value() || counts.unmet == 0;
-                !summary.is_complete() && pooled_bounds(summary).get(index).is_some_and(is_open)
+            let mut undecided = evaluated_expectations(summary, &subject.scenario);
+            undecided.retain(|expectation| {
+                expectation.status == ExpectationStatus::NotEvaluated
+                    && (expectation.is_unmet_sometimes() || expectation.bound.is_some())
             });
-            for expectation in summary
-                .evaluate(&subject.scenario)
-                .unevaluated()
-                .chain(undecided_metric_bounds.map(|((_, expectation_text), _)| expectation_text.as_str()))
-            {
-                names.push(format!("`{expectation}`{place}"));
+            undecided.sort_by_key(|expectation| expectation.bound.is_some());
+            for expectation in undecided {
+                names.push(format!("`{}`{place}", expectation.key));
                 has_unfinished_runs |= !summary.is_complete();
                 needed_seeds = needed_seeds.max(subject.scenario.min_runs());
             }
