@@ -15,9 +15,7 @@ use whitewater_check::finding::Finding;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
-use whitewater_scenario::internal::{
-    CapacityPlan, ClientSettings, set_capacity, set_client_settings, set_compose_faults, set_partial_writes,
-};
+use whitewater_scenario::internal::PlanSettings;
 use whitewater_scenario::plan::{Action, ClockPlan, CrashMode, InitialState, Plan, TimelineEntry};
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::TraceRetention;
@@ -52,14 +50,8 @@ pub(super) struct TargetFailure {
     pub cause_labels: Option<Vec<&'static str>>,
     /// The cause of a panic or of a failed capacity check. `None` for other failures, or if the runner reports none.
     pub cause: Option<Cause>,
-    /// Whether candidates run with `disk.partial_writes`. A plan stores that setting in its timeline,
-    /// which the passes rebuild, so candidates do not carry it themselves.
-    pub has_partial_writes: bool,
-    pub composes_faults: bool,
-    /// The sizes and rates, which are stored in the same way.
-    pub capacity: Option<CapacityPlan>,
-    /// How the clients look for the leader, likewise.
-    pub client_settings: ClientSettings,
+    /// A plan stores these in its timeline, which the passes rebuild, so candidates do not carry them themselves.
+    pub settings: PlanSettings,
 }
 
 /// The point in a candidate's run at which the failure is detected.
@@ -187,10 +179,7 @@ impl TargetFailure {
     /// Returns a candidate plan with the settings that candidates do not carry.
     pub(super) fn complete_plan(&self, plan: &Plan) -> Plan {
         let mut plan = plan.clone();
-        set_client_settings(&mut plan, self.client_settings.clone());
-        set_capacity(&mut plan, self.capacity.clone());
-        set_partial_writes(&mut plan, self.has_partial_writes);
-        set_compose_faults(&mut plan, self.composes_faults);
+        self.settings.clone().store_in(&mut plan);
         plan
     }
 

@@ -44,8 +44,7 @@ use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::internal::{
-    CapacityPlan, ClientSettings, capacity_of, client_settings_of, composes_faults, set_capacity,
-    set_client_settings, set_compose_faults, set_partial_writes,
+    CapacityPlan, ClientSettings, PlanSettings, capacity_of, client_settings_of, composes_faults,
 };
 use whitewater_scenario::plan::{Action, Plan};
 use whitewater_sim::decoded::TraceEvent;
@@ -158,12 +157,14 @@ pub fn shrink_with(
         property: failing_case.property,
         cause_labels: Some(trail(&verdict.trace, violation)),
         cause,
-        capacity,
-        client_settings: workload_settings(&failing_case.plan),
-        // A run without a partial record is the same without the mode, and must not shrink into a
-        // failure that needs one.
-        has_partial_writes: verdict.trace.iter().any(is_partial_write),
-        composes_faults: composes_faults(&failing_case.plan),
+        settings: PlanSettings {
+            clients: workload_settings(&failing_case.plan),
+            capacity,
+            // A run without a partial record is the same without the mode, and must not shrink into a
+            // failure that needs one.
+            has_partial_writes: verdict.trace.iter().any(is_partial_write),
+            composes_faults: composes_faults(&failing_case.plan),
+        },
     };
     let failure_point = FailurePoint::new(violation, &verdict);
     let fault_count = count_injected_faults(&verdict, failure_point.time);
@@ -228,10 +229,7 @@ fn workload_settings(plan: &Plan) -> ClientSettings {
 /// The failing plan without the parts that candidates do not carry.
 fn first_candidate_plan(failing_plan: &Plan) -> Plan {
     let mut plan = failing_plan.clone().without_expectations();
-    set_partial_writes(&mut plan, false);
-    set_compose_faults(&mut plan, true);
-    set_capacity(&mut plan, None);
-    set_client_settings(&mut plan, ClientSettings::default());
+    PlanSettings::default().store_in(&mut plan);
     Plan { measures: Vec::new(), free: false, drawn: Vec::new(), ..plan }
 }
 
@@ -415,15 +413,7 @@ impl RunnerPool<'_> {
 impl TargetFailure {
     /// The settings for a run that looks for any violation of this property.
     fn settings_for_property(property: Property) -> Settings {
-        Self {
-            property,
-            cause_labels: None,
-            cause: None,
-            capacity: None,
-            client_settings: ClientSettings::default(),
-            has_partial_writes: false,
-            composes_faults: true,
-        }
-        .run_settings(Settings::default().max_events)
+        Self { property, cause_labels: None, cause: None, settings: PlanSettings::default() }
+            .run_settings(Settings::default().max_events)
     }
 }

@@ -123,10 +123,10 @@ impl Shrinker<'_> {
             }
         }
         // Keep partial writes only if the failure needs them, so that the capsule shows whether it does.
-        if std::mem::take(&mut self.target_failure.has_partial_writes) {
+        if std::mem::take(&mut self.target_failure.settings.has_partial_writes) {
             match self.check_equivalent_plan(&best_fault_checked, best_fault_checked.candidate.plan.clone()) {
                 Some(checked_candidate) => best_fault_checked = checked_candidate,
-                None => self.target_failure.has_partial_writes = true,
+                None => self.target_failure.settings.has_partial_writes = true,
             }
         }
         // A slow program often reaches the time limit, so this ignores an abort. It then repeats the failure, which may

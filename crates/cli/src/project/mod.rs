@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_scenario::internal::{restart_options_mut, set_partial_writes};
+use whitewater_scenario::internal::{PlanSettings, restart_options_mut};
 use whitewater_scenario::plan::{CrashMode, EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::Diagnostic;
 
@@ -127,7 +127,7 @@ impl Project {
             plan.disk.crash_leaves = CrashMode::Some;
         }
         if !self.assumes_atomic_writes {
-            set_partial_writes(plan, true);
+            PlanSettings::update(plan, |settings| settings.has_partial_writes = true);
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::file::{
     ChaosSpec, ClockSpec, CrashMode, FaultChoice, InitialStateSpec, LinkOverride, NetworkSpec, ScenarioFile,
     SeedMode, TimelineEntrySpec,
 };
-use crate::model::annotations::{set_capacity, set_client_settings, set_compose_faults, set_partial_writes};
+use crate::model::annotations::PlanSettings;
 use crate::model::capacity::CapacityPlan;
 use crate::model::client_settings::{ClientSettings, DEFAULT_OUTAGE_THRESHOLD};
 use crate::model::geography::Geography;
@@ -99,16 +99,19 @@ impl ScenarioFile {
             plan.actions_mut().for_each(allow_undetected_loss);
         }
         plan.timeline.extend(self.expect.iter().filter_map(Expectation::to_timeline_entry));
-        set_client_settings(&mut plan, self.resolve_client_settings(geography));
-        set_capacity(&mut plan, self.resolve_capacity(sampler, root_path));
+        let settings = PlanSettings {
+            clients: self.resolve_client_settings(geography),
+            capacity: self.resolve_capacity(sampler, root_path),
+            has_partial_writes: self.disk.partial_writes,
+            composes_faults: self.composes_faults(),
+        };
+        settings.store_in(&mut plan);
         plan.drawn = std::mem::replace(sampler, Sampler::new(seed)).into_sampled_values();
         if self.timeline.iter().any(|entry| entry.origin.1.is_some()) {
             // The actions of a list share the times of their entry.
             let mut paths = BTreeSet::new();
             plan.drawn.retain(|(path, _)| paths.insert(path.clone()));
         }
-        set_partial_writes(&mut plan, self.disk.partial_writes);
-        set_compose_faults(&mut plan, self.composes_faults());
         plan
     }
 

@@ -120,30 +120,10 @@ pub fn has_partial_writes(plan: &Plan) -> bool {
     plan.timeline.iter().any(TimelineEntry::enables_partial_writes)
 }
 
-/// Turns `disk.partial_writes` on or off. Code that replaces a plan's timeline must set it again.
-pub fn set_partial_writes(plan: &mut Plan, is_enabled: bool) {
-    plan.timeline.retain(|timeline_entry| !timeline_entry.enables_partial_writes());
-    if is_enabled {
-        let setting =
-            AnnotatedAction { enables_partial_writes: true, ..AnnotatedAction::new(Action::Nothing) };
-        push_setting(plan, setting);
-    }
-}
-
 /// The plan's sizes and rates, if it has any.
 #[must_use]
 pub fn capacity_of(plan: &Plan) -> Option<&CapacityPlan> {
     plan.timeline.iter().find_map(TimelineEntry::capacity)
-}
-
-/// Replaces the plan's sizes and rates. Code that replaces a plan's timeline must set them again.
-pub fn set_capacity(plan: &mut Plan, capacity: Option<CapacityPlan>) {
-    plan.timeline.retain(|timeline_entry| timeline_entry.capacity().is_none());
-    if capacity.is_some() {
-        push_setting(plan, AnnotatedAction { capacity, ..AnnotatedAction::new(Action::Nothing) });
-        // Plans with equal settings must be equal, in whichever order those were set.
-        set_partial_writes(plan, has_partial_writes(plan));
-    }
 }
 
 /// The settings of the plan's clients and their measures.
@@ -158,40 +138,10 @@ pub fn client_settings_of(plan: &Plan) -> ClientSettings {
     settings
 }
 
-/// Replaces the settings of the plan's clients. Code that replaces a plan's timeline must set them again.
-pub fn set_client_settings(plan: &mut Plan, mut settings: ClientSettings) {
-    plan.timeline.retain(|timeline_entry| timeline_entry.client_settings().is_none());
-    // Only a workload retries, so plans without one are equal whatever they say.
-    if plan.clients.is_empty() {
-        settings.retries = ClientSettings::default().retries;
-    }
-    if settings != ClientSettings::default() {
-        let (capacity, partial_writes) = (capacity_of(plan).cloned(), has_partial_writes(plan));
-        push_setting(
-            plan,
-            AnnotatedAction { clients: Some(settings), ..AnnotatedAction::new(Action::Nothing) },
-        );
-        // Plans with equal settings must be equal, in whichever order those were set.
-        set_capacity(plan, capacity);
-        set_partial_writes(plan, partial_writes);
-    }
-}
-
 /// Returns false if the end of a fault also ends the similar faults of its nodes (`compose_faults`).
 #[must_use]
 pub fn composes_faults(plan: &Plan) -> bool {
     !plan.timeline.iter().any(TimelineEntry::ends_faults_together)
-}
-
-/// Sets `compose_faults`. Code that replaces a plan's timeline must set it again.
-pub fn set_compose_faults(plan: &mut Plan, composes: bool) {
-    plan.timeline.retain(|timeline_entry| !timeline_entry.ends_faults_together());
-    if !composes && has_node_faults(plan) {
-        push_setting(
-            plan,
-            AnnotatedAction { ends_faults_together: true, ..AnnotatedAction::new(Action::Nothing) },
-        );
-    }
 }
 
 /// Returns true if the plan has a fault to which `compose_faults` applies.
@@ -206,13 +156,74 @@ pub(crate) fn has_node_faults(plan: &Plan) -> bool {
     })
 }
 
-fn push_setting(plan: &mut Plan, setting: AnnotatedAction) {
-    // The entry goes last, so that the actions keep their positions.
-    let (due, act) = (Trigger::At(0), setting.into_action());
-    // Only `compose_faults` follows it, so that the order of the calls does not matter.
-    let position = plan.timeline.len()
-        - usize::from(plan.timeline.last().is_some_and(TimelineEntry::ends_faults_together));
-    plan.timeline.insert(position, TimelineEntry { due, act, lasts: None, standing: false, note: None });
+/// The settings that [`Plan`] has no field for. Its timeline stores them, so code that replaces a timeline must store
+/// them again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PlanSettings {
+    /// How the clients look for the leader, and what they measure.
+    pub clients: ClientSettings,
+    /// The sizes and rates.
+    pub capacity: Option<CapacityPlan>,
+    /// Whether a crash may leave part of a disk record.
+    pub has_partial_writes: bool,
+    /// False if the end of a fault also ends the similar faults of its nodes.
+    pub composes_faults: bool,
+}
+
+impl Default for PlanSettings {
+    fn default() -> Self {
+        Self {
+            clients: ClientSettings::default(),
+            capacity: None,
+            has_partial_writes: false,
+            composes_faults: true,
+        }
+    }
+}
+
+impl PlanSettings {
+    /// Changes some of the plan's settings.
+    pub fn update(plan: &mut Plan, change: impl FnOnce(&mut Self)) {
+        let mut settings = Self {
+            clients: plan
+                .timeline
+                .iter()
+                .find_map(TimelineEntry::client_settings)
+                .cloned()
+                .unwrap_or_default(),
+            capacity: capacity_of(plan).cloned(),
+            has_partial_writes: has_partial_writes(plan),
+            composes_faults: composes_faults(plan),
+        };
+        change(&mut settings);
+        settings.store_in(plan);
+    }
+
+    /// Replaces all of the plan's settings. They go last, so that the actions keep their positions.
+    pub fn store_in(mut self, plan: &mut Plan) {
+        plan.timeline.retain(|entry| entry.runs_action() || entry.expectation().is_some());
+        // A setting that applies to nothing is left out, so that plans which run alike are equal.
+        if plan.clients.is_empty() {
+            self.clients.retries = ClientSettings::default().retries;
+        }
+        let ends_faults_together = !self.composes_faults && has_node_faults(plan);
+        let empty = || AnnotatedAction::new(Action::Nothing);
+        // Checkpoints hash the plan's `Debug` text, which has one entry for each setting, in this order.
+        let settings = [
+            (self.clients != ClientSettings::default())
+                .then(|| AnnotatedAction { clients: Some(self.clients), ..empty() }),
+            self.capacity.map(|capacity| AnnotatedAction { capacity: Some(capacity), ..empty() }),
+            self.has_partial_writes.then(|| AnnotatedAction { enables_partial_writes: true, ..empty() }),
+            ends_faults_together.then(|| AnnotatedAction { ends_faults_together, ..empty() }),
+        ];
+        plan.timeline.extend(settings.into_iter().flatten().map(|setting| TimelineEntry {
+            due: Trigger::At(0),
+            act: setting.into_action(),
+            lasts: None,
+            standing: false,
+            note: None,
+        }));
+    }
 }
 
 impl Plan {

@@ -2,7 +2,7 @@
 //! of the timeline, the clients' settings and the capacity.
 
 use crate::model::annotations::{
-    DecodedEntry, capacity_of, client_settings_of, set_client_settings, timeline_entries,
+    DecodedEntry, PlanSettings, capacity_of, client_settings_of, timeline_entries,
 };
 use crate::model::measure::catalog::{MeasureBound, MeasureName};
 use crate::model::plan::{Expect, Plan, Quantifier};
@@ -86,7 +86,7 @@ pub fn retain_claims(plan: &mut Plan, keep: impl Fn(&Claim) -> bool) {
     let mut settings = client_settings_of(plan);
     if !settings.bounds.is_empty() {
         settings.bounds.retain(|bound| keep(&Claim::Bound(*bound)));
-        set_client_settings(plan, settings);
+        PlanSettings::update(plan, |stored| stored.clients = settings);
     }
 }
 

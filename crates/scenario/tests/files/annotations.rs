@@ -1,7 +1,7 @@
 //! What a plan stores in its timeline besides actions.
 
 use whitewater_scenario::internal::{
-    DecodedAction, DecodedEntry, chaos_actions, has_partial_writes, set_partial_writes, timeline_actions,
+    DecodedAction, DecodedEntry, PlanSettings, chaos_actions, has_partial_writes, timeline_actions,
     timeline_entries,
 };
 use whitewater_scenario::plan::{Action, Plan, Quantifier, Target};
@@ -52,7 +52,7 @@ fn expectation_stored_in_timeline_is_not_listed_as_an_action() {
 fn partial_writes_setting_is_not_an_action_and_survives_a_round_trip() {
     let original_plan = plan_with_annotations();
     let mut plan = original_plan.clone();
-    set_partial_writes(&mut plan, true);
+    PlanSettings::update(&mut plan, |settings| settings.has_partial_writes = true);
     assert!(has_partial_writes(&plan) && !has_partial_writes(&original_plan));
     assert!(plan.actions().eq(original_plan.actions()));
     assert!(timeline_actions(&plan).eq(timeline_actions(&original_plan)));
@@ -60,14 +60,14 @@ fn partial_writes_setting_is_not_an_action_and_survives_a_round_trip() {
     let text = Scenario::format_plan(&plan, None, "A.");
     assert!(text.contains(r#""disk": { "partial_writes": true }"#), "{text}");
     assert_eq!(Scenario::parse("a.json", &text).expect("the scenario is valid").plan(1), plan);
-    set_partial_writes(&mut plan, false);
+    PlanSettings::update(&mut plan, |settings| settings.has_partial_writes = false);
     assert_eq!(plan, original_plan);
 }
 
 #[test]
 fn removing_the_actions_keeps_expectations_and_settings() {
     let mut plan = plan_with_annotations();
-    set_partial_writes(&mut plan, true);
+    PlanSettings::update(&mut plan, |settings| settings.has_partial_writes = true);
     plan.retain_actions(|_| false);
     assert!(plan.actions().next().is_none() && plan.has_expectations() && has_partial_writes(&plan));
 }

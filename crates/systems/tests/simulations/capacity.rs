@@ -1,7 +1,7 @@
 //! Tests sizes and rates against arithmetic, and the capacity check against planted bugs and honest overloads.
 
 use crate::runs::{load_scenario, run_plan};
-use whitewater_scenario::internal::{CapacityPlan, set_capacity};
+use whitewater_scenario::internal::{CapacityPlan, PlanSettings};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
@@ -215,7 +215,7 @@ fn other_faults_stay_safe_with_sizes_and_observing_changes_nothing() {
     let scenario = load_scenario("campaign/combined.json");
     for seed in 1..=30 {
         let mut plan = scenario.plan(seed);
-        set_capacity(&mut plan, Some(capacity.clone()));
+        PlanSettings::update(&mut plan, |settings| settings.capacity = Some(capacity.clone()));
         if seed % 2 == 0 {
             plan.network = plan.network.in_order();
         }

@@ -2,7 +2,7 @@
 
 use crate::runs::load_scenario;
 use std::collections::BTreeSet;
-use whitewater_scenario::internal::set_partial_writes;
+use whitewater_scenario::internal::PlanSettings;
 use whitewater_scenario::plan::{CrashMode, Plan};
 use whitewater_sim::decoded::{TraceEvent, WriteStep};
 use whitewater_sim::run::Settings;
@@ -13,7 +13,7 @@ use whitewater_systems::SYSTEMS;
 /// Turns on partial writes in a plan, with this crash mode.
 pub(crate) fn with_partial_writes(mut plan: Plan, crash_mode: CrashMode) -> Plan {
     plan.disk.crash_leaves = crash_mode;
-    set_partial_writes(&mut plan, true);
+    PlanSettings::update(&mut plan, |settings| settings.has_partial_writes = true);
     plan
 }
 

@@ -26,7 +26,7 @@ use whitewater_report::format::pluralize;
 use whitewater_report::internal::component_failure_name;
 use whitewater_report::subject::CommandOptions;
 use whitewater_report::test_report::{Regression, RegressionStatus, Regressions, TestReport};
-use whitewater_scenario::internal::{composes_faults, set_compose_faults};
+use whitewater_scenario::internal::{PlanSettings, composes_faults};
 use whitewater_scenario::plan::{Expect, FEATURE_OPTIONS, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
@@ -331,7 +331,7 @@ impl ClusterTarget<'_> {
                 // That file records no failure, so only its capsule shows how its faults ended.
                 let mut original = default_plan(original);
                 if !composes_faults(&plan) {
-                    set_compose_faults(&mut original, false);
+                    PlanSettings::update(&mut original, |settings| settings.composes_faults = false);
                 }
                 Some(original)
             }
