@@ -111,6 +111,8 @@ pub(crate) struct ActiveFaults {
     pub ends_together: bool,
     /// The nodes that have crashed in a system without persistence, and so cannot return.
     pub gone_nodes: u64,
+    /// Whether the list has changed since a debug build compared it with the flags.
+    pub has_changed: bool,
 }
 
 impl ActiveFaults {
@@ -132,10 +134,12 @@ impl ActiveFaults {
     }
 
     pub(crate) fn add(&mut self, fault: ActiveFault) {
+        self.has_changed = true;
         self.list.push(fault);
     }
 
     pub(crate) fn remove(&mut self, has_ended: impl Fn(&ActiveFault) -> bool) -> Vec<ActiveFault> {
+        self.has_changed = true;
         self.list.extract_if(.., |fault| has_ended(fault)).collect()
     }
 
@@ -154,6 +158,7 @@ impl ActiveFaults {
         nodes: u64,
         mut report: impl FnMut(&ActiveFault, u64),
     ) {
+        self.has_changed = true;
         self.list.retain_mut(|fault| {
             if !fault.is_like(condition) || fault.held_nodes & nodes == 0 {
                 return true;

@@ -8,6 +8,7 @@ use crate::replica::System;
 use crate::run::limits::{event_limit, holds_too_much};
 use crate::run::window::WindowKeeper;
 use crate::run::{RunMonitor, Settings};
+use crate::world::faults::lifetime;
 use crate::world::{DriverEvent, World};
 use whitewater_check::finding::Findings;
 
@@ -53,6 +54,9 @@ impl Driver {
         {
             if let Some(event) = world.dispatch(event) {
                 self.handle(world, event);
+            }
+            if cfg!(debug_assertions) && std::mem::take(&mut world.faults.has_changed) {
+                lifetime::assert_flags_agree(world);
             }
             if let Some(window) = &mut self.window {
                 window.update(world);

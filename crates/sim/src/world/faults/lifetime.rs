@@ -4,6 +4,7 @@ use crate::action_reports::NoEffect;
 use crate::active_faults::{ActiveFault, Fault, FaultKind, NodeFault};
 use crate::environment::Environment;
 use crate::node::disk::DiskCondition;
+use crate::node::process::Process;
 use crate::record::periods::FaultKey;
 use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::System;
@@ -102,6 +103,38 @@ pub(crate) fn update_nodes<S: System>(world: &mut World<S>, condition: NodeFault
         (None, NodeFault::DiskErrors(_)) => world.set_disk_condition(node, DiskCondition::Healthy),
         (None, NodeFault::Drift(_)) => world.set_clock_rate(node, None),
     });
+}
+
+/// Panics unless the flags of the nodes and links say what the list says. Call it between two events.
+pub(crate) fn assert_flags_agree<S: System>(world: &World<S>) {
+    let (faults, environment, view) = (&world.faults, &world.environment, world.view());
+    let nodes_where = |has_flag: fn(&Process) -> bool| {
+        view.nodes_where(|node| has_flag(&environment.processes[node.slot()]))
+    };
+    assert_eq!(
+        nodes_where(|process| process.disk.is_stalled),
+        faults.held(NodeFault::DiskStall),
+        "stalled disks"
+    );
+    assert_eq!(
+        nodes_where(|process| process.disk.condition != DiskCondition::Healthy),
+        faults.held(NodeFault::DISK_ERRORS),
+        "failing disks"
+    );
+    // Without `compose_faults`, a node that starts during a pause is not paused again.
+    let running_nodes =
+        if faults.ends_together { nodes_where(|process| process.is_paused) } else { view.live_nodes() };
+    assert_eq!(
+        nodes_where(|process| process.is_paused),
+        faults.held(NodeFault::Pause) & running_nodes,
+        "paused nodes"
+    );
+    let partitions = faults.iter().filter(|active| active.fault.kind == FaultKind::Partition);
+    assert_eq!(
+        Vec::from_iter(environment.network.partition_ids()),
+        Vec::from_iter(partitions.map(|active| active.fault.id)),
+        "partitions"
+    );
 }
 
 /// Finds the fault that decides this condition of `node`, and records that it has an effect.
