@@ -1,6 +1,8 @@
 //! Tests that the `--events` export is complete. Every node's term, vote, log, commit index and role
 //! are rebuilt from the events alone, and compared with the simulator's state throughout the run.
 
+#![expect(clippy::disallowed_methods, reason = "tests compare the commands with plain runs")]
+
 use serde_json::Value;
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -2,6 +2,7 @@
 //! for that change no result. Cost is counted in allocated bytes, which do not depend on the machine's load.
 
 #![expect(clippy::unwrap_used, reason = "whatever goes wrong here fails a test")]
+#![expect(clippy::disallowed_methods, reason = "tests compare the commands with plain runs")]
 
 use allocation_counter::measure;
 use std::ops::ControlFlow;

@@ -53,7 +53,6 @@ use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 use whitewater_sim::trace::NodeLog;
-use whitewater_sim::verdict::Verdict;
 
 #[doc(hidden)]
 pub use crate::compat::debug::*;

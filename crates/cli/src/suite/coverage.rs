@@ -57,6 +57,7 @@ fn situations(recording: &Recording, pos: usize, record: &Record) -> impl Iterat
 #[test]
 #[ignore = "slow"]
 #[expect(clippy::print_stdout, reason = "`--nocapture` shows the table")]
+#[expect(clippy::disallowed_methods, reason = "it counts events, and needs no verdict")]
 fn default_profile_reaches_every_feature_in_every_situation() {
     let total_shares: u64 = SUITE_SCENARIOS.iter().map(|entry| entry.budget_share(EXTERNAL_SYSTEM)).sum();
     let (mut runner, mut reached) = ((SYSTEMS[0].runner)(), BTreeSet::new());

@@ -72,6 +72,7 @@ mod tests {
     }
 
     #[test]
+    #[expect(clippy::disallowed_methods, reason = "it tests the runs themselves")]
     fn built_in_raft_passes_each_suite_scenario_in_about_the_estimated_steps() {
         for suite_scenario in SUITE_SCENARIOS {
             let text = match adapted_text(&suite_scenario.qualified_name(), &SYSTEMS[0], true).unwrap() {

@@ -64,6 +64,7 @@ impl FeatureProbe {
     }
 
     /// Starts a cluster, and returns the longer of a node's CheckQuorum limit and its first timer, up to `max`.
+    #[expect(clippy::disallowed_methods, reason = "it only starts a node")]
     pub(super) fn longest_timeout(&mut self, max: Nanos) -> Nanos {
         let mut plan = minimal_plan(self.system_name, &[]);
         plan.nodes = self.min_nodes().max(3);

@@ -2,6 +2,8 @@
 //!
 //! `make test-slow` runs the tests that are ignored as slow.
 
+#![expect(clippy::disallowed_methods, reason = "tests compare the commands with plain runs")]
+
 mod agreement;
 mod bad_input;
 mod basics;

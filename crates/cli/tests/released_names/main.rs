@@ -4,6 +4,7 @@
 //! imports of variants, tuple constructors, struct literals, method calls and trait implementations.
 
 #![deny(warnings)]
+#![expect(clippy::disallowed_methods, reason = "tests compare the commands with plain runs")]
 
 mod traits;
 

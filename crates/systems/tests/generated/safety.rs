@@ -67,7 +67,6 @@ struct Node {
     /// The term that the node has last written, and whether it has sent entries in that term since it started.
     term: Term,
     leads: bool,
-    is_down: bool,
     written: Log,
     /// The index of a durable entry that follows another term than elsewhere, in the tail of its write.
     misplaced_index: Option<Index>,
@@ -90,11 +89,6 @@ struct Reading {
 impl Reading {
     fn read(&mut self, position: usize, record: &Record, contents: &Contents) {
         let node = self.nodes.entry(record.node).or_default();
-        node.is_down = match record.event() {
-            TraceEvent::Crashed { .. } => true,
-            TraceEvent::Started { .. } => false,
-            _ => node.is_down,
-        };
         let mut violates = |property| _ = self.violations.entry(property).or_insert(record.step);
         match record.event() {
             TraceEvent::Sent { message }
@@ -115,6 +109,7 @@ impl Reading {
                 _ = self.leaders.insert((term.into(), record.node))
             }
             TraceEvent::Became { .. } => node.leads = false,
+            TraceEvent::Crashed { .. } => node.misplaced_index = None,
             TraceEvent::Started { term, .. } => {
                 let disk = contents.disks.range((record.node, 0)..=(record.node, position)).next_back();
                 let written = disk.map(|(_, log)| log.clone()).unwrap_or_default();
@@ -145,29 +140,30 @@ impl Reading {
                 node.misplaced_index = None;
                 node.unsynced.push_back(Vec::new());
             }
-            TraceEvent::Synced { records } => {
-                let writes = node.unsynced.drain(..records as usize);
-                for (offset, (index, entry, previous)) in
-                    writes.flat_map(|links| links.into_iter().enumerate())
-                {
-                    let (first, first_previous) =
-                        *self.durable.entry((index, entry.term)).or_insert((entry, previous));
-                    // A write joins the log at its first entry. Its tail may be on the disk alone, and is then
-                    // judged when the node restarts or the run ends.
-                    let follows_another_term = previous.zip(first_previous).is_some_and(|(a, b)| a != b);
-                    if first != entry || offset == 0 && follows_another_term {
-                        violates(Property::LogMatching);
-                    } else if follows_another_term && node.written.get(&index) == Some(&entry) {
-                        node.misplaced_index = Some(index);
-                    }
-                }
-            }
+            TraceEvent::Synced { records } => self.read_sync(record, records as usize),
             TraceEvent::Applied { index, request }
                 if *self.applied.entry(index).or_insert(request) != request =>
             {
                 violates(Property::StateMachineSafety);
             }
             _ => {}
+        }
+    }
+
+    fn read_sync(&mut self, record: &Record, count: usize) {
+        let node = self.nodes.entry(record.node).or_default();
+        let writes = node.unsynced.drain(..count);
+        for (offset, (index, entry, previous)) in writes.flat_map(|links| links.into_iter().enumerate()) {
+            let (first, first_previous) =
+                *self.durable.entry((index, entry.term)).or_insert((entry, previous));
+            // A write joins the log at its first entry. Its tail may be on the disk alone, and is then
+            // judged when the node restarts or the run ends.
+            let follows_another_term = previous.zip(first_previous).is_some_and(|(a, b)| a != b);
+            if first != entry || offset == 0 && follows_another_term {
+                self.violations.entry(Property::LogMatching).or_insert(record.step);
+            } else if follows_another_term && node.written.get(&index) == Some(&entry) {
+                node.misplaced_index = Some(index);
+            }
         }
     }
 
@@ -234,7 +230,7 @@ fn compare(file: &Value, property: Property) -> Result<Option<Violation>, Findin
     require!(
         property != Property::LogMatching
             || !ends_normally
-            || reading.nodes.values().all(|node| node.is_down || node.misplaced_index.is_none()),
+            || reading.nodes.values().all(|node| node.misplaced_index.is_none()),
         "missed violation",
         "a disk violates {property} when the run ends"
     );

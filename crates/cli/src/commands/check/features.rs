@@ -109,6 +109,7 @@ impl ProgramCheck<'_> {
     }
 
     /// Returns the runs, or the description of the first that fails.
+    #[expect(clippy::disallowed_methods, reason = "`check` tests an adapter with plans of its own")]
     fn run_feature(
         &self,
         check: &FeatureCheck,

@@ -11,6 +11,7 @@ use whitewater_sim::verdict::Verdict;
 
 impl ProgramCheck<'_> {
     /// Repeats runs at the same time, if the program declares `slots`.
+    #[expect(clippy::disallowed_methods, reason = "it only compares digests")]
     pub(super) fn check_interleaving(&self, runs: &[(Plan, Verdict)]) -> Result<String, CliError> {
         let Some(interleaver) = (self.system.runner)().interleaver() else { return Ok(String::new()) };
         let (runs, mut session) = (&runs[..runs.len().min(interleaver.limit())], interleaver.open());

@@ -130,6 +130,7 @@ pub(super) fn protocol_settings() -> Settings {
     Settings { goes_on: true, max_events: MAX_EVENTS, ..Settings::default() }
 }
 
+#[expect(clippy::disallowed_methods, reason = "`check` tests an adapter with plans of its own")]
 fn run_plan(runner: &mut dyn Runner, plan: &Plan) -> Result<Verdict, Unsupported> {
     runner.run(plan.clone(), &protocol_settings())
 }

@@ -70,6 +70,7 @@ pub(super) fn save_capsule(
 
 /// Returns true if the saved run `old_capsule` must not be overwritten by `new_capsule`: it is
 /// smaller, and either still reproduces or was recorded with another system.
+#[expect(clippy::disallowed_methods, reason = "it only looks for one violation, in an edited plan")]
 fn must_keep_old_capsule(
     old_capsule: &str,
     new_capsule: &str,
