@@ -18,6 +18,9 @@ const MEMORY_CHECK_THRESHOLD_BYTES: u64 = 32 << 20;
 const BYTES_PER_OPERATION: u64 = 256;
 const BYTES_PER_LOG_ENTRY: u64 = 32;
 
+/// The memory use of one session in a snapshot's copy of a state machine. A value takes less.
+const BYTES_PER_COPIED_ITEM: u64 = 24;
+
 /// The estimated memory use of one trace record, including its share of the lookup tables that the
 /// debugger or a failure explanation builds.
 const BYTES_PER_INDEXED_RECORD: u64 = 128;
@@ -48,6 +51,7 @@ impl MemoryGuard {
         let trace_record_count = environment.trace.records().len() as u64;
         let estimated_bytes = environment.checks.retained_operation_count() * BYTES_PER_OPERATION
             + environment.uncompacted_entry_count() * BYTES_PER_LOG_ENTRY
+            + environment.state_machines.copied_item_count * BYTES_PER_COPIED_ITEM
             + trace_record_count * self.bytes_per_trace_record;
         if estimated_bytes <= self.last_test_allocation_bytes {
             return true;

@@ -96,7 +96,6 @@ impl StateMachine {
     }
 
     /// How many values and sessions the machine holds.
-    #[cfg(test)]
     pub(crate) fn stored_item_count(&self) -> usize {
         self.values.len() + self.last_request_by_session.len()
     }

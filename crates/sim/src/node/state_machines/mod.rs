@@ -38,6 +38,8 @@ pub(crate) struct StateMachines {
     /// The handles from `Effects::capture_ignoring_no_ops`. A snapshot of such a state may have a
     /// `last_index` below the state's applied index, if only no-op entries follow.
     pub handles_ignoring_no_ops: BTreeSet<StateName>,
+    /// How many values and sessions the full copies among the captured states hold.
+    pub copied_item_count: u64,
 }
 
 #[derive(Debug)]
@@ -56,6 +58,8 @@ struct NodeState {
     /// Whether the node has a full state machine of its own, instead of a position in the shared
     /// command sequence.
     has_own_machine: bool,
+    /// Whether that state machine has left the shared sequence. Otherwise it exists only to serve reads.
+    has_diverged: bool,
     /// The node's state machine. Unless `has_own_machine` is set, only the applied index and the hash
     /// are valid.
     machine: StateMachine,
@@ -80,6 +84,7 @@ impl StateMachines {
         self.captured_states.clear();
         self.snapshot_metadata.clear();
         self.handles_ignoring_no_ops.clear();
+        self.copied_item_count = 0;
     }
 
     /// Prepares for `checks` to forget the entries before `index`, and forgets the states captured before it.
@@ -88,6 +93,11 @@ impl StateMachines {
         let is_old = |handle: &StateName| self.captured_state(*handle).applied < index;
         let old_count = self.state_handles().take_while(is_old).count();
         let first_handle = StateName(self.captured_states.start() + old_count as u64);
+        for state in &self.captured_states.retained()[..old_count] {
+            if let CapturedState::FullCopy(machine) = state {
+                self.copied_item_count -= machine.stored_item_count() as u64;
+            }
+        }
         self.captured_states.forget_before(first_handle.0);
         self.snapshot_metadata = self.snapshot_metadata.split_off(&first_handle);
         self.handles_ignoring_no_ops = self.handles_ignoring_no_ops.split_off(&first_handle);
@@ -100,13 +110,14 @@ impl StateMachines {
         StateName(self.captured_states.end() - 1)
     }
 
-    /// Saves a node's current state under `handle`. The contents are copied only if the node has its
-    /// own state machine.
+    /// Saves a node's current state under `handle`. The contents are copied only if the node has left the shared sequence.
     pub(crate) fn capture(&mut self, node: NodeId, handle: StateName) {
-        let NodeState { has_own_machine, machine } = &self.node_states[node.slot()];
-        *self.captured_states.get_mut(handle.0).expect("the handle is new") = match has_own_machine {
-            true => CapturedState::FullCopy(Box::new(machine.clone())),
-            false => CapturedState::Shared(machine.index_and_hash()),
+        let NodeState { has_diverged, machine, .. } = &self.node_states[node.slot()];
+        *self.captured_states.get_mut(handle.0).expect("the handle is new") = if *has_diverged {
+            self.copied_item_count += machine.stored_item_count() as u64;
+            CapturedState::FullCopy(Box::new(machine.clone()))
+        } else {
+            CapturedState::Shared(machine.index_and_hash())
         };
     }
 
@@ -137,7 +148,7 @@ impl StateMachines {
     /// If the handle is unknown, which is a bug in the system under test.
     pub(crate) fn restore(&mut self, node: NodeId, handle: StateName) -> StateMachineState {
         let state = self.captured_state(handle);
-        let NodeState { has_own_machine, machine } = &mut self.node_states[node.slot()];
+        let NodeState { has_own_machine, has_diverged, machine } = &mut self.node_states[node.slot()];
         match self.captured_states.get(handle.0).expect("its state was just read") {
             CapturedState::Shared(StateMachineState { applied: applied_index, hash }) => {
                 machine.reset();
@@ -148,6 +159,7 @@ impl StateMachines {
                 *has_own_machine = true;
             }
         }
+        *has_diverged = *has_own_machine;
         state
     }
 
@@ -224,7 +236,7 @@ impl StateMachines {
         checks: &Checks,
         mut on_apply: impl FnMut(Index, Option<Command>, u64),
     ) -> Option<RangeInclusive<Index>> {
-        let NodeState { has_own_machine, machine } = &mut self.node_states[node.slot()];
+        let NodeState { has_own_machine, machine, .. } = &mut self.node_states[node.slot()];
         // A node with its own state machine never takes the fast path, because the same command could give
         // a different result on that node.
         let shared_applied_index = if *has_own_machine { 0 } else { self.shared_machine.last_applied };
@@ -258,17 +270,24 @@ impl StateMachines {
     ) -> ApplyOutcome {
         let request = pair_with_operation(command, checks);
         let Self { shared_machine, node_states, .. } = self;
-        let NodeState { has_own_machine, machine } = &mut node_states[node.slot()];
+        let NodeState { has_own_machine, has_diverged, machine } = &mut node_states[node.slot()];
         let is_up_to_date = machine.last_applied == shared_machine.last_applied
             && checks.last_applied() == shared_machine.last_applied;
         let extends_shared_sequence = is_up_to_date
             && shared_machine.last_applied.checked_add(1) == Some(index)
             && request.is_some() == command.is_some();
-        if !*has_own_machine && extends_shared_sequence {
+        if !*has_diverged && extends_shared_sequence {
             let result = shared_machine.apply(index, request);
+            if *has_own_machine {
+                machine.apply(index, request);
+            }
             (machine.last_applied, machine.state_hash) = (index, shared_machine.state_hash);
             return ApplyOutcome { result, state_hash: shared_machine.state_hash };
         }
+        *has_diverged = *has_diverged
+            || index > shared_machine.last_applied
+            || machine.last_applied.checked_add(1) != Some(index)
+            || checks.first_applied(index).is_none_or(|first| first.command != command);
         let machine = self.ensure_own_machine(node, checks);
         let result = machine.apply(index, request);
         ApplyOutcome { result, state_hash: machine.state_hash }
@@ -285,6 +304,7 @@ impl StateMachines {
     ) -> ApplyOutcome {
         // Skipping deduplication may produce a state that no other node has, so the node needs its own
         // state machine.
+        self.node_states[node.slot()].has_diverged = true;
         let machine = self.ensure_own_machine(node, checks);
         let result = machine.apply_without_dedup(index, command, operation);
         ApplyOutcome { result, state_hash: machine.state_hash }
@@ -330,7 +350,7 @@ impl StateMachines {
     /// none.
     fn ensure_own_machine(&mut self, node: NodeId, checks: &Checks) -> &mut StateMachine {
         let Self { shared_machine, oldest_machine, node_states, .. } = self;
-        let NodeState { has_own_machine, machine } = &mut node_states[node.slot()];
+        let NodeState { has_own_machine, machine, .. } = &mut node_states[node.slot()];
         if !std::mem::replace(has_own_machine, true) {
             if machine.last_applied == shared_machine.last_applied {
                 *machine = shared_machine.clone();
@@ -354,6 +374,7 @@ impl NodeState {
     /// Resets to the initial state, in which the node has no state machine of its own.
     fn reset(&mut self) {
         self.has_own_machine = false;
+        self.has_diverged = false;
         self.machine.reset();
     }
 }
