@@ -502,7 +502,7 @@ impl Environment {
             if self.checks_enabled {
                 self.checks.on_first_apply(at, index);
             }
-            if self.network.is_partitioned() {
+            if self.network.is_partitioned() || self.interceptor.has_cut() {
                 self.count_coverage_marker(Marker::CommitInPartition);
             }
         }

@@ -197,6 +197,10 @@ impl Interceptor {
             .push(Interception { is_cut: true, ..Interception::new(id, filter, Interference::Drop, false) });
     }
 
+    pub(crate) fn has_cut(&self) -> bool {
+        self.active_interceptions.iter().any(|interception| interception.is_cut)
+    }
+
     pub(crate) fn cuts(&self, from: NodeId, to: NodeId) -> bool {
         self.active_interceptions
             .iter()
@@ -359,38 +363,60 @@ impl Interceptor {
             || self.late_message_faults.active_faults.iter().any(|late_message_fault| {
                 late_message_fault.makes_link_unusable(from, to, criteria.include_votes)
             })
-            || self.excessive_delay(from, to, criteria).is_some()
+            || self.has_excessive_delay(from, to, criteria)
     }
 
-    /// Returns the scripted delay of messages from `from` to `to`, if the round trip reaches
+    /// Returns true if messages from `from` to `to` are delayed, as part of a round trip that reaches
     /// `criteria.max_round_trip`.
     #[inline]
-    pub(crate) fn excessive_delay(
+    pub(crate) fn has_excessive_delay(
         &self,
         from: NodeId,
         to: NodeId,
         criteria: LinkBlockingCriteria<'_>,
-    ) -> Option<Nanos> {
-        let max_delay = |from, to| self.max_delay(from, to, criteria);
-        // Timeouts depend on the whole round trip, so the delay of the reply counts too.
-        max_delay(from, to).filter(|outbound_delay| {
-            outbound_delay.saturating_add(max_delay(to, from).unwrap_or(0)) >= criteria.max_round_trip
-        })
+    ) -> bool {
+        let is_too_slow = |a, b| self.round_trip_delay(a, b, criteria) >= criteria.max_round_trip;
+        self.delays(from, to, criteria).next().is_some() && (is_too_slow(from, to) || is_too_slow(to, from))
     }
 
-    /// The longest scripted delay of the messages from `from` to `to` that the system needs.
-    pub(crate) fn max_delay(
+    /// The longest scripted delay of a request from `from` to `to`, plus that of a reply.
+    pub(crate) fn round_trip_delay(
         &self,
         from: NodeId,
         to: NodeId,
         criteria: LinkBlockingCriteria<'_>,
-    ) -> Option<Nanos> {
-        let delays =
-            self.active_interceptions.iter().filter_map(|interception| match interception.interference {
-                Interference::Delay(delay) => interception.disrupts_link(from, to, criteria).then_some(delay),
-                Interference::Drop | Interference::Hold | Interference::Duplicate(_) => None,
-            });
-        delays.max()
+    ) -> Nanos {
+        // A message of any other kind may be a request or a reply.
+        let longest_delay = |from, to, excluded: [Kind; 2]| {
+            let mut longest = 0;
+            for (filter, delay) in self.delays(from, to, criteria) {
+                if filter.kind.is_none_or(|kind| !excluded.contains(&kind)) {
+                    longest = delay.max(longest);
+                }
+                // The oldest filter that selects a message sets its delay.
+                if filter.kind.is_none() && filter.term.is_none() {
+                    break;
+                }
+            }
+            longest
+        };
+        let request_delay = longest_delay(from, to, [Kind::RequestVoteReply, Kind::AppendEntriesReply]);
+        request_delay.saturating_add(longest_delay(to, from, [Kind::RequestVote, Kind::AppendEntries]))
+    }
+
+    /// The scripted delays of the messages from `from` to `to` that the system needs, oldest first.
+    fn delays(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        criteria: LinkBlockingCriteria<'_>,
+    ) -> impl Iterator<Item = (&MessageFilter, Nanos)> {
+        self.active_interceptions.iter().filter_map(move |interception| match interception.interference {
+            Interference::Delay(delay) => {
+                interception.disrupts_link(from, to, criteria).then_some((&interception.filter, delay))
+            }
+            Interference::Drop | Interference::Hold | Interference::Duplicate(_) => None,
+        })
     }
 
     /// Returns true if every vote request from `from` to `to` is duplicated.

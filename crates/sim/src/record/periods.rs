@@ -12,6 +12,7 @@ use whitewater_check::types::{Nanos, NodeId, Term};
 use whitewater_scenario::family::Family;
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::{Direction, Endpoint, Interference, Nth, Throttle};
+use whitewater_scenario::text::nodes_in_mask;
 
 /// The outages and faults of one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,6 +25,34 @@ pub struct Periods {
     pub faults: Vec<FaultPeriod>,
     /// What each action did. Every run has these, even one that keeps no other periods.
     pub actions: ActionReports,
+}
+
+impl Periods {
+    /// The chosen links that are cut at `time`, as sender and receiver. Unlike partitions, these have no trace records.
+    pub fn chosen_cuts_at(&self, time: Nanos) -> impl Iterator<Item = (NodeId, NodeId)> {
+        let begun = self.faults.iter().take_while(move |fault| fault.start <= time);
+        let cuts = begun.filter(move |fault| time < fault.end).filter_map(|fault| {
+            if let FaultEffect::CutLinks(links) = fault.effect { Some(links) } else { None }
+        });
+        cuts.flat_map(|links| {
+            let pairs = nodes_in_mask(links.nodes)
+                .flat_map(move |node| nodes_in_mask(links.peers & !node.bit()).map(move |peer| (node, peer)));
+            pairs.flat_map(move |(node, peer)| {
+                let outbound = (links.direction != Direction::In).then_some((node, peer));
+                outbound.into_iter().chain((links.direction != Direction::Out).then_some((peer, node)))
+            })
+        })
+    }
+
+    /// The first time after `time` at which a cut of chosen links begins or ends.
+    #[must_use]
+    pub fn next_change_of_cuts(&self, time: Nanos) -> Nanos {
+        let cuts = self.faults.iter().filter(|fault| matches!(fault.effect, FaultEffect::CutLinks(_)));
+        cuts.flat_map(|fault| [fault.start, fault.end])
+            .filter(|edge| *edge > time)
+            .min()
+            .unwrap_or(Nanos::MAX)
+    }
 }
 
 /// One fault, from when it took effect until it was undone or the run ended.

@@ -37,9 +37,20 @@ pub(super) fn begin_part<S: System>(world: &mut World<S>, fault: Fault, duration
 pub(super) fn expire<S: System>(world: &mut World<S>, fault: Fault) {
     let is_same = |active: &ActiveFault| active.fault == fault;
     if let FaultKind::Node(condition) = fault.kind {
-        let mut nodes = world.faults.remove(is_same).pop().map_or(0, |active| active.held_nodes);
+        let ended = world.faults.remove(is_same).pop();
+        let mut nodes = ended.map_or(0, |active| active.held_nodes);
         if world.faults.ends_together {
             nodes = free_from_similar_faults(world, condition, fault.nodes);
+        }
+        // The end of a crash also restarts a node that had halted before it.
+        if let (Some(mut active), NodeFault::Down) = (ended, condition)
+            && nodes
+                & world.faults.held(NodeFault::DISK_ERRORS)
+                & !world.faults.held(NodeFault::Down)
+                & !world.view().live_nodes()
+                != 0
+        {
+            active.report_effect(&mut world.environment.action_reports);
         }
         update_nodes(world, condition, nodes);
         // A node that has halted on a disk error returns once its disk works.
@@ -48,7 +59,16 @@ pub(super) fn expire<S: System>(world: &mut World<S>, fault: Fault) {
             let repaired = world
                 .view()
                 .nodes_where(|node| processes[node.slot()].disk.condition == DiskCondition::Healthy);
+            let halted = nodes & !repaired & !world.view().live_nodes() & !world.faults.held(NodeFault::Down);
             update_nodes(world, NodeFault::Down, nodes & repaired);
+            // These would have returned now, so the fault that keeps them down has an effect.
+            for node in nodes_in_mask(halted) {
+                if let Some(active) = world.faults.deciding(condition, node)
+                    && active.outlasts(world.environment.now)
+                {
+                    active.report_effect(&mut world.environment.action_reports);
+                }
+            }
         }
     } else {
         if fault.kind == FaultKind::Partition {
