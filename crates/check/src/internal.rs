@@ -4,3 +4,5 @@ pub mod departures;
 pub mod exercised;
 pub mod facts;
 pub mod window;
+
+pub use crate::finding::sentence::is_stale_read;

@@ -38,7 +38,7 @@ pub enum Marker {
     Duplicate,
     /// A message arrived with a stale term.
     StaleTerm,
-    /// An entry was committed while the network was partitioned.
+    /// An entry was committed while a link was cut.
     CommitInPartition,
     /// A node restarted with a log that ends before the cluster's commit index.
     RestartedBehind,
@@ -134,7 +134,7 @@ impl Marker {
             Self::Overtaken => "Messages on one link arrived out of order.",
             Self::Duplicate => "A message arrived twice.",
             Self::StaleTerm => "A message arrived with a stale term.",
-            Self::CommitInPartition => "An entry was committed while the network was partitioned.",
+            Self::CommitInPartition => "An entry was committed while a link was cut.",
             Self::RestartedBehind => "A node restarted with a log shorter than the committed log.",
             Self::Redirected => "A client was redirected to another node.",
             Self::RetryFromSession => "A retried request was deduplicated by its session.",

@@ -102,6 +102,8 @@ pub struct ActionReports {
     pub chaos: Vec<ActionReport>,
     /// For each missed deadline, the key of its expectation, and the time from its entry to the deadline.
     pub missed_deadlines: Vec<(String, Range<Nanos>)>,
+    /// When the recovery check settled the expectations that were still open.
+    pub settled_at: Option<Nanos>,
     /// Whether the run reached the end of `run_for`. Otherwise an action may only have lacked the time.
     pub is_complete: bool,
     /// How many nodes the recovery check crashed.

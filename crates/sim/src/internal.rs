@@ -17,7 +17,8 @@ pub use crate::run::details::RunDetails;
 pub use crate::run::window::TraceWindow;
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
 pub use crate::verdict::measured::{
-    EarlyEnd, has_late_commits, is_known_failure, is_unmet_cause, read_unmet_fact, unmet_fact,
+    EarlyEnd, has_late_commits, has_late_condition, is_known_failure, is_unmet_cause, read_unmet_fact,
+    unmet_fact,
 };
 pub use crate::world::expectations::claim_key;
 

@@ -26,6 +26,8 @@ pub enum StandardOption {
     MaxInFlight,
     /// The nodes do not tell which cluster they belong to.
     NoIdentity,
+    /// A node asks whether it could win before it starts an election.
+    PreVote,
 }
 
 impl StandardOption {
@@ -40,6 +42,7 @@ impl StandardOption {
             Self::EntriesPerAppend => "entries_per_append",
             Self::MaxInFlight => "max_in_flight",
             Self::NoIdentity => "no_identity",
+            Self::PreVote => "pre_vote",
         }
     }
 

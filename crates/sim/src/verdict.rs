@@ -11,6 +11,7 @@ use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
 use crate::verdict::measured::{EarlyEnd, actual_values, lacks_subject};
 use whitewater_check::finding::{Finding, InvariantViolation};
 use whitewater_check::history::History;
+use whitewater_check::internal::is_stale_read;
 use whitewater_check::markers::Markers;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
@@ -281,8 +282,20 @@ impl Verdict {
         };
         let is_invariant_violation =
             self.early.iter().any(|violation| violation.finding.property == property);
+        // Whether a stale read also shows in the clients' history depends on what they wrote meanwhile.
+        let is_expected_stale_read = || {
+            let stale_reads = ExpectationKind::Violation(Property::FreshReads.name());
+            property == Property::Linearizability
+                && self.expected.iter().any(|result| result.held && result.kind() == stale_reads)
+                && self
+                    .violation
+                    .iter()
+                    .flat_map(|violation| &violation.facts)
+                    .any(|fact| is_stale_read(&fact.text))
+        };
         // Invariant violations that precede an expected violation come from the same bug.
         self.expected.iter().any(expects_property)
+            || is_expected_stale_read()
             || is_invariant_violation && self.expected.iter().any(is_met_violation_expectation)
     }
 }

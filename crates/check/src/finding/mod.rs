@@ -5,7 +5,7 @@
 //! observations as structured values.
 
 mod cause_names;
-mod sentence;
+pub(crate) mod sentence;
 pub mod statement;
 mod triage;
 

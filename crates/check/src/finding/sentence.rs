@@ -47,6 +47,14 @@ pub fn specific_heading(sentence: &str) -> Option<&'static str> {
     headings.into_iter().find(|(ending, _)| sentence.ends_with(ending)).map(|(_, heading)| heading)
 }
 
+const STALE_READ: &str = "stale read: ";
+
+/// Returns true if this fact of a violation is a read that was served from an outdated state.
+#[must_use]
+pub fn is_stale_read(sentence: &str) -> bool {
+    sentence.starts_with(STALE_READ)
+}
+
 impl fmt::Display for Evidence {
     #[expect(clippy::too_many_lines, reason = "one arm for each sentence, all in one place")]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -219,17 +227,17 @@ impl fmt::Display for Evidence {
                 write!(f, "the read was served at index {index}, which no node had applied")
             }
             DoneBefore { index } => {
-                write!(f, "stale read: an operation at index {index} completed before the read began")
+                write!(f, "{STALE_READ}an operation at index {index} completed before the read began")
             }
             CommittedBefore { index, command } => {
                 write!(f, "{node} committed index {index} before read {command} began")
             }
             ReadAsOf { command, index } => {
-                write!(f, "stale read: {node} served {command} from its local state at index {index}")
+                write!(f, "{STALE_READ}{node} served {command} from its local state at index {index}")
             }
             ReadTooOld { command, operation, done, read_at } => write!(
                 f,
-                "stale read: the read was served at index {read_at}, but began after {command} \
+                "{STALE_READ}the read was served at index {read_at}, but began after {command} \
                  ({operation}) completed at index {done}"
             ),
             KeyIs { key, value, index } => write!(

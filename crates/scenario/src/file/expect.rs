@@ -24,7 +24,7 @@ pub(crate) enum Expectation {
     Violates(PropertyName),
     /// The first leader is elected within this time from the start.
     LeaderWithin(DurationSpec),
-    /// At least this many client commands are committed, at the latest during the recovery check.
+    /// At least this many client commands are committed, at the latest before the recovery check writes or crashes anything.
     CommittedAtLeast(u64),
     /// The predicate is true at the end of the run, after recovery.
     Finally(ConditionSpec),

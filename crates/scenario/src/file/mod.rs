@@ -127,7 +127,7 @@ pub(crate) struct ScenarioFile {
     #[serde(default)]
     pub(crate) clients: Vec<ClientGroup>,
     /// How the clients look for the leader. Default: `"backoff"`, but `"on_timeout"` in a capsule, and in a
-    /// scenario with a fixed seed that expects `violates` or `sometimes`.
+    /// scenario with a fixed seed that expects `violates` or `sometimes`, and has no bound.
     pub(crate) client_retries: Option<ClientRetries>,
     /// Scripted actions, each triggered by a time or a predicate.
     #[serde(default)]
@@ -178,8 +178,10 @@ impl ScenarioFile {
         // their client were written for `on_timeout`.
         let needs_its_run =
             |expectation| matches!(expectation, &Expectation::Violates(_) | &Expectation::Sometimes(_));
-        let is_saved_run =
-            self.found.is_some() || self.seeds == SeedMode::Fixed && self.expect.iter().any(needs_its_run);
+        // That client can hide an outage, so a bound never gets it by default.
+        let has_bound = self.expect.iter().any(|expectation| matches!(expectation, Expectation::Measured(_)));
+        let is_saved_run = self.found.is_some()
+            || self.seeds == SeedMode::Fixed && self.expect.iter().any(needs_its_run) && !has_bound;
         self.client_retries.unwrap_or(if is_saved_run {
             ClientRetries::OnTimeout
         } else {

@@ -15,6 +15,8 @@ pub(crate) trait Controls {
 
     /// Ends the faults of disks and clocks, except for permanent ones.
     fn repair_nodes(&mut self);
+    /// Ends the standing delays and drifts. Returns the longest delay, for which messages may still be in flight.
+    fn end_timing_faults(&mut self) -> Nanos;
     /// Crashes `kept_down_nodes`, and resumes or restarts all others.
     fn run_all_except(&mut self, kept_down_nodes: u64);
     fn crash_nodes(&mut self, nodes: u64);
@@ -46,8 +48,6 @@ pub(crate) trait Controls {
 /// A point in the recovery check that matters to the scenario's expectations and requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Milestone {
-    /// The cluster has passed a stage.
-    Converged,
     /// The check causes the elections from here on, so they must not count as a successful transfer.
     ForcesElections,
     /// Only probes remain, and their changes must not affect what the scenario expects of the final state.

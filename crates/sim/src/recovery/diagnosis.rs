@@ -6,7 +6,6 @@
 //! distinct causes.
 
 use crate::record::admin_requests::AdminCounts;
-use crate::recovery::Recovery;
 use crate::recovery::allowances::{
     NO_FLOW_CONTROL_REASON, NO_SPARE_NODE_REASON, SLOW_IN_KIT_REASON, STANDING_FAULT_REASON,
     WIPED_FOLLOWER_REASON,
@@ -15,6 +14,7 @@ use crate::recovery::skip_reasons::nodes_ignoring_candidates;
 use crate::recovery::stage::RecoveryStage;
 use crate::recovery::stall::Stall;
 use crate::recovery::stall_text::{IGNORED_VOTES, UNACKNOWLEDGED_WINNER};
+use crate::recovery::{CheckVariant, Recovery};
 use crate::verdict::RecoveryOutcome;
 use crate::view::ClusterView;
 use crate::view::delivery_times::MessageClass;
@@ -90,11 +90,19 @@ impl Recovery {
         }
         let at = self.stage_start;
         let wait_duration_text = format_duration(view.environment.now - at.time);
+        let control_text =
+            self.timing_excuse_at.filter(|_| self.variant == CheckVariant::EndsTimingFaults).map(|time| {
+                format!(
+                    "; no standing `delay` or `drift` excuses that, because the check ended them at {}",
+                    format_duration(time)
+                )
+            });
         let text = format!(
-            "{} within {wait_duration_text}: {}, {}",
+            "{} within {wait_duration_text}: {}, {}{}",
             Stall::Recovery.title(),
             self.describe_stall(view),
-            self.describe_healthy_quorum(view)
+            self.describe_healthy_quorum(view),
+            control_text.unwrap_or_default()
         );
         Finding { property: Property::Progress, at, facts: vec![Fact::new(at, text)] }
     }

@@ -18,6 +18,7 @@
 //! After stages 3 and 5, the `probes` module retries the requests that the run left unfinished.
 //!
 //! If an injected fault explains why a stage times out, the stage is excused, and the later ones still run where they can.
+//! `run::repeats` repeats a run with a [`CheckVariant`] to test such an excuse, or to settle open expectations.
 //!
 //! In half of the runs a random minority of the nodes is kept down, because a node beyond the
 //! quorum can hide quorum bugs. Nodes of that minority that are already down stay down. The others
@@ -57,17 +58,32 @@ use crate::recovery::stage::RecoveryStage;
 use crate::verdict::RecoveryOutcome;
 use crate::view::ClusterView;
 use whitewater_check::types::{At, Command, Nanos, NodeId, Term};
-use whitewater_scenario::draws::KeyPurpose;
-use whitewater_scenario::plan::Action;
+use whitewater_scenario::draws::{KeyGenerator, KeyPurpose};
+use whitewater_scenario::internal::{chaos_actions, timeline_actions};
+use whitewater_scenario::plan::{Action, Plan};
 use whitewater_scenario::predicate::StateDependencies;
 
 /// The maximum number of times that a run repeats a recovery stage because a new leader has no
 /// entry from its own term.
 const MAX_STAGE_REPEATS: u8 = 8;
 
+/// How the check differs in a repetition of a run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum CheckVariant {
+    #[default]
+    Usual,
+    /// It keeps no node down before its first write, so that it cannot decide the scenario's expectations.
+    StartsWithAllNodes,
+    /// It ends the standing delays and drifts instead of accepting them as an excuse. This is that excuse's control.
+    EndsTimingFaults,
+}
+
 /// The state of the recovery check.
 #[derive(Debug, Default)]
 pub(crate) struct Recovery {
+    variant: CheckVariant,
+    /// When a standing `delay` or `drift` first seemed to explain a stall.
+    pub(crate) timing_excuse_at: Option<Nanos>,
     /// The highest durable term of any node when the recovery phase began.
     highest_term_at_start: Term,
     /// The write that the simulator sent to test liveness, which must complete. `None` before the
@@ -98,6 +114,10 @@ pub(crate) struct Recovery {
 }
 
 impl Recovery {
+    pub(crate) fn new(variant: CheckVariant) -> Self {
+        Self { variant, ..Self::default() }
+    }
+
     /// Begins the first stage, and brings a quorum back.
     pub(crate) fn begin(&mut self, cluster: &mut dyn Controls, suspects: Suspects) {
         let view = &cluster.view();
@@ -130,11 +150,26 @@ impl Recovery {
                 self.stage_repeat_count += 1;
                 self.repeat_stage(cluster);
             } else if let Some(reason) = self.find_liveness_skip_reason(view) {
+                if self.timing_excuse_at.is_none() && self.has_timing_excuse(view) {
+                    self.timing_excuse_at = Some(view.environment.now);
+                    if self.variant == CheckVariant::EndsTimingFaults {
+                        return self.repeat_stage_without_timing_faults(cluster);
+                    }
+                }
                 self.excuse_stage(cluster, reason);
             } else {
                 self.outcome = Some(RecoveryOutcome::Stalled);
             }
         }
+    }
+
+    fn repeat_stage_without_timing_faults(&mut self, cluster: &mut dyn Controls) {
+        let delay = cluster.end_timing_faults();
+        self.repeat_stage(cluster);
+        // On an ordered connection, new messages wait behind the delayed ones.
+        self.deadline = self.deadline.saturating_add(delay);
+        let time_left = self.deadline - cluster.view().environment.now;
+        cluster.set_timer(time_left);
     }
 
     /// Excuses a stage that has timed out, and begins the next one that the fault does not rule out.
@@ -207,7 +242,13 @@ impl Recovery {
             all_nodes & !pick_recovery_nodes(view, if has_random_crashes { 0 } else { view.live_nodes() });
         // A standing `stop`, or a crash inside a step, may not have brought its node down yet.
         let running_nodes = view.live_nodes() & !view.faults.held(NodeFault::Down);
-        let nodes_to_crash = if has_random_crashes { 0 } else { excluded_nodes & running_nodes };
+        let nodes_to_crash = if self.variant == CheckVariant::StartsWithAllNodes {
+            excluded_nodes & (view.recoverable_nodes() | running_nodes)
+        } else if has_random_crashes {
+            0
+        } else {
+            excluded_nodes & running_nodes
+        };
         let kept_down_nodes = excluded_nodes & !nodes_to_crash;
         self.nodes_to_crash = nodes_to_crash;
         cluster.phase().kept_down_nodes = kept_down_nodes;
@@ -287,7 +328,6 @@ impl Recovery {
         }
         self.no_op_streak_start = no_op_streak_start(view, self.no_op_streak_start);
         if self.has_converged(view) && !cluster.check_wiped_voters_halt() {
-            cluster.announce(Milestone::Converged);
             self.begin_next_stage(cluster);
         }
     }
@@ -400,6 +440,18 @@ impl Recovery {
     }
 }
 
+/// Returns false if the check is certain to start with every node that could run.
+pub(crate) fn may_keep_nodes_down(plan: &Plan) -> bool {
+    let scripted_actions = timeline_actions(plan).map(|entry| entry.action);
+    let mut actions = scripted_actions.chain(chaos_actions(plan).map(|(_, action)| action));
+    // A node with a damaged disk is in no quorum of the check, even while it still runs.
+    draws_bare_quorum(plan) || actions.any(|action| matches!(action, Action::Damage(_)))
+}
+
+fn draws_bare_quorum(plan: &Plan) -> bool {
+    KeyGenerator::new(plan.seed).key(KeyPurpose::Settle, 0).draw(0) & 1 != 0
+}
+
 /// Picks the nodes that stay up for recovery: all recoverable nodes or, in half of the runs, a
 /// random bare quorum with as many `preferred_nodes` nodes as possible. Falls back to all recoverable
 /// nodes if permanent faults disconnect the chosen quorum.
@@ -410,11 +462,11 @@ fn pick_recovery_nodes(view: &ClusterView<'_>, preferred_nodes: u64) -> u64 {
     // quorum. Nodes that have lost their state already count as down. The capacity check is about
     // the nodes beyond the quorum. A node without persistence could not return to show that it catches up.
     let has_lost_nodes = view.environment.lost_state.lost_nodes() != 0;
-    if view.membership.initial_members.is_some()
+    if !draws_bare_quorum(view.plan)
+        || view.membership.initial_members.is_some()
         || has_lost_nodes
         || view.declarations.lacks_persistence()
         || view.environment.capacity.is_limited
-        || key.draw(0) & 1 == 0
     {
         return recoverable_nodes;
     }

@@ -28,7 +28,17 @@ impl Recovery {
             .flatten()
             .or_else(|| self.explain_stall_by_wipe(view))
             .or_else(|| self.explain_disruption_by_removed_nodes(view))
-            .or_else(|| self.explain_elections_by_clocks(view))
+            .or_else(|| self.explain_stall_by_clocks(view))
+    }
+
+    /// Returns true if a standing `delay` or `drift` may be what excuses the stall.
+    pub(super) fn has_timing_excuse(&self, view: &ClusterView<'_>) -> bool {
+        view.nodes().any(|from| view.nodes().any(|to| from != to && view.is_link_too_slow(from, to)))
+            || view.faults.standing(NodeFault::DRIFT) != 0 && self.explain_stall_by_clocks(view).is_some()
+    }
+
+    fn explain_stall_by_clocks(&self, view: &ClusterView<'_>) -> Option<String> {
+        self.explain_elections_by_clocks(view)
             .or_else(|| self.explain_fast_deaf_candidate(view))
             .or_else(|| self.explain_fast_deaf_winner(view))
     }
@@ -58,6 +68,22 @@ impl Recovery {
                 )
                 && !still_sends(voter, &MessageClass::SENT_BY_LEADER)
         };
+        // A scripted delay is the same for every heartbeat, so only the rest of a round trip widens their gaps.
+        let jitter = view.environment.mean_round_trip();
+        let is_too_fast_to_win =
+            |node| view.on_clock_of(node, view.longest_electable_round_trip()) <= view.round_trip();
+        // A node that times out early and wins ends the elections itself.
+        let would_lead_undisturbed = |node: NodeId| {
+            let heartbeat_gap = view.on_clock_of(node, timing.heartbeat) + jitter;
+            let is_patient = |other| {
+                view.are_connected(node, other)
+                    && view.on_clock_of(other, timing.election_timeout_min)
+                        > heartbeat_gap.max(view.round_trip())
+            };
+            view.electable_nodes() & node.bit() != 0
+                && view.on_clock_of(node, timing.election_timeout_min) > view.round_trip()
+                && nodes_in_mask(running_nodes & !node.bit()).all(is_patient)
+        };
         let times_out = |&(node, leader): &(NodeId, NodeId)| {
             // A fast clock disrupts any leader. A slow one matters only while its node keeps winning.
             let has_led = still_sends(leader, &[MessageClass::Heartbeat, MessageClass::AppendWithEntries]);
@@ -66,7 +92,9 @@ impl Recovery {
             drifting_nodes & (node.bit() | if has_led { leader.bit() } else { 0 }) != 0
                 && still_sends(node, &[MessageClass::VoteRequest])
                 && !only_denies_votes(leader)
-                && view.on_clock_of(node, timing.election_timeout_min) <= heartbeat + view.round_trip()
+                && !would_lead_undisturbed(node)
+                && (view.on_clock_of(node, timing.election_timeout_min) <= heartbeat + jitter
+                    || is_too_fast_to_win(node))
         };
         let with_others =
             |node: NodeId| nodes_in_mask(running_nodes & !node.bit()).map(move |other| (node, other));

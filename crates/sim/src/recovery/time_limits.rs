@@ -59,8 +59,11 @@ pub(super) fn default_stage_timeout(view: &ClusterView<'_>, backlog_size: u64) -
     // configuration omits the candidate, so the range of timeouts must be wider.
     let min_timeout_range =
         round_trip.max(if has_membership_changes { timing.election_timeout_max / 2 } else { 0 });
-    // A range of election timeouts narrower than a round trip makes repeated split votes likely (§5.2).
-    let limit_in_election_timeouts = if (1..min_timeout_range).contains(&timeout_range) {
+    // A range of election timeouts narrower than a round trip makes repeated split votes likely (§5.2). A round trip
+    // above the min election timeout defeats many elections too.
+    let limit_in_election_timeouts = if (1..min_timeout_range).contains(&timeout_range)
+        || timeout_range > 0 && round_trip >= timing.election_timeout_min
+    {
         SPLIT_VOTE_LIMIT_ELECTION_TIMEOUTS
     } else if has_membership_changes {
         STAGE_LIMIT_ELECTION_TIMEOUTS * MEMBERSHIP_CHANGE_TIME_FACTOR

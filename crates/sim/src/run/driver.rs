@@ -3,7 +3,7 @@
 use crate::forgetting::Forgetting;
 use crate::memory::MemoryGuard;
 use crate::record::trace::RecordKind;
-use crate::recovery::Recovery;
+use crate::recovery::{CheckVariant, Recovery};
 use crate::replica::System;
 use crate::run::limits::{event_limit, holds_too_much};
 use crate::run::window::WindowKeeper;
@@ -22,6 +22,7 @@ pub(super) struct OutOfMemory;
 #[derive(Default)]
 pub(super) struct Driver {
     has_fault_phase_ended: bool,
+    check_variant: CheckVariant,
     /// `None` during the fault phase, and in a scenario without a recovery check.
     pub(super) recovery: Option<Recovery>,
     /// The last result of [`event_limit`], which never falls.
@@ -31,8 +32,8 @@ pub(super) struct Driver {
 }
 
 impl Driver {
-    pub(super) fn new(window: Option<WindowKeeper>) -> Self {
-        Self { window, ..Self::default() }
+    pub(super) fn new(window: Option<WindowKeeper>, check_variant: CheckVariant) -> Self {
+        Self { window, check_variant, ..Self::default() }
     }
 
     pub(super) fn run<S: System>(
@@ -105,7 +106,7 @@ impl Driver {
                 if world.plan.settles {
                     world.begin_recovery_phase();
                     let suspects = world.monitors.lag.suspects;
-                    self.recovery.insert(Recovery::default()).begin(world, suspects);
+                    self.recovery.insert(Recovery::new(self.check_variant)).begin(world, suspects);
                 }
             }
             (DriverEvent::Timer, Some(recovery)) => recovery.on_timer(world),

@@ -4,6 +4,7 @@ pub(crate) mod details;
 mod driver;
 mod limits;
 mod outcome;
+mod repeats;
 pub(crate) mod window;
 
 use crate::environment::Environment;
@@ -15,11 +16,13 @@ use crate::net::payloads::Payloads;
 use crate::record::admin_requests::AdminCounts;
 use crate::record::periods::Periods;
 use crate::record::trace::{Record, TraceRetention};
+use crate::recovery::CheckVariant;
 use crate::recovery::diagnosis::RecoveryReport;
 use crate::replica::{Ability, Limitation, Message, System, Unsupported};
 use crate::run::details::RunDetails;
 use crate::run::driver::{Driver, OutOfMemory};
 use crate::run::outcome::{Ending, build_verdict};
+use crate::run::repeats::OpenQuestions;
 use crate::run::window::{TraceWindow, WindowKeeper};
 use crate::verdict::{RecoveryOutcome, Verdict};
 use crate::world::World;
@@ -291,6 +294,7 @@ pub struct Simulation<S: System> {
     max_ladder_len: usize,
     next_window: Option<TraceWindow>,
     last_run: RunDetails,
+    open_questions: OpenQuestions,
 }
 
 /// The former name of [`Simulation`].
@@ -309,6 +313,7 @@ impl<S: System> Simulation<S> {
             max_ladder_len: usize::MAX,
             next_window: None,
             last_run: RunDetails::default(),
+            open_questions: OpenQuestions::default(),
         }
     }
 }
@@ -327,18 +332,7 @@ impl<S: System> Default for Simulation<S> {
 
 impl<S: System> Runner for Simulation<S> {
     fn run(&mut self, plan: Plan, settings: &Settings) -> Result<Verdict, Unsupported> {
-        let window = self.next_window.take();
-        if let Some(forgetting) = forgetting_for(&plan, settings, window) {
-            let attempt =
-                AssertUnwindSafe(|| self.simulate(plan.clone(), settings, None, window, Some(forgetting)));
-            match catch_unwind(attempt) {
-                Ok(result) => return result,
-                // A check needs something that was forgotten. The run is deterministic, so it can start over.
-                Err(payload) if payload.is::<ForgottenHistory>() => {}
-                Err(payload) => resume_unwind(payload),
-            }
-        }
-        self.simulate(plan, settings, None, window, None)
+        self.run_with_repeats(plan, settings, None)
     }
 
     fn refusal(&mut self, plan: &Plan) -> Option<Unsupported> {
@@ -355,9 +349,7 @@ impl<S: System> Runner for Simulation<S> {
         settings: &Settings,
         observer: Box<dyn RunObserver>,
     ) -> Result<Verdict, Unsupported> {
-        let window = self.next_window.take();
-        let forgetting = window.and_then(|_| forgetting_for(&plan, settings, window));
-        self.simulate(plan, settings, Some(observer), window, forgetting)
+        self.run_with_repeats(plan, settings, Some(observer))
     }
 
     fn explorer(
@@ -432,6 +424,32 @@ impl<S: System> Runner for Simulation<S> {
 }
 
 impl<S: System> Simulation<S> {
+    fn run_once(
+        &mut self,
+        plan: Plan,
+        settings: &Settings,
+        observer: Option<Box<dyn RunObserver>>,
+        window: Option<TraceWindow>,
+        variant: CheckVariant,
+    ) -> Result<Verdict, Unsupported> {
+        if observer.is_some() {
+            let forgetting = window.and_then(|_| forgetting_for(&plan, settings, window));
+            return self.simulate(plan, settings, observer, window, forgetting, variant);
+        }
+        if let Some(forgetting) = forgetting_for(&plan, settings, window) {
+            let attempt = AssertUnwindSafe(|| {
+                self.simulate(plan.clone(), settings, None, window, Some(forgetting), variant)
+            });
+            match catch_unwind(attempt) {
+                Ok(result) => return result,
+                // A check needs something that was forgotten. The run is deterministic, so it can start over.
+                Err(payload) if payload.is::<ForgottenHistory>() => {}
+                Err(payload) => resume_unwind(payload),
+            }
+        }
+        self.simulate(plan, settings, None, window, None, variant)
+    }
+
     fn simulate(
         &mut self,
         mut plan: Plan,
@@ -439,6 +457,7 @@ impl<S: System> Simulation<S> {
         observer: Option<Box<dyn RunObserver>>,
         window: Option<TraceWindow>,
         forgetting: Option<Forgetting>,
+        variant: CheckVariant,
     ) -> Result<Verdict, Unsupported> {
         self.last_run = RunDetails::default();
         // If the scenario expects a violation, report the violation even if it is a known failure.
@@ -449,20 +468,11 @@ impl<S: System> Simulation<S> {
         let overridden_options = systems.overridden_options(&plan.system);
         correct_drawn_options(&mut plan, &overridden_options);
         self.monitor.iter().for_each(|monitor| _ = monitor.runs_started.fetch_add(1, Ordering::Relaxed));
+        // A scripted action may wait for a situation that only the checkers detect, so they must then run.
         let needs_coverage_counts = plan.waits_for_coverage_marker();
         let mut world = World::new(systems, plan, self.reusable_buffers.take());
-        // A scripted action may wait for a situation that only the checkers detect, so they must then run.
-        world.environment.checks_enabled = settings.checks || needs_coverage_counts;
-        world.environment.checks.waive(S::waives());
-        world.environment.checks.apply_exemptions(exemptions);
-        // A reply to a write that is not yet durable is itself a violation and would end the run. Ignore
-        // such replies if the scenario expects another violation, which may be a later consequence.
-        if expects_violation(&world.plan)
-            && !world.plan.expect.contains(&Expect::Violates(Property::AcknowledgedMeansKept))
-        {
-            world.environment.checks.ignore_replies();
-        }
-        let mut driver = Driver::new(self.prepare_recording(&mut world, settings, observer, window));
+        set_up_checks(&mut world, settings.checks || needs_coverage_counts, exemptions);
+        let mut driver = Driver::new(self.prepare_recording(&mut world, settings, observer, window), variant);
         // A panic in the system under test is a result of the run, not a reason to abort the campaign.
         let monitor = self.monitor.as_deref();
         let result_or_panic =
@@ -481,6 +491,13 @@ impl<S: System> Simulation<S> {
             Ok(Ok(())) => Ending::Stopped,
             Err(payload) if payload.is::<ForgottenHistory>() => resume_unwind(payload),
             Err(panic_payload) => Ending::Panicked(world.panic_to_violation(panic_payload)),
+        };
+        self.open_questions = OpenQuestions {
+            expectations: world.unsettled_expectations(),
+            has_timing_excuse: driver
+                .recovery
+                .as_ref()
+                .is_some_and(|recovery| recovery.timing_excuse_at.is_some()),
         };
         let excuse = driver.recovery.as_ref().and_then(|recovery| recovery.excuse.clone());
         let recovery =
@@ -536,6 +553,19 @@ impl<S: System> Simulation<S> {
         };
         world.environment.trace_contents.reset(false);
         Some(WindowKeeper::new(window, observer))
+    }
+}
+
+fn set_up_checks<S: System>(world: &mut World<S>, is_enabled: bool, exemptions: &Exemptions) {
+    world.environment.checks_enabled = is_enabled;
+    world.environment.checks.waive(S::waives());
+    world.environment.checks.apply_exemptions(exemptions);
+    // A reply to a write that is not yet durable is itself a violation and would end the run. Ignore
+    // such replies if the scenario expects another violation, which may be a later consequence.
+    if expects_violation(&world.plan)
+        && !world.plan.expect.contains(&Expect::Violates(Property::AcknowledgedMeansKept))
+    {
+        world.environment.checks.ignore_replies();
     }
 }
 

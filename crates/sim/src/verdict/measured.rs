@@ -21,6 +21,9 @@ pub(crate) const KNOWN_FAILURE_SUFFIX: &str = " (known failure)";
 /// How the count of commits ends if it reached its minimum only during the recovery check.
 pub(crate) const LATE_COMMITS_SUFFIX: &str = " before the recovery check";
 
+/// How the result of an `eventually` ends if it was still false at the end of `run_for`.
+pub(crate) const LATE_CONDITION_SUFFIX: &str = ", once faults ended";
+
 /// How the cause of an unmet expectation begins.
 pub(crate) const UNMET_CAUSE_PREFIX: &str = "unmet `";
 
@@ -92,6 +95,12 @@ pub fn has_late_commits(verdict: &Verdict) -> bool {
         result.measured.ends_with(LATE_COMMITS_SUFFIX)
             && matches!(result.kind(), ExpectationKind::CommittedAtLeast(_))
     })
+}
+
+/// Returns true if an `eventually` was met only after the faults had ended.
+#[must_use]
+pub fn has_late_condition(verdict: &Verdict) -> bool {
+    verdict.expected.iter().any(|result| result.held && result.measured.ends_with(LATE_CONDITION_SUFFIX))
 }
 
 /// Returns true if a cause under `progress` is an unmet expectation rather than a stall.

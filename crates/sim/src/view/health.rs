@@ -3,6 +3,7 @@
 
 use crate::net::intercept::LinkBlockingCriteria;
 use crate::node::disk::DiskCondition;
+use crate::options::StandardOption;
 use crate::view::ClusterView;
 use crate::view::quorum::find_connected_quorum;
 use whitewater_check::types::{Nanos, NodeId};
@@ -75,9 +76,19 @@ impl ClusterView<'_> {
     }
 
     /// The criteria for treating a link as blocked. Long delays count, because Raft guarantees progress
-    /// only if a round trip is shorter than the election timeout (§5.6).
+    /// only if a round trip is shorter than most election timeouts (§5.6).
     fn link_blocking_criteria(&self) -> LinkBlockingCriteria<'_> {
         let timing = &self.plan.timing;
+        // Without scripted faults the limit is not needed, and this runs often.
+        let max_delay = if self.environment.interceptor.is_idle() {
+            timing.election_timeout_min
+        } else {
+            // Only if every clock is slow does any leader have more time.
+            let limit = self.longest_electable_round_trip();
+            let slowed_limit = self.nodes().map(|node| self.on_clock_of(node, limit)).min().unwrap_or(0);
+            let spare_time = slowed_limit.max(limit).saturating_sub(self.environment.mean_round_trip());
+            spare_time.max(timing.election_timeout_min)
+        };
         // A leader may step down sooner than that. What it declares includes the heartbeats at which it asks and looks.
         let patience = self
             .nodes()
@@ -85,12 +96,26 @@ impl ClusterView<'_> {
             .filter_map(|node| self.replica(node)?.leads_unheard());
         let round_trips = patience.map(|time| time.saturating_sub(3 * timing.heartbeat).max(time / 2));
         LinkBlockingCriteria {
-            max_round_trip: round_trips.fold(timing.election_timeout_min, Nanos::min),
+            max_round_trip: round_trips.fold(max_delay, Nanos::min),
             is_ordered: self.environment.connections.are_enabled(),
             include_votes: true,
             states: &self.environment.observations,
             block_before_first_match: false,
         }
+    }
+
+    /// The longest round trip with which elections still succeed often enough for the recovery check's time limit.
+    ///
+    /// The winner must not time out while its votes arrive, nor a voter before the first heartbeat. So each of `k` nodes
+    /// needs a timeout above the round trip. If that leaves out `1.5/k` of their range, then all have one in about
+    /// a fifth of the elections. Split votes take their share of those.
+    pub(crate) fn longest_electable_round_trip(&self) -> Nanos {
+        let timing = &self.plan.timing;
+        // With PreVote, a voter that times out deposes nobody.
+        let has_pre_vote = self.nodes().all(|node| StandardOption::PreVote.is_on(&self.plan.system, node));
+        let node_count = if has_pre_vote { 3 } else { self.plan.nodes.max(3) };
+        let range = timing.election_timeout_max - timing.election_timeout_min;
+        timing.election_timeout_min + range / 2 * 3 / u64::from(node_count)
     }
 
     /// A mean round trip with its fsync, on the slowest link that a standing `delay` does not block.
@@ -101,14 +126,15 @@ impl ClusterView<'_> {
         }
         let criteria =
             LinkBlockingCriteria { block_before_first_match: true, ..self.link_blocking_criteria() };
-        let delay = |from, to| interceptor.max_delay(from, to, criteria).unwrap_or(0);
-        let delays = self.nodes().flat_map(|a| (0..a.0).map(NodeId).map(move |b| delay(a, b) + delay(b, a)));
+        let delay = |from, to| interceptor.round_trip_delay(from, to, criteria);
+        let delays =
+            self.nodes().flat_map(|a| (0..a.0).map(NodeId).map(move |b| delay(a, b).max(delay(b, a))));
         mean + delays.filter(|delay| *delay < criteria.max_round_trip).max().unwrap_or(0)
     }
 
     /// Returns true if messages from one node to another are delayed for so long that they count as blocked.
-    fn is_link_too_slow(&self, from: NodeId, to: NodeId) -> bool {
-        self.environment.interceptor.excessive_delay(from, to, self.link_blocking_criteria()).is_some()
+    pub(crate) fn is_link_too_slow(&self, from: NodeId, to: NodeId) -> bool {
+        self.environment.interceptor.has_excessive_delay(from, to, self.link_blocking_criteria())
     }
 
     fn can_reach(&self, from: NodeId, to: NodeId, criteria: LinkBlockingCriteria<'_>) -> bool {

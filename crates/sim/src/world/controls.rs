@@ -1,6 +1,6 @@
 //! Ends the fault phase, and carries out what the recovery check asks for.
 
-use crate::active_faults::{FaultKind, NodeFault};
+use crate::active_faults::{ActiveFault, FaultKind, NodeFault};
 use crate::clients::{BurstRequest, Request};
 use crate::environment::sockets;
 use crate::monitors::lost_nodes::WipedVoters;
@@ -14,10 +14,11 @@ use crate::view::{ClusterView, RecoveryPhase};
 use crate::world::World;
 use crate::world::faults::FollowUp;
 use crate::world::faults::lifetime;
+use crate::world::watch::Settlement;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::internal::reads_members_or_requests;
-use whitewater_scenario::plan::{Action, MembershipChange, Target};
+use whitewater_scenario::plan::{Action, Interference, MembershipChange, Quantifier, Target};
 
 /// How long the simulator waits for a response to its own write before retrying at the next node,
 /// in nanoseconds.
@@ -119,7 +120,28 @@ impl<S: System> Controls for World<S> {
         }
     }
 
+    fn end_timing_faults(&mut self) -> Nanos {
+        self.settle_expectations();
+        let delay_of = |active: &ActiveFault| {
+            if let FaultKind::Filter(Interference::Delay(delay)) = active.fault.kind {
+                Some(delay)
+            } else {
+                None
+            }
+        };
+        let drifting_nodes = self.faults.held(NodeFault::DRIFT);
+        let ended = lifetime::end_where(self, |active| {
+            active.is_like(NodeFault::DRIFT) || delay_of(active).is_some()
+        });
+        lifetime::update_nodes(self, NodeFault::DRIFT, drifting_nodes);
+        ended.iter().filter_map(delay_of).max().unwrap_or(0)
+    }
+
     fn run_all_except(&mut self, kept_down_nodes: u64) {
+        let running_nodes = self.view().live_nodes() & !self.faults.held(NodeFault::Down);
+        if kept_down_nodes & (self.view().recoverable_nodes() | running_nodes) != 0 {
+            self.expectation_watcher.settlement = Settlement::NeedsRepeat;
+        }
         // Log the actions before applying them, because logging depends on which nodes are still down.
         self.log_recovery_start(!kept_down_nodes, kept_down_nodes);
         self.for_each_node(kept_down_nodes, Self::crash);
@@ -131,6 +153,7 @@ impl<S: System> Controls for World<S> {
     }
 
     fn crash_nodes(&mut self, nodes: u64) {
+        self.settle_expectations();
         self.log_action(Action::Crash(Target::Nodes(nodes)), None);
         self.for_each_node(nodes, Self::crash);
         self.after_event();
@@ -172,7 +195,7 @@ impl<S: System> Controls for World<S> {
     }
 
     fn send_test_write(&mut self) -> Command {
-        self.expectation_watcher.test_write_count += 1;
+        self.settle_expectations();
         let environment = &mut self.environment;
         // A stage lasts a number of election timeouts, which must be enough for several attempts.
         let timeout = TEST_WRITE_TIMEOUT.min(self.plan.timing.election_timeout_max);
@@ -226,13 +249,12 @@ impl<S: System> Controls for World<S> {
 
     fn has_fragile_expectations(&self) -> bool {
         self.expectation_watcher.expectations.iter().any(|expectation| {
-            expectation.depends_on_final_state() && reads_members_or_requests(&expectation.condition)
+            expectation.quantifier == Quantifier::Finally && reads_members_or_requests(&expectation.condition)
         })
     }
 
     fn announce(&mut self, milestone: Milestone) {
         match milestone {
-            Milestone::Converged => self.note_first_convergence(),
             Milestone::ForcesElections => self.admin_requests.finalize_transfers(),
             Milestone::FinalState => self.save_final_results(),
             Milestone::ProbesTransfer => self.admin_requests.unfinished_transfer = None,

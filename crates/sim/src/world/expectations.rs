@@ -12,7 +12,7 @@ use crate::verdict::kind::ExpectationKind;
 use crate::verdict::measured::{LATE_COMMITS_SUFFIX, actual_values};
 use crate::world::World;
 use crate::world::failures::expects_violation;
-use crate::world::watch::WatchedExpectation;
+use crate::world::watch::{Settlement, WatchedExpectation};
 use whitewater_check::property::Property;
 use whitewater_scenario::internal::{Claim, MeasureBound, MeasureName, Measurements, names_in};
 use whitewater_scenario::measure::{Histogram, Measure};
@@ -50,11 +50,16 @@ impl<S: System> World<S> {
         let violated_property = self.violated_safety_property();
         let stall = recovery.stall.as_ref().map(|stall| stall.finding.clone());
         let is_applicable = |expectation: &&WatchedExpectation| match expectation.quantifier {
-            _ if expectation.depends_on_final_state() => stall.is_none() && ended_normally,
+            _ if expectation.awaits_settlement() => {
+                stall.is_none()
+                    && ended_normally
+                    && self.expectation_watcher.settlement == Settlement::Pending
+            }
+            Quantifier::Finally => stall.is_none() && ended_normally,
             Quantifier::BeforeRecovery | Quantifier::Eventually => {
                 expectation.result_before_recovery.is_some()
             }
-            Quantifier::Finally | Quantifier::Sometimes | Quantifier::Never | Quantifier::Always | _ => true,
+            Quantifier::Sometimes | Quantifier::Never | Quantifier::Always | _ => true,
         };
         let applicable_conditions = self.expectation_watcher.expectations.iter().filter(is_applicable);
         let mut indexed_results: Vec<_> = applicable_conditions
@@ -164,8 +169,14 @@ impl<S: System> World<S> {
                 make_result(passed, ExpectationKind::LeaderWithin(&format_duration(*time_limit)), measured)
             }
             Expect::CommittedAtLeast(min_commits) => {
-                let commits = self.environment.clients.committed_request_count;
-                let in_time = self.recovery.map_or(commits, |recovery| recovery.earlier_commits);
+                let total = self.environment.clients.committed_request_count;
+                let in_time = self.recovery.map_or(total, |recovery| recovery.earlier_commits);
+                let commits = match self.expectation_watcher.settlement {
+                    _ if in_time >= *min_commits => in_time,
+                    Settlement::Pending => total,
+                    Settlement::Done(commits) => commits,
+                    Settlement::NeedsRepeat => return None,
+                };
                 let measured = if in_time < *min_commits && commits >= *min_commits {
                     format!("{commits}, but only {in_time}{LATE_COMMITS_SUFFIX}")
                 } else {
@@ -187,13 +198,13 @@ impl<S: System> World<S> {
 
     /// Evaluates the end-of-run conditions before the recovery phase changes the cluster.
     pub(crate) fn evaluate_before_recovery(&mut self) {
-        self.accept_eventual_conditions();
         for position in 0..self.expectation_watcher.expectations.len() {
             let expectation = &self.expectation_watcher.expectations[position];
             let deadline = expectation.deadline.as_ref();
-            if matches!(expectation.quantifier, Quantifier::Finally | Quantifier::BeforeRecovery)
-                || deadline.is_some()
-            {
+            if matches!(
+                expectation.quantifier,
+                Quantifier::Finally | Quantifier::BeforeRecovery | Quantifier::Eventually
+            ) {
                 let result = self.evaluate_condition(expectation);
                 if let Some(period) = deadline.and_then(|deadline| deadline.period()).filter(|_| !result.held)
                 {
@@ -202,32 +213,52 @@ impl<S: System> World<S> {
                 self.expectation_watcher.expectations[position].result_before_recovery = Some(result);
             }
         }
+        self.accept_eventual_conditions();
+    }
+
+    /// The keys of the expectations that only a repetition of the run can settle.
+    pub(crate) fn unsettled_expectations(&self) -> Vec<String> {
+        let Some(recovery) =
+            self.recovery.filter(|_| self.expectation_watcher.settlement == Settlement::NeedsRepeat)
+        else {
+            return Vec::new();
+        };
+        let conditions = self.expectation_watcher.expectations.iter().filter(|it| it.awaits_settlement());
+        let counts = self.plan.expect.iter().filter(
+            |expectation| matches!(expectation, Expect::CommittedAtLeast(min) if *min > recovery.earlier_commits),
+        );
+        let claims = conditions.map(|it| Claim::Condition(it.quantifier, it.condition.clone()));
+        claims.chain(counts.map(Claim::from)).map(|claim| claim_key(&claim)).collect()
     }
 
     /// Saves the results that depend on the final state, before the last probes change the cluster.
     pub(super) fn save_final_results(&mut self) {
         for position in 0..self.expectation_watcher.expectations.len() {
             let expectation = &self.expectation_watcher.expectations[position];
-            self.expectation_watcher.expectations[position].result_before_probes =
-                expectation.depends_on_final_state().then(|| self.condition_result(expectation));
+            if expectation.quantifier == Quantifier::Finally {
+                self.expectation_watcher.expectations[position].settled_result =
+                    Some(self.condition_result(expectation));
+            }
         }
     }
 
     fn condition_result(&self, expectation: &WatchedExpectation) -> ExpectationResult {
         let before_recovery = expectation.result_before_recovery.as_ref();
-        let saved_result = before_recovery.filter(|_| !expectation.depends_on_final_state());
+        let saved_result = before_recovery
+            .filter(|_| expectation.quantifier != Quantifier::Finally && !expectation.awaits_settlement());
         // Prefer a saved result, because the recovery phase and its liveness checks have changed the
         // cluster.
-        if let Some(result) = saved_result.or(expectation.result_before_probes.as_ref()) {
+        if let Some(result) = expectation.settled_result.as_ref().or(saved_result) {
             return result.clone();
         }
         let mut result = self.evaluate_condition(expectation);
         // If the condition held until the recovery phase, the scenario probably checks it at the wrong
         // time. Add a hint to the result.
-        if let Some(recovery) = self
-            .recovery
-            .filter(|_| !result.held && before_recovery.is_some_and(|earlier_result| earlier_result.held))
-        {
+        if let Some(recovery) = self.recovery.filter(|_| {
+            expectation.quantifier == Quantifier::Finally
+                && !result.held
+                && before_recovery.is_some_and(|earlier_result| earlier_result.held)
+        }) {
             let actual_values = actual_values(&result);
             let crash_text = recovery
                 .crashed_leader

@@ -47,6 +47,14 @@ pub(crate) fn scenario_files(expectation_count: u64) -> impl Strategy<Value = Va
     )
 }
 
+/// A file for the built-in Raft that must elect a leader under standing delays and drifts, most of them mild.
+#[allow(dead_code, reason = "the tests of the command do not use it")]
+pub(crate) fn standing_fault_file(seed: u64) -> Value {
+    let node_count = [2, 3, 3, 3, 4, 5, 5, 7][mix(seed, 0) as usize % 8];
+    Writer { state: seed, node_count, time_scale: 1, system: "whitewater".to_owned() }
+        .write("<standing_faults>")
+}
+
 fn write_file(node_count: u64, seed: u64, part_seeds: &[u64], expectation_count: u64) -> Value {
     let mut writer = Writer { state: seed, node_count, time_scale: 1, system: "whitewater".to_owned() };
     let mut file = writer.write("<cluster>");

@@ -16,8 +16,11 @@ macro_rules! require {
 
 mod actions;
 mod coverage;
+mod excuses;
+mod expectations;
 mod faults;
 mod generator;
+mod idle_actions;
 mod measures;
 mod model;
 mod names;
@@ -54,6 +57,7 @@ fn judge(file: &Value) -> Vec<Finding> {
     let oracles = [
         properties::check,
         actions::check,
+        idle_actions::check,
         faults::check,
         measures::check,
         names::check,

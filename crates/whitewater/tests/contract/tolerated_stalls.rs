@@ -343,12 +343,8 @@ fn stall_fails_liveness_if_only_unused_message_kinds_are_blocked() {
 }
 
 #[test]
-fn stall_is_tolerated_under_a_long_message_delay_but_not_a_short_one() {
+fn no_message_delay_excuses_a_stall_that_outlasts_it() {
     let delay_to_n2 = |duration| format!(r#""delay": {{ "to": "n2", "takes": "{duration}" }}"#);
-    assert_stall_tolerated(
-        &[NEVER_LEADS],
-        &[CRASH_N3, &delay_to_n2("10s")],
-        "from n1 to n2 are blocked by a long delay",
-    );
+    assert_stalls(&[NEVER_LEADS], &[CRASH_N3, &delay_to_n2("10s")], "because the check ended them");
     assert_stalls(&[NEVER_LEADS], &[CRASH_N3, &delay_to_n2("100ms")], "no leader, although {n1, n2} are up");
 }

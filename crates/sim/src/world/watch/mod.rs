@@ -13,11 +13,11 @@ use crate::world::World;
 use crate::world::named_nodes::{NamedNodes, Place};
 use completions::CompletionTracker;
 use deadline::Deadline;
-use eventually::RecoveredState;
+pub(crate) use eventually::Settlement;
 use whitewater_check::markers::Markers;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observation, Observe, Role};
-use whitewater_check::types::{Command, Index, Nanos, NodeId};
+use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::internal::{Claim, claims_of, negation_of};
 use whitewater_scenario::plan::{Plan, Quantifier};
 use whitewater_scenario::predicate::{ClusterView, Condition, NodeView, StateDependencies};
@@ -35,9 +35,7 @@ pub(crate) struct ExpectationWatcher {
     seen_coverage_markers: u32,
     pub completions: CompletionTracker,
     has_open_deadline: bool,
-    /// The number of writes that the recovery check's own client has sent.
-    pub test_write_count: u64,
-    recovered: Option<RecoveredState>,
+    pub settlement: Settlement,
 }
 
 /// An expectation that a condition on the cluster state holds, and its evaluation so far.
@@ -57,19 +55,17 @@ pub(crate) struct WatchedExpectation {
     pub counterexample: Option<(Nanos, String)>,
     /// For an end-of-run or pre-recovery expectation, the result at the end of the fault phase.
     pub result_before_recovery: Option<ExpectationResult>,
-    /// For an end-of-run expectation, the result before the probes of the last recovery stage.
-    pub result_before_probes: Option<ExpectationResult>,
+    /// The result of `eventually` once it is settled, and of `finally` before the probes of the last recovery stage.
+    pub settled_result: Option<ExpectationResult>,
     /// The parts of the cluster state that the condition depends on. Empty if the condition is not
     /// being watched.
     dependencies: StateDependencies,
 }
 
 impl WatchedExpectation {
-    /// Returns true if the state at the end of the run decides the expectation.
-    pub(crate) fn depends_on_final_state(&self) -> bool {
-        let held_before_recovery = self.result_before_recovery.as_ref().is_some_and(|result| result.held);
-        self.quantifier == Quantifier::Finally
-            || self.quantifier == Quantifier::Eventually && !held_before_recovery && self.deadline.is_none()
+    /// Returns true for an `eventually` that is still open.
+    pub(crate) fn awaits_settlement(&self) -> bool {
+        self.quantifier == Quantifier::Eventually && self.deadline.is_none() && self.settled_result.is_none()
     }
 }
 
@@ -94,7 +90,7 @@ impl ExpectationWatcher {
                     first_true_at: None,
                     counterexample: None,
                     result_before_recovery: None,
-                    result_before_probes: None,
+                    settled_result: None,
                     dependencies,
                 })
             }));
@@ -102,9 +98,8 @@ impl ExpectationWatcher {
             dependencies: combined_dependencies(&expectations),
             expectations,
             seen_coverage_markers: 0,
-            test_write_count: 0,
             has_open_deadline: false,
-            recovered: None,
+            settlement: Settlement::Pending,
             completions: CompletionTracker::new(plan),
         }
     }
@@ -217,7 +212,6 @@ impl<S: System> World<S> {
             earlier_markers: None,
             naming_entry: None,
             is_final: self.recovery.is_some(),
-            recovered: None,
         }
     }
 }
@@ -231,8 +225,6 @@ pub(crate) struct LiveClusterView<'a, R: Replica> {
     completions: &'a CompletionTracker,
     admin_requests: &'a AdminRequestLog,
     names: &'a NamedNodes,
-    /// Hides what the recovery check itself has caused.
-    recovered: Option<&'a RecoveredState>,
     /// The events that do not count.
     earlier_markers: Option<&'a Markers>,
     /// The entry that is about to run, whose names count already.
@@ -254,20 +246,13 @@ impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
             }
             Some(_) | None => self.environment.observations[node_index],
         };
-        let (role, term) = match self.recovered.and_then(|state| state.leader) {
-            Some((leader, term)) if observation.term > term => {
-                (if leader.slot() == node_index { Role::Leader } else { Role::Follower }, term)
-            }
-            _ => (observation.role, observation.term),
-        };
-        let max_index = self.recovered.map_or(Index::MAX, |state| state.max_index);
         NodeView {
             up: self.environment.processes[node_index].is_up,
-            role,
-            term,
-            commit_index: observation.commit_index.min(max_index),
-            last_applied: observation.last_applied.min(max_index),
-            last_index: observation.last_index.min(max_index),
+            role: observation.role,
+            term: observation.term,
+            commit_index: observation.commit_index,
+            last_applied: observation.last_applied,
+            last_index: observation.last_index,
         }
     }
 
@@ -337,9 +322,7 @@ impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
     }
 
     fn marker(&self, marker_index: usize) -> u64 {
-        self.recovered
-            .map_or(self.environment.checks.markers(), |state| &state.markers)
-            .count_at(marker_index)
+        self.environment.checks.markers().count_at(marker_index)
             - self.earlier_markers.map_or(0, |markers| markers.count_at(marker_index))
     }
 }

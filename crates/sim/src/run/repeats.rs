@@ -1,0 +1,144 @@
+//! Repeats a run with another recovery check, where the usual one cannot decide something.
+//!
+//! The usual check is the same whatever a scenario expects, so an expectation hides no stall, and every fault lasts as
+//! long as the scenario says. A repetition takes the place of the usual run only if it fails, so that the trace shows why.
+
+use crate::recovery::{CheckVariant, may_keep_nodes_down};
+use crate::replica::{System, Unsupported};
+use crate::run::window::TraceWindow;
+use crate::run::{Settings, Simulation};
+use crate::verdict::measured::{EarlyEnd, is_unmet_cause};
+use crate::verdict::{ExpectationResult, Outcome, RecoveryOutcome, Verdict};
+use crate::world::expectations::claim_key;
+use crate::world::scene::RunObserver;
+use whitewater_check::exemptions::Cause;
+use whitewater_check::property::Property;
+use whitewater_scenario::internal::{Claim, claims_of, deadline_of, timeline_actions};
+use whitewater_scenario::plan::{Action, Interference, Plan, Quantifier, TrafficAction};
+
+/// What the usual check has left undecided.
+#[derive(Debug, Default)]
+pub(super) struct OpenQuestions {
+    /// The keys of the expectations that were still open when the check kept nodes down.
+    pub(super) expectations: Vec<String>,
+    /// Whether a standing `delay` or `drift` has excused a stage.
+    pub(super) has_timing_excuse: bool,
+}
+
+/// What the repetitions have found.
+#[derive(Default)]
+struct Answers {
+    /// The run to report.
+    variant: CheckVariant,
+    /// For the usual run, the results of its open expectations, and the causes of those that are missed.
+    results: Vec<ExpectationResult>,
+    causes: Vec<Cause>,
+}
+
+impl<S: System> Simulation<S> {
+    pub(super) fn run_with_repeats(
+        &mut self,
+        plan: Plan,
+        settings: &Settings,
+        observer: Option<Box<dyn RunObserver>>,
+    ) -> Result<Verdict, Unsupported> {
+        let window = self.next_window.take();
+        if !may_leave_questions(&plan) {
+            let verdict = self.run_once(plan, settings, observer, window, CheckVariant::Usual)?;
+            debug_assert!(self.open_questions.expectations.is_empty(), "{:?}", self.open_questions);
+            return Ok(verdict);
+        }
+        // An observer sees only one run, so it waits until it is known which.
+        let is_trial = observer.is_some();
+        let (first_settings, first_window): (_, Option<TraceWindow>) =
+            if is_trial { (unrecorded(settings), None) } else { (*settings, window) };
+        let mut verdict =
+            self.run_once(plan.clone(), &first_settings, None, first_window, CheckVariant::Usual)?;
+        let details = std::mem::take(&mut self.last_run);
+        let answers = self.answer(&plan, &unrecorded(settings), &verdict)?;
+        self.last_run = details;
+        let keys = Vec::from_iter(
+            claims_of(&plan).filter(|_| !answers.results.is_empty()).map(|claim| claim_key(&claim)),
+        );
+        if is_trial || answers.variant != CheckVariant::Usual {
+            drop(verdict);
+            verdict = self.run_once(plan, settings, observer, window, answers.variant)?;
+        }
+        if !answers.results.is_empty() {
+            verdict.expected.extend(answers.results);
+            verdict
+                .expected
+                .sort_by_key(|result| keys.iter().position(|key| *key == result.what).unwrap_or(keys.len()));
+        }
+        self.last_run.causes.extend(answers.causes);
+        self.last_run.causes.sort();
+        self.last_run.causes.dedup();
+        Ok(verdict)
+    }
+
+    /// Answers the questions of the usual run, which has just ended with the verdict `usual`.
+    fn answer(&mut self, plan: &Plan, settings: &Settings, usual: &Verdict) -> Result<Answers, Unsupported> {
+        let questions = std::mem::take(&mut self.open_questions);
+        if has_failed_by_itself(usual) {
+            return Ok(Answers::default());
+        }
+        if questions.has_timing_excuse && !self.exemptions.waives(Property::Progress) {
+            let variant = CheckVariant::EndsTimingFaults;
+            let control = self.run_once(plan.clone(), settings, None, None, variant)?;
+            if control.settling == RecoveryOutcome::Stalled || control.violation.is_some() {
+                return Ok(Answers { variant, ..Answers::default() });
+            }
+        }
+        if questions.expectations.is_empty() {
+            return Ok(Answers::default());
+        }
+        let variant = CheckVariant::StartsWithAllNodes;
+        let mut repeated = self.run_once(plan.clone(), settings, None, None, variant)?;
+        let has_failed = has_failed_by_itself(&repeated);
+        repeated.expected.retain(|result| questions.expectations.contains(&result.what));
+        if usual.outcome() == Outcome::Held && (has_failed || repeated.unmet().next().is_some()) {
+            return Ok(Answers { variant, ..Answers::default() });
+        }
+        let is_of_result = |cause: &Cause| {
+            is_unmet_cause(cause)
+                && repeated.expected.iter().any(|result| cause.text().contains(&result.what))
+        };
+        let causes = Vec::from_iter(self.last_run.causes.drain(..).filter(is_of_result));
+        Ok(Answers { variant: CheckVariant::Usual, results: repeated.expected, causes })
+    }
+}
+
+/// Returns true if the run has a violation, a stall or an early end that the scenario does not expect.
+fn has_failed_by_itself(verdict: &Verdict) -> bool {
+    verdict.outcome() == Outcome::Violated
+        || crate::internal::unexpected_stall(verdict).is_some()
+        || EarlyEnd::of_run(verdict).is_some()
+}
+
+/// Returns false for most plans, which then need neither a copy nor a trial.
+fn may_leave_questions(plan: &Plan) -> bool {
+    let can_stay_open = |claim| match claim {
+        Claim::CommittedAtLeast(_) => true,
+        Claim::Condition(quantifier, condition) => {
+            quantifier == Quantifier::Eventually && deadline_of(&condition).is_none()
+        }
+        Claim::Violates(_) | Claim::LeaderWithin(_) | Claim::Bound(_) => false,
+    };
+    let is_timing_fault = |action: &Action| {
+        matches!(
+            action,
+            Action::Drift(..)
+                | Action::Intercept(_, Interference::Delay(_))
+                | Action::Traffic(TrafficAction::Intercept(_, Interference::Delay(_)))
+        )
+    };
+    plan.settles
+        && (timeline_actions(plan).any(|entry| entry.entry.standing && is_timing_fault(entry.action))
+            || may_keep_nodes_down(plan) && claims_of(plan).any(can_stay_open))
+}
+
+/// The settings for a run of which only the results matter.
+fn unrecorded(settings: &Settings) -> Settings {
+    let Settings { checks, stop_early, goes_on, until, max_events, .. } = *settings;
+    Settings { checks, stop_early, goes_on, until, max_events, ..Settings::default() }
+}

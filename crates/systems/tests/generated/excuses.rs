@@ -1,0 +1,95 @@
+//! An excuse needs a control: standing faults under which the correct Raft recovers in every seed excuse no planted bug.
+
+use crate::generator::{is_accepted, runner_for, standing_fault_file};
+use crate::{Finding, sample};
+use serde_json::{Value, json};
+use whitewater_check::property::Property;
+use whitewater_scenario::draws::mix;
+use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::run::Settings;
+use whitewater_sim::verdict::{RecoveryOutcome, Verdict};
+use whitewater_systems::whitewater::bugs::BUGS;
+
+const SAMPLE_SIZE: u64 = 100;
+const BUGS_PER_FILE: u64 = 6;
+const CONTROL_SEEDS: u64 = 100;
+
+const EXCUSED: &str = "a bug is excused";
+
+/// Just beyond an excuse's limit, a correct Raft stalls too rarely for the control to see, so a few files in a thousand
+/// excuse a bug. It must then be one that recovers without the faults, which the simulator checks itself.
+const MIN_FILES_PER_EXCUSED_BUG: usize = 100;
+
+fn runs(file: &Value, seeds: impl Iterator<Item = u64>) -> impl Iterator<Item = Verdict> {
+    let scenario = Scenario::parse("generated.json", &file.to_string()).expect("the file is valid");
+    let mut runner = runner_for(&scenario.plan(1));
+    seeds.map(move |seed| {
+        runner.run(scenario.plan(seed), &Settings::default()).expect("the system accepts the file")
+    })
+}
+
+/// Returns true if the correct Raft recovers in every seed.
+fn recovers(file: &Value, seed_count: u64) -> Result<bool, Finding> {
+    for verdict in runs(file, 1..=seed_count) {
+        require!(
+            verdict.stalled.is_none(),
+            "a correct Raft stalls",
+            "seed {}: {:?}\n{file}",
+            verdict.seed,
+            verdict.stalled
+        );
+        if verdict.settling != RecoveryOutcome::Settled {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Returns the number of runs in which a bug stalled.
+fn judge(number: u64) -> Result<u64, Finding> {
+    let file = standing_fault_file(number);
+    if !is_accepted(&file) || !recovers(&file, 3)? {
+        return Ok(0);
+    }
+    let bugs = Vec::from_iter(BUGS.iter().filter(|bug| bug.properties.contains(&Property::Progress)));
+    let planted_files = (0..10 * BUGS_PER_FILE).map(|attempt| {
+        let mut planted = file.clone();
+        planted["system"]["whitewater"]["bug"] = bugs[mix(number, attempt) as usize % bugs.len()].name.into();
+        planted
+    });
+    let mut stall_count = 0;
+    for (seed, planted) in (1..=BUGS_PER_FILE).zip(planted_files.filter(is_accepted)) {
+        let verdict = runs(&planted, seed..=seed).next().expect("one seed gives one run");
+        stall_count += u64::from(verdict.stalled.is_some());
+        // A bug that is found anyway is not hidden.
+        if let Some(excuse) = verdict.liveness_skip_reason().filter(|_| verdict.failures().next().is_none()) {
+            // The control must also elect a leader under the faults. A leader from before them proves nothing about that.
+            let mut failover = file.clone();
+            let crash = json!({ "at": "1990ms", "do": { "crash": { "node": "all" } }, "for": "1ms" });
+            failover["timeline"].as_array_mut().expect("every file has a timeline").push(crash);
+            require!(
+                !(recovers(&file, CONTROL_SEEDS)? && recovers(&failover, CONTROL_SEEDS)?),
+                EXCUSED,
+                "seed {seed}: {excuse}\n{planted}"
+            );
+            break;
+        }
+    }
+    Ok(stall_count)
+}
+
+#[test]
+fn faults_that_a_correct_raft_survives_excuse_no_bug() {
+    let results = sample::judge_all(SAMPLE_SIZE, judge);
+    let describe = |(number, result): (&u64, &Result<u64, Finding>)| {
+        result
+            .as_ref()
+            .err()
+            .map(|finding| format!("scenario {number}: {}: {}\n", finding.kind, finding.details))
+    };
+    let report = String::from_iter(results.iter().filter_map(describe));
+    let findings = Vec::from_iter(results.values().filter_map(|result| result.as_ref().err()));
+    let is_rare = findings.len() <= results.len() / MIN_FILES_PER_EXCUSED_BUG;
+    assert!(is_rare && findings.iter().all(|finding| finding.kind == EXCUSED), "\n{report}");
+    assert!(results.values().flatten().sum::<u64>() > 0 || (results.len() as u64) < SAMPLE_SIZE);
+}

@@ -1,0 +1,60 @@
+//! An entry that is said to have no effect can be removed without changing what any node does.
+
+use crate::Finding;
+use crate::generator::runner_for;
+use crate::run::Run;
+use whitewater_scenario::plan::{Action, TimelineEntry, Trigger};
+use whitewater_sim::run::Settings;
+use whitewater_sim::trace::{Record, RecordKind, TraceRetention};
+
+/// What the nodes did before the recovery check.
+fn behaviour(trace: &[Record]) -> impl Iterator<Item = (u64, u8, RecordKind)> {
+    let is_of_node = |record: &&Record| {
+        matches!(
+            record.what,
+            RecordKind::Received(_)
+                | RecordKind::Started
+                | RecordKind::Crashed
+                | RecordKind::Applied
+                | RecordKind::Became(_)
+        )
+    };
+    let records = trace.iter().take_while(|record| record.what != RecordKind::Settling);
+    records.filter(is_of_node).map(|record| (record.time, record.node.0, record.what))
+}
+
+pub(crate) fn check(run: &Run) -> Result<(), Finding> {
+    let reports = &run.details.periods.actions;
+    // Other entries may depend on an entry's ID, its names, or the time at which it ran.
+    let is_idle = |index: &usize| {
+        let (entry, report) = (&run.annotated_plan.timeline[*index], &reports.timeline[*index]);
+        report.no_effect.is_some()
+            // A request reaches its node, even if it asks for nothing new.
+            && !matches!(entry.act, Action::Administer(..))
+            && report.waited_since.is_none()
+            && matches!(entry.due, Trigger::At(_))
+            && entry.act == run.plan.timeline[*index].act
+            && run
+                .scenario_records()
+                .iter()
+                .any(|record| record.what == RecordKind::Act && record.a as usize == index + 1)
+    };
+    let idle_indexes = Vec::from_iter((0..reports.timeline.len()).filter(is_idle));
+    if idle_indexes.is_empty() || !reports.is_complete {
+        return Ok(());
+    }
+    let index = idle_indexes[run.plan.seed as usize % idle_indexes.len()];
+    let mut plan = run.annotated_plan.clone();
+    let entry = &mut plan.timeline[index];
+    *entry = TimelineEntry { act: Action::Nothing, lasts: None, standing: false, ..entry.clone() };
+    plan.settles = false;
+    let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
+    let without = runner_for(&plan).run(plan, &settings).expect("the system accepts the file");
+    let is_in_time = |event: &(u64, u8, RecordKind)| event.0 < run.plan.run_for;
+    require!(
+        behaviour(&run.verdict.trace).filter(is_in_time).eq(behaviour(&without.trace).filter(is_in_time)),
+        format!("an entry has an effect, but is reported as {:?}", reports.timeline[index].no_effect),
+        "timeline[{index}]"
+    );
+    Ok(())
+}
