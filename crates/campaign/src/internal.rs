@@ -1,22 +1,22 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
+pub use crate::explained_run::{ExplainedRun, RunOutput};
 pub use crate::kit_choices::{KIT_CHOICES, with_options};
 pub use crate::recording::lean::{RecordedDetail, record_lean};
 pub use crate::recording::window::{MAX_EVENTS_RECORDED_WHOLE, Omitted, record_window};
 pub use crate::runner::effects::{ActionEffects, ActionPlace, IdleAction};
 pub use crate::runner::fuzz::resume::Resumption;
-pub use crate::runner::seed::{Keep, SeedRequest, SeedRun, run_seed, run_seed_on};
-pub use crate::runner::summary::evaluation::{EvaluatedExpectation, ExpectationStatus};
+pub use crate::seed::{Keep, SeedRequest, SeedRun, run_seed, run_seed_on};
 pub use crate::shrink::ddmin::ddmin;
+pub use crate::summary::evaluation::{EvaluatedExpectation, ExpectationStatus};
 pub use crate::text::{format_number, pluralize, printable};
 pub use crate::why::advice::{Advice, advise};
-pub use crate::why::explained_run::{ExplainedRun, RunOutput};
 
 use crate::jobs::batch::Batch;
 use crate::recording::Recording;
 use crate::runner::fuzz::CauseCounts;
 use crate::runner::run::{RunEvent, RunOptions, RunOrder, run_batches};
-use crate::runner::summary::Summary;
+use crate::summary::Summary;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;

@@ -4,10 +4,13 @@
 //! | module | job |
 //! |---|---|
 //! | `jobs` | what to run: a [`batch`] of [`seeds`], and its [`shard`] |
-//! | `runner` | running on many threads: [`mod@run`], [`fuzz`], their [`summary`], and [`test_api`] for tests |
+//! | `seed` | the one way to run and judge a seed |
+//! | `runner` | running on many threads: [`mod@run`], [`fuzz`], and [`test_api`] for tests |
+//! | [`summary`], [`determinism`] | adding up and comparing runs |
 //! | `failures` | a [`group`] of failures, its [`capsule`] (saved failing run) and its [`replay`] |
 //! | [`mod@shrink`] | shrinking a failing run |
-//! | [`mod@why`], `causes` | explaining a violation |
+//! | [`mod@why`], `causes`, `explanation` | explaining a violation |
+//! | `explained_run` | all that a page or an export shows of one run |
 //! | [`recording`], [`debug`] | recording every step of a run, and the debugger |
 //! | [`mod@explore`] | searching every schedule of a small cluster |
 //! | `planted_bugs` | how well the deliberately injected bugs of the [`zoo`] are found, shrunk and explained |
@@ -24,6 +27,9 @@ pub mod atomic_file;
 mod causes;
 mod compat;
 pub mod debug;
+pub mod determinism;
+mod explained_run;
+mod explanation;
 pub mod explore;
 mod failures;
 #[doc(hidden)]
@@ -33,7 +39,9 @@ mod kit_choices;
 mod planted_bugs;
 pub mod recording;
 mod runner;
+mod seed;
 pub mod shrink;
+pub mod summary;
 mod text;
 pub mod why;
 
@@ -50,10 +58,8 @@ pub use crate::jobs::support;
 pub use crate::planted_bugs::blame_check;
 pub use crate::planted_bugs::smallest;
 pub use crate::planted_bugs::zoo;
-pub use crate::runner::determinism;
 pub use crate::runner::fuzz;
 pub use crate::runner::run;
-pub use crate::runner::summary;
 pub use crate::runner::test_api;
 
 #[doc(hidden)]

@@ -39,7 +39,7 @@ use crate::debug::recording::{
     Stop, StopTable, find_hits, full_trace_settings, record_stops, rerun_settings,
 };
 use crate::jobs::batch::Batch;
-use crate::runner::seed::run_plan;
+use crate::seed::run_plan;
 use crate::why::{Explanation, explain_run, request_to_explain};
 use std::rc::Rc;
 use whitewater_check::exemptions::Exemptions;

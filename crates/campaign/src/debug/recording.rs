@@ -5,7 +5,7 @@
 
 use crate::debug::breakpoints::{Breakpoint, BreakpointTracker, Hit};
 use crate::recording::node_log::NodeLogCollector;
-use crate::runner::seed::{SeedRequest, run_plan};
+use crate::seed::{SeedRequest, run_plan};
 use std::cell::{Cell, RefCell};
 use std::ops::ControlFlow;
 use std::rc::Rc;

@@ -70,7 +70,7 @@ pub struct ShrinkSummary {
 type GroupKey = (Property, Vec<&'static str>, String, Option<String>);
 
 impl FailureGroup {
-    /// The file name for the group's capsule (saved failing run): the violated property and a hash of
+    /// The file name for the group's capsule (saved failing run): the violated property, or `expectation`, and a hash of
     /// eight hex digits. The hash covers the scenario name, system, bug and causal event kinds, so the
     /// name is the same in every campaign.
     #[must_use]
@@ -79,7 +79,17 @@ impl FailureGroup {
         let hashed_strings = [scenario_name, &self.system, bug].into_iter().chain(self.trail.iter().copied());
         let hash = hashed_strings
             .fold(0, |hash, text| text.bytes().fold(mix(hash, 1), |hash, byte| mix(hash, byte.into())));
-        format!("{}-{:08x}.json", self.property.name().replace('_', "-"), hash as u32)
+        format!("{}-{:08x}.json", self.name().replace('_', "-"), hash as u32)
+    }
+
+    /// The name of the violated property, or `expectation` if the runs only miss one of the scenario's.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn name(&self) -> &'static str {
+        let first_miss = self.facts.iter().find_map(|fact| read_unmet_fact(fact));
+        let is_expectation =
+            self.is_unmet_expectation() && first_miss.is_some_and(|result| result.kind().is_declared());
+        if is_expectation { "expectation" } else { self.property.name() }
     }
 
     /// Creates a single-run group from a verdict. `scenario_path` is the path of the scenario, as the user gave

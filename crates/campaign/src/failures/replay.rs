@@ -5,7 +5,7 @@
 
 use crate::failures::finding::matching_finding;
 use crate::jobs::batch::Batch;
-use crate::runner::seed::{SeedRequest, run_seed};
+use crate::seed::{SeedRequest, run_seed};
 use crate::why::{Explanation, explain_run, request_to_explain};
 use whitewater_check::finding::Finding;
 use whitewater_scenario::ladder::{DigestCheckpoints, Divergence};

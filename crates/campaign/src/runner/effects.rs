@@ -42,6 +42,9 @@ pub struct ActionEffects {
     /// In how many runs a `committed_at_least` was met only during the recovery check.
     #[serde(default)]
     pub late_commit_runs: u64,
+    /// In how many runs an `eventually` was met only after the faults had ended.
+    #[serde(default)]
+    pub late_condition_runs: u64,
     /// Ordered by place.
     pub no_effect: Vec<IdleAction>,
 }
@@ -65,6 +68,7 @@ impl ActionEffects {
             complete_runs: reports.is_complete.into(),
             recovery_crashes: reports.recovery_crashes,
             late_commit_runs: 0,
+            late_condition_runs: 0,
             no_effect: timeline.chain(chaos).filter_map(to_idle_action).collect(),
         }
     }
@@ -77,6 +81,7 @@ impl ActionEffects {
         self.complete_runs = self.complete_runs.saturating_add(other.complete_runs);
         self.recovery_crashes = self.recovery_crashes.saturating_add(other.recovery_crashes);
         self.late_commit_runs = self.late_commit_runs.saturating_add(other.late_commit_runs);
+        self.late_condition_runs = self.late_condition_runs.saturating_add(other.late_condition_runs);
         self.no_effect.retain_mut(|action| {
             let Ok(position) = other.no_effect.binary_search_by_key(&action.place, |other| other.place)
             else {

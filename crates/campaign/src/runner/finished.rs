@@ -1,9 +1,9 @@
 //! The result of one run of the `run` or `fuzz` command, and how to add it to a scenario's summary.
 
-use crate::runner::determinism::Difference;
+use crate::determinism::Difference;
 use crate::runner::effects::ActionEffects;
 use crate::runner::exemptions::CauseLog;
-use crate::runner::summary::Summary;
+use crate::summary::Summary;
 use whitewater_check::exemptions::Cause;
 use whitewater_check::internal::departures::Departures;
 use whitewater_check::internal::exercised::ExercisedChecks;
@@ -11,7 +11,7 @@ use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::admin_requests::AdminCounts;
 use whitewater_sim::internal::RunDetails;
-use whitewater_sim::internal::{has_late_commits, memory};
+use whitewater_sim::internal::{has_late_commits, has_late_condition, memory};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
@@ -33,6 +33,7 @@ impl FinishedRun {
     /// Combines the result of a run with the statistics and failure causes that its runner collected.
     pub(crate) fn new(job_index: usize, verdict: Verdict, details: &RunDetails) -> Self {
         let late_commit_runs = has_late_commits(&verdict).into();
+        let late_condition_runs = has_late_condition(&verdict).into();
         Self {
             job_index,
             seed: verdict.seed,
@@ -40,7 +41,11 @@ impl FinishedRun {
             admin_request_counts: details.admin_counts,
             failure_causes: details.causes.clone(),
             departures: details.departures,
-            effects: ActionEffects { late_commit_runs, ..ActionEffects::of_run(&details.periods.actions) },
+            effects: ActionEffects {
+                late_commit_runs,
+                late_condition_runs,
+                ..ActionEffects::of_run(&details.periods.actions)
+            },
             exercised_checks: details.exercised_checks,
         }
     }

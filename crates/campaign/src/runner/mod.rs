@@ -1,12 +1,9 @@
 //! Runs many seeds on many threads and adds up their results.
 
-pub mod determinism;
 pub(crate) mod effects;
 mod exemptions;
 mod finished;
 pub mod fuzz;
 pub mod run;
-pub(crate) mod seed;
-pub mod summary;
 pub mod test_api;
 pub(crate) mod worker;

@@ -2,15 +2,15 @@
 //!
 //! The threads share the scheduler, and send their results over a channel to the caller of [`run()`].
 
+use crate::determinism::Difference;
 use crate::jobs::batch::Batch;
 use crate::jobs::schedule::SeedQueue;
 use crate::jobs::seeds::SeedRange;
 use crate::jobs::shard::Shard;
-use crate::runner::determinism::Difference;
 use crate::runner::exemptions::{CauseCounts, CauseLog};
 use crate::runner::finished::FinishedRun;
-use crate::runner::summary::Summary;
 use crate::runner::worker::{Worker, lock_ignoring_poison};
+use crate::summary::Summary;
 use crate::why::run_and_explain;
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;

@@ -4,10 +4,10 @@
 //! their own threads. The threads of `run` borrow the caller's scenarios, so they must end before
 //! `run` returns. The threads of `fuzz` own their data, so the campaign can end even if a run hangs.
 
+use crate::determinism::repeat_run;
 use crate::jobs::batch::Batch;
-use crate::runner::determinism::repeat_run;
 use crate::runner::finished::FinishedRun;
-use crate::runner::seed::{PreparedSeed, SeedRequest};
+use crate::seed::{PreparedSeed, SeedRequest};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};

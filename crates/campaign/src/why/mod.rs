@@ -42,7 +42,6 @@ mod clients;
 mod committed_entries;
 mod durability;
 mod elections;
-pub(crate) mod explained_run;
 mod explainer;
 mod extension_violations;
 mod facts;
@@ -75,9 +74,8 @@ mod window;
 use crate::jobs::batch::Batch;
 use crate::recording::Recording;
 use crate::recording::lean::RecordedDetail;
-use crate::runner::seed::{Keep, SeedRequest, SeedRun, run_plan, run_seed};
+use crate::seed::{Keep, SeedRequest, SeedRun, run_plan, run_seed};
 use crate::why::explainer::Explainer;
-use std::borrow::Cow;
 use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
@@ -90,29 +88,7 @@ pub use crate::compat::why::*;
 /// The largest number of lines in an explanation.
 pub const MAX_LINES: usize = 15;
 
-/// A short timeline of the events that made a run fail.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Explanation {
-    /// What happened, in order of time. Empty if there is nothing to explain.
-    pub lines: Vec<Line>,
-    /// Descriptions of the injected faults without which the violation does not reproduce. `None` if
-    /// the run was not retried without its faults.
-    pub needs: Option<Vec<String>>,
-}
-
-/// One event in the explanation of a failed run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Line {
-    /// The virtual time and simulation step of the event, and the node on which it happened.
-    pub at: At,
-    /// What happened, as a sentence. A sentence about a node starts with the node's name.
-    pub text: String,
-    /// The section of the extended Raft paper or the thesis that states the relevant rule, such as
-    /// `§5.3`. Empty if no rule applies.
-    pub section: Cow<'static, str>,
-    /// True if this event is at fault: the node broke the Raft rule cited in `section`.
-    pub broken: bool,
-}
+pub use crate::explanation::{Explanation, Line};
 
 /// Explains why a recorded run failed. The explanation is empty if the run passed.
 #[must_use]
@@ -121,7 +97,7 @@ pub fn explain(recording: &Recording, verdict: &Verdict) -> Explanation {
 }
 
 /// Returns the explanation, and whether it looked for message contents that the recording lacks.
-fn build_explanation(recording: &Recording, verdict: &Verdict) -> (Explanation, bool) {
+pub(crate) fn build_explanation(recording: &Recording, verdict: &Verdict) -> (Explanation, bool) {
     let mut explainer = Explainer::new(recording, verdict);
     explainer.explain_primary_failure();
     explainer.run_explain_tasks();

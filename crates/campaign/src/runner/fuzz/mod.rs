@@ -24,7 +24,7 @@ use crate::jobs::seeds::SeedRange;
 use crate::jobs::shard::Shard;
 use crate::runner::fuzz::shared::SharedState;
 use crate::runner::fuzz::thread::run_worker;
-use crate::runner::summary::Summary;
+use crate::summary::Summary;
 use std::collections::BTreeMap;
 use std::io;
 use std::panic::resume_unwind;

@@ -12,8 +12,8 @@ use crate::runner::fuzz::open_runs::OpenRuns;
 use crate::runner::fuzz::{
     FuzzListener, FuzzOptions, Job, Progress, Results, ResumeState, Work, WorkerStatus, has_failed_run,
 };
-use crate::runner::summary::Summary;
 use crate::runner::worker::lock_ignoring_poison;
+use crate::summary::Summary;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};

@@ -84,14 +84,17 @@ impl Explainer<'_> {
     fn show_unmet_condition(&mut self, history: &ConditionHistory) -> bool {
         let ConditionHistory { quantifier, condition, truth_changes: value_changes, .. } = history;
         let recovery_start = self.recovery_phase_start();
-        // Only expectations on the final state (`finally`) are evaluated after fault injection has ended.
-        let (expects_never, expects_finally) = (
-            *quantifier == Quantifier::Never,
-            matches!(quantifier, Quantifier::Finally | Quantifier::Eventually),
-        );
+        let expects_never = *quantifier == Quantifier::Never;
+        let expects_finally = *quantifier == Quantifier::Finally;
         let is_invariant = expects_never || *quantifier == Quantifier::Always;
-        let end_pos =
-            recovery_start.filter(|_| !expects_finally).unwrap_or(self.recording.trace().records().len());
+        let records = self.recording.trace().records();
+        let end_pos = if *quantifier == Quantifier::Eventually {
+            let settled_at = self.recording.periods.actions.settled_at;
+            settled_at.map(|time| records.partition_point(|record| record.time <= time))
+        } else {
+            recovery_start.filter(|_| !expects_finally)
+        };
+        let end_pos = end_pos.unwrap_or(records.len());
         let mut changes_to_failing = value_changes.iter().filter(|(time_point, condition_holds)| {
             *condition_holds == expects_never
                 && (expects_never || self.recording.trace_len(*time_point) <= end_pos)
@@ -110,8 +113,8 @@ impl Explainer<'_> {
         let (from_pos, to_pos) =
             (self.recording.trace_len(time_point.saturating_sub(1)), self.recording.trace_len(time_point));
         let mut text = format!("`{condition}` becomes {expects_never}");
-        if let Some(recovery_start) =
-            recovery_start.filter(|recovery_start| expects_finally && *recovery_start < to_pos)
+        if let Some(recovery_start) = recovery_start
+            .filter(|start| *start < to_pos && (expects_finally || *quantifier == Quantifier::Eventually))
         {
             let last_fault_time_point = self.recording.moment_before(recovery_start);
             if value_changes
@@ -122,7 +125,9 @@ impl Explainer<'_> {
                 text += "; it was true when fault injection ended";
             }
             self.add_recovery_start_line(recovery_start);
-            self.show_recovery_check_crashes();
+            if expects_finally {
+                self.show_recovery_check_crashes();
+            }
         }
         self.show_faults_and_elections(Priority::EVENT_AT_FAILED_EXPECTATION, (from_pos, to_pos));
         self.show_faults_and_elections(Priority::EVENT_BEFORE_FAILING_PERIOD, (0, from_pos));
@@ -146,16 +151,9 @@ impl Explainer<'_> {
 
     /// Shows that a condition did not become true in time, judging by the trace before `end_pos`.
     fn show_condition_not_reached(&mut self, history: &ConditionHistory, end_pos: usize) {
-        let ConditionHistory { quantifier, condition, truth_changes, .. } = history;
         self.show_run_overview();
         let times = if self.recording.omitted.is_some() { "recorded time" } else { "time so far" };
-        // An `eventually` fails if it is the recovery check that makes it true.
-        let (end_pos, text) = match truth_changes.first().filter(|_| *quantifier == Quantifier::Eventually) {
-            Some(&(time_point, _)) => {
-                (self.recording.trace_len(time_point), format!("`{condition}` becomes true"))
-            }
-            None => (end_pos, format!("`{condition}` was not true at any {times}")),
-        };
+        let text = format!("`{}` was not true at any {times}", history.condition);
         self.add_line(
             Priority::UNMET_EXPECTATION,
             end_pos.saturating_sub(1),

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::plan::{Direction, Interference};
-use whitewater_scenario::text::{format_rate, nodes_in_mask};
+use whitewater_scenario::plan::Interference;
+use whitewater_scenario::text::format_rate;
 use whitewater_sim::decoded::LinkState;
 use whitewater_sim::internal::{FaultEffect, FaultPeriod};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
@@ -61,22 +61,8 @@ struct Faults {
 impl Faults {
     fn update_cuts(&mut self, recording: &Recording, time: Nanos) {
         self.cut_links = self.links.cut_links();
-        self.next_change_at = Nanos::MAX;
-        for fault in recording.periods.faults.iter().filter(|fault| time < fault.end) {
-            let FaultEffect::CutLinks(links) = fault.effect else { continue };
-            if time < fault.start {
-                // The faults are ordered by their start.
-                self.next_change_at = self.next_change_at.min(fault.start);
-                break;
-            }
-            self.next_change_at = self.next_change_at.min(fault.end);
-            for node in nodes_in_mask(links.nodes) {
-                for peer in nodes_in_mask(links.peers & !node.bit()) {
-                    self.cut_links.extend((links.direction != Direction::In).then_some((node, peer)));
-                    self.cut_links.extend((links.direction != Direction::Out).then_some((peer, node)));
-                }
-            }
-        }
+        self.cut_links.extend(recording.periods.chosen_cuts_at(time));
+        self.next_change_at = recording.periods.next_change_of_cuts(time);
     }
 
     fn apply(&mut self, recording: &Recording, pos: usize, record: &Record) {

@@ -3,13 +3,13 @@
 
 mod recording;
 
+use crate::determinism::Difference;
 use crate::jobs::batch::Batch;
 use crate::jobs::interleaved::{AbortedRuns, InterleavedRuns};
-use crate::runner::determinism::Difference;
 use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::shared::{SharedState, ThreadState};
-use crate::runner::seed::{Keep, PreparedSeed, SeedRequest, SeedRun};
 use crate::runner::worker::{Worker, lock_ignoring_poison};
+use crate::seed::{Keep, PreparedSeed, SeedRequest, SeedRun};
 use std::sync::Arc;
 use whitewater_scenario::draws::mix;
 use whitewater_sim::run::Runner;

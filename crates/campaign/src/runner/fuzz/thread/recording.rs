@@ -1,17 +1,17 @@
 //! Adds a finished run to the campaign's results. For a failed run, also writes a capsule (saved
 //! failing run).
 
+use crate::determinism::Difference;
 use crate::failures::capsule::capsule;
 use crate::failures::finding::failure_to_report;
 use crate::failures::group::{ExampleDecision, FailureGroup};
 use crate::jobs::batch::Batch;
 use crate::recording::window::failure_step;
-use crate::runner::determinism::Difference;
 use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::Job;
 use crate::runner::fuzz::thread::{FuzzThread, is_sampled_for_determinism_check};
-use crate::runner::seed::{Keep, SeedRequest, run_seed_on};
 use crate::runner::worker::lock_ignoring_poison;
+use crate::seed::{Keep, SeedRequest, run_seed_on};
 use std::sync::atomic::Ordering;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::Plan;

@@ -3,7 +3,7 @@
 //! A run lists its results in another order, and leaves out those that it could not evaluate. So a result is found by its
 //! key, never by its position in the run.
 
-use crate::runner::summary::{ExpectationCounts, QuantileBound, Summary};
+use crate::summary::{ExpectationCounts, QuantileBound, Summary};
 use whitewater_scenario::internal::{Claim, MeasureBound, ScenarioExt};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::{ExpectationKind, claim_key};

@@ -11,10 +11,10 @@ pub use evaluation::Evaluation;
 pub(crate) use evaluation::judge_alone;
 pub use totals::{PerRunHistograms, Totals};
 
+use crate::determinism::Difference;
+use crate::explanation::Explanation;
 use crate::jobs::batch::Batch;
 use crate::jobs::seeds::SeedRange;
-use crate::runner::determinism::Difference;
-use crate::why::Explanation;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::draws::mix;

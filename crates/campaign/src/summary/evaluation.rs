@@ -4,10 +4,10 @@
 //! all of its runs.
 
 use crate::jobs::seeds::SeedRange;
-use crate::runner::summary::{ExpectationCounts, ScenarioStatus, Summary};
+use crate::summary::{ExpectationCounts, ScenarioStatus, Summary};
 use whitewater_scenario::internal::{Claim, MeasureBound, Measurements, ScenarioExt};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::internal::{check_measure_bound, claim_key, has_value_beyond};
+use whitewater_sim::internal::{bound_key, check_measure_bound, claim_key, has_value_beyond};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
 /// Judges a run as the only one of its scenario. Afterwards, its outcome is that of the scenario, and its results are in
@@ -34,9 +34,10 @@ pub(crate) fn judge_alone(scenario: &Scenario, verdict: &mut Verdict) {
     summary.totals.runs = 1;
     summary.count_results(verdict);
     summary.measures.extend(verdict.measures.iter().cloned());
-    let missed = Vec::from_iter(
-        summary.evaluate(scenario).with_status(ExpectationStatus::Missed).map(|miss| miss.key),
-    );
+    // The run's own results say whether it misses the others.
+    let misses = summary.evaluate(scenario).with_status(ExpectationStatus::Missed);
+    let overall_misses = misses.filter(|miss| miss.is_unmet_sometimes() || miss.result.is_some());
+    let missed = Vec::from_iter(overall_misses.map(|miss| miss.key));
     for result in
         verdict.expected.iter_mut().filter(|result| !result.held && missed.contains(&result.what.as_str()))
     {
@@ -119,7 +120,7 @@ impl<'a> Evaluation<'a> {
     pub(crate) fn expectations(self) -> impl Iterator<Item = EvaluatedExpectation<'a>> {
         let bounds = self.summary.pooled_bounds();
         self.summary.expectations.iter().map(move |((position, key), counts)| {
-            let bound = bounds.get(position).copied();
+            let bound = bounds.get(position).copied().filter(|bound| bound_key(*bound) == *key);
             let measurements = Measurements::new(&self.summary.measures);
             let result = bound
                 .filter(|_| self.summary.is_complete())

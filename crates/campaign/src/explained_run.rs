@@ -3,7 +3,7 @@
 use crate::jobs::batch::Batch;
 use crate::recording::lean::{RecordedDetail, discard_explanation_data, record_lean};
 use crate::recording::{Recording, record_until};
-use crate::runner::seed::{Keep, SeedRequest, run_seed};
+use crate::seed::{Keep, SeedRequest, run_seed};
 use crate::shrink::needed_faults_of_capsule;
 use crate::why::{Explanation, build_explanation};
 use std::hash::{DefaultHasher, Hash, Hasher};

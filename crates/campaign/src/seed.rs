@@ -9,7 +9,7 @@ use crate::recording::window::{
     MAX_EVENTS_RECORDED_WHOLE, record_window, window_around_failure, window_up_to,
 };
 use crate::recording::{Recording, record_with_contents, run_with_log};
-use crate::runner::summary::judge_alone;
+use crate::summary::judge_alone;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::PropertyClass;
 use whitewater_scenario::plan::Plan;
@@ -252,10 +252,11 @@ impl Attempts<'_> {
         if settings.keep == TraceRetention::Nothing || settings.max_events <= MAX_EVENTS_RECORDED_WHOLE {
             return self.simulate(plan, settings);
         }
+        // The trace may not fit into memory. Any other error recurs without it.
         let run =
-            self.simulate(plan.clone(), &Settings { max_events: MAX_EVENTS_RECORDED_WHOLE, ..*settings })?;
-        if run.verdict.events < MAX_EVENTS_RECORDED_WHOLE {
-            return Ok(run);
+            self.simulate(plan.clone(), &Settings { max_events: MAX_EVENTS_RECORDED_WHOLE, ..*settings });
+        if run.as_ref().is_ok_and(|run| run.verdict.events < MAX_EVENTS_RECORDED_WHOLE) {
+            return run;
         }
         drop(run);
         let run = self.simulate(plan.clone(), &Settings { keep: TraceRetention::Nothing, ..*settings })?;
@@ -289,7 +290,11 @@ impl Attempts<'_> {
             self.simulate(plan.clone(), &Settings { keep: TraceRetention::Nothing, ..*settings })?;
         let is_passing = run.verdict.outcome() == Outcome::Held && run.verdict.failures().next().is_none();
         if run.verdict.events < MAX_EVENTS_RECORDED_WHOLE || is_passing && records_pass_whole {
-            return record_whole(self, u64::MAX);
+            let whole_run = record_whole(self, u64::MAX);
+            // If memory is too short for that, a failure still gets its window.
+            if whole_run.is_ok() || is_passing {
+                return whole_run;
+            }
         }
         let window = window_around_failure(plan, &run.verdict, &run.details);
         run.recording =
