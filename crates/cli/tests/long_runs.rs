@@ -77,6 +77,20 @@ fn page_allocates_in_proportion_to_the_run() {
 }
 
 #[test]
+fn snapshots_of_a_follower_that_serves_requests_copy_no_state() {
+    let peak_bytes = |snapshot_every: u32| {
+        let text = format!(
+            r#"{{ "version": 1, "name": "a", "preset": "etcd", "nodes": 3, "run_for": "9s", "snapshot_every": {snapshot_every},
+                "clients": [{{ "count": 2, "every": "2ms", "keys": 1000 }}] }}"#
+        );
+        let plan = Scenario::parse("a.json", &text).unwrap().plan(1);
+        measure(|| drop((SYSTEMS[0].runner)().run(plan, &Settings::default()).unwrap())).bytes_max
+    };
+    let [rare, frequent] = [1_000, 5].map(peak_bytes);
+    assert!(frequent < 2 * rare, "{frequent} against {rare}");
+}
+
+#[test]
 fn page_of_a_failing_run_is_the_same_from_a_lean_recording() {
     let text = include_str!("../../../scenarios/paper/figure-8.json");
     let mut subject = subject(Scenario::parse("figure-8.json", text).unwrap());

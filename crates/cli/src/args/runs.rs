@@ -44,9 +44,6 @@ pub(crate) struct RunCommandArgs {
     /// Check determinism by running every seed twice
     #[arg(long)]
     pub(crate) twice: bool,
-    /// Whether a scenario with variants runs without them, as in `fuzz`
-    #[arg(skip)]
-    pub(crate) ignores_variants: bool,
 }
 
 #[derive(Debug, ClapArgs)]

@@ -41,11 +41,11 @@ pub(crate) fn why(
 ) -> Result<Exit, CliError> {
     let file = args.results.output.as_deref();
     refuse_to_overwrite_input(file, slice::from_ref(&args.which.file))?;
-    let selection = SelectedRun::load(&args.which, global_args.quiet, systems)?;
+    let selection = SelectedRun::load(&args.which, Settings::default(), global_args.quiet, program, systems)?;
     let exemption_text = exemption_notes(&selection.prepare_run(program, systems)?);
     let run = match selection.is_capsule() {
         true => explain_capsule_run(selection.loaded_scenario, program, systems)?,
-        false => explain_scenario_run(args, &selection, program, systems)?,
+        false => explain_scenario_run(&selection, program, systems)?,
     };
     let mut output = Output::open(file, global_args.color)?;
     let report = WhyReport { subject: &run.scenario_info, verdict: &run.verdict, story: &run.explanation };
@@ -95,7 +95,6 @@ fn explain_capsule_run(
 
 /// Runs one seed of a scenario and explains the result.
 fn explain_scenario_run(
-    args: &WhyArgs,
     selection: &SelectedRun,
     program: &str,
     systems: &[SystemEntry],
@@ -106,7 +105,7 @@ fn explain_scenario_run(
     let scenario_info = single_run::scenario_info(
         &selection.loaded_scenario,
         selection.seed,
-        args.which.changes.command_options(program),
+        selection.changes.command_options(program),
     );
     Ok(ExplainedRun {
         scenario_info,

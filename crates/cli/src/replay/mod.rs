@@ -3,6 +3,7 @@
 //! | job | module |
 //! |---|---|
 //! | select the run from the arguments | `selection` |
+//! | choose among the variants of a file | `variant` |
 //! | read and explain a capsule (saved failing run) | `capsule` |
 //! | get the `RecordedRun` for an HTML report or an export | `recorded_run` |
 //! | fetch the nodes' log output | `node_logs` |
@@ -11,3 +12,4 @@ pub(crate) mod capsule;
 pub(crate) mod node_logs;
 pub(crate) mod recorded_run;
 pub(crate) mod selection;
+mod variant;

@@ -21,15 +21,14 @@ pub(crate) fn collect_node_logs(batch: &Batch<'_>, verdict: &Verdict, stop_early
     if verdict.trace.is_empty() || may_hang && !has_written_to_stderr() {
         return NodeLog::default();
     }
-    let keep = if verdict.events < MAX_EVENTS_RECORDED_WHOLE {
-        Keep::NodeLog
-    } else if batch.scenario.recorded_failure().is_none() {
-        Keep::WindowOrPass(RecordedDetail::NodeLog)
-    } else {
-        Keep::Window(RecordedDetail::NodeLog)
+    let rerun = |keep| {
+        run_seed(batch, verdict.seed, SeedRequest::new(Settings { stop_early, ..Settings::default() }, keep))
     };
-    let rerun =
-        run_seed(batch, verdict.seed, SeedRequest::new(Settings { stop_early, ..Settings::default() }, keep));
+    let window = if batch.scenario.recorded_failure().is_none() { Keep::WindowOrPass } else { Keep::Window };
+    // The trace is a window if the run is long, or if it did not fit into memory.
+    let whole_run =
+        (verdict.events < MAX_EVENTS_RECORDED_WHOLE).then(|| rerun(Keep::NodeLog)).filter(Result::is_ok);
+    let rerun = whole_run.unwrap_or_else(|| rerun(window(RecordedDetail::NodeLog)));
     match rerun.map(SeedRun::into_trace_and_log) {
         Ok((rerun, node_log)) if rerun.trace == verdict.trace || node_log.lines().next().is_none() => {
             node_log

@@ -10,6 +10,7 @@ use crate::input::overrides::ScenarioOverrides;
 use crate::input::single_run;
 use crate::input::systems::{find_system, unsupported_message};
 use crate::output::{eprint, refuse_to_overwrite_input};
+use crate::replay::variant::select_variant;
 use std::path::Path;
 use std::slice;
 use whitewater_campaign::seeds::SeedRange;
@@ -17,6 +18,7 @@ use whitewater_report::html::recorded::RecordedRun;
 use whitewater_report::internal::{RunOutput, record_for};
 use whitewater_report::subject::{CommandOptions, Subject};
 use whitewater_scenario::scenario::{Scenario, Seeds};
+use whitewater_sim::run::Settings;
 use whitewater_systems::SystemEntry;
 
 /// A campaign's HTML page embeds a saved failing run only if the failure occurs within this many
@@ -43,6 +45,8 @@ pub(crate) fn record_run(
         name_filters: &[],
     };
     let loaded_scenario = require_single_scenario(load(load_request, global_args.quiet)?)?;
+    let (loaded_scenario, changes) =
+        select_variant(loaded_scenario, &args.which, Settings::default(), program, systems)?;
     if !global_args.quiet {
         loaded_scenario.warnings().for_each(eprint);
     }
@@ -55,8 +59,7 @@ pub(crate) fn record_run(
     let seed = single_run::select_seed(&loaded_scenario, args.which.seed);
     let overrides = args.which.changes.overrides();
     let batch = single_run::prepare_run(&loaded_scenario, seed, &overrides, program, systems)?;
-    let scenario_info =
-        single_run::scenario_info(&loaded_scenario, seed, args.which.changes.command_options(program));
+    let scenario_info = single_run::scenario_info(&loaded_scenario, seed, changes.command_options(program));
     let run = record_for(scenario_info, batch.runner, run_output).map_err(|unsupported| {
         single_run::usage_error(&loaded_scenario, &unsupported_message(unsupported, &batch, program))
     })?;

@@ -1,6 +1,6 @@
 //! Resolves `CAPSULE|SCENARIO`, `--seed` and the overrides to a single run.
 
-use crate::args::RunSelector;
+use crate::args::{OverrideArgs, RunSelector};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::load::{LoadedScenario, load_file};
@@ -8,11 +8,13 @@ use crate::input::overrides::ScenarioOverrides;
 use crate::input::single_run;
 use crate::input::systems::unsupported_message;
 use crate::output::eprint;
+use crate::replay::variant::select_variant;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::internal::{SeedRequest, SeedRun, run_seed};
 use whitewater_report::exemptions::notes;
 use whitewater_report::styled::{Style, StyledText};
 use whitewater_sim::replica::Unsupported;
+use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::{Outcome, Verdict};
 use whitewater_systems::SystemEntry;
 
@@ -20,6 +22,8 @@ use whitewater_systems::SystemEntry;
 pub(crate) struct SelectedRun {
     pub(crate) loaded_scenario: LoadedScenario,
     pub(crate) seed: u64,
+    /// The user's overrides, and the one that selects a variant.
+    pub(crate) changes: OverrideArgs,
     overrides: Overrides,
 }
 
@@ -32,7 +36,9 @@ impl SelectedRun {
     /// change it.
     pub(crate) fn load(
         selector: &RunSelector,
+        settings: Settings,
         quiet: bool,
+        program: &str,
         systems: &[SystemEntry],
     ) -> Result<Self, CliError> {
         let loaded_scenario =
@@ -43,6 +49,8 @@ impl SelectedRun {
                 "a capsule records one run; remove --seed, --system, --bug, --set and any waiver options";
             return Err(single_run::usage_error(&loaded_scenario, message));
         }
+        let (loaded_scenario, changes) =
+            select_variant(loaded_scenario, selector, settings, program, systems)?;
         let seed = single_run::select_seed(&loaded_scenario, selector.seed);
         if selector.seed.is_some_and(|requested_seed| requested_seed != seed) {
             eprint(format_args!(
@@ -54,7 +62,7 @@ impl SelectedRun {
             loaded_scenario.warnings().for_each(eprint);
         }
         let overrides = if is_capsule { Overrides::default() } else { selector.changes.overrides() };
-        Ok(Self { loaded_scenario, seed, overrides })
+        Ok(Self { loaded_scenario, seed, changes, overrides })
     }
 
     pub(crate) fn is_capsule(&self) -> bool {

@@ -125,7 +125,6 @@ fn compared_scenario<'a>(
 ) -> Result<Option<&'a LoadedScenario>, CliError> {
     let is_requested = !args.vary.is_empty() || args.runs.results.format.is_table();
     match scenarios {
-        _ if args.ignores_variants => Ok(None),
         [scenario] if !is_requested && scenario.scenario.variants().is_empty() => Ok(None),
         [_] if args.events.is_some() || args.history.is_some() => {
             Err(CliError::usage("--events and --history need a single run, not a comparison")

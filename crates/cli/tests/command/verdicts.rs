@@ -210,11 +210,7 @@ fn eventually_ignores_an_unrelated_node_and_the_recovery_checks_own_doing() {
     Folder::new("unrelated", &fields).expect(0, "run a.json --seeds 10", &[]);
     for condition in ["commit >= 2", "crashes"] {
         let fields = format!(r#""run_for": "1s", "expect": [{{ "eventually": "{condition}" }}]"#);
-        Folder::new("own-doing", &fields).expect(
-            3,
-            "run a.json",
-            &["only after the recovery check's own writes or crashes"],
-        );
+        Folder::new("own-doing", &fields).expect(3, "run a.json", &["was false at 1.000s"]);
     }
 }
 
@@ -325,7 +321,11 @@ fn passing_run_names_its_gaps_in_every_command() {
 fn condition_that_the_recovery_check_makes_true_is_not_called_never_true() {
     let fields = r#""run_for": "2s", "clients": [{ "count": 1, "every": "100ms", "reads": 0 }],
         "timeline": [{ "at": "1s", "do": { "crash": { "node": "all" } } }], "expect": [{ "eventually": "commit >= 14" }]"#;
-    Folder::new("late-truth", fields).expect(3, "run a.json", &["own writes", "`commit >= 14` becomes true"]);
+    Folder::new("late-truth", fields).expect(
+        3,
+        "run a.json",
+        &["(commit is 13)", "not true at any time so far"],
+    );
 }
 
 #[test]
@@ -408,4 +408,102 @@ fn outage_names_a_refusing_leader_and_a_slow_disk() {
     assert!(markdown.contains("2 failed") && markdown.contains("whitewater run a.json --seed"), "{markdown}");
     let shard = slow_disk.expect(3, "fuzz a.json --seeds 4 --shard 1/2 --no-shrink", &[]);
     assert!(!shard.contains("too few runs"), "{shard}");
+}
+
+#[test]
+fn commands_for_one_run_show_the_variant_that_fails() {
+    let fields = format!(
+        r#"{CLIENT}, "run_for": "2s", "variants": {{ "clean": {{}}, "slow": {{ "latency": "20ms" }} }}, "expect": [{}]"#,
+        bound("commit_latency", 50, "50ms")
+    );
+    let folder = Folder::new("variants", &fields);
+    for command in ["replay", "replay --pause-at 3", "why"] {
+        folder.expect(3, &format!("{command} a.json --seed 1"), &["showing the variant `slow`"]);
+        folder.expect(0, &format!("{command} a.json --seed 1 --set variant=clean"), &[]);
+    }
+    folder.expect(3, "replay a.json --seed 1", &["--set variant=slow"]);
+}
+
+#[test]
+fn crashes_of_the_recovery_check_decide_no_expectation() {
+    let start = r#"{ "at": "0s", "do": { "timeout": { "node": "n1" } } }"#;
+    let fields = format!(
+        r#""nodes": 5, "run_for": "2s", "timeline": [{start}, {{ "at": "1s", "do": {{ "crash": {{ "node": "n5" }} }} }}],
+        "chaos": [{{ "every": "1h", "pick": [{{ "do": {{ "crash": {{ "node": "n5" }} }} }}] }}]"#
+    );
+    let folder = Folder::new("settled", &fields);
+    let expecting = |predicate| format!(r#"a.json --set 'expect=[{{"eventually":"{predicate}"}}]'"#);
+    folder.expect(0, &format!("run {} --seeds 40", expecting("term == 1")), &[]);
+    folder.expect(3, &format!("run {} --seeds 40", expecting("term >= 2")), &["0 runs passed"]);
+    for seed in 1..=4 {
+        let text =
+            folder.expect(3, &format!("why {} --seed {seed}", expecting("term >= 2")), &["was not true"]);
+        assert!(!text.contains("of term 2"), "{text}");
+    }
+    let note = "`eventually` was met only after the faults ended in 5 runs";
+    folder.expect(0, &format!("fuzz {} --seeds 5", expecting("count(down) == 0")), &[note]);
+}
+
+#[test]
+fn standing_delay_excuses_only_a_stall_that_ends_with_it() {
+    let fields = r#""run_for": "3s", "timeline": [{ "at": "1s", "do": { "delay": { "takes": "400ms" } }, "standing": true }]"#;
+    let folder = Folder::new("control", fields);
+    folder.expect(0, "run a.json --seeds 10", &["recovery not checked in 10 runs"]);
+    folder.expect(
+        3,
+        "run a.json --seeds 10 --bug votes-once-and-for-all",
+        &["0 runs passed", "the check ended them"],
+    );
+}
+
+#[test]
+fn sometimes_changes_no_bound() {
+    let fields = r#""run_for": "6s", "seed": 1, "seeds": "fixed", "clients": [{ "count": 1, "think": "20ms", "timeout": "100ms" }],
+        "timeline": [{ "at": "1s", "do": { "crash": { "node": ["n1", "n2"] } }, "for": "4s" }],
+        "expect": [{ "measured": { "what": "longest_outage", "at_most": "2s" } }, { "sometimes": "count(down) == 2" }]"#;
+    Folder::new("bound-and-sometimes", fields).expect(3, "run a.json", &[]);
+}
+
+#[test]
+fn last_line_of_a_pass_counts_what_never_happened() {
+    let folder = Folder::new(
+        "never-happened",
+        r#""run_for": "1s", "expect": [{ "sometimes": "count(leaders) == 3" }]"#,
+    );
+    folder.expect(0, "run a.json", &["0 failed; 1 `sometimes` expectation never happened"]);
+}
+
+#[test]
+fn expected_stale_read_may_show_in_the_history() {
+    let fields = r#""run_for": "4s", "lease_reads": true, "clients": [{ "count": 3, "every": "20ms", "reads": 0.5 }],
+        "timeline": [{ "when": "leader elected", "after": "500ms",
+            "do": [{ "drift": { "node": "leader", "rate": 0.1 } }, { "isolate": { "node": "leader" } }] }]"#;
+    let folder = Folder::new("stale-read", fields);
+    folder.expect(1, "run a.json --seed 4", &["not linearizable"]);
+    folder.expect(0, r#"run a.json --seeds 10 --set 'expect=[{"violates":"fresh_reads"}]'"#, &[]);
+}
+
+#[test]
+fn cut_of_one_link_counts_as_a_partition() {
+    let fields = format!(
+        r#"{CLIENT}, "run_for": "2s", "pre_vote": true, "expect": [{{ "sometimes": "commit_in_partition" }}],
+        "timeline": [{{ "at": "1s", "do": {{ "isolate": {{ "node": "n1", "peer": "n2" }} }}, "standing": true }}]"#
+    );
+    let folder = Folder::new("link-cut", &fields);
+    folder.expect(0, "run a.json --seeds 5", &[]);
+    let events = folder.expect(0, "export ndjson a.json", &[]);
+    assert_eq!(
+        events.matches(r#""cut_links":[["n1","n2"],["n2","n1"]]"#).count(),
+        2,
+        "at the cut and at the check"
+    );
+}
+
+#[test]
+fn missed_expectation_is_saved_and_retried_as_one() {
+    let folder = Folder::new("missed", r#""run_for": "1s", "expect": [{ "always": "term < 1" }]"#);
+    folder.expect(3, "fuzz a.json --seeds 1", &["failures/expectation-"]);
+    let text =
+        folder.expect(3, "fuzz a.json --seeds 1 --format github", &["expectation not met: still reproduces"]);
+    assert!(!text.contains("progress"), "{text}");
 }

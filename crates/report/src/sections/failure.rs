@@ -20,6 +20,7 @@ use whitewater_campaign::why::Explanation;
 use whitewater_check::finding::InvariantViolation;
 use whitewater_check::property::Property;
 use whitewater_scenario::internal::{MeasureBound, Measurements};
+use whitewater_sim::internal::HasExpectationKind;
 use whitewater_sim::internal::expectation_title;
 use whitewater_sim::internal::{ExpectationKind, unexpected_stall};
 use whitewater_sim::trace::NodeLog;
@@ -122,6 +123,16 @@ impl ScenarioFailures<'_> {
             || verdict.expects_violation()
         {
             output.append(unmet_expectations(verdict));
+        }
+        for result in verdict.expected.iter().filter(|result| result.held) {
+            if let ExpectationKind::Violation(expected) = result.kind()
+                && expected != first_violation.property.name()
+            {
+                let unexpected = first_violation.property.name();
+                output.append(detail_line(format!(
+                    "{expected} is violated as expected, but the scenario does not expect a violation of {unexpected}"
+                )));
+            }
         }
         output
             .append(scenario_seed_caption(&self.subject.scenario, verdict.seed, explanation))

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use serde::ser::{SerializeMap, Serializer};
+use std::collections::BTreeSet;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::NodeId;
@@ -68,7 +69,13 @@ impl EventFields {
     }
 
     fn with_cut_links(self, links: &LinkState) -> Self {
-        let pairs = links.cut_links().into_iter().map(|(from, to)| vec![from.to_string(), to.to_string()]);
+        self.with_these_cut_links(links.cut_links())
+    }
+
+    /// Adds the field `cut_links`, or replaces it.
+    pub(crate) fn with_these_cut_links(mut self, links: BTreeSet<(NodeId, NodeId)>) -> Self {
+        self.0.retain(|(name, _)| *name != "cut_links");
+        let pairs = links.into_iter().map(|(from, to)| vec![from.to_string(), to.to_string()]);
         self.with_field("cut_links", FieldValue::NodeLists(pairs.collect()))
     }
 

@@ -19,6 +19,7 @@ use whitewater_campaign::fuzz::{FuzzOptions, Job};
 use whitewater_check::exemptions::Cause;
 use whitewater_check::property::Property;
 use whitewater_report::failure_groups::{RetriedFailure, RetryResult};
+use whitewater_report::internal::failure_name;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 
@@ -137,6 +138,8 @@ impl StoredCapsule {
                 let failed_retry_capsule = saved_failure.capsule_of_failed_run(*strategy, run);
                 let failed_retry_property =
                     failed_retry_capsule.as_ref().map(|(failure, _)| failure.property);
+                let failure = failed_retry_capsule.as_ref().map_or(&self.failure, |(failure, _)| failure);
+                let facts = failure.facts.clone();
                 if let Some(path_and_property) = failed_retry_capsule
                     .and_then(|(failure, text)| self.save_failed_retry(&failure, &text, folder))
                 {
@@ -144,11 +147,13 @@ impl StoredCapsule {
                 }
                 let must_keep_file = failed_retry_property.is_none()
                     || saved_failure.shows_same_failure(run) && *strategy != RetryStrategy::OriginalSeed;
-                (
-                    RetryResult::Fails,
-                    Some(saved_failure.describe_failed_retry(*strategy, run, failed_retry_property)),
-                    must_keep_file,
-                )
+                let mut description =
+                    saved_failure.describe_failed_retry(*strategy, run, failed_retry_property);
+                // A stall and a missed expectation have the same property, so only the facts tell them apart.
+                if property == Property::Progress {
+                    description = format!("{}: {description}", failure_name(property, &facts));
+                }
+                (RetryResult::Fails, Some(description), must_keep_file)
             }
         };
         let overwrite_protection = must_keep_file.then(|| ProtectedCapsule {
@@ -185,6 +190,7 @@ fn load_capsule_file(path: &Path) -> Result<Option<Scenario>, CliError> {
     let (file, text) = (path.display().to_string(), read(path).map_err(|error| error.to_string()));
     let name = file_name(path).replace('-', "_");
     let is_capsule = Property::ALL.iter().any(|property| name.starts_with(property.name()))
+        || name.starts_with("expectation_")
         || text.as_ref().is_ok_and(|text| text.contains("\"found\""));
     match text.and_then(|text| Scenario::parse(&file, &text).map_err(|errors| errors[0].to_string())) {
         Ok(scenario) => Ok(Some(scenario)),

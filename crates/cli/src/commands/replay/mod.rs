@@ -32,6 +32,7 @@ use whitewater_report::scenario_line::Columns;
 use whitewater_report::subject::Subject;
 use whitewater_report::test_report::{Status, TestReport};
 use whitewater_sim::internal::memory;
+use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::SystemEntry;
 
@@ -48,7 +49,9 @@ pub(crate) fn replay(
         return Err(CliError::usage("the debugger supports only `--format human`"));
     }
     refuse_to_overwrite_input(file, slice::from_ref(&args.which.file))?;
-    let selection = SelectedRun::load(&args.which, global_args.quiet, systems)?;
+    let stop_early = args.stop == Some(StopCondition::Early);
+    let settings = Settings { stop_early, judge: args.judge, ..Settings::default() };
+    let selection = SelectedRun::load(&args.which, settings, global_args.quiet, program, systems)?;
     if selection.is_capsule() && (args.stop.is_some() || args.judge) {
         return Err(single_run::usage_error(
             &selection.loaded_scenario,
@@ -61,6 +64,7 @@ pub(crate) fn replay(
             &selection,
             &batch,
             step,
+            settings,
             program,
             Output::open(file, global_args.color)?,
         );
@@ -147,7 +151,7 @@ fn replay_seed(
         runs: SharedRunArgs {
             scenarios: vec![args.which.file.clone()],
             only: Vec::new(),
-            changes: args.which.changes.clone(),
+            changes: selection.changes,
             stop: args.stop.unwrap_or(StopCondition::Outcome),
             threads: ThreadArgs::default(),
             results: RunOutputArgs { format, output: args.results.output.clone() },
@@ -160,7 +164,6 @@ fn replay_seed(
         history: None,
         judge: args.judge,
         twice: false,
-        ignores_variants: true,
     };
     let (scenarios, seeds) = ([selection.loaded_scenario], Some(SeedRange::single(selection.seed)));
     run_loaded(&scenarios, seeds, &run_args, global_args, program, systems, &AtomicBool::new(false))

@@ -1,4 +1,4 @@
-//! `replay --pause-at`: executes a run exactly once, and stops before a step for pdb, Delve or gdb.
+//! `replay --pause-at`: runs a seed, and stops before a step for pdb, Delve or gdb.
 
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -13,6 +13,7 @@ use whitewater_campaign::internal::SeedRequest;
 use whitewater_check::types::At;
 use whitewater_report::debugger::result;
 use whitewater_sim::expectations::format_duration;
+use whitewater_sim::run::Settings;
 use whitewater_sim::scene::{ClusterState, RunObserver};
 use whitewater_systems::program::{NAME, pause_at_next_event};
 
@@ -52,12 +53,13 @@ pub(super) fn run_with_pause(
     selection: &SelectedRun,
     batch: &Batch<'_>,
     step: u32,
+    settings: Settings,
     program: &str,
     mut output: Output,
 ) -> Result<Exit, CliError> {
     let plan = batch.plan(selection.seed);
     let observer = PauseObserver { step, is_external_program: plan.system.name == NAME };
-    let request = SeedRequest { observer: Some(Box::new(observer)), ..SeedRequest::default() };
+    let request = SeedRequest { settings, observer: Some(Box::new(observer)), ..SeedRequest::default() };
     let verdict = selection.run(batch, request, program)?;
     output.write_styled(&exemption_notes(batch));
     output.write_styled(&result(&verdict));

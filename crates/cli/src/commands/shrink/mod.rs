@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::shrink::ShrinkOptions;
 use whitewater_report::format::pluralize;
 use whitewater_report::shrunk::{summarize, summary_with_replay, to_json};
+use whitewater_sim::run::Settings;
 use whitewater_systems::SystemEntry;
 
 /// Runs the `whitewater shrink` subcommand.
@@ -26,7 +27,7 @@ pub(crate) fn shrink(
     systems: &[SystemEntry],
     stop_flag: &AtomicBool,
 ) -> Result<Exit, CliError> {
-    let selection = SelectedRun::load(&args.which, true, systems)?;
+    let selection = SelectedRun::load(&args.which, Settings::default(), true, program, systems)?;
     let exemption_text = exemption_notes(&selection.prepare_run(program, systems)?);
     let (input_file, output_path) =
         (selection.loaded_scenario.file.clone(), input::output_path(args, &selection, global_args)?);

@@ -7,8 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The kind of a disagreement, and its details.
 type Check = Result<(), (String, String)>;
 
-pub(super) const ALL: [fn(&Case) -> Check; 4] = [
+pub(super) const ALL: [fn(&Case) -> Check; 6] = [
     commands_agree_on_a_seed,
+    flags_agree,
+    commands_agree_on_variants,
     campaigns_agree,
     order_of_expectations_is_irrelevant,
     expectation_hides_no_failure,
@@ -80,6 +82,74 @@ fn commands_agree_on_a_seed(case: &Case) -> Check {
         );
     }
     printed_commands_fail(case, &case.read("one/latest/junit.xml"))
+}
+
+/// A flag either means the same in every command that has it, or leaves the result alone.
+fn flags_agree(case: &Case) -> Check {
+    let exit = |command: &str| case.whitewater(&format!("{command} a.json --seed {}", case.seed)).exit;
+    let plain_exit = exit("run");
+    for flags in [
+        "--trace short",
+        "--trace full",
+        "--twice",
+        "--events events.ndjson",
+        "--history history.ndjson",
+        "-j 2",
+    ] {
+        require_equal!(
+            (flags, exit(&format!("run {flags}"))),
+            (flags, plain_exit),
+            "a flag changes the result"
+        );
+    }
+    require_equal!(exit("replay --judge"), exit("run --judge"), "`replay --judge` differs");
+    let overrides = ["--set loss=0.2", "--bug votes-once-and-for-all", "--waive progress", "--system noraft"];
+    for flags in ["", "--stop early", overrides[case.seed as usize % overrides.len()]] {
+        let run_exit = exit(&format!("run {flags}"));
+        // `run` skips a scenario that the system refuses, while the commands for one run call that an error.
+        if !matches!(run_exit, 0 | 1 | 3) {
+            continue;
+        }
+        let why = (!flags.starts_with("--stop")).then_some("why");
+        for command in ["replay", "replay --pause-at 1", "replay --exec quit"].into_iter().chain(why) {
+            let command = format!("{command} {flags}");
+            require_equal!((&command, exit(&command)), (&command, run_exit), "a command differs with a flag");
+        }
+    }
+    Ok(())
+}
+
+fn commands_agree_on_variants(case: &Case) -> Check {
+    let mut file = case.file.clone();
+    file["variants"] =
+        json!({ "plain": {}, "silent": { "loss": 1 }, "brief": { "run_for": "1ms", "settle": false } });
+    file["expect"] = items(&file["expect"]).cloned().chain([json!({ "leader_within": "1000s" })]).collect();
+    if case.seed.is_multiple_of(2) {
+        file["variants"].as_object_mut().expect("it was just set").remove("brief");
+    }
+    case.write("v.json", &file);
+    let with_seed = |command: &str| case.whitewater(&format!("{command} v.json --seed {}", case.seed));
+    let run_exit = with_seed("run").exit;
+    let Some(outcome) =
+        [(0, "held"), (1, "violated"), (3, "unmet")].iter().find(|(exit, _)| *exit == run_exit)
+    else {
+        return Ok(());
+    };
+    for command in ["replay", "replay --pause-at 1", "replay --exec quit", "why"] {
+        require_equal!(
+            (command, with_seed(command).exit),
+            (command, run_exit),
+            "a command differs on variants"
+        );
+    }
+    require_equal!(
+        &with_seed("report -o -").page_header()["standing"],
+        outcome.1,
+        "`report` differs on variants"
+    );
+    let says_pass = with_seed("shrink --budget 1000 -j 1 -o variant.json").stderr.contains("passes");
+    require_equal!(says_pass && run_exit != 0, false, "`shrink` differs on variants");
+    Ok(())
 }
 
 fn campaigns_agree(case: &Case) -> Check {
@@ -177,10 +247,13 @@ fn expectation_hides_no_failure(case: &Case) -> Check {
     {
         let mut others = expectations.clone();
         others.remove(position);
+        // A file that relies on its one run has other clients, unless it has a bound.
+        let keeps_old_clients = |list: &[&Value]| {
+            let has = |field| list.iter().any(|expectation| expectation.get(field).is_some());
+            case.file["seeds"] == "fixed" && (has("sometimes") || has("violates")) && !has("measured")
+        };
+        let has_other_clients = keeps_old_clients(&expectations) != keeps_old_clients(&others);
         let without = run_with_expectations(case, others);
-        // Some files choose their clients by what they expect, and then have other runs.
-        let has_other_clients =
-            case.file["seeds"] == "fixed" && expectations[position].get("sometimes").is_some();
         for (name, runs) in failures(&without).into_iter().filter(|_| !has_other_clients) {
             require_equal!(
                 (&name, all_failures.get(&name) >= Some(&runs)),

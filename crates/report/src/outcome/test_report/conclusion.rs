@@ -14,14 +14,14 @@ use crate::sections::headline::FailureSection;
 use crate::sections::no_effect::no_effect_warnings;
 use crate::sections::preset::validation_notes;
 use crate::sections::scenario_line::expected_violation_note;
-use crate::sections::unchecked::LATE_COMMITS_NOTE;
+use crate::sections::unchecked::{LATE_COMMITS_NOTE, LATE_CONDITION_NOTE};
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText};
 use serde::Serialize;
 use std::collections::BTreeSet;
 use whitewater_campaign::internal::{
-    ExpectationStatus, action_effects, evaluated_expectations, overall_misses,
+    EvaluatedExpectation, ExpectationStatus, action_effects, evaluated_expectations, overall_misses,
 };
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ExpectationCounts, ScenarioStatus, Summary};
@@ -182,6 +182,16 @@ impl TestReport {
         let expected_violation_count =
             passed_scenarios.filter(|(subject, _)| expected_violation_note(subject).is_some()).count() as u64;
         let reproduced_failure_count = self.record.still_violated_properties().count() as u64;
+        // A pass must not hide these. After a failure or an interruption, the notes suffice.
+        let count_open_misses = |is_counted: fn(&EvaluatedExpectation<'_>) -> bool| {
+            let expectations = results
+                .iter()
+                .flat_map(|(subject, summary)| evaluated_expectations(summary, &subject.scenario));
+            let open = expectations.filter(|it| {
+                matches!(it.status, ExpectationStatus::Inconclusive | ExpectationStatus::NotEvaluated)
+            });
+            if self.status() == Status::Passed { open.filter(is_counted).count() as u64 } else { 0 }
+        };
         let details = [
             describe_if_nonzero(runs.excused, |n| {
                 format!("recovery not checked in {} (a fault prevents it)", pluralize(n, "run"))
@@ -193,6 +203,12 @@ impl TestReport {
             }),
             describe_if_nonzero(results.iter().map(count_unmet_expectations).sum(), |n| {
                 format!("{} over all seeds not met", pluralize(n, "expectation"))
+            }),
+            describe_if_nonzero(count_open_misses(|it| it.is_unmet_sometimes()), |n| {
+                format!("{} never happened (too few runs to fail)", pluralize(n, "`sometimes` expectation"))
+            }),
+            describe_if_nonzero(count_open_misses(|it| it.result.is_some()), |n| {
+                format!("{} missed (too few runs to fail)", pluralize(n, "bound"))
             }),
             describe_if_nonzero(expected_violation_count, |n| {
                 format!("{} passed with an expected violation", pluralize(n, "scenario"))
@@ -232,11 +248,16 @@ impl TestReport {
             notes.extend(inconclusive_expectations.map(|expectation| {
                 format!("not checked in {} (needs {min_runs}): {expectation}", subject.name)
             }));
-            let late_runs =
-                action_effects(&self.causes, &subject.scenario).map_or(0, |effects| effects.late_commit_runs);
-            notes.extend(describe_if_nonzero(late_runs, |runs| {
-                format!("{LATE_COMMITS_NOTE} in {} of {}", pluralize(runs, "run"), subject.name)
-            }));
+            if let Some(effects) = action_effects(&self.causes, &subject.scenario) {
+                for (note, runs) in [
+                    (LATE_COMMITS_NOTE, effects.late_commit_runs),
+                    (LATE_CONDITION_NOTE, effects.late_condition_runs),
+                ] {
+                    notes.extend(describe_if_nonzero(runs, |runs| {
+                        format!("{note} in {} of {}", pluralize(runs, "run"), subject.name)
+                    }));
+                }
+            }
             // Only a condition has a time at which it is due. One that a failure has cut short needs no mention.
             let passed_without =
                 |counts: &ExpectationCounts| summary.held.saturating_sub(counts.met + counts.unmet);

@@ -184,10 +184,7 @@ impl TestReport {
         let accepts_stalls = self.waivers().iter().any(|waiver| waiver.property == Property::Progress)
             || self.known_failures().iter().any(|known| known.cause.property() == Property::Progress);
         if accepts_stalls && self.executed_scenarios().any(|(_, summary)| summary.totals.stalled > 0) {
-            notes.push(
-                "a run that stalls need not meet all expectations, such as `finally` and `eventually`"
-                    .to_owned(),
-            );
+            notes.push("a run that stalls need not meet all expectations, such as `finally`".to_owned());
         }
         // With `--record-known-failures`, the known-failure list is being rewritten and the CLI prints
         // the differences, so no note is needed for each known failure.

@@ -8,6 +8,7 @@ use crate::sections::headline::property_heading;
 use crate::subject::shell_quote;
 use crate::text::format::{format_number, pluralize};
 use whitewater_campaign::shard::Shard;
+use whitewater_check::property::Property;
 
 impl TestReport {
     /// Returns all problems that are not part of a scenario's summary.
@@ -27,9 +28,17 @@ impl TestReport {
     }
 
     fn saved_failure_item(&self, failure: &RetriedFailure) -> FailureItem {
-        let retry_description =
-            self.evidence.get(&failure.capsule).map_or("still reproduces", String::as_str);
-        let message = format!("{}: {retry_description}", property_heading(failure.property));
+        let message = match self.evidence.get(&failure.capsule) {
+            // This description says itself whether the failure is a stall or a missed expectation.
+            Some(description) if failure.property == Property::Progress => description.clone(),
+            description => {
+                format!(
+                    "{}: {}",
+                    property_heading(failure.property),
+                    description.map_or("still reproduces", String::as_str)
+                )
+            }
+        };
         FailureItem {
             capsule_path: Some(failure.path.clone()),
             replay_command: Some(format!(

@@ -200,10 +200,8 @@ impl NewRegression {
     }
 
     fn from_failure_group(campaign_record: &Record, group: &FailureGroup) -> Option<Self> {
-        let unshrunk_test = Self::from_plan(
-            group.property.name(),
-            &campaign_plan(campaign_record, &group.scenario, group.seed)?,
-        );
+        let unshrunk_test =
+            Self::from_plan(group.name(), &campaign_plan(campaign_record, &group.scenario, group.seed)?);
         let capsule =
             group.capsule.as_ref().and_then(|file| Scenario::parse(file, &read(file.as_ref()).ok()?).ok());
         let Some((capsule, failure)) =

@@ -164,15 +164,17 @@ fn accepted_stall_names_what_it_skips_and_explains_no_other_failure() {
     let run = |code, args: &str| {
         assert_exit(code, &folder, &format!("run a.json --bug waits-for-everybody {args}"))
     };
-    assert_contains(
-        &run(0, r#"--waive progress --set 'expect=[{"eventually":"term>500"}]'"#),
-        "need not meet",
-    );
-    for (quantifier, is_skipped) in [("finally", true), ("eventually", true), ("never", false)] {
+    assert_contains(&run(0, r#"--waive progress --set 'expect=[{"finally":"term>500"}]'"#), "need not meet");
+    for (quantifier, is_skipped) in [("finally", true), ("never", false)] {
         let args = format!(r#"--set 'expect=[{{"violates":"progress"}},{{"{quantifier}":"term>500"}}]'"#);
         let note = format!("ended before it was due: `{quantifier} term > 500`");
         assert_eq!(unwrapped(&run(0, &args)).contains(&note), is_skipped, "{quantifier}");
     }
+    // This stall comes after the check's first write, by when `eventually` is settled.
+    assert_contains(
+        &run(3, r#"--waive progress --set 'expect=[{"eventually":"term>500"}]'"#),
+        "to end up true",
+    );
     for args in [
         r#"--waive progress --set 'expect=[{"never":"term>0"}]'"#,
         r#"--set 'expect=[{"violates":"progress"},{"never":"term>0"}]'"#,
