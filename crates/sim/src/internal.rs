@@ -1,9 +1,5 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
-use crate::verdict::Verdict;
-use whitewater_check::finding::Finding;
-use whitewater_check::property::Property;
-
 pub use crate::action_reports::{ActionReport, ActionReports, NoEffect};
 pub use crate::capacity::series::CapacitySample;
 pub use crate::measures::bounds::{bound_key, check_measure_bound, has_value_beyond};
@@ -15,10 +11,10 @@ pub use crate::recovery::allowances::DESIGN_REASONS;
 pub use crate::recovery::stall_text::{capacity_heading, is_stalled_request, keeps_useless_leader};
 pub use crate::run::details::RunDetails;
 pub use crate::run::window::TraceWindow;
-pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
+pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind, expectation_title};
 pub use crate::verdict::measured::{
     EarlyEnd, has_late_commits, has_late_condition, is_known_failure, is_unmet_cause, read_unmet_fact,
-    unmet_fact,
+    unexpected_stall, unmet_fact,
 };
 pub use crate::world::expectations::claim_key;
 
@@ -27,11 +23,3 @@ pub use crate::world::expectations::claim_key;
 pub mod memory {
     pub use crate::memory::{has_memory_to_render_trace, ran_out_of_memory};
 }
-
-/// The run's stall, unless the scenario expects it.
-#[must_use]
-pub fn unexpected_stall(verdict: &Verdict) -> Option<&Finding> {
-    let expected_stall = ExpectationKind::Violation(Property::Progress.name());
-    verdict.stalled.as_ref().filter(|_| verdict.expected.iter().all(|result| result.kind() != expected_stall))
-}
-pub use crate::verdict::kind::expectation_title;

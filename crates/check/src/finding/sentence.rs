@@ -1,6 +1,7 @@
 //! Formats each structured statement in a violation report as an English sentence.
 
 use crate::finding::statement::{Changed, Effect, Evidence, Statement};
+use crate::internal::STALE_READ;
 use crate::membership::DisplayNodeSet;
 use crate::observe::Role;
 use crate::operation::{DisplayValue, Operation};
@@ -45,14 +46,6 @@ pub fn specific_heading(sentence: &str) -> Option<&'static str> {
         (OUTDATED_CANDIDATE, "vote for a candidate with an outdated log"),
     ];
     headings.into_iter().find(|(ending, _)| sentence.ends_with(ending)).map(|(_, heading)| heading)
-}
-
-const STALE_READ: &str = "stale read: ";
-
-/// Returns true if this fact of a violation is a read that was served from an outdated state.
-#[must_use]
-pub fn is_stale_read(sentence: &str) -> bool {
-    sentence.starts_with(STALE_READ)
 }
 
 impl fmt::Display for Evidence {

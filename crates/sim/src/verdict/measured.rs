@@ -5,6 +5,8 @@
 use crate::verdict::kind::{ExpectationKind, HasExpectationKind, SIMULATOR_LIMIT};
 use crate::verdict::{ExpectationResult, Verdict};
 use whitewater_check::exemptions::Cause;
+use whitewater_check::finding::Finding;
+use whitewater_check::property::Property;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 
 /// What the reason for ending a run contains if memory ran out.
@@ -21,7 +23,7 @@ pub(crate) const KNOWN_FAILURE_SUFFIX: &str = " (known failure)";
 /// How the count of commits ends if it reached its minimum only during the recovery check.
 pub(crate) const LATE_COMMITS_SUFFIX: &str = " before the recovery check";
 
-/// How the result of an `eventually` ends if it was still false at the end of `run_for`.
+/// How the result of an `eventually` ends if it had to wait for the end of the faults.
 pub(crate) const LATE_CONDITION_SUFFIX: &str = ", once faults ended";
 
 /// How the cause of an unmet expectation begins.
@@ -101,6 +103,13 @@ pub fn has_late_commits(verdict: &Verdict) -> bool {
 #[must_use]
 pub fn has_late_condition(verdict: &Verdict) -> bool {
     verdict.expected.iter().any(|result| result.held && result.measured.ends_with(LATE_CONDITION_SUFFIX))
+}
+
+/// The run's stall, unless the scenario expects it.
+#[must_use]
+pub fn unexpected_stall(verdict: &Verdict) -> Option<&Finding> {
+    let expected_stall = ExpectationKind::Violation(Property::Progress.name());
+    verdict.stalled.as_ref().filter(|_| verdict.expected.iter().all(|result| result.kind() != expected_stall))
 }
 
 /// Returns true if a cause under `progress` is an unmet expectation rather than a stall.

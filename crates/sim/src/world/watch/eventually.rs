@@ -22,9 +22,12 @@ impl<S: System> World<S> {
     /// Settles the `eventually` expectations that are met at the end of `run_for`.
     pub(crate) fn accept_eventual_conditions(&mut self) {
         let has_down_node = self.down_nodes() != 0;
+        let has_fault = self.faults.iter().next().is_some();
         for expectation in
             self.expectation_watcher.expectations.iter_mut().filter(|it| it.awaits_settlement())
         {
+            expectation.is_overdue = (has_fault || expectation.first_true_at.is_none())
+                && expectation.result_before_recovery.as_ref().is_some_and(|result| !result.held);
             // Predicates skip the term and the log of a node that is down, which could hide a difference.
             if !has_down_node || !reads_terms_or_logs(&expectation.condition) {
                 expectation.settled_result =
@@ -52,13 +55,13 @@ impl<S: System> World<S> {
 
     /// Returns whether the current state meets the expectation, and a description of that state.
     pub(crate) fn evaluate_eventual_condition(&self, expectation: &WatchedExpectation) -> (bool, String) {
-        let WatchedExpectation { condition, first_true_at, result_before_recovery, .. } = expectation;
+        let WatchedExpectation { condition, first_true_at, is_overdue, .. } = expectation;
         let holds = condition.holds(&self.cluster_view());
         let mut text = self.describe_condition_now(condition);
         if holds && self.down_nodes() != 0 {
             text += &format!(", with {} down", node_names(self.down_nodes()));
         }
-        if holds && result_before_recovery.as_ref().is_some_and(|result| !result.held) {
+        if holds && *is_overdue {
             text += LATE_CONDITION_SUFFIX;
         }
         // A condition that holds from the start would make a `sometimes` that cannot fail.
