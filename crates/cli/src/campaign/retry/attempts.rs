@@ -222,7 +222,12 @@ impl SavedFailure {
             RetryStrategy::NearbySchedules => return Ok(self.nearby_schedule_jobs(results)),
         };
         let kinder_plan = plan.as_ref().and_then(without_kit_choices);
-        plan.iter().chain(&kinder_plan).map(|plan| self.job_for_plan(&single_run_plan(plan))).collect()
+        let job_for = |plan: &Plan| match self.failure {
+            Some(_) => self.job_for_plan(&single_run_plan(plan)),
+            // A plain scenario keeps its bounds, and is judged as `run` would.
+            None => self.job_for_plan(plan),
+        };
+        plan.iter().chain(&kinder_plan).map(job_for).collect()
     }
 
     fn nearby_schedule_jobs(&self, results: &RetryResults) -> Vec<Job> {
@@ -375,6 +380,7 @@ impl SavedFailure {
     ) -> String {
         let description = match violated_property {
             _ if self.shows_same_failure(run) => "still reproduces".to_owned(),
+            Some(Property::Progress) if run.summary.totals.stalled == 0 => "misses an expectation".to_owned(),
             Some(property) => format!("now violates {}", property.name()),
             None if run.has_hung_run => "a step does not return".to_owned(),
             None if run.summary.differing > 0 => "its run is nondeterministic".to_owned(),

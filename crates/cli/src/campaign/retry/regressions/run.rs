@@ -16,7 +16,7 @@ use crate::output::report_folder::ReportFolder;
 use std::path::Path;
 use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
-use whitewater_campaign::capsule::resolved_scenario;
+use whitewater_campaign::capsule::{resolved_scenario, single_run_plan};
 use whitewater_campaign::fuzz::{FuzzOptions, Job};
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_components::internal::{
@@ -320,7 +320,8 @@ struct ClusterTarget<'a> {
 
 impl ClusterTarget<'_> {
     fn prepare_saved_failure(&self, capsule: &Scenario, original: Option<&Scenario>) -> SavedFailure {
-        let (failure, plan) = (capsule.recorded_failure(), default_plan(capsule));
+        let failure = capsule.recorded_failure();
+        let plan = if failure.is_some() { default_plan(capsule) } else { plan_of_plain_scenario(capsule) };
         let find_job = |name: &str| self.target.jobs.iter().find(|job| job.scenario.name() == name);
         let scenario_job = failure.and(find_job(capsule.name()));
         let keeps_expectations = failure.is_none_or(RecordedFailure::is_unmet_expectation);
@@ -389,6 +390,18 @@ impl ClusterTarget<'_> {
             project.constrain_plan(&mut plan);
             plan.system.options.extend(recorded_options);
         }
+        plan
+    }
+}
+
+/// The run of a scenario that records no failure. A plan has no `min_runs`, so this applies what that says about one run.
+fn plan_of_plain_scenario(scenario: &Scenario) -> Plan {
+    let plan = default_plan(scenario);
+    if scenario.single_run_can_fail() {
+        Plan { free: false, ..plan }
+    } else if plan.free && plan.chaos.is_empty() && scenario.min_runs() > 1 {
+        single_run_plan(&plan)
+    } else {
         plan
     }
 }
