@@ -96,6 +96,10 @@ impl ActiveFault {
         self.end.is_none_or(|end| end > time)
     }
 
+    pub(crate) fn is_filter(&self) -> bool {
+        matches!(self.fault.kind, FaultKind::Filter(_))
+    }
+
     pub(crate) fn is_like(&self, condition: NodeFault) -> bool {
         matches!(self.fault.kind, FaultKind::Node(own) if discriminant(&own) == discriminant(&condition))
     }

@@ -442,6 +442,9 @@ fn crashes_of_the_recovery_check_decide_no_expectation() {
     }
     let note = "`eventually` was met only after the faults ended in 5 runs";
     folder.expect(0, &format!("fuzz {} --seeds 5", expecting("count(down) == 0")), &[note]);
+    // An entry that is on its way at the end of `run_for` is no reason for the note.
+    let text = folder.expect(0, "fuzz leader-in-minority --seeds 20", &[]);
+    assert!(!text.contains("note:"), "{text}");
 }
 
 #[test]
@@ -454,6 +457,75 @@ fn standing_delay_excuses_only_a_stall_that_ends_with_it() {
         "run a.json --seeds 10 --bug votes-once-and-for-all",
         &["0 runs passed", "the check ended them"],
     );
+}
+
+fn standing(actions: &[&str]) -> String {
+    let entries =
+        actions.iter().map(|action| format!(r#"{{ "at": "500ms", "do": {action}, "standing": true }}"#));
+    format!(r#""run_for": "1s", {CLIENT}, "timeline": [{}]"#, Vec::from_iter(entries).join(", "))
+}
+
+#[test]
+fn standing_drop_excuses_only_a_stall_that_ends_with_it() {
+    let fields = r#""run_for": "1s", "timeline": [
+        { "at": "0s", "do": { "drop": { "kind": "request_vote", "term": 2 } }, "standing": true },
+        { "at": "400ms", "do": { "crash": { "node": "leader" } }, "for": "550ms" }]"#;
+    let folder = Folder::new("drop-control", fields);
+    folder.expect(0, "run a.json --seeds 20", &[]);
+    let text = folder.expect(3, "run a.json --seeds 20 --bug votes-once-and-for-all", &["0 runs passed"]);
+    assert!(!text.contains("recovery not checked"), "{text}");
+}
+
+#[test]
+fn fast_clock_excuses_a_stall_although_its_vote_requests_are_dropped() {
+    for rate in [3, 4, 10] {
+        let drift = format!(r#"{{ "drift": {{ "node": "n1", "rate": {rate} }} }}"#);
+        let fields = standing(&[r#"{ "drop": { "from": "n1", "kind": "request_vote" } }"#, &drift]);
+        Folder::new("fast-and-mute", &fields).expect(0, "run a.json --seeds 20", &[]);
+    }
+}
+
+#[test]
+fn only_a_filter_that_spares_the_leader_is_named_for_that() {
+    let folder = Folder::new("spares-leader", &standing(&[r#"{ "drop": { "kind": "request_vote" } }"#]));
+    let text = folder.expect(0, "run a.json -v", &["message filter may block"]);
+    assert!(!text.contains("no effect"), "{text}");
+    let fields =
+        standing(&[r#"{ "isolate": { "node": "follower" } }"#, r#"{ "delay": { "takes": "2ms" } }"#]);
+    Folder::new("harmless-filter", &fields).expect(0, "run a.json -v", &["leaves no quorum without it"]);
+}
+
+#[test]
+fn random_end_of_a_link_is_not_the_other_end() {
+    let fields = r#""run_for": "1s", "timeline": [
+        { "at": "100ms", "do": { "delay": { "from": "random", "to": "n2", "takes": "20ms" } } },
+        { "at": "200ms", "do": { "isolate": { "node": "random", "peer": "n2" } } }]"#;
+    Folder::new("random-end", fields).expect(0, "run a.json --seeds 30", &[]);
+}
+
+#[test]
+fn plain_scenario_among_the_regressions_is_judged_as_by_run() {
+    let outage = bound("longest_outage", 100, "1ms");
+    let median = bound("commit_latency", 50, "1ms");
+    let never = r#"{ "sometimes": "count(down) == 1" }"#;
+    for (expectation, fields, exit_code) in [
+        (&outage[..], "", 3),
+        (&median, "", 3),
+        (&median, r#""min_runs": 5,"#, 0),
+        (never, r#""min_runs": 1,"#, 3),
+        (never, "", 0),
+    ] {
+        let folder = Folder::new(
+            "plain",
+            &format!(r#""run_for": "1s", {CLIENT}, {fields} "expect": [{expectation}]"#),
+        );
+        let regressions = folder.0.join("whitewater-regressions");
+        std::fs::create_dir_all(&regressions).unwrap();
+        std::fs::copy(folder.0.join("a.json"), regressions.join("a.json")).unwrap();
+        folder.expect(exit_code, "run a.json", &[]);
+        let text = folder.expect(exit_code, "test --regressions", &[]);
+        assert!(!text.contains("violates"), "{text}");
+    }
 }
 
 #[test]

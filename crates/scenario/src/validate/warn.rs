@@ -144,8 +144,8 @@ impl Validator<'_> {
             && run_end >= election_timeout
             && !majority_stays_up_long_enough(&outages, max_value(&file.nodes), run_end, election_timeout)
         {
-            let message = "nothing can be committed: this timeline never keeps a majority up for the min \
-                           election timeout";
+            let message = "nothing can be committed during `run_for`: this timeline never keeps a majority up \
+                           for the min election timeout";
             self.report_problem(&root_path.field("timeline"), message.to_owned());
         }
     }

@@ -15,8 +15,8 @@ pub(crate) trait Controls {
 
     /// Ends the faults of disks and clocks, except for permanent ones.
     fn repair_nodes(&mut self);
-    /// Ends the standing delays and drifts. Returns the longest delay, for which messages may still be in flight.
-    fn end_timing_faults(&mut self) -> Nanos;
+    /// Ends the standing message filters and drifts. Returns the longest delay, for which messages may still be in flight.
+    fn end_filters_and_drifts(&mut self) -> Nanos;
     /// Crashes `kept_down_nodes`, and resumes or restarts all others.
     fn run_all_except(&mut self, kept_down_nodes: u64);
     fn crash_nodes(&mut self, nodes: u64);
@@ -50,6 +50,8 @@ pub(crate) trait Controls {
 pub(crate) enum Milestone {
     /// The check causes the elections from here on, so they must not count as a successful transfer.
     ForcesElections,
+    /// The standing message filters keep the check from crashing the leader.
+    SparesLeader,
     /// Only probes remain, and their changes must not affect what the scenario expects of the final state.
     FinalState,
     /// A probe has taken over the unfinished transfer.

@@ -91,9 +91,9 @@ impl Recovery {
         let at = self.stage_start;
         let wait_duration_text = format_duration(view.environment.now - at.time);
         let control_text =
-            self.timing_excuse_at.filter(|_| self.variant == CheckVariant::EndsTimingFaults).map(|time| {
+            self.testable_excuse_at.filter(|_| self.variant == CheckVariant::EndsFiltersAndDrifts).map(|time| {
                 format!(
-                    "; no standing `delay` or `drift` excuses that, because the check ended them at {}",
+                    "; no standing message filter or `drift` excuses that, because the check ended them at {}",
                     format_duration(time)
                 )
             });

@@ -44,7 +44,7 @@ pub(crate) mod stall_text;
 mod tests;
 mod time_limits;
 
-use crate::active_faults::{FaultKind, NodeFault};
+use crate::active_faults::{ActiveFault, NodeFault};
 use crate::environment::Environment;
 use crate::monitors::lag::Suspects;
 use crate::node::selection::pick_random_nodes;
@@ -74,16 +74,16 @@ pub(crate) enum CheckVariant {
     Usual,
     /// It keeps no node down before its first write, so that it cannot decide the scenario's expectations.
     StartsWithAllNodes,
-    /// It ends the standing delays and drifts instead of accepting them as an excuse. This is that excuse's control.
-    EndsTimingFaults,
+    /// It ends the standing message filters and drifts instead of accepting them as an excuse. This is that excuse's control.
+    EndsFiltersAndDrifts,
 }
 
 /// The state of the recovery check.
 #[derive(Debug, Default)]
 pub(crate) struct Recovery {
     variant: CheckVariant,
-    /// When a standing `delay` or `drift` first seemed to explain a stall.
-    pub(crate) timing_excuse_at: Option<Nanos>,
+    /// When a standing message filter or `drift` first seemed to explain a stall.
+    pub(crate) testable_excuse_at: Option<Nanos>,
     /// The highest durable term of any node when the recovery phase began.
     highest_term_at_start: Term,
     /// The write that the simulator sent to test liveness, which must complete. `None` before the
@@ -150,10 +150,10 @@ impl Recovery {
                 self.stage_repeat_count += 1;
                 self.repeat_stage(cluster);
             } else if let Some(reason) = self.find_liveness_skip_reason(view) {
-                if self.timing_excuse_at.is_none() && self.has_timing_excuse(view) {
-                    self.timing_excuse_at = Some(view.environment.now);
-                    if self.variant == CheckVariant::EndsTimingFaults {
-                        return self.repeat_stage_without_timing_faults(cluster);
+                if self.testable_excuse_at.is_none() && self.has_testable_excuse(view) {
+                    self.testable_excuse_at = Some(view.environment.now);
+                    if self.variant == CheckVariant::EndsFiltersAndDrifts {
+                        return self.repeat_stage_without_excuse(cluster);
                     }
                 }
                 self.excuse_stage(cluster, reason);
@@ -163,8 +163,8 @@ impl Recovery {
         }
     }
 
-    fn repeat_stage_without_timing_faults(&mut self, cluster: &mut dyn Controls) {
-        let delay = cluster.end_timing_faults();
+    fn repeat_stage_without_excuse(&mut self, cluster: &mut dyn Controls) {
+        let delay = cluster.end_filters_and_drifts();
         self.repeat_stage(cluster);
         // On an ordered connection, new messages wait behind the delayed ones.
         self.deadline = self.deadline.saturating_add(delay);
@@ -387,20 +387,20 @@ impl Recovery {
         let view = &cluster.view();
         let Some(leader) = view.leader() else { return false };
         let others = view.live_nodes() & view.healthy_nodes() & !leader.bit();
-        let is_quorum = |nodes| {
-            view.membership.quorum_sizes.is_commit_quorum(view.membership.committed_configs.members(), nodes)
-        };
-        let (has_enough_nodes, has_enough_voters) = (is_quorum(others), is_quorum(!leader.bit()));
+        let members = view.membership.committed_configs.members();
+        let has_enough_voters = view.membership.quorum_sizes.is_commit_quorum(members, !leader.bit());
         // Some seeds test a minority that is down instead of a failover.
         let keeps_nodes_down = view.recoverable_nodes() & !view.live_nodes() != 0;
-        let has_filter = view.faults.iter().any(|active| matches!(active.fault.kind, FaultKind::Filter(_)));
+        let depends_on_filter =
+            view.faults.iter().any(ActiveFault::is_filter) && view.has_quorum_despite_partitions(others);
         let did_crash_nodes = self.crash_if_quorum_remains(cluster, self.nodes_to_crash)
             || self.crash_if_quorum_remains(cluster, leader.bit());
         if did_crash_nodes {
             self.begin_write_stage(cluster, RecoveryStage::AfterCrash);
-        } else if has_enough_nodes && has_filter {
+        } else if depends_on_filter {
             // A filter counts as cutting its links, although an election might get past it.
             self.probes.first_skipped_check.get_or_insert(NO_FAILOVER_REASON);
+            cluster.announce(Milestone::SparesLeader);
         } else {
             self.probes.lacks_spare_node = has_enough_voters && !keeps_nodes_down;
         }

@@ -3,7 +3,7 @@
 //!
 //! The reason for skipping must name a fault that is still active and that explains the stall.
 
-use crate::active_faults::NodeFault;
+use crate::active_faults::{ActiveFault, NodeFault};
 use crate::options::StandardOption;
 use crate::recovery::Recovery;
 use crate::view::ClusterView;
@@ -31,9 +31,9 @@ impl Recovery {
             .or_else(|| self.explain_stall_by_clocks(view))
     }
 
-    /// Returns true if a standing `delay` or `drift` may be what excuses the stall.
-    pub(super) fn has_timing_excuse(&self, view: &ClusterView<'_>) -> bool {
-        view.nodes().any(|from| view.nodes().any(|to| from != to && view.is_link_too_slow(from, to)))
+    /// Returns true if a standing message filter or `drift` may be what excuses the stall.
+    pub(super) fn has_testable_excuse(&self, view: &ClusterView<'_>) -> bool {
+        view.faults.iter().any(ActiveFault::is_filter)
             || view.faults.standing(NodeFault::DRIFT) != 0 && self.explain_stall_by_clocks(view).is_some()
     }
 
@@ -84,13 +84,19 @@ impl Recovery {
                 && view.on_clock_of(node, timing.election_timeout_min) > view.round_trip()
                 && nodes_in_mask(running_nodes & !node.bit()).all(is_patient)
         };
+        // If its vote requests are blocked, its refusals still depose each leader and candidate.
+        let spreads_its_terms = |node: NodeId, other: NodeId| {
+            still_sends(node, &[MessageClass::VoteRequest])
+                || !view.are_connected(node, other)
+                    && still_sends(node, &[MessageClass::AppendRejected, MessageClass::VoteRefusal])
+        };
         let times_out = |&(node, leader): &(NodeId, NodeId)| {
             // A fast clock disrupts any leader. A slow one matters only while its node keeps winning.
             let has_led = still_sends(leader, &[MessageClass::Heartbeat, MessageClass::AppendWithEntries]);
             let heartbeat =
                 if has_led { view.on_clock_of(leader, timing.heartbeat) } else { timing.heartbeat };
             drifting_nodes & (node.bit() | if has_led { leader.bit() } else { 0 }) != 0
-                && still_sends(node, &[MessageClass::VoteRequest])
+                && spreads_its_terms(node, leader)
                 && !only_denies_votes(leader)
                 && !would_lead_undisturbed(node)
                 && (view.on_clock_of(node, timing.election_timeout_min) <= heartbeat + jitter

@@ -494,10 +494,10 @@ impl<S: System> Simulation<S> {
         };
         self.open_questions = OpenQuestions {
             expectations: world.unsettled_expectations(),
-            has_timing_excuse: driver
+            has_testable_excuse: driver
                 .recovery
                 .as_ref()
-                .is_some_and(|recovery| recovery.timing_excuse_at.is_some()),
+                .is_some_and(|recovery| recovery.testable_excuse_at.is_some()),
         };
         let excuse = driver.recovery.as_ref().and_then(|recovery| recovery.excuse.clone());
         let recovery =

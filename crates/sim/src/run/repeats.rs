@@ -7,22 +7,22 @@ use crate::recovery::{CheckVariant, may_keep_nodes_down};
 use crate::replica::{System, Unsupported};
 use crate::run::window::TraceWindow;
 use crate::run::{Settings, Simulation};
-use crate::verdict::measured::{EarlyEnd, is_unmet_cause};
+use crate::verdict::measured::{EarlyEnd, is_unmet_cause, unexpected_stall};
 use crate::verdict::{ExpectationResult, Outcome, RecoveryOutcome, Verdict};
 use crate::world::expectations::claim_key;
 use crate::world::scene::RunObserver;
 use whitewater_check::exemptions::Cause;
 use whitewater_check::property::Property;
 use whitewater_scenario::internal::{Claim, claims_of, deadline_of, timeline_actions};
-use whitewater_scenario::plan::{Action, Interference, Plan, Quantifier, TrafficAction};
+use whitewater_scenario::plan::{Action, Plan, Quantifier, TrafficAction};
 
 /// What the usual check has left undecided.
 #[derive(Debug, Default)]
 pub(super) struct OpenQuestions {
     /// The keys of the expectations that were still open when the check kept nodes down.
     pub(super) expectations: Vec<String>,
-    /// Whether a standing `delay` or `drift` has excused a stage.
-    pub(super) has_timing_excuse: bool,
+    /// Whether a standing message filter or `drift` has excused a stage.
+    pub(super) has_testable_excuse: bool,
 }
 
 /// What the repetitions have found.
@@ -82,8 +82,8 @@ impl<S: System> Simulation<S> {
         if has_failed_by_itself(usual) {
             return Ok(Answers::default());
         }
-        if questions.has_timing_excuse && !self.exemptions.waives(Property::Progress) {
-            let variant = CheckVariant::EndsTimingFaults;
+        if questions.has_testable_excuse && !self.exemptions.waives(Property::Progress) {
+            let variant = CheckVariant::EndsFiltersAndDrifts;
             let control = self.run_once(plan.clone(), settings, None, None, variant)?;
             if control.settling == RecoveryOutcome::Stalled || control.violation.is_some() {
                 return Ok(Answers { variant, ..Answers::default() });
@@ -111,7 +111,7 @@ impl<S: System> Simulation<S> {
 /// Returns true if the run has a violation, a stall or an early end that the scenario does not expect.
 fn has_failed_by_itself(verdict: &Verdict) -> bool {
     verdict.outcome() == Outcome::Violated
-        || crate::internal::unexpected_stall(verdict).is_some()
+        || unexpected_stall(verdict).is_some()
         || EarlyEnd::of_run(verdict).is_some()
 }
 
@@ -124,16 +124,14 @@ fn may_leave_questions(plan: &Plan) -> bool {
         }
         Claim::Violates(_) | Claim::LeaderWithin(_) | Claim::Bound(_) => false,
     };
-    let is_timing_fault = |action: &Action| {
+    let is_filter_or_drift = |action: &Action| {
         matches!(
             action,
-            Action::Drift(..)
-                | Action::Intercept(_, Interference::Delay(_))
-                | Action::Traffic(TrafficAction::Intercept(_, Interference::Delay(_)))
+            Action::Drift(..) | Action::Intercept(..) | Action::Traffic(TrafficAction::Intercept(..))
         )
     };
     plan.settles
-        && (timeline_actions(plan).any(|entry| entry.entry.standing && is_timing_fault(entry.action))
+        && (timeline_actions(plan).any(|entry| entry.entry.standing && is_filter_or_drift(entry.action))
             || may_keep_nodes_down(plan) && claims_of(plan).any(can_stay_open))
 }
 

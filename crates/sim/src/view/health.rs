@@ -197,6 +197,13 @@ impl ClusterView<'_> {
             && self.has_quorum_despite_interceptions(nodes)
     }
 
+    /// Returns true if `nodes` contain a quorum that no partition divides.
+    pub(crate) fn has_quorum_despite_partitions(&self, nodes: u64) -> bool {
+        let members = self.membership.committed_configs.members();
+        let are_connected = |a, b| self.environment.network.are_connected(a, b);
+        find_connected_quorum(&[members], &self.membership.quorum_sizes, nodes, are_connected) != 0
+    }
+
     /// Returns true if `nodes` contain a connected quorum. Every message interception rule that would
     /// block votes or entries counts as blocking its link, even if the rule has matched no message yet.
     pub(crate) fn has_quorum_despite_interceptions(&self, nodes: u64) -> bool {

@@ -120,7 +120,7 @@ impl<S: System> Controls for World<S> {
         }
     }
 
-    fn end_timing_faults(&mut self) -> Nanos {
+    fn end_filters_and_drifts(&mut self) -> Nanos {
         self.settle_expectations();
         let delay_of = |active: &ActiveFault| {
             if let FaultKind::Filter(Interference::Delay(delay)) = active.fault.kind {
@@ -130,9 +130,8 @@ impl<S: System> Controls for World<S> {
             }
         };
         let drifting_nodes = self.faults.held(NodeFault::DRIFT);
-        let ended = lifetime::end_where(self, |active| {
-            active.is_like(NodeFault::DRIFT) || delay_of(active).is_some()
-        });
+        let ended =
+            lifetime::end_where(self, |active| active.is_like(NodeFault::DRIFT) || active.is_filter());
         lifetime::update_nodes(self, NodeFault::DRIFT, drifting_nodes);
         ended.iter().filter_map(delay_of).max().unwrap_or(0)
     }
@@ -256,6 +255,11 @@ impl<S: System> Controls for World<S> {
     fn announce(&mut self, milestone: Milestone) {
         match milestone {
             Milestone::ForcesElections => self.admin_requests.finalize_transfers(),
+            Milestone::SparesLeader => {
+                for active in self.faults.iter_mut().filter(|active| active.is_filter()) {
+                    self.environment.action_reports.record_effect(active.origin, None);
+                }
+            }
             Milestone::FinalState => self.save_final_results(),
             Milestone::ProbesTransfer => self.admin_requests.unfinished_transfer = None,
             Milestone::ProbesChange => self.admin_requests.has_probed_membership_change = true,

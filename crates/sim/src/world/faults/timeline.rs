@@ -20,6 +20,9 @@ use whitewater_scenario::plan::{Action, Plan, TrafficAction, Trigger};
 use whitewater_scenario::predicate::{Condition, StateDependencies};
 use whitewater_scenario::scenario::is_terminal_control;
 
+/// How often the nodes of a link are drawn again. At least every second draw succeeds, if any does.
+const MAX_REDRAWS: u64 = 32;
+
 /// The execution state of a timeline action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ActionState {
@@ -186,8 +189,7 @@ impl<S: System> World<S> {
             return;
         }
         let action_index = action_index as usize;
-        let (key, place) = (self.timeline.key.subkey(action_index as u64), Place::Timeline(action_index));
-        let missing_nodes = named_nodes::fill_in(self, place, key).err();
+        let (key, missing_nodes) = self.choose_nodes(action_index);
         let timeline_entry = self.plan.timeline[action_index].clone();
         let origin = Origin::Timeline(action_index);
         // The scenario allows this action to be left out, so later actions must not wait for it.
@@ -214,6 +216,31 @@ impl<S: System> World<S> {
         deadline::start(self, action_index);
         self.environment.trace_cluster_event(RecordKind::Act, action_index as u64 + 1, 0);
         self.finish_timeline_action(action_index);
+    }
+
+    /// Fills in the named nodes of an action. Returns the key for its random choices, and why it cannot run, if a name has no node.
+    fn choose_nodes(&mut self, action_index: usize) -> (Key, Option<&'static str>) {
+        let (key, place) = (self.timeline.key.subkey(action_index as u64), Place::Timeline(action_index));
+        let missing_nodes = named_nodes::fill_in(self, place, key).err();
+        let action = &self.plan.timeline[action_index].act;
+        let has_two_ends = matches!(
+            action,
+            Action::Traffic(
+                TrafficAction::Intercept(..)
+                    | TrafficAction::Straggle(_)
+                    | TrafficAction::Throttle(_)
+                    | TrafficAction::Links(_)
+            )
+        );
+        if missing_nodes.is_some() || !has_two_ends || self.can_apply_traffic_action(action, key) {
+            return (key, missing_nodes);
+        }
+        // A random end of a link may have drawn the other end, and the action would wait forever.
+        let mut other_keys = (0..MAX_REDRAWS).map(|attempt| key.subkey(u64::MAX - attempt));
+        match other_keys.find(|key| self.can_apply_traffic_action(action, *key)) {
+            Some(key) => (key, named_nodes::fill_in(self, place, key).err()),
+            None => (key, None),
+        }
     }
 
     fn finish_timeline_action(&mut self, action_index: usize) {
@@ -252,8 +279,8 @@ impl<S: System> World<S> {
     }
 
     fn poll_action_target(&mut self, action_index: usize) {
-        let key = self.timeline.key.subkey(action_index as u64);
-        if named_nodes::fill_in(self, Place::Timeline(action_index), key).is_err() {
+        let (key, missing_nodes) = self.choose_nodes(action_index);
+        if missing_nodes.is_some() {
             return;
         }
         let action = &self.plan.timeline[action_index].act;
