@@ -9,14 +9,8 @@
 
 use alloc::vec::Vec;
 
-use crate::features::Time;
 use crate::progress::PartialSnapshot;
 use crate::types::{Index, NodeId, Snapshot};
-
-/// The range of the number of heartbeats that a follower may answer without acknowledging a chunk. The first replies
-/// can be to heartbeats that were ahead of the chunk.
-const MIN_BACKOFF: u32 = 3;
-const MAX_BACKOFF: u32 = 24;
 
 /// The snapshots that this node is currently sending or receiving in chunks.
 #[derive(Clone, Debug, Default, Hash)]
@@ -39,38 +33,8 @@ struct SnapshotReceiver {
     target_index: Index,
     /// The number of applied entries that the follower lacked when the round began.
     lag_entries: u64,
-    /// With flow control, the chunk that was sent last. `None` once the snapshot is acknowledged.
-    in_flight: Option<ChunkInFlight>,
-}
-
-#[derive(Clone, Copy, Debug, Hash)]
-struct ChunkInFlight {
-    chunk_index: u32,
-    was_resent: bool,
-    /// The heartbeat intervals since it was sent in which the follower has replied, and the latest such reply.
-    answered_heartbeats: u32,
-    reply_time: Time,
-    backoff: u32,
-}
-
-impl ChunkInFlight {
-    fn after(previous: Option<Self>, chunk_index: u32, now: Time) -> Self {
-        let was_resent = previous.is_some_and(|previous| previous.chunk_index == chunk_index);
-        let backoff = match previous {
-            Some(previous) if was_resent => 2 * previous.backoff,
-            // The acknowledgement may be of either copy, so it says nothing about the round trip.
-            Some(previous) if previous.was_resent => previous.backoff,
-            Some(previous) => 2 * previous.answered_heartbeats,
-            None => 0,
-        };
-        Self {
-            chunk_index,
-            was_resent,
-            answered_heartbeats: 0,
-            reply_time: now,
-            backoff: backoff.clamp(MIN_BACKOFF, MAX_BACKOFF),
-        }
-    }
+    /// With flow control, the snapshot and the chunk that were sent last. `None` once the snapshot is acknowledged.
+    in_flight: Option<PartialSnapshot>,
 }
 
 impl SnapshotTransfers {
@@ -90,16 +54,6 @@ impl SnapshotTransfers {
     pub(crate) fn in_flight(&self) -> impl Iterator<Item = (NodeId, Snapshot)> {
         let receivers = self.receivers.iter().filter(|receiver| receiver.in_flight.is_some());
         receivers.map(|receiver| (receiver.node, receiver.partial_snapshot.snapshot))
-    }
-
-    /// Counts a heartbeat, given the time of the latest reply from `node`. If a chunk is in flight, returns how many
-    /// heartbeats the node has answered since it was sent, and the backoff.
-    pub(crate) fn count_heartbeat(&mut self, node: NodeId, reply_time: Time) -> Option<(u32, u32)> {
-        let chunk = self.receivers.iter_mut().find(|receiver| receiver.node == node)?.in_flight.as_mut()?;
-        if reply_time > chunk.reply_time {
-            (chunk.answered_heartbeats, chunk.reply_time) = (chunk.answered_heartbeats + 1, reply_time);
-        }
-        Some((chunk.answered_heartbeats, chunk.backoff))
     }
 
     /// The part of a snapshot that `node` has received, if one is being sent to it.
@@ -144,22 +98,23 @@ impl SnapshotTransfers {
     }
 
     /// Records that the leader sent `node` a chunk of `partial_snapshot`, and starts tracking that
-    /// follower if it is not tracked yet. A leader with flow control passes the time.
+    /// follower if it is not tracked yet. With flow control, returns true if that chunk was in flight already.
     pub(crate) fn record_chunk_sent(
         &mut self,
         node: NodeId,
         partial_snapshot: PartialSnapshot,
-        now: Option<Time>,
-    ) {
+        has_flow_control: bool,
+    ) -> bool {
         let known_receiver = self.receivers.iter_mut().find(|receiver| receiver.node == node);
-        let previous_chunk = known_receiver.as_ref().and_then(|receiver| receiver.in_flight);
+        let is_resend =
+            known_receiver.as_ref().is_some_and(|receiver| receiver.in_flight == Some(partial_snapshot));
         let new_receiver = SnapshotReceiver {
             node,
             partial_snapshot,
             heartbeats_until_timeout: 0,
             target_index: partial_snapshot.snapshot.last_index,
             lag_entries: u64::MAX,
-            in_flight: now.map(|now| ChunkInFlight::after(previous_chunk, partial_snapshot.arrived, now)),
+            in_flight: has_flow_control.then_some(partial_snapshot),
         };
         match known_receiver {
             // Only a reply extends the timeout. Otherwise resending to a dead follower would block
@@ -172,6 +127,7 @@ impl SnapshotTransfers {
             }
             None => self.receivers.push(new_receiver),
         }
+        is_resend
     }
 
     /// Records a follower's reply to a snapshot chunk, which restarts the follower's timeout. Returns

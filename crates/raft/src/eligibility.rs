@@ -6,20 +6,45 @@
 use crate::features::RequiredLog;
 use crate::message::Message;
 use crate::node::Node;
-use crate::types::{Index, Term};
+use crate::types::{Entry, Index, Term};
 
 impl<C: Clone> Node<C> {
-    /// Records that a leader of any term has committed this index.
+    /// Records what an AppendEntries from a leader of any term shows to be committed.
     #[inline]
-    pub(crate) fn note_committed(&mut self, index: Index) {
-        if self.features.flow_control && !self.features.habits.campaigns_when_behind {
-            self.required_log.commit_index = self.required_log.commit_index.max(index);
+    pub(crate) fn note_committed(
+        &mut self,
+        previous: (Term, Index),
+        entries: &[Entry<C>],
+        leader_commit: Index,
+    ) {
+        if !self.tracks_commits() {
+            return;
+        }
+        self.required_log.commit_index = self.required_log.commit_index.max(leader_commit);
+        if let Some(committed_count) = leader_commit.checked_sub(previous.1) {
+            let committed = &entries[..committed_count.min(entries.len() as Index) as usize];
+            let term = committed.last().map_or(previous.0, |entry| entry.term);
+            self.note_committed_entry(term, previous.1 + committed.len() as Index);
         }
     }
 
-    fn may_vote_for(&self, (last_term, last_index): (Term, Index)) -> bool {
-        let RequiredLog { at_admission, commit_index } = self.required_log;
-        last_index >= commit_index && (self.feature_rules.may_vote_for)((last_term, last_index), at_admission)
+    #[inline]
+    pub(crate) fn note_committed_entry(&mut self, term: Term, index: Index) {
+        if self.tracks_commits() && self.feature_rules.requires_committed_term {
+            self.required_log.committed_entry = self.required_log.committed_entry.max((term, index));
+        }
+    }
+
+    #[inline]
+    fn tracks_commits(&self) -> bool {
+        self.features.flow_control && !self.features.habits.campaigns_when_behind
+    }
+
+    fn may_vote_for(&self, log_end: (Term, Index)) -> bool {
+        let RequiredLog { at_admission, commit_index, committed_entry } = self.required_log;
+        log_end.1 >= commit_index
+            && log_end >= committed_entry
+            && (self.feature_rules.may_vote_for)(log_end, at_admission)
     }
 
     /// Returns true if the log in this request for a vote or a pre-vote has all that this node requires.

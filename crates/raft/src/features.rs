@@ -4,6 +4,7 @@
 //! with [`Node::set_clock`](crate::node::Node::set_clock) before it reports an event.
 
 use alloc::vec::Vec;
+use core::mem;
 
 use crate::members::NodeSet;
 use crate::types::{Index, NodeId, Term};
@@ -31,7 +32,7 @@ pub struct Features {
     /// about four messages are in flight at most.
     pub max_in_flight: u64,
     /// Protects slow links and slow followers. Heartbeats repeat no data: a leader resends only what the follower's
-    /// replies show to be missing. It compacts its log on time, but keeps in memory the entries that followers
+    /// replies show to be missing for longer than such data takes. It compacts its log on time, but keeps in memory the entries that followers
     /// still need. A node that knows that it lacks committed entries starts no election.
     pub flow_control: bool,
     /// The size of unacknowledged entries from which a follower is sent no more. 0 means no limit. See
@@ -140,11 +141,10 @@ impl LastContact {
         self.voter_reply_times.resize(voter_count, now);
     }
 
-    /// Records a reply from a voter in the current term.
-    pub(crate) fn record(&mut self, member_slot: usize, now: Time) {
-        if let Some(last_contact) = self.voter_reply_times.get_mut(member_slot) {
-            *last_contact = now;
-        }
+    /// Records a reply from a voter in the current term. Returns for how long it had been silent.
+    pub(crate) fn record(&mut self, member_slot: usize, now: Time) -> Time {
+        let last_contact = self.voter_reply_times.get_mut(member_slot);
+        last_contact.map_or(0, |time| now.saturating_sub(mem::replace(time, now)))
     }
 }
 
@@ -177,6 +177,8 @@ pub(crate) struct RequiredLog {
     /// With flow control, the highest index that a leader has reported as committed. A shorter log cannot win, and its
     /// new term would only void the data that is in flight on a slow link.
     pub(crate) commit_index: Index,
+    /// The latest entry that is known to be committed. A longer log that ends in an earlier term cannot win either.
+    pub(crate) committed_entry: (Term, Index),
 }
 
 /// How much longer a leader waits for a follower that has a snapshot chunk in flight.
@@ -198,12 +200,21 @@ pub(crate) struct LeaseRound {
     pub(crate) confirmed_by: NodeSet,
 }
 
+/// A read that waits to be served.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(crate) struct PendingRead {
+    /// The driver's ID for it.
+    pub(crate) token: u64,
+    /// The heartbeat round that a majority must acknowledge first.
+    pub(crate) round: u64,
+    /// Whether a lease can take the place of that round.
+    pub(crate) accepts_lease: bool,
+}
+
 /// A leader's pending reads, and the heartbeat rounds that confirm its leadership.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct ReadIndexState {
-    /// The reads waiting to be served, as (the driver's read ID, the heartbeat round that a majority
-    /// must acknowledge first).
-    pub(crate) pending_reads: Vec<(u64, u64)>,
+    pub(crate) pending_reads: Vec<PendingRead>,
     /// The sequence number of the latest heartbeat round. It is not reset when the term changes.
     pub(crate) round: u64,
     /// When the leader sent the latest heartbeat round.

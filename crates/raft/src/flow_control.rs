@@ -1,8 +1,8 @@
 //! Flow control for slow links and slow followers; see [`Features::flow_control`](crate::features::Features).
 //!
 //! Silence does not show a loss: the data may still be on a slow link, or the follower may be restoring a snapshot.
-//! So a heartbeat carries no copy of it, and only names the index at which it ends. A follower that lacks the data
-//! rejects the heartbeat, and only such replies cause a resend.
+//! So a heartbeat carries no copy of it. Once the data is [overdue](crate::resend_timer), a heartbeat names the index at
+//! which it ends. A follower that lacks the data rejects that, and only such replies cause a resend.
 //!
 //! Compaction waits for no follower, because a full log would stop writes. The entries that a follower still needs
 //! move to `retained_log`, up to a limit in bytes. A follower beyond that limit needs a snapshot.
@@ -14,8 +14,8 @@ use crate::log::Log;
 use crate::members::NodeSet;
 use crate::message::{Body, Message};
 use crate::node::Node;
-use crate::progress::{Mode, Progress};
-use crate::types::{Index, NodeId, Role, Snapshot};
+use crate::progress::Mode;
+use crate::types::{Index, NodeId, Role, Snapshot, Term};
 
 impl<C> Node<C> {
     /// The part of the log to read for the entries after `index`.
@@ -46,7 +46,7 @@ impl<C: Clone> Node<C> {
     #[inline(never)]
     pub(crate) fn broadcast_paced_heartbeat(&mut self, out: &mut impl Effects<C>) {
         if self.feature_rules.heartbeat_repeats_entries {
-            self.state.progress.iter_mut().for_each(Progress::rewind);
+            self.rewind_followers();
         }
         if self.retained_log.is_some()
             && self.lowest_needed_index(self.state.log.snapshot().last_index, out).is_none()
@@ -55,25 +55,51 @@ impl<C: Clone> Node<C> {
         }
         let own_slot = self.own_member_slot;
         for peer_slot in (0..self.state.voters.len()).filter(|slot| *slot != own_slot) {
+            let reply_time = self.last_contact.voter_reply_times[peer_slot];
+            self.follower(peer_slot).on_heartbeat(reply_time);
             let progress = &self.state.progress[peer_slot];
             if progress.prev_log_index() < self.last_discarded_index() {
                 self.send_snapshot_or_heartbeat(peer_slot, out);
             } else if progress.mode == Mode::Probe {
                 self.send_entries(peer_slot, 0, out);
             } else {
-                self.send_entries(peer_slot, self.send_window.sendable_entries(progress, out), out);
+                self.send_entries_or_heartbeat(peer_slot, out);
             }
         }
         out.set_timer(Timer::Heartbeat, Reason::Leading);
     }
 
+    fn send_entries_or_heartbeat(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
+        let progress = self.state.progress[peer_slot];
+        let max_entries = self.send_window.sendable_entries(&progress, out);
+        let has_new_entries = max_entries > 0 && progress.next_index <= self.last_sendable_index();
+        let match_term = self.log_after(progress.match_index).term_at(progress.match_index);
+        match match_term.filter(|_| !self.follower(peer_slot).should_inquire() && !has_new_entries) {
+            Some(term) => self.send_heartbeat_at(peer_slot, (term, progress.match_index), out),
+            None => self.send_entries(peer_slot, max_entries, out),
+        }
+    }
+
+    fn send_heartbeat_at(
+        &self,
+        peer_slot: usize,
+        (prev_log_term, prev_log_index): (Term, Index),
+        out: &mut impl Effects<C>,
+    ) {
+        let body = Body::AppendEntries {
+            prev_log_index,
+            prev_log_term,
+            entries: &[],
+            leader_commit: self.state.commit_index,
+        };
+        out.send(self.state.voters[peer_slot], Message { term: self.state.current_term, body });
+    }
+
     fn send_snapshot_or_heartbeat(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
         let (peer, reply_time) =
             (self.state.voters[peer_slot], self.last_contact.voter_reply_times[peer_slot]);
-        let is_due = match self.snapshot_transfers.count_heartbeat(peer, reply_time) {
-            Some((answered_heartbeats, backoff)) => {
-                (self.feature_rules.resends_chunk)(answered_heartbeats, backoff)
-            }
+        let is_due = match self.snapshot_in_flight_to(peer) {
+            Some(_) => self.follower(peer_slot).is_chunk_overdue(reply_time),
             // A transfer to a node that is down would hold on to a snapshot and to entries for nothing.
             None => self.is_responsive(peer),
         };
@@ -82,16 +108,9 @@ impl<C: Clone> Node<C> {
         }
         // While probing, the leader takes a rejection of this heartbeat as stale. An acceptance replaces a lost
         // acknowledgement of the snapshot.
-        self.state.progress[peer_slot].mode = Mode::Probe;
-        let Snapshot { last_index: prev_log_index, last_term: prev_log_term, .. } =
-            self.snapshot_in_flight_to(peer).unwrap_or(*self.state.log.snapshot());
-        let body = Body::AppendEntries {
-            prev_log_index,
-            prev_log_term,
-            entries: &[],
-            leader_commit: self.state.commit_index,
-        };
-        out.send(peer, Message { term: self.state.current_term, body });
+        self.follower(peer_slot).pause();
+        let snapshot = self.snapshot_in_flight_to(peer).unwrap_or(*self.state.log.snapshot());
+        self.send_heartbeat_at(peer_slot, (snapshot.last_term, snapshot.last_index), out);
     }
 
     #[cold]
@@ -100,7 +119,7 @@ impl<C: Clone> Node<C> {
         if self.features.flow_control
             && (self.snapshot_in_flight_to(peer).is_some() || !self.is_responsive(peer))
         {
-            self.state.progress[peer_slot].mode = Mode::Probe;
+            self.follower(peer_slot).pause();
         } else {
             self.send_snapshot(peer_slot, out);
         }
@@ -150,14 +169,17 @@ impl<C: Clone> Node<C> {
 
     /// The lowest index below `up_to` after which a follower needs entries that can be retained.
     fn lowest_needed_index(&self, up_to: Index, out: &impl Effects<C>) -> Option<Index> {
-        let followers =
-            self.state.voters.iter().zip(&self.state.progress).filter(|(peer, _)| **peer != self.state.id);
-        let needed_indexes = followers.flat_map(|(peer, progress)| {
+        let views = self.state.progress.iter().zip(&self.resend_timers);
+        let followers = self.state.voters.iter().zip(views).filter(|(peer, _)| **peer != self.state.id);
+        let needed_indexes = followers.flat_map(|(peer, (progress, timer))| {
             let is_catching_up = self.snapshot_transfers.sent_to(*peer).is_some();
             let is_active = (self.feature_rules.retains_entries)(is_catching_up, self.is_responsive(*peer));
             let snapshot_index = self.snapshot_in_flight_to(*peer).map(|snapshot| snapshot.last_index);
             // Entries in flight may be lost. While probing, matchIndex says nothing about what is missing.
-            let match_index = (progress.mode == Mode::Replicate).then_some(progress.match_index);
+            let match_index = match progress.mode {
+                Mode::Replicate => Some(progress.match_index),
+                Mode::Probe => timer.entries_in_flight().map(|flight| flight.after.max(progress.match_index)),
+            };
             // A silent follower may be gone for good, or only restarting, so it is worth one window of entries.
             let is_close = move |index| {
                 !is_catching_up && index >= self.released_index && self.send_window.holds(index, up_to, out)

@@ -14,6 +14,7 @@ impl<C: Hash> Hash for Node<C> {
             state,
             disk,
             last_contact,
+            resend_timers,
             required_log,
             granted_pre_votes: pre_votes,
             transfer,
@@ -60,6 +61,9 @@ impl<C: Hash> Hash for Node<C> {
         }
         if chunk_backoff.is_some() || !lease_rounds.is_empty() || *released_index > 0 {
             (chunk_backoff, lease_rounds, released_index).hash(hasher);
+        }
+        if state.role == Role::Leader && !resend_timers.is_empty() {
+            resend_timers.hash(hasher);
         }
         if let Some(round) = catch_up_round {
             round.hash(hasher);

@@ -3,6 +3,7 @@
 //! This code ensures that an entry counts as committed only if every later leader has it.
 
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
+use crate::follower_view::Rejection;
 use crate::message::{Body, Message, Verdict};
 use crate::node::Node;
 use crate::progress::{Mode, Progress};
@@ -14,8 +15,7 @@ impl<C: Clone> Node<C> {
     pub(crate) fn become_leader(&mut self, out: &mut impl Effects<C>) {
         self.state.role = Role::Leader;
         self.state.leader = Some(self.state.id);
-        // Progress from an earlier term is invalid, because other leaders may have changed the logs.
-        self.state.progress.fill(Progress::new(self.state.log.last_index()));
+        self.reset_followers();
         // Give the followers a full timeout to reply before CheckQuorum can depose the new leader.
         if self.features.tracks_replies() {
             self.last_contact.reset(self.state.voters.len(), self.now);
@@ -43,7 +43,7 @@ impl<C: Clone> Node<C> {
             return self.broadcast_paced_heartbeat(out);
         }
         let window = self.send_window;
-        self.state.progress.iter_mut().for_each(Progress::rewind);
+        self.rewind_followers();
         self.send_to_all(
             |progress, out| {
                 Some(if progress.mode == Mode::Probe { 0 } else { window.sendable_entries(progress, out) })
@@ -144,7 +144,7 @@ impl<C: Clone> Node<C> {
         let body =
             Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit: state.commit_index };
         out.send(state.voters[peer_slot], Message { term: state.current_term, body });
-        self.state.progress[peer_slot].record_sent(last_sent_index);
+        self.follower(peer_slot).on_entries_sent(prev_log_index, last_sent_index, out);
     }
 
     /// Handles the reply to an AppendEntries or InstallSnapshot.
@@ -177,7 +177,7 @@ impl<C: Clone> Node<C> {
             return;
         }
         // A duplicate or reordered reply does not advance matchIndex, so it cannot commit anything.
-        let has_advanced = self.state.progress[peer_slot].accept(match_index);
+        let has_advanced = self.follower(peer_slot).on_accepted(match_index, out);
         if has_advanced {
             self.advance_commit(out);
             let timeout_heartbeats = self.feature_rules.snapshot_patience;
@@ -228,7 +228,7 @@ impl<C: Clone> Node<C> {
             self.maybe_send_match_check(peer_slot, prev_log_index, out);
         }
         // Replies can be delayed or duplicated, and a stale rejection must not undo later progress.
-        if !self.state.progress[peer_slot].is_current_rejection(prev_log_index) {
+        if self.follower(peer_slot).on_rejected(prev_log_index) != Rejection::Current {
             return;
         }
         let backtrack = (self.rules.back_up)(&self.rule_view(self.state.voters[peer_slot], message));
@@ -240,7 +240,7 @@ impl<C: Clone> Node<C> {
         }
         // A correct follower's rejection always lowers nextIndex. Otherwise wait for the next heartbeat,
         // because an immediate retry would be rejected again.
-        if self.state.progress[peer_slot].back_up(backtrack.next_index) {
+        if self.follower(peer_slot).probe_from(backtrack.next_index) {
             self.send_entries(
                 peer_slot,
                 self.send_window.sendable_entries(&self.state.progress[peer_slot], out),

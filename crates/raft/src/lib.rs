@@ -222,6 +222,7 @@ mod eligibility;
 pub mod features;
 mod flow_control;
 mod follower;
+mod follower_view;
 mod habits;
 mod hash;
 mod leader;
@@ -235,6 +236,7 @@ pub mod progress;
 pub mod quorum;
 mod reads;
 mod reconfigure;
+mod resend_timer;
 #[doc(hidden)]
 pub mod rules;
 pub mod service;

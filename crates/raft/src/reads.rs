@@ -8,7 +8,7 @@
 use core::mem;
 
 use crate::effects::Effects;
-use crate::features::{Lease, LeaseRound, ReadIndexState, Time};
+use crate::features::{Lease, LeaseRound, PendingRead, ReadIndexState, Time};
 use crate::members::NodeSet;
 use crate::message::{Extension, Message};
 use crate::node::Node;
@@ -32,14 +32,24 @@ impl<C: Clone> Node<C> {
             out.read(token, Ok(self.state.last_applied));
             return Ok(());
         }
+        self.await_round(token, true, out);
+        Ok(())
+    }
+
+    /// Like [`Node::read`] on a leader, but never relies on a lease. A clock that stops may cost a stale read, and nothing else.
+    pub(crate) fn confirm_leadership(&mut self, token: u64, out: &mut impl Effects<C>) {
+        debug_assert_eq!(self.state.role, Role::Leader);
+        self.await_round(token, false, out);
+    }
+
+    fn await_round(&mut self, token: u64, accepts_lease: bool, out: &mut impl Effects<C>) {
         // A heartbeat round in progress was sent before this read arrived, so only the next round can
         // confirm the read.
-        self.reads.pending_reads.push((token, self.reads.round + 1));
+        self.reads.pending_reads.push(PendingRead { token, round: self.reads.round + 1, accepts_lease });
         // Only one heartbeat round runs at a time. If one is running, the next starts after it.
         if self.reads.confirmed_by.is_empty() {
             self.start_read_round(out);
         }
-        Ok(())
     }
 
     fn has_lease(&self) -> bool {
@@ -186,8 +196,8 @@ impl<C: Clone> Node<C> {
         // The leader applies entries as it commits them, so lastApplied has reached the read index.
         let (confirmed_round, read_index) = (self.reads.confirmed_round, self.state.last_applied);
         let has_lease = self.has_lease();
-        self.reads.pending_reads.retain(|&(token, round)| {
-            let is_confirmed = has_lease || round <= confirmed_round;
+        self.reads.pending_reads.retain(|&PendingRead { token, round, accepts_lease }| {
+            let is_confirmed = has_lease && accepts_lease || round <= confirmed_round;
             if is_confirmed {
                 out.read(token, Ok(read_index));
             }
@@ -209,7 +219,7 @@ impl<C: Clone> Node<C> {
     pub(crate) fn reject_pending_reads(&mut self, leader_hint: Option<NodeId>, out: &mut impl Effects<C>) {
         self.reads.confirmed_by.clear();
         self.lease_rounds.clear();
-        for (token, _) in mem::take(&mut self.reads.pending_reads) {
+        for PendingRead { token, .. } in mem::take(&mut self.reads.pending_reads) {
             out.read(token, Err(Refused::NotLeader { hint: leader_hint }));
         }
     }

@@ -12,7 +12,6 @@ use crate::effects::{Effects, Record};
 use crate::features::{LearnerCatchUpRound, Time};
 use crate::members::{IndexedMembers, Members, NodeSet};
 use crate::node::Node;
-use crate::progress::Progress;
 use crate::quorum;
 use crate::types::{Index, NodeId, Role, Snapshot};
 
@@ -41,7 +40,8 @@ pub enum MembershipError {
 impl<C: Clone> Node<C> {
     /// Starts a membership change to these voters and learners, and returns the index of its first entry.
     /// If they are already the members, returns the index of the current configuration. The change is
-    /// complete when [`Node::committed_members`] returns them.
+    /// complete when [`Node::committed_members`] returns them. If nothing was appended, that is only this node's view, and
+    /// a later leader may have other members.
     ///
     /// **Never add an empty node under an ID that was used before**; see [`Features::members`](crate::features::Features::members).
     ///
@@ -83,12 +83,7 @@ impl<C: Clone> Node<C> {
         {
             // Start a catch-up round, so that a later retry can succeed even under constant load.
             if self.recent_catch_up_round(1).is_none() {
-                let (started_at, target_index) = (self.now, self.state.commit_index);
-                self.learner_catch_up_round = Some(LearnerCatchUpRound {
-                    started_at,
-                    target_index,
-                    caught_up_learners: NodeSet::default(),
-                });
+                self.start_catch_up_round();
             }
             return Err(MembershipError::Behind(node));
         }
@@ -138,6 +133,14 @@ impl<C: Clone> Node<C> {
             || !(self.rules.is_in_touch)(self.last_contact.voter_reply_times[member_slot], self.now, timeout)
     }
 
+    fn start_catch_up_round(&mut self) {
+        self.learner_catch_up_round = Some(LearnerCatchUpRound {
+            started_at: self.now,
+            target_index: self.state.commit_index,
+            caught_up_learners: NodeSet::default(),
+        });
+    }
+
     /// The latest catch-up round, if it started less than `max_age_in_timeouts` max election timeouts ago.
     fn recent_catch_up_round(&self, max_age_in_timeouts: Time) -> Option<LearnerCatchUpRound> {
         let max_age = self.features.election_timeout_max.saturating_mul(max_age_in_timeouts);
@@ -146,6 +149,12 @@ impl<C: Clone> Node<C> {
 
     /// Records which learners have reached the target index of the current catch-up round.
     fn update_catch_up_round(&mut self) {
+        // The retry may come at any time, so a round that is too old to count is replaced.
+        if self.learner_catch_up_round.is_some()
+            && self.recent_catch_up_round(CATCH_UP_VALID_ELECTION_TIMEOUTS).is_none()
+        {
+            self.start_catch_up_round();
+        }
         // A round only counts if it is finished within one election timeout (thesis §4.2.1).
         let Some(round) = self.recent_catch_up_round(1) else { return };
         let has_reached_target = |learner: &NodeId| {
@@ -285,11 +294,7 @@ impl<C: Clone> Node<C> {
         let (members, state) = (self.state.members, &self.state);
         // The node list always includes this node, even if it is not a member.
         let nodes: Vec<NodeId> = peers.union(iter::once(state.id).collect()).iter().collect();
-        let initial_progress = Progress::new(state.log.last_index());
-        let progress = nodes
-            .iter()
-            .map(|node| state.slot(*node).map_or(initial_progress, |member_slot| state.progress[member_slot]))
-            .collect();
+        let old_slots: Vec<Option<usize>> = nodes.iter().map(|node| state.slot(*node)).collect();
         let last_contact =
             |node: &NodeId| self.last_contact.voter_reply_times.get(state.slot(*node)?).copied();
         // New members start as recently heard from, so that CheckQuorum gives them time to reply.
@@ -297,7 +302,8 @@ impl<C: Clone> Node<C> {
             nodes.iter().map(|node| last_contact(node).unwrap_or(self.now)).collect();
         self.snapshot_transfers.retain_receivers(|node| nodes.contains(&node));
         self.has_simple_quorum = !members.is_joint() && members.voters.len() == nodes.len();
-        (self.state.voters, self.state.progress) = (nodes, progress);
+        self.move_followers(&old_slots);
+        self.state.voters = nodes;
         // The sorted node list was rebuilt, so this node's position in the list may have changed.
         self.own_member_slot = self.state.slot(self.state.id).unwrap_or(0);
     }

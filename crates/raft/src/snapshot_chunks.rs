@@ -8,30 +8,26 @@
 use crate::effects::Effects;
 use crate::message::{Body, Extension, Message};
 use crate::node::Node;
-use crate::progress::{Mode, PartialSnapshot};
+use crate::progress::PartialSnapshot;
 use crate::types::{Index, NodeId, Role, Snapshot};
 
 impl<C: Clone> Node<C> {
     /// §7: sends a snapshot, because the log no longer has the entries that the receiver needs.
     pub(crate) fn send_snapshot(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
         let preferred_snapshot = self.preferred_snapshot();
-        let (to, progress) = (self.state.voters[peer_slot], &mut self.state.progress[peer_slot]);
-        let partial_snapshot =
-            self.snapshot_transfers.snapshot_for(to, progress.match_index, preferred_snapshot);
+        let to = self.state.voters[peer_slot];
+        let match_index = self.state.progress[peer_slot].match_index;
+        let partial_snapshot = self.snapshot_transfers.snapshot_for(to, match_index, preferred_snapshot);
         let PartialSnapshot { snapshot, arrived: received_chunk_count } = partial_snapshot;
         let chunk_count = out.pieces(&snapshot);
         // Without flow control, a snapshot that fits in one message needs no transfer state, and entries can follow it.
         if chunk_count > 1 || self.features.flow_control {
-            // Stop pipelining: the follower cannot accept entries until the snapshot is complete.
-            progress.mode = Mode::Probe;
-            self.snapshot_transfers.record_chunk_sent(
-                to,
-                partial_snapshot,
-                self.features.flow_control.then_some(self.now),
-            );
+            let is_resend =
+                self.snapshot_transfers.record_chunk_sent(to, partial_snapshot, self.features.flow_control);
+            self.follower(peer_slot).on_chunk_sent(snapshot.last_index, is_resend);
         }
         if chunk_count <= 1 {
-            progress.record_sent(snapshot.last_index);
+            self.follower(peer_slot).on_snapshot_sent(snapshot.last_index);
             let body = Body::InstallSnapshot(snapshot);
             return out.send(to, Message { term: self.state.current_term, body });
         }
@@ -48,6 +44,7 @@ impl<C: Clone> Node<C> {
         (snapshot, chunk_index, chunk_count): (Snapshot, u32, u32),
         out: &mut impl Effects<C>,
     ) {
+        self.note_committed_entry(snapshot.last_term, snapshot.last_index);
         // The decision functions in `Rules` only know InstallSnapshot, so present the chunk as one.
         let request = Message { term: message.term, body: Body::InstallSnapshot(snapshot) };
         if !self.accept_leader(from, &request, snapshot.last_index, out) {
@@ -114,6 +111,7 @@ impl<C: Clone> Node<C> {
         partial_snapshot.arrived = (self.rules.resume_at)(previous_chunk_count, received_chunk_count);
         // Send only on progress. Otherwise each duplicate reply would start another stream of chunks.
         if partial_snapshot.arrived > previous_chunk_count {
+            self.follower(peer_slot).on_chunk_acknowledged();
             self.send_snapshot(peer_slot, out);
         } else if partial_snapshot.arrived == 0 && previous_chunk_count > 0 {
             // The follower needs the snapshot from its first chunk again, so switch to the latest snapshot.

@@ -7,7 +7,6 @@
 use crate::effects::Effects;
 use crate::message::Extension;
 use crate::node::Node;
-use crate::progress::Progress;
 use crate::types::{Index, NodeId, Term};
 
 impl<C: Clone> Node<C> {
@@ -61,7 +60,7 @@ impl<C: Clone> Node<C> {
     /// Forgets what a follower has acknowledged, and probes its log from `last_index` backwards.
     pub(crate) fn reset_progress(&mut self, peer: NodeId, last_index: Index) {
         if let Some(peer_slot) = self.state.slot(peer) {
-            self.state.progress[peer_slot] = Progress::new(last_index);
+            self.follower(peer_slot).reset(last_index);
             self.snapshot_transfers.retain_receivers(|node| node != peer);
         }
     }

@@ -9,11 +9,10 @@
 //! - A leader overwrites a committed entry, so the log may end before the commit index. This takes
 //!   a fault outside Raft's model, such as a wiped disk, a forged message or a bug on another node.
 //!
-//! No invariant depends on `FeatureRules`, which affect only reads, pre-votes, and the completion
-//! of membership changes and snapshot transfers.
+//! Of the `FeatureRules`, only `ignores_rejections_beyond_log` protects an invariant.
 
 use crate::disk::DiskState;
-use crate::rules::Rules;
+use crate::rules::{FeatureRules, Rules};
 use crate::state::State;
 use crate::types::{HardState, Index, Role};
 
@@ -53,6 +52,14 @@ impl InvariantChecker {
     /// Disables the invariant checks if the node's new rules differ from the paper's.
     pub(crate) fn on_rules_replaced<C>(&mut self, rules: &Rules<C>) {
         self.is_enabled = self.is_enabled && uses_paper_rules(rules);
+    }
+
+    pub(crate) fn on_feature_rules_replaced<C>(&mut self, rules: &FeatureRules<C>) {
+        self.is_enabled &= rules.ignores_rejections_beyond_log;
+    }
+
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.is_enabled
     }
 
     /// Disables the invariant checks if a leader overwrites an entry that this node has committed.
@@ -99,8 +106,8 @@ fn check_state<C>(state: &State<C>, disk: &DiskState) {
             "match_index {match_index} of {peer} is not below next_index {next_index}"
         );
         debug_assert!(
-            match_index <= last_index,
-            "match_index {match_index} of {peer} is above last_index {last_index}"
+            next_index <= last_index + 1,
+            "next_index {next_index} of {peer} is beyond the log, which ends at {last_index}"
         );
     }
 }

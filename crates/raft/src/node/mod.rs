@@ -25,6 +25,7 @@ use crate::message::{Body, Extension, Message};
 #[cfg(debug_assertions)]
 use crate::node::invariants::InvariantChecker;
 use crate::progress::{Progress, SendWindow};
+use crate::resend_timer::ResendTimer;
 use crate::rules::{FeatureRules, Rules, View};
 use crate::state::State;
 use crate::types::{Config, HardState, Index, NodeId, Role, Snapshot, Stored, Term};
@@ -43,6 +44,8 @@ pub struct Node<C> {
     /// This node's position in `State::voters`.
     pub(crate) own_member_slot: usize,
     pub(crate) send_window: SendWindow,
+    /// With flow control, one for each node of `State::voters`. Valid only on a leader.
+    pub(crate) resend_timers: Vec<ResendTimer>,
     pub(crate) snapshot_every: u64,
     pub(crate) features: Features,
     /// The latest clock reading from the driver.
@@ -154,6 +157,7 @@ impl<C: Clone> Node<C> {
             disk: DiskState::new(hard_state, last_index),
             own_member_slot,
             send_window: SendWindow::new(entries_per_append, &features),
+            resend_timers: Vec::new(),
             snapshot_every,
             features,
             now,
@@ -197,6 +201,8 @@ impl<C: Clone> Node<C> {
     /// Replaces the feature rules. A node starts with [`FeatureRules::THESIS`].
     #[doc(hidden)]
     pub fn set_feature_rules(&mut self, rules: FeatureRules<C>) {
+        #[cfg(debug_assertions)]
+        self.invariant_checker.on_feature_rules_replaced(&rules);
         self.feature_rules = rules;
     }
 
@@ -270,13 +276,13 @@ impl<C: Clone> Node<C> {
             && message.term == self.state.current_term
             && message.body.is_reply_to_leader()
         {
-            sender_slot.into_iter().for_each(|sender_slot| self.last_contact.record(sender_slot, self.now));
+            sender_slot.into_iter().for_each(|sender_slot| self.record_reply(sender_slot));
         }
         match (self.state.role, message.body) {
             (_, Body::Extension(extension)) => self.receive_extension(from, &message, extension, out),
             (_, Body::RequestVote { .. }) => self.receive_request_vote(from, &message, out),
-            (_, Body::AppendEntries { prev_log_index, entries, leader_commit, .. }) => {
-                self.note_committed(leader_commit);
+            (_, Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit }) => {
+                self.note_committed((prev_log_term, prev_log_index), entries, leader_commit);
                 self.receive_append_entries(from, &message, (prev_log_index, entries), out);
             }
             (_, Body::InstallSnapshot(snapshot)) => {
@@ -300,6 +306,13 @@ impl<C: Clone> Node<C> {
         }
         self.maybe_compact(out);
         self.end_step();
+    }
+
+    #[inline]
+    fn record_reply(&mut self, sender_slot: usize) {
+        if self.last_contact.record(sender_slot, self.now) > self.features.election_timeout_min {
+            self.follower(sender_slot).on_return();
+        }
     }
 
     /// Returns true if the node handles this message although the sender is not in its configuration.

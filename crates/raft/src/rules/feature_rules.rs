@@ -29,8 +29,8 @@ pub struct FeatureRules<C> {
     /// With flow control: whether a heartbeat repeats the unacknowledged entries.
     #[doc(hidden)]
     pub heartbeat_repeats_entries: bool,
-    /// With flow control: returns true if a chunk is sent again, given the number of heartbeats that the follower has
-    /// answered without acknowledging it, and the current backoff.
+    /// With flow control: returns true if a chunk is sent again, given for how long the follower has replied
+    /// without acknowledging it, and the current timeout in the same unit.
     #[doc(hidden)]
     pub resends_chunk: fn(u32, u32) -> bool,
     /// With flow control: returns true if a leader keeps entries for a follower, given whether that is catching up from
@@ -52,6 +52,15 @@ pub struct FeatureRules<C> {
     /// Returns true if a node starts an election only with a log for which it may vote, given whether this is a transfer.
     #[doc(hidden)]
     pub checks_own_log: fn(bool) -> bool,
+    /// Whether a leader ignores the rejection of an index that its log does not have.
+    #[doc(hidden)]
+    pub ignores_rejections_beyond_log: bool,
+    /// With flow control: whether rejections cause a resend only once the entries in flight are overdue.
+    #[doc(hidden)]
+    pub waits_for_entries_in_flight: bool,
+    /// With flow control: whether a node that knows of a committed entry requires its term, and not only its index.
+    #[doc(hidden)]
+    pub requires_committed_term: bool,
 }
 
 impl<C> FeatureRules<C> {
@@ -63,7 +72,7 @@ impl<C> FeatureRules<C> {
         change_is_complete,
         snapshot_patience: 10,
         heartbeat_repeats_entries: false,
-        resends_chunk: |answered_heartbeats, backoff| answered_heartbeats >= backoff,
+        resends_chunk: |waited, timeout| waited >= timeout,
         // A follower is silent for as long as it restores a snapshot.
         retains_entries: |is_catching_up, is_responsive| is_catching_up || is_responsive,
         peers_after_rollback: |restored, _| restored,
@@ -72,6 +81,9 @@ impl<C> FeatureRules<C> {
         may_vote_for: |candidate_log, log_at_admission| candidate_log >= log_at_admission,
         // The leader has checked its target's log, but a late TimeoutNow can reach the target's replacement.
         checks_own_log: |_| true,
+        ignores_rejections_beyond_log: true,
+        waits_for_entries_in_flight: true,
+        requires_committed_term: true,
     };
 }
 

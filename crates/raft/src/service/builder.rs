@@ -125,7 +125,7 @@ impl Builder {
 
     /// Lets this node serve reads without a round trip while it leads (thesis §6.4.1). Reads can be stale if a clock runs
     /// more than `max_drift_percent` faster than another or stops during a suspend, or if another node has a lower min
-    /// election timeout. Switch leases off before you change that timeout.
+    /// election timeout. Nothing but reads relies on a lease. Switch leases off before you change that timeout.
     pub fn lease_reads(self, max_drift_percent: u32) -> Self {
         Self { lease_drift: Some(max_drift_percent), ..self }
     }

@@ -19,7 +19,7 @@ use crate::service::persistence::Persistence;
 use crate::service::snapshots::{SnapshotChunk, SnapshotStore};
 use crate::service::state_machine::StateMachine;
 use crate::service::storage::{LogEntry, Payload, Storage, Update};
-use crate::types::{Index, NodeId, Refused, Role, Snapshot, Stored};
+use crate::types::{Index, NodeId, Refused, Role, Snapshot, Stored, Term};
 
 /// How far back a message is looked for that can take more entries. A leader queues one for each follower.
 const MAX_SEARCHED_OUTPUTS: usize = 16;
@@ -62,6 +62,19 @@ pub(super) struct JoinRequest {
     pub(super) run_id: u64,
     pub(super) token: u64,
     pub(super) is_confirmed: bool,
+    /// Whether the node was a voter when the request arrived.
+    pub(super) is_from_voter: bool,
+}
+
+/// A membership change whose configuration is in the log of the leader of `term`.
+#[derive(Debug)]
+pub(super) struct StartedChange {
+    pub(super) members: Members,
+    pub(super) request: RequestId,
+    pub(super) term: Term,
+    /// False while it is open whether this node still led when the request arrived. The request's ID is then a read's token.
+    pub(super) is_confirmed: bool,
+    pub(super) is_committed: bool,
 }
 
 /// Implements the node's effects on top of the user's storage and state machine.
@@ -83,7 +96,7 @@ pub(super) struct Driver<M: StateMachine, S> {
     commit_index: Index,
     /// The log index and request ID of each proposed command that is not applied yet, in log order.
     pub(super) proposals: VecDeque<(Index, RequestId)>,
-    pub(super) membership_changes: Vec<(Members, RequestId)>,
+    pub(super) membership_changes: Vec<StartedChange>,
     pub(super) transfer_request: Option<RequestId>,
     pub(super) join_requests: Vec<JoinRequest>,
     /// The result of the last applied command.
@@ -190,18 +203,19 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
         self.log_sizes.discard_up_to(node.last_discarded_index());
         let (is_leader, outputs) = (node.role() == Role::Leader, &mut self.outputs);
         let outcome_unknown = |request| Output::Failed { request, error: Error::OutcomeUnknown };
-        self.membership_changes.retain(|&(members, request)| {
+        self.membership_changes.retain_mut(|change| {
+            // A later leader's message may be old, and show a configuration that had been replaced before the request.
+            change.is_committed |=
+                node.current_term() == change.term && node.committed_members() == Some(&change.members);
             // Check for completion first: a leader that commits its own removal steps down, but its
             // membership change has succeeded.
-            let is_change_committed = node.committed_members() == Some(&members);
-            if is_change_committed || !is_leader {
-                outputs.push_back(if is_change_committed {
-                    Output::Done { request }
-                } else {
-                    outcome_unknown(request)
-                });
+            let is_done = change.is_committed && change.is_confirmed;
+            if is_done {
+                outputs.push_back(Output::Done { request: change.request });
+            } else if !is_leader {
+                outputs.push_back(outcome_unknown(change.request));
             }
-            !is_change_committed && is_leader
+            !is_done && is_leader
         });
         // After a step-down, the next leader may commit or overwrite the pending proposals, so their
         // outcome is unknown.
@@ -323,6 +337,10 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
             return;
         }
         let request = RequestId(token);
+        if let Some(change) = self.membership_changes.iter_mut().find(|change| change.request == request) {
+            change.is_confirmed = outcome.is_ok();
+            return;
+        }
         self.outputs.push_back(match outcome {
             Ok(_) => Output::Readable { request },
             Err(refusal) => Output::Failed { request, error: refusal.into() },

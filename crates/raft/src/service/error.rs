@@ -47,7 +47,7 @@ pub enum Error {
     Restore(BoxError),
     /// An earlier call returned a fatal error, or panicked. Fatal.
     Stopped,
-    /// The leader has too many uncommitted bytes, or its log is full. The request had no effect. Retry later.
+    /// The leader has too many uncommitted bytes or waiting reads, or its log is full. The request had no effect. Retry later.
     Overloaded,
     /// The new voters would have no responsive majority, so the change was not started.
     WouldLoseQuorum {
@@ -119,7 +119,7 @@ impl fmt::Display for Error {
                 f.write_str("the node has stopped after a fatal error or a panic; start it again from its storage")
             }
             Self::Overloaded => f.write_str(
-                "the leader is waiting for its followers or for a snapshot, and its log is at a limit; retry later",
+                "the leader is waiting for its followers or for a snapshot, and has reached a limit; retry later",
             ),
             Self::WouldLoseQuorum { unreachable } => write!(
                 f,

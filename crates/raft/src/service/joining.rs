@@ -1,7 +1,7 @@
 //! How an empty member gets a cluster: it is bootstrapped, or a leader admits it.
 //!
 //! An empty node cannot tell whether it is new or has lost its state, so it ignores Raft's messages and asks their
-//! sender. A leader first confirms its leadership, as for a read, and then answers from its configuration:
+//! sender. A leader first has a quorum confirm its leadership, and then answers from its configuration:
 //! a learner is admitted, and a voter must stop. Any other node's configuration may be outdated, and stops no node.
 
 use alloc::boxed::Box;
@@ -74,8 +74,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             let stored = Stored { hard_state: raft.node.hard_state(), ..Stored::default() };
             raft.node = raft.settings.start_node(raft.node.features, members, stored, &mut raft.driver);
             // An empty node has granted no lease that it would have to wait for.
-raft.node.last_contact.leader_contact_time = None;
-raft.node.election_timeout(&mut raft.driver);
+            raft.node.last_contact.leader_contact_time = None;
+            raft.node.election_timeout(&mut raft.driver);
             Ok(cluster)
         })?
     }
@@ -114,17 +114,28 @@ raft.node.election_timeout(&mut raft.driver);
                 // A candidate may be cut off from a leader that has removed this node, so ask all known nodes.
                 let is_suspected =
                     self.joining.listed_as_voter.is_some() && !self.joining.is_confirmed_outsider;
-                self.ask_to_join(if is_suspected { self.joining.contacts } else { sender }.iter());
+                self.ask_to_join(
+                    if is_suspected { self.joining.contacts } else { sender }.iter(),
+                    (from, stamp.sender),
+                );
             }
         }
         Ok(())
     }
 
-    fn ask_to_join(&mut self, nodes: impl Iterator<Item = NodeId>) {
-        let (id, run_id) = (self.id(), self.run_id());
-        nodes
-            .filter(|node| *node != id)
-            .for_each(|node| self.send_note(node, Some(Note::JoinRequest { run_id })));
+    /// Asks `nodes` after a message from `sender`. A request names the version that this node has just seen of its recipient,
+    /// or else the initial one, so that a leader can tell how old it is.
+    fn ask_to_join(
+        &mut self,
+        nodes: impl Iterator<Item = NodeId>,
+        (sender, version): (NodeId, Option<StorageVersion>),
+    ) {
+        let id = self.id();
+        for node in nodes.filter(|node| *node != id) {
+            let recipient = Some(version.filter(|_| node == sender).unwrap_or_default());
+            let note = Some(Note::JoinRequest { run_id: self.run_id() });
+            self.send_stamp(node, Stamp { cluster: self.cluster(), sender: None, recipient, note });
+        }
     }
 
     fn receive_join_reply(&mut self, from: NodeId, cluster: Option<ClusterId>, reply: &JoinReply) {
@@ -147,7 +158,10 @@ raft.node.election_timeout(&mut raft.driver);
                 let since = ongoing.map_or(now, |(first, _)| first);
                 self.joining.listed_as_voter = Some((since, now));
                 self.joining.contacts = known_contacts.union(members.all_nodes());
-                self.ask_to_join(members.all_nodes().iter().filter(|node| !known_contacts.contains(*node)));
+                self.ask_to_join(
+                    members.all_nodes().iter().filter(|node| !known_contacts.contains(*node)),
+                    (from, None),
+                );
                 // Without this node there may be no quorum, and so no leader that could confirm the loss.
                 if now - since >= wait && !self.joining.has_warned {
                     self.joining.has_warned = true;
@@ -161,17 +175,35 @@ raft.node.election_timeout(&mut raft.driver);
         }
     }
 
-    pub(super) fn receive_join_request(&mut self, from: NodeId, run_id: u64) {
+    /// `seen` is the version of this node's storage that the empty node had seen. Earlier releases do not send it.
+    pub(super) fn receive_join_request(&mut self, from: NodeId, run_id: u64, seen: Option<StorageVersion>) {
         if self.node.role() != Role::Leader {
             let reply = JoinReply::NotLeader(Box::new(*self.members()));
             return self.send_note(from, Some(Note::JoinReply { run_id, reply }));
         }
+        // The node may have sent this before it was admitted and promoted. If it is still empty, it asks again.
+        if self.members().is_voter(from)
+            && seen.is_some_and(|seen| (seen.admission, seen.write_count) < self.monitor.members_written_by)
+            && self.settings.rules.ignores_old_join_requests
+        {
+            return;
+        }
         // A request is repeated for each message that the empty node receives.
         if !self.driver.join_requests.iter().any(|request| (request.node, request.run_id) == (from, run_id)) {
             let token = self.next_request_id().0;
-            self.driver.join_requests.push(JoinRequest { node: from, run_id, token, is_confirmed: false });
-            // A leader accepts every read.
-            _ = self.node.read(token, &mut self.driver);
+            let is_from_voter = self.members().is_voter(from);
+            self.driver.join_requests.push(JoinRequest {
+                node: from,
+                run_id,
+                token,
+                is_confirmed: false,
+                is_from_voter,
+            });
+            if self.settings.rules.admits_under_lease {
+                _ = self.node.read(token, &mut self.driver);
+            } else {
+                self.node.confirm_leadership(token, &mut self.driver);
+            }
         }
     }
 
@@ -179,11 +211,16 @@ raft.node.election_timeout(&mut raft.driver);
     #[inline]
     pub(super) fn answer_join_requests(&mut self) {
         while let Some(position) = self.driver.join_requests.iter().position(|request| request.is_confirmed) {
-            let JoinRequest { node, run_id, token, .. } = self.driver.join_requests.remove(position);
+            let JoinRequest { node, run_id, token, is_from_voter, .. } =
+                self.driver.join_requests.remove(position);
             let (members, is_committed) = (self.members(), self.node.committed_members().is_some());
             // Until a change is committed, a node that it has demoted or removed may turn out to be a voter. The node
             // asks again at the next heartbeat.
             if self.node.role() != Role::Leader || !is_committed && !members.is_voter(node) {
+                continue;
+            }
+            // The node was promoted while this request waited, so it may have been admitted after an earlier one.
+            if members.is_voter(node) && !is_from_voter {
                 continue;
             }
             let reply = if is_committed && (self.settings.rules.admits)(members, node) {

@@ -10,6 +10,7 @@ use core::time::Duration;
 use crate::features::Time;
 use crate::members::{Members, NodeSet};
 use crate::service::Raft;
+use crate::service::driver::StartedChange;
 use crate::service::error::Error;
 use crate::service::output::{Output, RequestId};
 use crate::service::state_machine::StateMachine;
@@ -38,6 +39,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ///
     /// A change of voters starts only when a majority of the new voters has replied to a heartbeat. After the max
     /// election timeout, it fails with [`Error::WouldLoseQuorum`].
+    ///
+    /// If the members are as requested already, the request is `Done` once a quorum has confirmed that this node leads.
     ///
     /// A leader that removes or demotes itself steps down, and the cluster has no leader for an election timeout. To avoid
     /// that, [`transfer`](Self::transfer) first. An empty node may take the ID of a removed one only if it is a
@@ -109,8 +112,16 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     }
 
     fn start_change(&mut self, members: Members, request: RequestId) -> Result<(), Error> {
-        self.node.start_change(members.voters, members.learners, &mut self.driver)?;
-        self.driver.membership_changes.push((members, request));
+        let term = self.node.current_term();
+        let last_index = self.node.log().last_index();
+        let index = self.node.start_change(members.voters, members.learners, &mut self.driver)?;
+        // Only the commit of a new entry shows that no later leader had other members when the request arrived.
+        let is_confirmed = index > last_index || !self.settings.rules.confirms_unchanged_members;
+        let change = StartedChange { members, request, term, is_confirmed, is_committed: false };
+        self.driver.membership_changes.push(change);
+        if !is_confirmed {
+            self.node.confirm_leadership(request.0, &mut self.driver);
+        }
         Ok(())
     }
 

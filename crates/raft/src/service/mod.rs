@@ -225,9 +225,15 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ///
     /// # Errors
     ///
-    /// [`Error::NotLeader`].
+    /// [`Error::NotLeader`], or [`Error::Overloaded`] if 32,768 reads are waiting.
     pub fn read(&mut self, now: Duration) -> Result<RequestId, Error> {
-        self.submit_request(now, |raft, request| Ok(raft.node.read(request.0, &mut raft.driver)?))
+        self.submit_request(now, |raft, request| {
+            // A new leader serves no read until it has committed an entry, which can take a whole snapshot transfer.
+            if raft.node.reads.pending_reads.len() >= raft.settings.rules.max_pending_reads {
+                return Err(Error::Overloaded);
+            }
+            Ok(raft.node.read(request.0, &mut raft.driver)?)
+        })
     }
 
     /// Transfers leadership to another voter. [`Output::Done`] or [`Output::Failed`] follows.
@@ -253,7 +259,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         })
     }
 
-    /// Starts an election now, unless this node leads, is no voter, knows that it lacks committed entries, or has restarted or
+    /// Starts an election now, unless this node leads, knows that it is no voter or lacks committed entries, or has restarted or
     /// heard from a leader within the min election timeout.
     ///
     /// # Errors
@@ -304,6 +310,10 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             Some(identity) => identity.stamp(to, note),
             None => Stamp { cluster: self.cluster(), sender: None, recipient: None, note },
         };
+        self.send_stamp(to, stamp);
+    }
+
+    fn send_stamp(&mut self, to: NodeId, stamp: Stamp) {
         let message =
             Message { term: self.node.current_term(), body: Body::Extension(Extension::StorageCheck) };
         self.driver.outputs.push_back(Output::Send(Envelope::new(

@@ -5,6 +5,7 @@ use alloc::boxed::Box;
 use crate::features::Time;
 use crate::members::{Members, NodeSet};
 use crate::service::Raft;
+use crate::service::identity::version::Admission;
 use crate::service::output::Event;
 use crate::service::state_machine::StateMachine;
 use crate::service::storage::Storage;
@@ -16,6 +17,8 @@ pub(super) struct Monitor {
     election_term: Term,
     leader: Option<(Term, NodeId)>,
     members: Members,
+    /// The version of this node's storage that first had `members`, or a later one.
+    pub(super) members_written_by: (Admission, u64),
     unreachable: NodeSet,
     /// The voters that have been found empty since they last sent a Raft message.
     pub(super) lost_voters: NodeSet,
@@ -43,6 +46,10 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         }
         if node.state().members != monitor.members {
             monitor.members = node.state().members;
+            if let Some(identity) = &driver.persistence.identity {
+                let version = &identity.metadata.version;
+                monitor.members_written_by = (version.admission, version.write_count);
+            }
             driver.report(Event::MembersChanged(Box::new(monitor.members)));
         }
         if node.role() == Role::Leader && driver.timers.now >= monitor.next_contact_check {

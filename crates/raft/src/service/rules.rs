@@ -37,6 +37,14 @@ pub struct ServiceRules {
     pub has_too_many_files: fn(usize, usize) -> bool,
     /// How much of a snapshot is collected for one append to its file.
     pub write_buffer_bytes: usize,
+    /// Whether a lease is enough to answer an empty node's request to join.
+    pub admits_under_lease: bool,
+    /// Whether a leader confirms its leadership before it completes a change that appends nothing.
+    pub confirms_unchanged_members: bool,
+    /// Whether a leader ignores a voter's request to join if that may be older than the configuration.
+    pub ignores_old_join_requests: bool,
+    /// The number of waiting reads from which a leader refuses more.
+    pub max_pending_reads: usize,
 }
 
 impl ServiceRules {
@@ -58,15 +66,22 @@ impl ServiceRules {
         is_task_lost: |is_dropped| is_dropped,
         has_too_many_files: |count, max_count| count > max_count,
         write_buffer_bytes: BUFFER_BYTES,
+        // An admission outlasts the lease, and a wrong one loses acknowledged writes.
+        admits_under_lease: false,
+        confirms_unchanged_members: true,
+        ignores_old_join_requests: true,
+        max_pending_reads: 1 << 15,
     };
 
     pub(super) fn feature_rules<C>(&self) -> FeatureRules<C> {
-        let FeatureRules { heartbeat_repeats_entries, resends_chunk, retains_entries, .. } =
-            self.flow_control;
+        let flow_control = &self.flow_control;
         FeatureRules {
-            heartbeat_repeats_entries,
-            resends_chunk,
-            retains_entries,
+            heartbeat_repeats_entries: flow_control.heartbeat_repeats_entries,
+            resends_chunk: flow_control.resends_chunk,
+            retains_entries: flow_control.retains_entries,
+            waits_for_entries_in_flight: flow_control.waits_for_entries_in_flight,
+            ignores_rejections_beyond_log: flow_control.ignores_rejections_beyond_log,
+            requires_committed_term: flow_control.requires_committed_term,
             may_vote_for: self.may_vote_for,
             checks_own_log: self.checks_own_log,
             ..FeatureRules::THESIS

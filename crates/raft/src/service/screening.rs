@@ -55,7 +55,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         }
         let (Some(sender), Some(identity)) = (&stamp.sender, &mut self.driver.persistence.identity) else {
             if let Some(Note::JoinRequest { run_id }) = stamp.note {
-                self.receive_join_request(from, run_id);
+                self.receive_join_request(from, run_id, stamp.recipient);
             }
             return Ok(false);
         };

@@ -28,6 +28,7 @@ fn catching_up_fills_the_window_and_no_more() {
     let mut cluster = Cluster::new(|builder| builder.entries_in_flight(2_000));
     cluster.stop(2);
     cluster.propose_many(0, 9_000);
+    cluster.run_for(5 * HEARTBEAT);
     cluster.links.latency = HEARTBEAT / 2;
     cluster.restart(2);
     assert!(cluster.run_until(1, |cluster| lag(cluster) < 9_000));

@@ -9,6 +9,8 @@ mod identity;
 mod limits;
 mod links;
 mod membership;
+mod old_leaders;
+mod overtaking;
 mod sessions;
 mod snapshot_files;
 mod tasks;
