@@ -92,7 +92,7 @@ fn unmet_expectation_is_reported_with_count_and_first_seed() {
         message.contains("60 of 60 seeds miss an expectation") && message.contains(", seed 1\n"),
         "{message}"
     );
-    assert!(message.contains(&format!("reproduce: mine replay {CAPSULE_DIR}/progress-")), "{message}");
+    assert!(message.contains(&format!("reproduce: mine replay {CAPSULE_DIR}/expectation-")), "{message}");
 }
 
 #[test]

@@ -219,7 +219,7 @@ fn fuzzing_saves_one_failing_run_for_each_distinct_failure() {
     assert_eq!(violation_group.facts, ["a fact"]);
     assert_eq!(*store.failed_seeds.lock().unwrap(), (3..90).step_by(10).chain((7..90).step_by(10)).collect());
     let capsules = store.capsules.lock().unwrap();
-    let [(name, text), _] = &capsules.iter().collect::<Vec<_>>()[..] else {
+    let [_, (name, text)] = &capsules.iter().collect::<Vec<_>>()[..] else {
         panic!("two capsules: {capsules:?}")
     };
     assert_eq!(violation_group.capsule, Some(format!("shelf/{name}")));

@@ -19,6 +19,10 @@ impl Clients {
     ) -> Option<NewOperation> {
         let existing_client =
             self.clients.iter().position(|client| client.kind == ClientKind::Scripted(scripted_client_id));
+        // A new client would change the numbers of later ones.
+        if existing_client.is_none() && request_kind == ScriptedRequest::Again {
+            return None;
+        }
         let client = existing_client.map_or_else(
             || self.add_client(ClientKind::Scripted(scripted_client_id), keys),
             |index| index as u32,

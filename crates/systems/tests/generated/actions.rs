@@ -54,7 +54,10 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
             );
         }
         if let Some(count) = selected_count(&run.verdict.trace[position..], &own) {
-            let is_right = report.message_count == Some(count) && report.no_effect.is_none() == (count > 0);
+            let spares_leader = entry.standing
+                && run.verdict.omitted_probe().is_some_and(|note| note.contains("message filter"));
+            let is_right = report.message_count == Some(count)
+                && report.no_effect.is_none() == (count > 0 || spares_leader);
             require!(
                 is_right,
                 "the output miscounts messages",
