@@ -126,6 +126,12 @@ pub trait Observe {
         false
     }
 
+    /// Returns true if this node completes a request for the members that it has already only once it knows that no later
+    /// leader had changed them. The `acknowledged_means_kept` check then reports such an answer from a deposed leader.
+    fn confirms_unchanged_members(&self) -> bool {
+        false
+    }
+
     /// The node's current configuration (§6), or `None` if the system does not support membership changes. A
     /// node that has no configuration yet returns an empty one.
     fn membership(&self) -> Option<Membership> {

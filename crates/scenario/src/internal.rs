@@ -6,9 +6,9 @@ pub use crate::file::short_names::{KNOWN_OPTIONS, section_of};
 pub use crate::model::action::degradation::{LinkEffect, LinkFault, Slowdown};
 pub use crate::model::action::node_names::{NodeNames, NodeReference, TargetField};
 pub use crate::model::annotations::{
-    DecodedAction, DecodedEntry, PlanSettings, action_of, capacity_of, chaos_actions, client_settings_of,
-    composes_faults, described_timeline, has_partial_writes, node_names_of, restart_options_mut,
-    timeline_actions, timeline_entries,
+    DecodedAction, DecodedEntry, PlanSettings, action_of, allows_stale_reads, capacity_of, chaos_actions,
+    client_settings_of, composes_faults, described_timeline, has_partial_writes, node_names_of,
+    restart_options_mut, timeline_actions, timeline_entries,
 };
 pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
 pub use crate::model::claims::{Claim, claims_of, retain_claims};

@@ -44,7 +44,8 @@ use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::internal::{
-    CapacityPlan, ClientSettings, PlanSettings, capacity_of, client_settings_of, composes_faults,
+    CapacityPlan, ClientSettings, PlanSettings, allows_stale_reads, capacity_of, client_settings_of,
+    composes_faults,
 };
 use whitewater_scenario::plan::{Action, Plan};
 use whitewater_sim::decoded::TraceEvent;
@@ -164,6 +165,7 @@ pub fn shrink_with(
             // failure that needs one.
             has_partial_writes: verdict.trace.iter().any(is_partial_write),
             composes_faults: composes_faults(&failing_case.plan),
+            allows_stale_reads: allows_stale_reads(&failing_case.plan),
         },
     };
     let failure_point = FailurePoint::new(violation, &verdict);

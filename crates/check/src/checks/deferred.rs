@@ -173,6 +173,7 @@ impl Checks {
                         deferred.membership_acks.on_acknowledge(
                             at,
                             (members, durability),
+                            replica.confirms_unchanged_members(),
                             &committed_configs,
                             quorums,
                             violations,

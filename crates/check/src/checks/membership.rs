@@ -19,7 +19,12 @@ impl Checks {
     /// Records a request to the node to change the configuration to `members`.
     pub fn on_membership_request(&mut self, at: At, members: Membership) {
         let last_applied = self.nodes.last_observed[at.node.slot()].state.last_applied;
-        self.deferred.membership_acks.on_request(at.node, members, last_applied);
+        self.deferred.membership_acks.on_request(
+            at.node,
+            members,
+            last_applied,
+            self.quorums.committed_config_index(),
+        );
     }
 
     /// Records that the node has acknowledged the membership change to `members` as complete.

@@ -85,6 +85,11 @@ impl QuorumTracker {
         self.known_configs.retain(|indexed_config| indexed_config.0 >= oldest_kept_index);
     }
 
+    /// The log index of the last committed configuration.
+    pub(crate) fn committed_config_index(&self) -> Index {
+        self.committed_config_indexes[0]
+    }
+
     /// Records a node's observed configuration, and returns its previous one.
     pub(crate) fn update_active_config(&mut self, node: NodeId, current_config: Membership) -> Membership {
         let node_configs = &mut self.active_configs[node.slot()];

@@ -49,6 +49,8 @@ pub(super) enum FeatureRequirement {
     LossDetection,
     OutdatedDiskDetection,
     IdReuse,
+    /// The scenario asks more than Raft promises, but the built-in Raft does.
+    BuiltInRaft,
 }
 
 const NEEDS_MEMBERSHIP_CHANGES: FeatureRequirement = FeatureRequirement::AllOptions(&["members"]);
@@ -212,6 +214,10 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     randomized("campaign/capacity", 3_000, 20).for_programs(5_000, 60),
     randomized("campaign/operations", 1_500, 60).requiring(FeatureRequirement::LossDetection),
     randomized("campaign/replacements", 1_000, 60).requiring(FeatureRequirement::IdReuse),
+    randomized("campaign/bursts", 250, 10).for_programs(400, 15),
+    randomized("campaign/stopped-clock", 600, 10).requiring(FeatureRequirement::LossDetection),
+    randomized("campaign/slow-return", 1_000, 15).requiring(FeatureRequirement::BuiltInRaft),
+    randomized("campaign/all-options", 2_800, 40).requiring(FeatureRequirement::BuiltInRaft),
     randomized("campaign/long", 54_000, 8).mark_optional(),
 ];
 
@@ -335,6 +341,8 @@ impl SuiteScenario {
             FeatureRequirement::OutdatedDiskDetection => {
                 (!probe.detects_loss("restore")).then(|| "detection of an outdated disk".to_owned())
             }
+            FeatureRequirement::BuiltInRaft => (!probe.system_name.starts_with(SYSTEM))
+                .then(|| "the guarantees of the built-in Raft".to_owned()),
             FeatureRequirement::IdReuse => {
                 (!probe.reuses_ids()).then(|| "the immediate reuse of an ID".to_owned())
             }

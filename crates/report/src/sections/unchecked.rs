@@ -3,7 +3,7 @@
 use crate::sections::preset::validation_notes;
 use crate::subject::Subject;
 use std::slice;
-use whitewater_scenario::internal::claims_of;
+use whitewater_scenario::internal::{allows_stale_reads, claims_of};
 use whitewater_sim::internal::{
     ExpectationKind, HasExpectationKind, claim_key, has_late_commits, has_late_condition,
 };
@@ -11,6 +11,9 @@ use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
 pub(crate) const LATE_COMMITS_NOTE: &str = "`committed_at_least` was met only during the recovery check";
 pub(crate) const LATE_CONDITION_NOTE: &str = "`eventually` was met only after the faults ended";
+
+pub(crate) const STALE_READS_NOTE: &str =
+    "`allow_stale_reads` leaves reads unchecked once a clock has broken a lease";
 
 /// One note for each check that was skipped, each expectation that this run does not decide, and an unvalidated prediction.
 #[must_use]
@@ -39,6 +42,9 @@ pub fn unchecked_in_run(subject: &Subject, verdict: &Verdict) -> Vec<String> {
             missing_keys.map(|key| format!("not checked, because the run ended before it was due: `{key}`")),
         );
     }
+    notes.extend(
+        allows_stale_reads(&subject.scenario.plan(verdict.seed)).then(|| STALE_READS_NOTE.to_owned()),
+    );
     notes.extend(has_late_commits(verdict).then(|| LATE_COMMITS_NOTE.to_owned()));
     notes.extend(has_late_condition(verdict).then(|| LATE_CONDITION_NOTE.to_owned()));
     notes.extend(validation_notes(slice::from_ref(subject)));

@@ -2,8 +2,9 @@
 
 use crate::bytes::{ByteRate, Size};
 use crate::duration::DurationSpec;
-use crate::file::random_value::{MaybeRandom, Sampler};
+use crate::file::random_value::{MaybeRandom, Sampleable, Sampler};
 use crate::file::to_json::{duration_to_json, json_object};
+use crate::file::write_resolved::overtaking_to_json;
 use crate::model::capacity::CapacityPlan;
 use crate::syntax::json::Json;
 use crate::syntax::path::JsonPath;
@@ -23,6 +24,9 @@ pub(crate) struct CapacitySpec {
     pub(crate) link_rate: Option<MaybeRandom<ByteRate>>,
     /// A link drops new messages while more than this waits behind the one that it is transmitting. Default: 64MiB.
     pub(crate) link_buffer: Option<MaybeRandom<Size>>,
+    /// Whether messages without entries or snapshot data overtake the data on their link, as on a second connection. They never do with
+    /// `network.in_order`. Default: `true`, but `false` in a capsule, so that one from an earlier release keeps its run.
+    pub(crate) overtaking: Option<MaybeRandom<bool>>,
     /// The rate at which each disk writes entries, and loads a snapshot for a restore. Default: no limit.
     pub(crate) disk_rate: Option<MaybeRandom<ByteRate>>,
     /// For how long applying one entry blocks a node. Default: 0s.
@@ -34,7 +38,12 @@ pub(crate) struct CapacitySpec {
 }
 
 impl CapacitySpec {
-    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> CapacityPlan {
+    pub(crate) fn resolve(
+        &self,
+        sampler: &mut Sampler,
+        path: &JsonPath<'_>,
+        is_capsule: bool,
+    ) -> CapacityPlan {
         let default = CapacityPlan::default();
         CapacityPlan {
             command_size: sampler
@@ -47,6 +56,9 @@ impl CapacitySpec {
             link_buffer: sampler
                 .sample_field(path, "link_buffer", &self.link_buffer)
                 .unwrap_or(default.link_buffer),
+            overtaking: sampler
+                .sample_field(path, "overtaking", &self.overtaking)
+                .map_or(!is_capsule, bool::from_number),
             disk_rate: sampler.sample_field(path, "disk_rate", &self.disk_rate),
             apply_time: sampler.sample_field(path, "apply_time", &self.apply_time).unwrap_or(0),
             snapshot_time: sampler.sample_field(path, "snapshot_time", &self.snapshot_time).unwrap_or(0),
@@ -57,7 +69,7 @@ impl CapacitySpec {
 }
 
 /// Serializes the section, omitting default values. A file with a `slowdown` must name a time, even if all are zero.
-pub(crate) fn capacity_to_json(capacity: &CapacityPlan, has_slowdown: bool) -> Json {
+pub(crate) fn capacity_to_json(capacity: &CapacityPlan, has_slowdown: bool, is_capsule: bool) -> Json {
     let default = CapacityPlan::default();
     let size = |bytes: u64, default_bytes: u64| (bytes != default_bytes).then(|| size_to_json(bytes));
     let time = |nanos: u64| (nanos > 0).then(|| duration_to_json(nanos));
@@ -67,6 +79,7 @@ pub(crate) fn capacity_to_json(capacity: &CapacityPlan, has_slowdown: bool) -> J
         ("state_size", size(capacity.state_size, default.state_size)),
         ("link_rate", capacity.link_rate.map(rate_to_json)),
         ("link_buffer", size(capacity.link_buffer, default.link_buffer)),
+        ("overtaking", overtaking_to_json(capacity, is_capsule)),
         ("disk_rate", capacity.disk_rate.map(rate_to_json)),
         ("apply_time", time(capacity.apply_time).or_else(|| needs_zero.then(|| duration_to_json(0)))),
         ("snapshot_time", time(capacity.snapshot_time)),

@@ -50,6 +50,22 @@ impl Sampleable for u64 {
     }
 }
 
+impl Sampleable for bool {
+    const EXPECTED_DESCRIPTION: &'static str = "`true`, `false`";
+
+    fn from_number(number: u64) -> Self {
+        number != 0
+    }
+
+    fn to_number(self) -> u64 {
+        self.into()
+    }
+
+    fn to_scenario_text(self) -> String {
+        self.to_string()
+    }
+}
+
 impl Sampleable for DurationSpec {
     const EXPECTED_DESCRIPTION: &'static str = "a duration such as \"150ms\"";
     const HAS_TEXT_RANGES: bool = true;
@@ -253,6 +269,12 @@ impl<'de, T: Sampleable + Deserialize<'de>> Visitor<'de> for MaybeRandomVisitor<
             Some((low, high)) => Ok(MaybeRandom::Between(read(&low)?, read(high)?)),
             None => read(text).map(MaybeRandom::Constant),
         }
+    }
+
+    fn visit_bool<E: de::Error>(self, value: bool) -> Result<MaybeRandom<T>, E> {
+        // Another type's own message would not mention the random forms.
+        let unexpected = |_: E| E::invalid_type(de::Unexpected::Bool(value), &self);
+        T::deserialize(value.into_deserializer()).map(MaybeRandom::Constant).map_err(unexpected)
     }
 
     fn visit_u64<E: de::Error>(self, number: u64) -> Result<MaybeRandom<T>, E> {

@@ -104,6 +104,7 @@ impl ScenarioFile {
             capacity: self.resolve_capacity(sampler, root_path),
             has_partial_writes: self.disk.partial_writes,
             composes_faults: self.composes_faults(),
+            allows_stale_reads: self.allow_stale_reads,
         };
         settings.store_in(&mut plan);
         plan.drawn = std::mem::replace(sampler, Sampler::new(seed)).into_sampled_values();
@@ -144,7 +145,8 @@ impl ScenarioFile {
     }
 
     fn resolve_capacity(&self, sampler: &mut Sampler, root_path: &JsonPath<'_>) -> Option<CapacityPlan> {
-        let capacity = self.capacity.as_ref()?.resolve(sampler, &root_path.field("capacity"));
+        let capacity =
+            self.capacity.as_ref()?.resolve(sampler, &root_path.field("capacity"), self.found.is_some());
         Some(CapacityPlan {
             measures: self.measure.iter().filter_map(|measure| measure.of_capacity()).collect(),
             bounds: self.expect.iter().filter_map(Expectation::capacity_bound).collect(),

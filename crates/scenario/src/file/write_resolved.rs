@@ -5,7 +5,8 @@
 use crate::file::TimelineEntrySpec;
 use crate::file::capsule::RecordedFailure;
 use crate::file::exemptions::write_exemptions;
-use crate::model::annotations::{client_settings_of, composes_faults, has_node_faults};
+use crate::model::annotations::{capacity_of, client_settings_of, composes_faults, has_node_faults};
+use crate::model::capacity::CapacityPlan;
 use crate::model::client_settings::ClientRetries;
 use crate::model::disruption::{DISRUPTION_OPTION, value_to_state};
 use crate::model::per_node::{join_bugs, split_node_prefix, with_node_prefix};
@@ -49,6 +50,12 @@ pub(crate) fn text_with_sampled_values(
     if let Some(composes) = compose_faults_to_json(plan, failure.is_some()) {
         json.set_field("compose_faults", composes, "run_for");
     }
+    if let Some(overtaking) =
+        capacity_of(plan).and_then(|capacity| overtaking_to_json(capacity, failure.is_some()))
+        && let Some(capacity) = json.field_mut("capacity")
+    {
+        capacity.set_field("overtaking", overtaking, "disk_rate");
+    }
     write_exemptions(&mut json, exemptions);
     json.remove_field("variants");
     // The text states all that the preset has set, so the run stays the same if a release changes the preset.
@@ -85,6 +92,11 @@ pub(crate) fn retries_to_json(plan: &Plan, is_one_run: bool) -> Option<Json> {
 pub(crate) fn compose_faults_to_json(plan: &Plan, is_capsule: bool) -> Option<Json> {
     let composes = composes_faults(plan);
     (!composes || is_capsule && has_node_faults(plan)).then(|| Json::Scalar(composes.to_string()))
+}
+
+/// The `overtaking` to write, if any. A capsule always states it.
+pub(crate) fn overtaking_to_json(capacity: &CapacityPlan, is_capsule: bool) -> Option<Json> {
+    (is_capsule || !capacity.overtaking).then(|| Json::Scalar(capacity.overtaking.to_string()))
 }
 
 /// Parses `text` as JSON, keeping each scalar verbatim.

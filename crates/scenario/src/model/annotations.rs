@@ -144,6 +144,15 @@ pub fn composes_faults(plan: &Plan) -> bool {
     !plan.timeline.iter().any(TimelineEntry::ends_faults_together)
 }
 
+/// Returns true if reads may be stale once a clock has broken the assumption of leases (`allow_stale_reads`).
+#[must_use]
+pub fn allows_stale_reads(plan: &Plan) -> bool {
+    plan.timeline
+        .iter()
+        .filter_map(|entry| entry.act.as_annotated_action())
+        .any(|action| action.allows_stale_reads)
+}
+
 /// Returns true if the plan has a fault to which `compose_faults` applies.
 pub(crate) fn has_node_faults(plan: &Plan) -> bool {
     use Family::{Crash, CrashMidStep, Drift, FailDisk, FillDisk, Pause, StallDisk, Wipe};
@@ -168,6 +177,8 @@ pub struct PlanSettings {
     pub has_partial_writes: bool,
     /// False if the end of a fault also ends the similar faults of its nodes.
     pub composes_faults: bool,
+    /// Whether reads may be stale once a clock has broken the assumption of leases.
+    pub allows_stale_reads: bool,
 }
 
 impl Default for PlanSettings {
@@ -177,6 +188,7 @@ impl Default for PlanSettings {
             capacity: None,
             has_partial_writes: false,
             composes_faults: true,
+            allows_stale_reads: false,
         }
     }
 }
@@ -194,6 +206,7 @@ impl PlanSettings {
             capacity: capacity_of(plan).cloned(),
             has_partial_writes: has_partial_writes(plan),
             composes_faults: composes_faults(plan),
+            allows_stale_reads: allows_stale_reads(plan),
         };
         change(&mut settings);
         settings.store_in(plan);
@@ -215,6 +228,7 @@ impl PlanSettings {
             self.capacity.map(|capacity| AnnotatedAction { capacity: Some(capacity), ..empty() }),
             self.has_partial_writes.then(|| AnnotatedAction { enables_partial_writes: true, ..empty() }),
             ends_faults_together.then(|| AnnotatedAction { ends_faults_together, ..empty() }),
+            self.allows_stale_reads.then(|| AnnotatedAction { allows_stale_reads: true, ..empty() }),
         ];
         plan.timeline.extend(settings.into_iter().flatten().map(|setting| TimelineEntry {
             due: Trigger::At(0),

@@ -14,6 +14,8 @@ pub struct CapacityPlan {
     pub link_rate: Option<u64>,
     /// How much may wait behind the message that a link is transmitting.
     pub link_buffer: u64,
+    /// Whether a message without data passes the data that waits on its link, unless the network is ordered.
+    pub overtaking: bool,
     /// The rate of each disk, if it is limited.
     pub disk_rate: Option<u64>,
     /// The time to apply one entry.
@@ -35,6 +37,7 @@ impl Default for CapacityPlan {
             state_size: 1 << 20,
             link_rate: None,
             link_buffer: 64 << 20,
+            overtaking: true,
             disk_rate: None,
             apply_time: 0,
             snapshot_time: 0,

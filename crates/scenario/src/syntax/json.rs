@@ -43,6 +43,11 @@ impl Json {
         }
     }
 
+    pub(crate) fn field_mut(&mut self, name: &str) -> Option<&mut Self> {
+        let Self::Object(fields) = self else { return None };
+        fields.iter_mut().find(|(field_name, _)| field_name == name).map(|(_, value)| value)
+    }
+
     /// Removes a field of an object.
     pub(crate) fn remove_field(&mut self, name: &str) {
         if let Self::Object(fields) = self {

@@ -14,6 +14,7 @@ use crate::file::regions::regions_to_json;
 use crate::file::system::DEFAULT_SYSTEM;
 use crate::file::to_json::{duration_to_json, json_list, json_object, nodes_to_json, number_to_json};
 use crate::file::write_resolved::{compose_faults_to_json, retries_to_json, system_to_json};
+use crate::model::annotations::allows_stale_reads;
 use crate::model::annotations::{
     capacity_of, chaos_actions, client_settings_of, has_partial_writes, timeline_actions,
 };
@@ -65,7 +66,7 @@ pub(crate) fn format_plan(
     add_timing_fields(&mut file_json, &plan.timing);
     let capacity = capacity_of(plan);
     capacity.iter().for_each(|capacity| {
-        file_json.push_field("capacity", capacity_to_json(capacity, has_slowdown(plan)))
+        file_json.push_field("capacity", capacity_to_json(capacity, has_slowdown(plan), failure.is_some()))
     });
     let geography = client_settings_of(plan).geography;
     let sections = [
@@ -83,6 +84,9 @@ pub(crate) fn format_plan(
     }
     if needs_beyond_raft(plan) {
         file_json.push_field("beyond_raft", Json::Scalar("true".to_owned()));
+    }
+    if allows_stale_reads(plan) {
+        file_json.push_field("allow_stale_reads", Json::Scalar("true".to_owned()));
     }
     if let Some(retries) = retries_to_json(plan, failure.is_some() || !plan.free) {
         file_json.push_field("client_retries", retries);

@@ -93,6 +93,7 @@ impl Capacity {
         (self.is_modelled, self.is_limited) = (capacity.is_some(), capacity.is_some());
         let Some(capacity) = capacity else { return };
         self.plan.clone_from(capacity);
+        self.plan.overtaking &= !plan.network.is_ordered();
         self.hosts.resize_with(usize::from(plan.nodes), Host::default);
         self.links.resize_with(self.hosts.len().pow(2), Link::default);
         for host in &mut self.hosts {

@@ -45,6 +45,10 @@ impl<T> Pipe<T> {
         self.waiting
     }
 
+    pub(crate) fn job_count(&self) -> u64 {
+        self.jobs.len() as u64
+    }
+
     /// When the first job ends, if there is one.
     #[inline]
     pub(crate) fn due_at(&self) -> Option<Nanos> {

@@ -22,6 +22,8 @@ pub(crate) struct InboundTraffic {
     pub resent_snapshot_bytes: u64,
     /// The size of the largest chunk.
     pub chunk_bytes: u64,
+    /// The most data in one message.
+    pub largest_message_bytes: u64,
     /// The number of snapshots that a sender has begun to send.
     pub transfer_count: u64,
     transfer_index: Option<Index>,
@@ -56,6 +58,7 @@ impl InstallStreak {
 impl InboundTraffic {
     #[inline]
     pub(crate) fn on_send(&mut self, info: &MessageInfo, payload_bytes: u64) {
+        self.largest_message_bytes = self.largest_message_bytes.max(payload_bytes);
         if info.kind == Kind::InstallSnapshot {
             self.count_duplicate((info.term, info.prev_log_index, Some(info.entries)), payload_bytes);
             self.on_chunk(info.prev_log_index, info.entries, payload_bytes);

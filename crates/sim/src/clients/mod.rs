@@ -127,6 +127,8 @@ pub(crate) struct Clients {
     workload_retries: ClientRetries,
     /// A bitmask of the nodes whose process has exited, and so has closed its connections.
     pub exited_nodes: u64,
+    /// Whether a read may be stale once a clock has broken the assumption of leases.
+    pub accept_stale_reads: bool,
     /// Whether retries without backoff try every node in turn. Set if the run has membership changes, because removed
     /// nodes may give stale leader hints indefinitely.
     retries_round_robin: bool,

@@ -1,6 +1,6 @@
 //! Passes messages, fsyncs and the state machine's work through the queues of a scenario's `capacity`.
 //!
-//! A message waits for those before it, is transmitted, and then has its latency. An fsync writes its bytes, and then
+//! A message waits for those before it, unless it overtakes their data. It is transmitted, and then has its latency. An fsync writes its bytes, and then
 //! has its latency. Work blocks a node in the middle of a step, as a blocking fsync does.
 
 use crate::capacity::pipe::{NANOS_PER_SECOND, scale};
@@ -84,9 +84,16 @@ impl Environment {
     #[inline(never)]
     pub(super) fn transmit(&mut self, slot: u32, bytes: u64, latency: Nanos) {
         let Envelope { from, to, .. } = self.messages[slot];
+        let may_overtake = self.capacity.plan.overtaking && bytes == HEADER_BYTES;
         let pipe = &mut self.capacity.link_mut(from, to).pipe;
         if pipe.is_instant() {
             return self.schedule(latency, ScheduledEvent::DeliverMessage(slot));
+        }
+        if may_overtake && pipe.queued(self.now) > pipe.job_count() * HEADER_BYTES {
+            // Its bytes still take their share of the link.
+            pipe.push(self.now, bytes, None);
+            let delay = latency.saturating_add(pipe.time_for(bytes));
+            return self.schedule(delay, ScheduledEvent::DeliverMessage(slot));
         }
         let due_at = pipe.push(self.now, bytes, Some(QueuedMessage { slot, sent_at: self.now, latency }));
         self.wake(Resource::Link(from, to), due_at);

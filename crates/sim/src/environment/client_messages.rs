@@ -12,11 +12,13 @@ use crate::record::trace::RecordKind;
 use whitewater_check::markers::Marker;
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
 use whitewater_scenario::draws::mix;
+use whitewater_scenario::internal::allows_stale_reads;
 use whitewater_scenario::plan::Plan;
 
 impl Environment {
-    /// Tells the checker which nodes are configured to serve ReadIndex reads or lease reads.
+    /// Tells the checker which nodes are configured to serve ReadIndex reads or lease reads, and which reads to leave out.
     pub(crate) fn configure_read_checks(&mut self, plan: &Plan) {
+        self.clients.accept_stale_reads = allows_stale_reads(plan);
         for node in (0..plan.nodes).map(NodeId) {
             let has_leases = StandardOption::LeaseReads.is_on(&plan.system, node);
             if has_leases || StandardOption::ReadIndex.is_on(&plan.system, node) {
@@ -194,7 +196,11 @@ impl Environment {
                 let Some(completed) = self.clients.complete_operation(command, from, result, self.now) else {
                     return;
                 };
-                if self.checks_enabled {
+                // To the checks, a read that may be stale stays unanswered.
+                let may_be_stale = read_at_index.is_some()
+                    && self.lease_status == LeaseStatus::Outrun
+                    && self.clients.accept_stale_reads;
+                if self.checks_enabled && !may_be_stale {
                     let at = At { time: self.now, step: self.step_count, node: from };
                     self.checks.on_response(at, command, result, read_at_index);
                 }

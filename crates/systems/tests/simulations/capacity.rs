@@ -77,8 +77,18 @@ fn links_disks_and_state_machines_add_to_the_commit_latency() {
 
 #[test]
 fn a_transfer_sends_each_chunk_once_even_if_it_takes_several_election_timeouts() {
-    let capacity = r#"state_size: "10MB", link_rate: "1MB/s", restore_time: "2s""#;
+    let capacity = r#"state_size: "10MB", link_rate: "1MB/s", restore_time: "2s", overtaking: false"#;
     assert_fully_passes(&run(plan(capacity, "", &between("link_bytes", "10MB", "10200KB"))));
+}
+
+#[test]
+fn heartbeats_overtake_chunks_unless_the_network_is_ordered() {
+    // A leader cannot tell the first chunks from lost ones, so it sends a few copies.
+    let capacity = r#"state_size: "10MB", link_rate: "1MB/s""#;
+    assert_fully_passes(&run(plan(capacity, "", &between("link_bytes", "11MB", "15MB"))));
+    let mut ordered = plan(capacity, "", &between("link_bytes", "10MB", "10200KB"));
+    ordered.network = ordered.network.in_order();
+    assert_fully_passes(&run(ordered));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "these tests read the scenarios of the repository")]
 
+mod all_options;
 mod capacity;
 mod catch_up;
 mod chaos;

@@ -1,7 +1,9 @@
 //! Tests that the simulator finds each planted bug of `whitewater-service`, and passes the service without them.
 
+use crate::all_options::lacks_in_service;
 use crate::runs::{load_scenario, run_plan};
 use whitewater_check::property::Property;
+use whitewater_scenario::internal::PlanSettings;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
@@ -82,6 +84,52 @@ fn replacements_campaign_finds_elections_of_a_node_that_is_catching_up() {
             .find(|seed| violates(on_service(scenario.plan(*seed), Some(bug)), Property::LeaderCompleteness));
         assert_passes(on_service(scenario.plan(seed.unwrap_or_else(|| panic!("{bug} was not found"))), None));
     }
+}
+
+#[test]
+fn campaigns_find_bugs_that_need_silence_overtaking_or_a_stopped_clock() {
+    for (campaign, bug, symptom) in [
+        ("stopped-clock", "admits-under-lease", "lost its disk"),
+        ("stopped-clock", "done-without-quorum", "acknowledged the membership change"),
+        ("bursts", "heeds-old-rejection", "behind"),
+        ("slow-return", "resends-overtaken-entries", "were repeats"),
+        ("slow-return", "campaigns-with-old-tail", "a new leader was elected"),
+        ("all-options", "queues-reads-without-limit", "above the limit"),
+        ("all-options", "believes-old-join-request", "has lost its state"),
+    ] {
+        let scenario = load_scenario(&format!("campaign/{campaign}.json"));
+        let plan = |seed, bug| {
+            let mut plan = on_service(scenario.plan(seed), bug);
+            plan.system.options.retain(|name, _| !lacks_in_service(name));
+            plan
+        };
+        let seed = (1..=2_000).find(|seed| {
+            let verdict = run_plan(plan(*seed, Some(bug)), &Settings::default());
+            let mut facts = verdict.violations().chain(&verdict.stalled).flat_map(|failure| &failure.facts);
+            facts.any(|fact| fact.text.contains(symptom))
+        });
+        assert_passes(plan(seed.unwrap_or_else(|| panic!("{bug} was not found")), None));
+    }
+}
+
+#[test]
+fn stale_reads_are_allowed_only_on_request_and_once_a_clock_has_broken_a_lease() {
+    let scenario = load_scenario("campaign/stopped-clock.json");
+    let strict_plan = |seed| {
+        let mut plan = scenario.plan(seed);
+        PlanSettings::update(&mut plan, |settings| settings.allows_stale_reads = false);
+        plan
+    };
+    let seed =
+        (1..=50).find(|seed| violates(strict_plan(*seed), Property::FreshReads)).expect("a read is stale");
+    assert_passes(scenario.plan(seed));
+    let leases = load_scenario("campaign/leases.json");
+    assert!((1..=20).any(|seed| {
+        let mut plan = leases.plan(seed);
+        plan.system.bug = Some("reads-locally".to_owned());
+        PlanSettings::update(&mut plan, |settings| settings.allows_stale_reads = true);
+        violates(plan, Property::FreshReads)
+    }));
 }
 
 #[test]

@@ -17,11 +17,21 @@ use crate::types::{At, Index, NodeId};
 /// durable.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MembershipAckChecker {
-    /// The latest request for each configuration at each node, with the node's lastApplied at that time.
-    change_requests: Vec<(NodeId, Membership, Index)>,
+    /// One for each configuration that a node was asked for, and has not acknowledged since.
+    change_requests: Vec<ChangeRequest>,
     /// The acknowledged membership change with the highest log index. If that entry is durable, so are
     /// all earlier entries.
     highest_ack: Option<(Index, Evidence)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct ChangeRequest {
+    node: NodeId,
+    members: Membership,
+    /// The node's lastApplied at the latest such request.
+    last_applied: Index,
+    /// The index of the cluster's committed configuration at the first one, which an acknowledgement may still answer.
+    config_index: Index,
 }
 
 /// The index of a configuration entry, and a bitmask of the nodes on which the entry is durable.
@@ -38,24 +48,34 @@ impl MembershipAckChecker {
         self.highest_ack = None;
     }
 
-    pub(crate) fn on_request(&mut self, node: NodeId, members: Membership, last_applied: Index) {
+    pub(crate) fn on_request(
+        &mut self,
+        node: NodeId,
+        members: Membership,
+        last_applied: Index,
+        config_index: Index,
+    ) {
         // A retry replaces the earlier request.
-        self.take_request(node, members);
-        self.change_requests.push((node, members, last_applied));
+        let config_index =
+            self.take_request(node, members).map_or(config_index, |earlier| earlier.config_index);
+        self.change_requests.push(ChangeRequest { node, members, last_applied, config_index });
     }
 
-    fn take_request(&mut self, node: NodeId, members: Membership) -> Option<Index> {
-        let position =
-            self.change_requests.iter().position(|request| (request.0, request.1) == (node, members))?;
-        Some(self.change_requests.swap_remove(position).2)
+    fn take_request(&mut self, node: NodeId, members: Membership) -> Option<ChangeRequest> {
+        let position = self
+            .change_requests
+            .iter()
+            .position(|request| (request.node, request.members) == (node, members))?;
+        Some(self.change_requests.swap_remove(position))
     }
 
     /// Checks an acknowledged membership change. `durability` describes the matching configuration entry
-    /// at the time of the acknowledgement.
+    /// at the time of the acknowledgement. `is_confirmed` says that the node claims to know of all earlier changes.
     pub(crate) fn on_acknowledge(
         &mut self,
         at: At,
         (members, durability): (Membership, ConfigDurability),
+        is_confirmed: bool,
         committed_configs: &ConfigHistory<'_>,
         quorums: &QuorumTracker,
         violations: &mut Findings,
@@ -63,11 +83,11 @@ impl MembershipAckChecker {
         violations.mark_checked(Property::AcknowledgedMeansKept);
         violations.mark_exercised(OptionalCheck::AcknowledgedChanges);
         // Ignore older entries with the same configuration that were superseded before the request.
-        let last_applied = self.take_request(at.node, members).unwrap_or(0);
+        let since = self.take_request(at.node, members).map_or(0, |request| {
+            request.last_applied.max(if is_confirmed { request.config_index } else { 0 })
+        });
         let ack_evidence = Evidence::new(at, Statement::AcknowledgedMembers { members });
-        if let Some((index, _)) =
-            committed_configs.configs_since(last_applied).find(|config| config.1 == members)
-        {
+        if let Some((index, _)) = committed_configs.configs_since(since).find(|config| config.1 == members) {
             // Use the durability at the time of the acknowledgement, because the node may have synced the
             // entry later in the same step. The initial configuration (index 0) has no entry to lose.
             let is_durable = |index| {
@@ -75,7 +95,7 @@ impl MembershipAckChecker {
                     || index <= durability.index && quorums.is_quorum_in_any_config(durability.durable_nodes)
             };
             if !committed_configs
-                .configs_since(last_applied)
+                .configs_since(since)
                 .any(|config| config.1 == members && is_durable(config.0))
             {
                 let (durable_count, voter_count) = quorums.count_voters(if index == durability.index {

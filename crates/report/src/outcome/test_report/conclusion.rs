@@ -14,7 +14,7 @@ use crate::sections::headline::FailureSection;
 use crate::sections::no_effect::no_effect_warnings;
 use crate::sections::preset::validation_notes;
 use crate::sections::scenario_line::expected_violation_note;
-use crate::sections::unchecked::{LATE_COMMITS_NOTE, LATE_CONDITION_NOTE};
+use crate::sections::unchecked::{LATE_COMMITS_NOTE, LATE_CONDITION_NOTE, STALE_READS_NOTE};
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText};
@@ -25,7 +25,7 @@ use whitewater_campaign::internal::{
 };
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ExpectationCounts, ScenarioStatus, Summary};
-use whitewater_scenario::internal::refusal_by_product;
+use whitewater_scenario::internal::{allows_stale_reads, refusal_by_product};
 use whitewater_sim::internal::{DESIGN_REASONS, ExpectationKind};
 
 /// The overall conclusion of a test command, serialized as the JSON field `result`.
@@ -248,6 +248,12 @@ impl TestReport {
             notes.extend(inconclusive_expectations.map(|expectation| {
                 format!("not checked in {} (needs {min_runs}): {expectation}", subject.name)
             }));
+            // The suite has other scenarios for reads.
+            if !subject.file.starts_with("suite/")
+                && allows_stale_reads(&subject.scenario.plan(subject.seeds.first()))
+            {
+                notes.push(format!("in {}, {STALE_READS_NOTE}", subject.name));
+            }
             if let Some(effects) = action_effects(&self.causes, &subject.scenario) {
                 for (note, runs) in [
                     (LATE_COMMITS_NOTE, effects.late_commit_runs),

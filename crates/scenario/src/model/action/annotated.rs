@@ -34,6 +34,8 @@ pub struct AnnotatedAction {
     pub(crate) clients: Option<ClientSettings>,
     /// The setting `"compose_faults": false`, which has such an entry too.
     pub(crate) ends_faults_together: bool,
+    /// The setting `allow_stale_reads`, which has such an entry too.
+    pub(crate) allows_stale_reads: bool,
 }
 
 // An `explore` checkpoint identifies its plan by this text, so the setting appears only if it is on.
@@ -49,6 +51,7 @@ impl fmt::Debug for AnnotatedAction {
             capacity,
             clients,
             ends_faults_together,
+            allows_stale_reads,
         } = self;
         let mut fields = f.debug_struct("AnnotatedAction");
         fields.field("action", action).field("id", id);
@@ -67,6 +70,9 @@ impl fmt::Debug for AnnotatedAction {
         }
         if *ends_faults_together {
             fields.field("ends_faults_together", ends_faults_together);
+        }
+        if *allows_stale_reads {
+            fields.field("allows_stale_reads", allows_stale_reads);
         }
         fields.finish()
     }
@@ -119,6 +125,7 @@ impl AnnotatedAction {
             capacity: None,
             clients: None,
             ends_faults_together: false,
+            allows_stale_reads: false,
         }
     }
 
@@ -129,6 +136,7 @@ impl AnnotatedAction {
             || self.capacity.is_some()
             || self.clients.is_some()
             || self.ends_faults_together
+            || self.allows_stale_reads
     }
 
     /// Wraps this value in an `Action`. Returns the inner action unwrapped if it has no annotations.

@@ -18,6 +18,8 @@ const MARGIN: u64 = 4;
 /// A leader is assumed to send this many entries per round trip, or this many bytes if that is less.
 const WINDOW_ENTRIES: u64 = 16;
 const WINDOW_BYTES: u64 = 1 << 20;
+/// For how many max election timeouts a leader must wait for a message that its heartbeats overtake.
+const MAX_OVERTAKEN_TIMEOUTS: Nanos = 2;
 /// A leader cannot know the size of a buffer, so it may overflow one that is smaller than this.
 const AMPLE_BUFFER_BYTES: u64 = 16 << 20;
 
@@ -77,7 +79,13 @@ impl Recovery {
             self.time_per_entry(view, node),
             snapshot_time,
         ]);
+        // While heartbeats overtake a message, a leader cannot tell it from a lost one, and must send it again at some point.
+        let message_bytes = capacity.hosts[node.slot()].inbound.largest_message_bytes;
+        let looks_lost = capacity.plan.overtaking
+            && self.exchange_time(view, node, message_bytes)
+                > view.election_timeouts_to_nanos(MAX_OVERTAKEN_TIMEOUTS);
         busy_time <= elapsed / MARGIN
+            && !looks_lost
             && longest_gap <= timing.election_timeout_min
             && (capacity.plan.link_buffer >= AMPLE_BUFFER_BYTES
                 || capacity.hosts[node.slot()].inbound.overflow_count == 0)

@@ -39,9 +39,23 @@ pub(super) enum Bug {
     YieldsToOldCluster,
     /// An empty node stops because a node other than a leader has it as a voter.
     TrustsOutdatedConfiguration,
+    /// A leader admits an empty node on the strength of its lease.
+    AdmitsUnderLease,
+    /// The rejection of a request of an earlier term can raise nextIndex above the end of the leader's log.
+    HeedsOldRejection,
+    /// A leader takes a heartbeat that has overtaken entries for their loss.
+    ResendsOvertakenEntries,
+    /// A node that lacks committed entries starts elections if its uncommitted ones make its log long enough.
+    CampaignsWithOldTail,
+    /// A deposed leader completes a change to the members that it still has.
+    DoneWithoutQuorum,
+    /// A late request to join makes a leader report that a healthy voter has lost its state.
+    BelievesOldJoinRequest,
+    /// A leader that cannot serve reads accepts any number of them.
+    QueuesReadsWithoutLimit,
 }
 
-const BUGS: [(&str, Bug); 17] = [
+const BUGS: [(&str, Bug); 24] = [
     ("refuses-writes-during-transfer", Bug::RefusesWritesDuringTransfer),
     ("heartbeats-repeat-chunks", Bug::HeartbeatsRepeatChunks),
     ("heartbeats-repeat-entries", Bug::HeartbeatsRepeatEntries),
@@ -59,6 +73,13 @@ const BUGS: [(&str, Bug); 17] = [
     ("keeps-leftover-files", Bug::KeepsLeftoverFiles),
     ("yields-to-old-cluster", Bug::YieldsToOldCluster),
     ("trusts-outdated-configuration", Bug::TrustsOutdatedConfiguration),
+    ("admits-under-lease", Bug::AdmitsUnderLease),
+    ("heeds-old-rejection", Bug::HeedsOldRejection),
+    ("resends-overtaken-entries", Bug::ResendsOvertakenEntries),
+    ("campaigns-with-old-tail", Bug::CampaignsWithOldTail),
+    ("done-without-quorum", Bug::DoneWithoutQuorum),
+    ("believes-old-join-request", Bug::BelievesOldJoinRequest),
+    ("queues-reads-without-limit", Bug::QueuesReadsWithoutLimit),
 ];
 
 impl Bug {
@@ -89,6 +110,13 @@ impl Bug {
             Self::KeepsLeftoverFiles => rules.has_too_many_files = |_, _| false,
             Self::YieldsToOldCluster => rules.yields_to_other_cluster = |_| true,
             Self::TrustsOutdatedConfiguration => rules.stops_without_leader = || true,
+            Self::AdmitsUnderLease => rules.admits_under_lease = true,
+            Self::HeedsOldRejection => rules.flow_control.ignores_rejections_beyond_log = false,
+            Self::ResendsOvertakenEntries => rules.flow_control.waits_for_entries_in_flight = false,
+            Self::CampaignsWithOldTail => rules.flow_control.requires_committed_term = false,
+            Self::DoneWithoutQuorum => rules.confirms_unchanged_members = false,
+            Self::BelievesOldJoinRequest => rules.ignores_old_join_requests = false,
+            Self::QueuesReadsWithoutLimit => rules.max_pending_reads = usize::MAX,
             Self::ConfusesSessions
             | Self::BootstrapsEmptyDisk
             | Self::SkipsSnapshotFileSync

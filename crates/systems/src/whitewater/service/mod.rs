@@ -3,6 +3,7 @@
 
 mod bugs;
 mod calls;
+mod event_checks;
 mod forced_recovery;
 mod machine;
 mod old_cluster;
@@ -36,6 +37,9 @@ const NO_IDENTITY_OPTION: &str = "no_identity";
 
 /// The ID of a cluster with several founders, which the simulator creates ready-made.
 const CLUSTER_ID: u64 = 1;
+
+/// The default of `Builder::entries_in_flight`.
+const DEFAULT_WINDOW_ENTRIES: usize = 4_096;
 
 const STARTS_PER_FORCED_RECOVERY: u64 = 4;
 
@@ -148,6 +152,16 @@ impl System for ServiceApiSystem {
     }
 }
 
+/// A scenario that narrows the window of entries narrows that of reads alike, so that a short run can fill it.
+fn max_pending_reads(options: &Options) -> usize {
+    match usize::try_from(options.max_entries_in_flight) {
+        Ok(entries @ 1..DEFAULT_WINDOW_ENTRIES) => {
+            entries * (ServiceRules::CORRECT.max_pending_reads / DEFAULT_WINDOW_ENTRIES)
+        }
+        Ok(_) | Err(_) => ServiceRules::CORRECT.max_pending_reads,
+    }
+}
+
 impl ServiceApiSystem {
     /// Derives limits in bytes from the scenario's limits in entries, so that either can be reached first.
     fn byte_limits(options: &Options) -> ByteLimits {
@@ -198,6 +212,9 @@ impl ServiceApiSystem {
         let mut rules = self.bug.map_or(ServiceRules::CORRECT, Bug::rules);
         // Like a real snapshot, the small one here must take several appends.
         rules.write_buffer_bytes = TYPICAL_SNAPSHOT_BYTES / 3;
+        if self.bug != Some(Bug::QueuesReadsWithoutLimit) {
+            rules.max_pending_reads = max_pending_reads(options);
+        }
         // Some scenarios deliberately use timings that the builder rejects. Use the nearest valid
         // heartbeat interval and election timeout range instead.
         let (min_timeout, max_timeout) = start_state.election_timeout;

@@ -3,14 +3,16 @@
 use crate::whitewater::members::{to_membership, to_node_set};
 use crate::whitewater::options::Options;
 use crate::whitewater::service::calls::Shared;
+use crate::whitewater::service::event_checks::EventChecks;
 use crate::whitewater::service::forced_recovery::Survivor;
 use crate::whitewater::service::machine::{MAX_COMMAND_BYTES, RecordingStateMachine};
+use crate::whitewater::service::max_pending_reads;
 use crate::whitewater::service::old_cluster::OldLeader;
 use crate::whitewater::service::replay::Replay;
 use crate::whitewater::service::storage::{AppendFault, RecordingStorage, to_sim_entry};
 use crate::whitewater::service::workers::Workers;
 use crate::whitewater::{observe_node, wire};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Progress};
@@ -49,9 +51,17 @@ pub(super) fn node_clock(effects: &Effects<'_, Server>) -> Duration {
 }
 
 /// A message of the service API. For InstallSnapshot, the second field is the ID of the state
-/// machine copy that the simulator holds for the snapshot. The third says whether a leader sent it.
+/// machine copy that the simulator holds for the snapshot.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ServiceMessage(Option<Envelope<Command>>, Option<StateName>, bool);
+pub(crate) struct ServiceMessage(Option<Envelope<Command>>, Option<StateName>, Sender);
+
+/// What the sender of a message was.
+#[derive(Clone, Copy, Debug, Default)]
+struct Sender {
+    is_leader: bool,
+    /// The step that sent the message, if the sender's storage was empty.
+    empty_at: Option<u32>,
+}
 
 #[derive(Clone, Copy, Debug)]
 enum PendingRequest {
@@ -77,6 +87,10 @@ pub(crate) struct Server {
     old_leader: Option<OldLeader>,
     survivor: Option<Survivor>,
     pending_requests: BTreeMap<RequestId, PendingRequest>,
+    /// When a proposal last went without a poll.
+    batch_started_at: Option<Duration>,
+    pending_reads: BTreeSet<RequestId>,
+    event_checks: EventChecks,
     /// The deadline for which the interval timer is set.
     timer_deadline: Option<Duration>,
 }
@@ -95,7 +109,8 @@ impl Replica for Server {
                 }
                 self.raft.tick(now)
             }
-            Event::Message { message: ServiceMessage(Some(envelope), state_id, is_from_leader), .. } => {
+            Event::Message { message: ServiceMessage(Some(envelope), state_id, sender), .. } => {
+                self.event_checks.on_receive(envelope, sender.empty_at);
                 self.replay.received_state = *state_id;
                 if let Some(survivor) = &mut self.survivor {
                     survivor.receive(envelope.clone());
@@ -103,7 +118,7 @@ impl Replica for Server {
                 self.prepare_append_fault(effects);
                 self.raft.receive(now, envelope.clone()).inspect_err(|error| {
                     // The simulator lets any empty node halt. The service promises more.
-                    let is_unconfirmed = matches!(error, Error::EmptyStorage { .. }) && !is_from_leader;
+                    let is_unconfirmed = matches!(error, Error::EmptyStorage { .. }) && !sender.is_leader;
                     assert!(!is_unconfirmed, "stopped without a leader's confirmation: {error}");
                 })
             }
@@ -202,6 +217,9 @@ impl Server {
             old_leader,
             survivor,
             pending_requests: BTreeMap::new(),
+            pending_reads: BTreeSet::new(),
+            event_checks: EventChecks::default(),
+            batch_started_at: None,
             timer_deadline: None,
         };
         server.run_until_idle(effects);
@@ -233,18 +251,21 @@ impl Server {
         match if is_read_index_request { self.raft.read(now) } else { self.raft.propose(now, command) } {
             Ok(request_id) => {
                 self.pending_requests.insert(request_id, PendingRequest::Client(command));
-                if !is_read_index_request {
+                if is_read_index_request {
+                    self.pending_reads.insert(request_id);
+                } else {
                     self.check_limits();
                 }
             }
             Err(error) => report_request_error(command, &error, effects),
         }
         // A real service polls once per batch of calls. To imitate batching, delay the poll after
-        // a proposal from every second client.
+        // a proposal from every second client, and after all that were waiting behind it.
         if !is_read_index_request
             && self.raft.node().role() == raft::Role::Leader
-            && command.client().is_multiple_of(2)
+            && (command.client().is_multiple_of(2) || self.batch_started_at == Some(now))
         {
+            self.batch_started_at = Some(now);
             self.replay.run(self.raft.node().last_applied(), effects);
             return effects.set_timer(PROPOSAL_BATCH_TIMER_ID, PROPOSAL_BATCH_DELAY);
         }
@@ -260,6 +281,12 @@ impl Server {
             let Some(output) = output else { break };
             self.handle_output(output, effects);
         }
+        self.event_checks.check_idle(self.raft.members());
+        let read_count = self.pending_reads.len();
+        assert!(
+            read_count <= max_pending_reads(&self.options),
+            "{read_count} reads wait, which is above the limit"
+        );
         let deadline = self.raft.deadline();
         if self.timer_deadline.replace(deadline) != Some(deadline) {
             effects.set_interval_timer(deadline.saturating_sub(node_clock(effects)).as_nanos() as Nanos);
@@ -277,7 +304,10 @@ impl Server {
                 }
                 return;
             }
-            Output::Event(event) => return effects.log(event),
+            Output::Event(event) => {
+                self.event_checks.check(&event, effects.step(), &self.raft.status());
+                return effects.log(event);
+            }
             Output::Applied { request, index, result } => {
                 assert!(
                     matches!(self.pending_requests.get(&request), Some(PendingRequest::Client(command)) if result.is_none_or(|result| result == *command)),
@@ -289,6 +319,7 @@ impl Server {
             Output::Failed { request, error } => (request, None, Some(error)),
             _ => return,
         };
+        self.pending_reads.remove(&request_id);
         match (self.pending_requests.remove(&request_id).expect("a request ends only once"), index, error) {
             (PendingRequest::Client(command), Some(index), _) => effects.reply(command, index),
             (PendingRequest::Client(command), None, None) => effects.answer(command),
@@ -328,10 +359,13 @@ impl Server {
         {
             effects.set_payload_size(sizes.state.div_ceil(pieces.into()));
         }
-        let is_leader = self.raft.node().role() == raft::Role::Leader;
-        effects.send_with(to, &info, |buffer| {
-            *buffer = ServiceMessage(Some(envelope), state.copied(), is_leader)
-        });
+        let is_note = envelope.message().body == Body::Extension(Extension::StorageCheck);
+        let sender = Sender {
+            is_leader: self.raft.node().role() == raft::Role::Leader,
+            empty_at: (is_note && self.raft.status().is_empty).then(|| effects.step()),
+        };
+        effects
+            .send_with(to, &info, |buffer| *buffer = ServiceMessage(Some(envelope), state.copied(), sender));
     }
 
     fn schedule_next_task(&mut self, effects: &mut Effects<'_, Self>) {
@@ -398,6 +432,10 @@ impl Observe for Server {
     }
 
     fn has_strict_lease(&self) -> bool {
+        true
+    }
+
+    fn confirms_unchanged_members(&self) -> bool {
         true
     }
 

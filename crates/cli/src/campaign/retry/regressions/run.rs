@@ -26,7 +26,7 @@ use whitewater_report::format::pluralize;
 use whitewater_report::internal::component_failure_name;
 use whitewater_report::subject::CommandOptions;
 use whitewater_report::test_report::{Regression, RegressionStatus, Regressions, TestReport};
-use whitewater_scenario::internal::{PlanSettings, composes_faults};
+use whitewater_scenario::internal::{PlanSettings, capacity_of, composes_faults};
 use whitewater_scenario::plan::{Expect, FEATURE_OPTIONS, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
@@ -329,11 +329,14 @@ impl ClusterTarget<'_> {
         let original = match original {
             _ if keeps_expectations => scenario_job.map(|job| plan_for_original_seed(capsule, job)),
             Some(original) => {
-                // That file records no failure, so only its capsule shows how its faults ended.
+                // That file records no failure, so only its capsule shows the defaults of its release.
                 let mut original = default_plan(original);
-                if !composes_faults(&plan) {
-                    PlanSettings::update(&mut original, |settings| settings.composes_faults = false);
-                }
+                PlanSettings::update(&mut original, |settings| {
+                    settings.composes_faults &= composes_faults(&plan);
+                    if let Some((capacity, recorded)) = settings.capacity.as_mut().zip(capacity_of(&plan)) {
+                        capacity.overtaking &= recorded.overtaking;
+                    }
+                });
                 Some(original)
             }
             // Allow other seeds only if the plan injects random faults, which are valid for any seed.

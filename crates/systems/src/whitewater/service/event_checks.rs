@@ -1,0 +1,66 @@
+//! Compares the events that a node reports with the messages that it has really received.
+
+use std::collections::BTreeMap;
+use whitewater_check::types::{Command, Term};
+use whitewater_raft::message::{Body, Extension};
+use whitewater_raft::service::{Envelope, Event, Members, NodeId, Status};
+
+#[derive(Debug, Default)]
+pub(super) struct EventChecks {
+    /// The term and the sender of the latest message that only a leader sends.
+    leader: Option<(Term, NodeId)>,
+    /// The configuration of the latest event.
+    members: Option<Members>,
+    /// The step since which each voter has been one in this node's configuration.
+    voter_since: BTreeMap<NodeId, u32>,
+    /// The latest step in which each peer is known to have been empty.
+    empty_at: BTreeMap<NodeId, u32>,
+}
+
+impl EventChecks {
+    /// `empty_at` is the step that sent the message, if its sender was empty then.
+    pub(super) fn on_receive(&mut self, envelope: &Envelope<Command>, empty_at: Option<u32>) {
+        let message = envelope.message();
+        if matches!(
+            message.body,
+            Body::AppendEntries { .. }
+                | Body::InstallSnapshot(_)
+                | Body::Extension(Extension::Piece { .. } | Extension::Heartbeat { .. })
+        ) {
+            self.leader = Some((message.term, envelope.from()));
+        }
+        if let Some(step) = empty_at {
+            let latest = self.empty_at.entry(envelope.from()).or_default();
+            *latest = step.max(*latest);
+        }
+    }
+
+    /// Panics if the event is false.
+    pub(super) fn check(&mut self, event: &Event, step: u32, status: &Status) {
+        let is_true = match event {
+            Event::LeaderElected(term, leader) if *leader == status.id => *term <= status.term,
+            Event::LeaderElected(term, leader) => self.leader == Some((*term, *leader)),
+            Event::ElectionStarted(term) => *term <= status.term,
+            Event::SnapshotStored(index) => *index <= status.snapshot_index,
+            Event::PeerLostState(peer) => self
+                .empty_at
+                .get(peer)
+                .zip(self.voter_since.get(peer))
+                .is_some_and(|(empty, voter)| empty >= voter),
+            Event::MembersChanged(members) => {
+                self.voter_since.retain(|node, _| members.is_voter(*node));
+                for voter in members.voters.union(members.outgoing).iter() {
+                    self.voter_since.entry(voter).or_insert(step);
+                }
+                self.members.replace(**members) != Some(**members)
+            }
+            _ => true,
+        };
+        assert!(is_true, "the node reports an event that did not happen: {event}");
+    }
+
+    /// Panics if an idle node has not reported its configuration. One without an identity reports nothing.
+    pub(super) fn check_idle(&self, members: &Members) {
+        assert!(self.members.is_none_or(|reported| reported == *members), "no event reports {members}");
+    }
+}
