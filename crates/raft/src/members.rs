@@ -88,7 +88,8 @@ pub struct Members {
     pub voters: NodeSet,
     /// In a joint configuration, the old voters. Otherwise empty.
     pub outgoing: NodeSet,
-    /// The nodes that receive the log and do not vote (thesis §4.2.1).
+    /// The nodes that receive the log and do not vote (thesis §4.2.1). A demoted voter may be elected until it knows that its
+    /// demotion is committed, which it forgets at a restart unless its snapshot covers that.
     pub learners: NodeSet,
 }
 

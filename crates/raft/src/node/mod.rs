@@ -144,10 +144,7 @@ impl<C: Clone> Node<C> {
         out.set_timer(Timer::Election, Reason::Started);
         // Before a restart, this node may have acknowledged a leader's lease that is still valid, so it may
         // have to act as if it had just heard from that leader (thesis §6.4.1).
-        let last_contact = LastContact {
-            leader_contact_time: (rules.heard_before)(&features).then_some(now),
-            ..LastContact::default()
-        };
+        let leader_contact_time = (rules.heard_before)(&features).then_some(now);
         let mut node = Self {
             #[cfg(debug_assertions)]
             invariant_checker: InvariantChecker::new(&state, &rules),
@@ -161,7 +158,7 @@ impl<C: Clone> Node<C> {
             snapshot_every,
             features,
             now,
-            last_contact,
+            last_contact: LastContact { leader_contact_time, ..LastContact::default() },
             required_log: RequiredLog::default(),
             granted_pre_votes: Vec::new(),
             transfer: None,

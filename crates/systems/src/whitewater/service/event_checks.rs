@@ -9,6 +9,7 @@ use whitewater_raft::service::{Envelope, Event, Members, NodeId, Status};
 pub(super) struct EventChecks {
     /// The term and the sender of the latest message that only a leader sends.
     leader: Option<(Term, NodeId)>,
+    reported_leader: Option<NodeId>,
     /// The configuration of the latest event.
     members: Option<Members>,
     /// The step since which each voter has been one in this node's configuration.
@@ -38,8 +39,17 @@ impl EventChecks {
     /// Panics if the event is false.
     pub(super) fn check(&mut self, event: &Event, step: u32, status: &Status) {
         let is_true = match event {
-            Event::LeaderElected(term, leader) if *leader == status.id => *term <= status.term,
-            Event::LeaderElected(term, leader) => self.leader == Some((*term, *leader)),
+            Event::LeaderElected(term, leader) => {
+                self.reported_leader = Some(*leader);
+                if *leader == status.id {
+                    *term <= status.term
+                } else {
+                    self.leader == Some((*term, *leader))
+                }
+            }
+            Event::LeaderLost(leader) => self.reported_leader.take() == Some(*leader),
+            Event::Joined(cluster) => !status.is_empty && *cluster == status.cluster,
+            Event::ListedAsVoter(_) => status.is_empty,
             Event::ElectionStarted(term) => *term <= status.term,
             Event::SnapshotStored(index) => *index <= status.snapshot_index,
             Event::PeerLostState(peer) => self
@@ -54,7 +64,12 @@ impl EventChecks {
                 }
                 self.members.replace(**members) != Some(**members)
             }
-            _ => true,
+            // Whether a reply counts depends on its sender's storage, which only the node compares.
+            Event::PeerUnreachable(_)
+            | Event::PeerReachable(_)
+            | Event::SnapshotRejected(_)
+            | Event::SnapshotTaskLost
+            | _ => true,
         };
         assert!(is_true, "the node reports an event that did not happen: {event}");
     }
