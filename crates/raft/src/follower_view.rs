@@ -121,7 +121,9 @@ impl<C> FollowerView<'_, C> {
     pub(crate) fn on_chunk_sent(&mut self, last_index: Index, is_resend: bool) {
         self.pause();
         match &mut self.timer {
-            Some(timer) if is_resend => timer.on_resend(self.now, 0, self.features),
+            Some(timer) if is_resend && timer.has_chunk_in_flight() => {
+                timer.on_resend(self.now, 0, self.features)
+            }
             Some(timer) => timer.start(self.now, (0, last_index), Load::Chunk),
             None => {}
         }
@@ -170,7 +172,7 @@ impl<C> FollowerView<'_, C> {
         let last_sent = self.progress.prev_log_index();
         if timer.on_progress(self.now, match_index, self.features) && last_sent > match_index {
             let bytes = out.log_bytes(match_index, last_sent);
-            // Unless a rejection has paused the stream, a probe has sent nothing before its index.
+            // While probing, nextIndex is only a guess. Entries before it are in flight only if the last flight began before it.
             if is_streaming || flight.is_some_and(|flight| flight.after < last_sent) {
                 timer.start(self.now, (match_index, last_sent), Load::Entries { bytes });
             }
@@ -253,8 +255,11 @@ impl<C> FollowerView<'_, C> {
 
     /// Returns true if the follower still lacked its chunk at `reply_time`, long after that was sent.
     pub(crate) fn is_chunk_overdue(&self, reply_time: Time) -> bool {
-        let (waited, timeout) =
-            self.timer.as_ref().map_or((0, 0), |timer| timer.wait_at(reply_time, self.features));
+        // A late or duplicate reply can end the flight. Without one, nothing else would ever send a chunk again.
+        let Some(timer) = self.timer.as_ref().filter(|timer| timer.has_chunk_in_flight()) else {
+            return true;
+        };
+        let (waited, timeout) = timer.wait_at(reply_time, self.features);
         // The rule takes 32 bits.
         let scaled = |time: Time| u32::try_from(time / ((timeout >> 31) + 1)).unwrap_or(u32::MAX);
         (self.rules.resends_chunk)(scaled(waited), scaled(timeout).max(1))

@@ -27,6 +27,9 @@ const MAX_WAIT_TIMEOUTS: Time = 12;
 /// A flight of less than this part of the window takes about one round trip, whatever its size.
 const SMALL_FLIGHTS_PER_WINDOW: u64 = 256;
 
+/// A copy of this many bytes costs about as much as the heartbeat and the rejection that cause it, so it needs no backoff.
+const TINY_FLIGHT_BYTES: u64 = 128;
+
 /// If heartbeats overtake data, they are answered meanwhile. So after this many without a reply, a rejection shows a loss.
 const MAX_UNANSWERED_HEARTBEATS: u32 = 3;
 
@@ -94,6 +97,10 @@ impl ResendTimer {
     /// The flight, if it is one of entries.
     pub(crate) fn entries_in_flight(&self) -> Option<Flight> {
         self.flight.filter(|flight| flight.load != Load::Chunk)
+    }
+
+    pub(crate) fn has_chunk_in_flight(&self) -> bool {
+        self.flight.is_some_and(|flight| flight.load == Load::Chunk)
     }
 
     /// Begins a flight, in place of any other.
@@ -170,7 +177,7 @@ impl ResendTimer {
     pub(crate) fn on_resend(&mut self, now: Time, after: Index, features: &Features) {
         let Some(flight) = self.flight else { return };
         self.has_gap = false;
-        // The timeout may be far below the time that has passed, but a follower that was down needs no long wait.
+        // Double the actual wait, which may exceed the timeout. It is capped, because it includes any downtime of the follower.
         let waited = now.saturating_sub(flight.waiting_since).min(features.election_timeout_min);
         let limit = features.election_timeout_max.saturating_mul(MAX_BACKOFF_TIMEOUTS);
         let timeout = self.timeout_of(&flight, features).max(waited);
@@ -187,6 +194,7 @@ impl ResendTimer {
             after,
             last_index,
             load,
+            later_bytes: 0,
             waiting_since: now,
             backoff,
             is_timed: true,
@@ -287,6 +295,10 @@ impl ResendTimer {
             (Load::Entries { .. } | Load::Chunk, _) => (1, features.election_timeout_max),
         };
         let timeout = self.flight_time.saturating_mul(TIMEOUT_FACTOR * factor);
+        if matches!(flight.load, Load::Entries { bytes } if bytes.saturating_add(flight.later_bytes) <= TINY_FLIGHT_BYTES)
+        {
+            return timeout.min(features.election_timeout_min / 4);
+        }
         let limit = features.election_timeout_max.saturating_mul(MAX_WAIT_TIMEOUTS);
         timeout.max(min_timeout).max(flight.backoff.unwrap_or(self.backoff)).min(limit)
     }

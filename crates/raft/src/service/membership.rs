@@ -1,7 +1,7 @@
 //! Membership changes, and the check that the new voters have a responsive majority.
 //!
 //! A configuration takes effect as soon as it is in the log. If its voters have no quorum, it can be neither committed
-//! nor undone. So the leader holds back a change of voters until a majority of them has replied after the request.
+//! nor undone. So the leader holds back a change of voters until replies from a majority of them have arrived.
 
 use alloc::format;
 use alloc::vec::Vec;

@@ -238,6 +238,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
 
     /// Transfers leadership to another voter. [`Output::Done`] or [`Output::Failed`] follows.
     ///
+    /// Even if the transfer fails, this node uses no lease for the rest of its term, because the other may still take over.
+    ///
     /// # Errors
     ///
     /// [`Error::NotLeader`], [`Error::Busy`] or [`Error::Invalid`].

@@ -13,5 +13,6 @@ mod old_leaders;
 mod overtaking;
 mod sessions;
 mod snapshot_files;
+mod stalls;
 mod tasks;
 mod without_identity;

@@ -25,12 +25,12 @@ enum Data {
     Snapshot,
 }
 
-fn next_random(state: &mut u64) -> usize {
+pub(crate) fn next_random(state: &mut u64) -> usize {
     *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
     (*state >> 33) as usize
 }
 
-fn data_bytes(envelope: &Envelope<Vec<u8>>) -> usize {
+pub(crate) fn data_bytes(envelope: &Envelope<Vec<u8>>) -> usize {
     let command_bytes =
         |payload: &Payload<Vec<u8>>| if let Payload::Command(bytes) = payload { bytes.len() } else { 0 };
     match envelope.message().body {
