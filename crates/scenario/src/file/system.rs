@@ -106,13 +106,8 @@ impl SystemSpec {
         let is_off = |value: &MaybeRandom<u64>| matches!(value, MaybeRandom::Constant(0));
         let turns_off_check_quorum = options.contains_key(MEMBERS_OPTION)
             && options.iter().any(|(name, value)| is_check_quorum(name) && is_off(value));
-        match options.get(DISRUPTION_OPTION) {
-            // A written file states the default, and must still give the plan that it was written from.
-            Some(value) if is_off(value) => _ = options.remove(DISRUPTION_OPTION),
-            None if turns_off_check_quorum && !is_capsule => {
-                options.insert(DISRUPTION_OPTION.to_owned(), MaybeRandom::Constant(1));
-            }
-            Some(_) | None => {}
+        if turns_off_check_quorum && !is_capsule {
+            options.entry(DISRUPTION_OPTION.to_owned()).or_insert(MaybeRandom::Constant(1));
         }
     }
 
@@ -120,7 +115,11 @@ impl SystemSpec {
     pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> SystemConfig {
         let path = path.field(&self.name);
         let sample_option = |(name, value)| (str::to_owned(name), sampler.sample(&path.field(name), value));
-        let options = self.options().map(sample_option).collect();
+        let mut options: BTreeMap<String, u64> = self.options().map(sample_option).collect();
+        // A written file states the default, and must still give the plan that it was written from.
+        if implies_check_quorum(&self.name) && options.get(DISRUPTION_OPTION) == Some(&0) {
+            options.remove(DISRUPTION_OPTION);
+        }
         SystemConfig { name: self.name.clone(), options, bug: self.settings.planted_bugs.clone() }
     }
 }

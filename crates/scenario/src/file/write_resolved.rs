@@ -165,10 +165,10 @@ impl SampleSubstituter<'_> {
     }
 }
 
-/// Serializes the text of a sampled value: as a JSON number if it is numeric, and otherwise (for a
+/// Serializes the text of a sampled value: verbatim if it is a number or a boolean, and otherwise (for a
 /// duration) as a JSON string.
 fn sampled_value_to_json(sampled_text: &str) -> Json {
-    match serde_json::from_str::<serde_json::Number>(sampled_text) {
+    match serde_json::from_str::<serde_json::Value>(sampled_text) {
         Ok(_) => Json::Scalar(sampled_text.to_owned()),
         Err(_) => Json::string(sampled_text),
     }

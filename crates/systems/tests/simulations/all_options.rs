@@ -4,6 +4,7 @@ use crate::runs::{load_scenario, run_plan};
 use std::collections::BTreeSet;
 use whitewater_scenario::family::Family;
 use whitewater_scenario::internal::{KNOWN_OPTIONS, capacity_of};
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Outcome;
 
@@ -21,9 +22,14 @@ pub(crate) fn lacks_in_service(option: &str) -> bool {
 /// An option at its lowest value or at another one, or a fault that has had an effect.
 type Feature = (&'static str, bool);
 
+/// A plan may leave out an option that is off.
+fn value_of(plan: &Plan, option: &str) -> u64 {
+    plan.system.options.get(option).copied().unwrap_or(0)
+}
+
 fn assert_all_pairs_meet(system: &str, options: &[&'static str]) {
     let scenario = load_scenario("campaign/all-options.json");
-    let lowest_value = |name: &str| (1..=50).map(|seed| scenario.plan(seed).system.options[name]).min();
+    let lowest_value = |name: &str| (1..=50).map(|seed| value_of(&scenario.plan(seed), name)).min();
     let lowest_values = Vec::from_iter(options.iter().map(|name| (*name, lowest_value(name))));
     let settings = options.iter().chain(&["overtaking"]).flat_map(|name| [(*name, false), (*name, true)]);
     let features = Vec::from_iter(settings.chain(Family::ALL.map(|family| (family.name(), true))));
@@ -33,8 +39,7 @@ fn assert_all_pairs_meet(system: &str, options: &[&'static str]) {
         let mut plan = scenario.plan(seed);
         system.clone_into(&mut plan.system.name);
         plan.system.options.retain(|name, _| options.contains(&name.as_str()));
-        let is_raised =
-            |&(name, lowest): &(&'static str, _)| (name, Some(plan.system.options[name]) > lowest);
+        let is_raised = |&(name, lowest): &(&'static str, _)| (name, Some(value_of(&plan, name)) > lowest);
         let mut present = BTreeSet::from_iter(lowest_values.iter().map(is_raised));
         present.insert(("overtaking", capacity_of(&plan).is_some_and(|capacity| capacity.overtaking)));
         let verdict = run_plan(plan, &Settings::default());
