@@ -18,9 +18,10 @@ impl<C: Clone> Node<C> {
             // Without CheckQuorum, a leader does not track replies, so it always counts as active.
             Role::Leader => !self.features.check_quorum || self.has_active_quorum(timeout),
             // Without PreVote and CheckQuorum the node has no clock, but peers may still request a
-            // pre-vote. A known leader then counts as active until the election timer fires.
+            // pre-vote. A known leader then counts as active until the election timer fires. A node that may
+            // not campaign keeps its leader even then, so it would refuse forever.
             Role::Follower | Role::Candidate if !self.features.pre_vote && !self.features.check_quorum => {
-                self.state.leader.is_some()
+                self.state.leader.is_some() && self.may_campaign(false)
             }
             Role::Follower | Role::Candidate => self
                 .last_contact
