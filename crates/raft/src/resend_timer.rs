@@ -24,6 +24,10 @@ const MAX_BACKOFF_TIMEOUTS: Time = 4;
 /// No wait is longer than this many max election timeouts, because a slow link may become fast, and then lose data.
 const MAX_WAIT_TIMEOUTS: Time = 12;
 
+/// Once later entries have arrived, little is left in flight. The load then extends a wait to this many max election timeouts
+/// at most.
+const MAX_GAP_TIMEOUTS: Time = 4;
+
 /// A flight of less than this part of the window takes about one round trip, whatever its size.
 const SMALL_FLIGHTS_PER_WINDOW: u64 = 256;
 
@@ -176,12 +180,12 @@ impl ResendTimer {
     /// Records that the chunk, or the entries from `after` on, are about to be sent again.
     pub(crate) fn on_resend(&mut self, now: Time, after: Index, features: &Features) {
         let Some(flight) = self.flight else { return };
-        self.has_gap = false;
         // Double the actual wait, which may exceed the timeout. It is capped, because it includes any downtime of the follower.
         let waited = now.saturating_sub(flight.waiting_since).min(features.election_timeout_min);
         let limit = features.election_timeout_max.saturating_mul(MAX_BACKOFF_TIMEOUTS);
         let timeout = self.timeout_of(&flight, features).max(waited);
         let backoff = Some(timeout.saturating_mul(2).min(limit).max(timeout));
+        self.has_gap = false;
         // The data may only be slow, and a whole window of copies would then slow it further.
         if flight.load != Load::Chunk && !self.is_resend_cheap(now, features) {
             self.single_flights = self.single_flights.max(SINGLE_FLIGHTS_AFTER_RESEND);
@@ -299,7 +303,11 @@ impl ResendTimer {
         {
             return timeout.min(features.election_timeout_min / 4);
         }
-        let limit = features.election_timeout_max.saturating_mul(MAX_WAIT_TIMEOUTS);
+        let mut limit = features.election_timeout_max.saturating_mul(MAX_WAIT_TIMEOUTS);
+        if self.has_gap {
+            let gap_limit = features.election_timeout_max.saturating_mul(MAX_GAP_TIMEOUTS);
+            limit = limit.min(gap_limit.max(self.flight_time.saturating_mul(TIMEOUT_FACTOR)));
+        }
         timeout.max(min_timeout).max(flight.backoff.unwrap_or(self.backoff)).min(limit)
     }
 }
