@@ -223,9 +223,11 @@ impl Environment {
     /// Reconnects two nodes. Returns false if either node is down or the link between them is blocked.
     pub(crate) fn try_reconnect(&mut self, a: NodeId, b: NodeId) -> bool {
         let is_running = |node: NodeId| self.processes[node.slot()].is_up;
-        let is_blocked =
-            self.interceptor.blocks_all_messages(a, b) || self.interceptor.blocks_all_messages(b, a);
-        if !is_running(a) || !is_running(b) || is_blocked || !self.network.are_connected(a, b) {
+        if !is_running(a)
+            || !is_running(b)
+            || !self.network.are_connected(a, b)
+            || self.interceptor.block_connection(a, b)
+        {
             return false;
         }
         if self.capacity.is_modelled {

@@ -52,6 +52,13 @@ pub(crate) struct LinkBlockingCriteria<'a> {
 }
 
 impl Interception {
+    fn blocks_link(&self, from: NodeId, to: NodeId) -> bool {
+        self.drops_or_holds()
+            && self.filter.kind.is_none()
+            && self.filter.term.is_none()
+            && self.covers_link(from, to)
+    }
+
     fn new(id: u32, filter: MessageFilter, interference: Interference, includes_later_matches: bool) -> Self {
         Self {
             id,
@@ -443,12 +450,16 @@ impl Interceptor {
     /// Returns true if every message from `from` to `to` is dropped or held.
     pub(crate) fn blocks_all_messages(&self, from: NodeId, to: NodeId) -> bool {
         self.link_stalls.iter().any(|stall| stall.covers_link(from, to))
-            || self.active_interceptions.iter().any(|interception| {
-                interception.drops_or_holds()
-                    && interception.filter.kind.is_none()
-                    && interception.filter.term.is_none()
-                    && interception.covers_link(from, to)
-            })
+            || self.active_interceptions.iter().any(|interception| interception.blocks_link(from, to))
+    }
+
+    /// Returns true if a connection between two nodes is blocked in either direction, and counts that as an effect.
+    pub(crate) fn block_connection(&mut self, a: NodeId, b: NodeId) -> bool {
+        for interception in &mut self.active_interceptions {
+            interception.tally.has_blocked_connection |=
+                interception.blocks_link(a, b) || interception.blocks_link(b, a);
+        }
+        self.blocks_all_messages(a, b) || self.blocks_all_messages(b, a)
     }
 
     /// Holds back the most recently intercepted message until all interceptions that hold the message

@@ -16,6 +16,8 @@ pub(crate) struct Tally {
     pub affected: u32,
     /// Whether an older filter has decided about a message that this one selected.
     pub is_overruled: bool,
+    /// Whether the filter has kept two nodes from connecting.
+    pub has_blocked_connection: bool,
     other_kinds: [Option<Kind>; MAX_KINDS],
 }
 
@@ -51,7 +53,7 @@ impl Tally {
 
     pub(crate) fn no_effect(&self) -> Option<NoEffect> {
         match self {
-            Self { affected: 1.., .. } => None,
+            Self { affected: 1.., .. } | Self { has_blocked_connection: true, .. } => None,
             Self { is_overruled: true, .. } => Some(NoEffect::OlderFilter),
             Self { matched: 1.., .. } => Some(NoEffect::TooFewMessages),
             Self { .. } => Some(NoEffect::NoMessage),
