@@ -83,7 +83,10 @@ mod tests {
                 }
                 Err(reason) => {
                     let name = suite_scenario.name();
-                    assert!(name == "operations" || name.starts_with("backup-"), "{reason}");
+                    assert!(
+                        ["operations", "stopped-clock"].contains(&name) || name.starts_with("backup-"),
+                        "{reason}"
+                    );
                     assert!(
                         reason.contains("detection of an") && reason.contains("outdated disk"),
                         "{reason}"

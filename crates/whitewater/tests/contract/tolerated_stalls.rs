@@ -246,24 +246,29 @@ fn stall_is_tolerated_when_injected_faults_leave_no_quorum() {
     for (fault, expected_reason) in [
         (r#""pause": { "node": "n2" }"#, ": n2 is paused, n3 is down"),
         (r#""fill_disk": { "node": "n2" }"#, ": n2 has a full disk, n3 is down"),
-        (r#""drop": { "from": "n2" }"#, ": n3 is down, messages from n2 to n1 are blocked"),
     ] {
         assert_stall_tolerated(&[NEVER_LEADS], &[CRASH_N3, fault], expected_reason);
     }
 }
 
 #[test]
-fn stall_under_dropped_vote_requests_is_tolerated_only_without_a_leader() {
+fn message_filter_excuses_no_stall_that_outlasts_it() {
+    let expected_reason = "no standing message filter or `drift` excuses that";
+    assert_stalls(&[NEVER_LEADS], &[CRASH_N3, r#""drop": { "from": "n2" }"#], expected_reason);
+    assert_stalls(
+        &[NEVER_LEADS, ("campaigns", 1)],
+        &[r#""drop": { "kind": "request_vote" }"#],
+        expected_reason,
+    );
+}
+
+#[test]
+fn dropped_vote_requests_excuse_no_stall_under_a_leader() {
     let drop_vote_requests = [r#""drop": { "kind": "request_vote" }"#];
     assert_stalls(
         &[NEVER_ANSWERS, ("campaigns", 1)],
         &drop_vote_requests,
         "although n1 is connected to a healthy quorum",
-    );
-    assert_stall_tolerated(
-        &[NEVER_LEADS, ("campaigns", 1)],
-        &drop_vote_requests,
-        "no quorum of voters {n1, n2, n3}",
     );
 }
 
