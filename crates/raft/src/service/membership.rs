@@ -105,7 +105,9 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 "{non_member} is not a member; add it as a learner before you make it a voter"
             )));
         }
-        if self.pending_change.is_some() {
+        // A change that overtook an unconfirmed one would make its answer name members that have been replaced.
+        let is_unconfirmed = |change: &StartedChange| !change.is_confirmed && change.members != members;
+        if self.pending_change.is_some() || self.driver.membership_changes.iter().any(is_unconfirmed) {
             return Err(Error::Busy);
         }
         Ok(self.node.check_change(members.voters, members.learners)?)

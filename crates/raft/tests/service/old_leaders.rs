@@ -31,6 +31,20 @@ fn lease_serves_reads_but_admits_no_node_and_completes_no_change() {
 }
 
 #[test]
+fn no_change_overtakes_one_that_waits_for_its_confirmation() {
+    let mut cluster = with_learner(|builder| builder);
+    cluster.links.latency = HEARTBEAT;
+    let change = |cluster: &mut Cluster, learners: &[u8]| {
+        cluster.call(0, |node, now| node.change_members(now, ids(&[0, 1, 2]), ids(learners)))
+    };
+    let unchanged = change(&mut cluster, &[3]).unwrap();
+    assert!(matches!(change(&mut cluster, &[]), Err(Error::Busy)));
+    cluster.run_for_seconds(1);
+    assert!(matches!(cluster.outcomes.get(&(0, unchanged)), Some(Ok(()))));
+    assert!(change(&mut cluster, &[]).is_ok());
+}
+
+#[test]
 fn late_requests_to_join_raise_no_alarm_whichever_run_sent_them() {
     let mut cluster = with_learner(|builder| builder);
     cluster.start(3, Disk::default());
