@@ -130,7 +130,9 @@ impl<C> FollowerView<'_, C> {
     }
 
     pub(crate) fn on_chunk_acknowledged(&mut self) {
-        self.timer.iter_mut().for_each(|timer| timer.finish(self.now, self.features));
+        if let Some(timer) = &mut self.timer {
+            timer.finish(self.now, self.features);
+        }
     }
 
     /// Sends no new entries until the follower has acknowledged all before them, or a snapshot.
@@ -143,45 +145,50 @@ impl<C> FollowerView<'_, C> {
     pub(crate) fn on_accepted(&mut self, match_index: Index, out: &impl Effects<C>) -> bool {
         let was_probing = self.progress.mode == Mode::Probe;
         let has_advanced = self.change(|progress| progress.accept(match_index));
-        if self.timer.is_some() {
-            self.time_acceptance(match_index, (was_probing, has_advanced), out);
+        if was_probing {
+            self.time_acceptance_of_probe(match_index, has_advanced, out);
+        } else if has_advanced {
+            self.time_progress(match_index, true, out);
         }
         has_advanced
     }
 
-    fn time_acceptance(
-        &mut self,
-        match_index: Index,
-        (was_probing, has_advanced): (bool, bool),
-        out: &impl Effects<C>,
-    ) {
+    fn time_acceptance_of_probe(&mut self, match_index: Index, has_advanced: bool, out: &impl Effects<C>) {
         let is_streaming = self.progress.mode == Mode::Replicate;
         let flight = self.timer.as_ref().and_then(|timer| timer.entries_in_flight());
         // A heartbeat has ended the probe. The probe's own entries may still be on their way.
-        if let Some(flight) =
-            flight.filter(|flight| was_probing && is_streaming && flight.after == match_index)
+        if let Some(flight) = flight.filter(|flight| is_streaming && flight.after == match_index)
             && self.progress.match_index == match_index
             && !self.are_entries_overdue()
         {
             return self.change(|progress| progress.record_sent(flight.last_index));
         }
         let Some(timer) = self.timer.as_mut().filter(|_| has_advanced) else { return };
-        if was_probing && is_streaming {
+        if is_streaming {
             timer.on_caught_up();
         }
+        // While probing, nextIndex is only a guess. Entries before it are in flight only if the last flight began before it.
+        let has_sent =
+            is_streaming || flight.is_some_and(|flight| flight.after < self.progress.prev_log_index());
+        self.time_progress(match_index, has_sent, out);
+    }
+
+    /// `has_sent` says whether the entries before nextIndex were sent. They are then the next flight.
+    #[inline(always)]
+    fn time_progress(&mut self, match_index: Index, has_sent: bool, out: &impl Effects<C>) {
+        let Some(timer) = &mut self.timer else { return };
         let last_sent = self.progress.prev_log_index();
-        if timer.on_progress(self.now, match_index, self.features) && last_sent > match_index {
+        if timer.on_progress(self.now, match_index, self.features) && has_sent && last_sent > match_index {
             let bytes = out.log_bytes(match_index, last_sent);
-            // While probing, nextIndex is only a guess. Entries before it are in flight only if the last flight began before it.
-            if is_streaming || flight.is_some_and(|flight| flight.after < last_sent) {
-                timer.start(self.now, (match_index, last_sent), Load::Entries { bytes });
-            }
+            timer.start(self.now, (match_index, last_sent), Load::Entries { bytes });
         }
     }
 
     /// Records the first reply after a long silence.
     pub(crate) fn on_return(&mut self) {
-        self.timer.iter_mut().for_each(|timer| timer.on_return(self.now));
+        if let Some(timer) = &mut self.timer {
+            timer.on_return(self.now);
+        }
     }
 
     /// Decides what the rejection of the request with this `prev_log_index` means. After an early one, the follower is sent
@@ -207,7 +214,9 @@ impl<C> FollowerView<'_, C> {
                 return Rejection::Current;
             }
             if self.change(|progress| progress.back_up(prev_log_index + 1)) {
-                self.timer.iter_mut().for_each(|timer| timer.on_gap());
+                if let Some(timer) = &mut self.timer {
+                    timer.on_gap();
+                }
             }
             return Rejection::Early;
         }
@@ -233,18 +242,24 @@ impl<C> FollowerView<'_, C> {
     /// Forgets what the follower has acknowledged, and probes its log from `last_index` backwards.
     pub(crate) fn reset(&mut self, last_index: Index) {
         *self.progress = Progress::new(last_index);
-        self.timer.iter_mut().for_each(|timer| timer.cancel());
+        if let Some(timer) = &mut self.timer {
+            timer.cancel();
+        }
     }
 
     pub(crate) fn on_heartbeat(&mut self, reply_time: Time) {
-        self.timer.iter_mut().for_each(|timer| timer.on_heartbeat(reply_time));
+        if let Some(timer) = &mut self.timer {
+            timer.on_heartbeat(reply_time);
+        }
     }
 
     /// Returns true if a heartbeat should ask whether the follower has all that it was sent. If not, it must name only
     /// acknowledged entries, because it may overtake the others.
     pub(crate) fn should_inquire(&mut self) -> bool {
         let is_overdue = self.are_entries_overdue();
-        self.timer.iter_mut().filter(|_| is_overdue).for_each(|timer| timer.on_inquiry());
+        if is_overdue && let Some(timer) = &mut self.timer {
+            timer.on_inquiry();
+        }
         is_overdue
     }
 

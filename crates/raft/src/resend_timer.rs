@@ -34,6 +34,9 @@ const SMALL_FLIGHTS_PER_WINDOW: u64 = 256;
 /// A copy of this many bytes costs about as much as the heartbeat and the rejection that cause it, so it needs no backoff.
 const TINY_FLIGHT_BYTES: u64 = 128;
 
+/// A driver that cannot measure its commands makes the window smaller instead. A tiny flight is at most this part of it.
+const TINY_FLIGHTS_PER_WINDOW: u64 = 8_192;
+
 /// If heartbeats overtake data, they are answered meanwhile. So after this many without a reply, a rejection shows a loss.
 const MAX_UNANSWERED_HEARTBEATS: u32 = 3;
 
@@ -217,12 +220,17 @@ impl ResendTimer {
 
     /// Records that a heartbeat asks for the data. Its reply may replace a lost acknowledgement, and so measures nothing.
     pub(crate) fn on_inquiry(&mut self) {
-        self.flight.iter_mut().for_each(|flight| flight.is_timed &= flight.backoff.is_some());
+        if let Some(flight) = &mut self.flight {
+            flight.is_timed &= flight.backoff.is_some();
+        }
     }
 
     /// Records that the follower replies again after it was down, paused or cut off.
     pub(crate) fn on_return(&mut self, now: Time) {
-        self.flight.iter_mut().for_each(|flight| (flight.started_at, flight.is_timed) = (now, false));
+        if let Some(flight) = &mut self.flight {
+            flight.started_at = now;
+            flight.is_timed = false;
+        }
     }
 
     /// Records that the follower's matchIndex has risen. Returns true if no flight is left.
@@ -299,7 +307,8 @@ impl ResendTimer {
             (Load::Entries { .. } | Load::Chunk, _) => (1, features.election_timeout_max),
         };
         let timeout = self.flight_time.saturating_mul(TIMEOUT_FACTOR * factor);
-        if matches!(flight.load, Load::Entries { bytes } if bytes.saturating_add(flight.later_bytes) <= TINY_FLIGHT_BYTES)
+        let tiny_bytes = TINY_FLIGHT_BYTES.min(features.max_bytes_in_flight / TINY_FLIGHTS_PER_WINDOW);
+        if matches!(flight.load, Load::Entries { bytes } if bytes.saturating_add(flight.later_bytes) <= tiny_bytes)
         {
             return timeout.min(features.election_timeout_min / 4);
         }

@@ -272,8 +272,9 @@ impl<C: Clone> Node<C> {
         if self.features.tracks_replies()
             && message.term == self.state.current_term
             && message.body.is_reply_to_leader()
+            && let Some(sender_slot) = sender_slot
         {
-            sender_slot.into_iter().for_each(|sender_slot| self.record_reply(sender_slot));
+            self.record_reply(sender_slot);
         }
         match (self.state.role, message.body) {
             (_, Body::Extension(extension)) => self.receive_extension(from, &message, extension, out),

@@ -93,7 +93,8 @@ fn catch_up(data: Data, order: Order, steps_per_message: usize, mut random: u64)
         cluster.call(0, Raft::compact).unwrap();
     }
     cluster.sent.clear();
-    let (mut link, mut sent_bytes) = (Link { order, random, waiting: Vec::new() }, 0);
+    let mut link = Link { order, random, waiting: Vec::new() };
+    let mut sent_bytes = 0;
     let min_steps = DATA_BYTES / MESSAGE_BYTES * steps_per_message;
     for step in 0..4 * min_steps {
         cluster.run_for(HEARTBEAT / 2);
