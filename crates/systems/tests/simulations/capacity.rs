@@ -1,6 +1,7 @@
 //! Tests sizes and rates against arithmetic, and the capacity check against planted bugs and honest overloads.
 
 use crate::runs::{load_scenario, run_plan};
+use whitewater_scenario::draws::Chance;
 use whitewater_scenario::internal::{CapacityPlan, PlanSettings};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
@@ -89,6 +90,34 @@ fn heartbeats_overtake_chunks_unless_the_network_is_ordered() {
     let mut ordered = plan(capacity, "", &between("link_bytes", "10MB", "10200KB"));
     ordered.network = ordered.network.in_order();
     assert_fully_passes(&run(ordered));
+}
+
+#[test]
+fn few_large_entries_cross_a_link_about_once() {
+    for (command_size, max_bytes) in [("20KB", "600KB"), ("100KB", "3MB"), ("200KB", "6MB")] {
+        let text = format!(
+            r#"{{ version: 1, name: "large", nodes: 3, run_for: "20s", election_timeout: ["1s", "2s"], heartbeat: "50ms",
+              capacity: {{ command_size: "{command_size}", link_rate: "1MB/s" }},
+              clients: [{{ count: 1, every: "1s", reads: 0, timeout: "5s" }}],
+              measure: ["link_bytes"], expect: [{{ measured: {{ what: "link_bytes", at_most: "{max_bytes}" }} }}] }}"#
+        );
+        let scenario = Scenario::parse("large.json", &text).unwrap();
+        for seed in 1..=3 {
+            let verdict = run(scenario.plan(seed));
+            assert!(verdict.expected.iter().all(|result| result.held), "{:?}", verdict.expected);
+        }
+    }
+}
+
+#[test]
+fn waiting_to_resend_lost_entries_is_no_pause_for_a_slow_node() {
+    let scenario = load_scenario("campaign/slow-return.json");
+    for seed in [8, 132] {
+        let mut plan = scenario.plan(seed);
+        plan.network.all.loss = Chance::per_billion(50_000_000);
+        PlanSettings::update(&mut plan, |settings| settings.capacity.as_mut().unwrap().overtaking = true);
+        assert_eq!(run(plan).stalled, None, "seed {seed}");
+    }
 }
 
 #[test]

@@ -69,7 +69,7 @@ impl Recovery {
         node: NodeId,
     ) -> ProbeFailure {
         let text = format!(
-            "leader {leader} committed none of {} writes in {}, although {} had spare capacity and only waited. \
+            "leader {leader} committed none of {} writes in {}, although {} had spare capacity. \
              {node} was behind: {}{}",
             pause.write_count,
             format_duration(view.environment.now - pause.since),

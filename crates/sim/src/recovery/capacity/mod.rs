@@ -22,6 +22,7 @@ use crate::recovery::stage::RecoveryStage;
 use crate::recovery::time_limits::STAGE_LIMIT_ELECTION_TIMEOUTS;
 use crate::view::ClusterView;
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
+use whitewater_scenario::draws::Chance;
 use whitewater_scenario::text::nodes_in_mask;
 
 /// For how many max election timeouts a leader with a healthy quorum may commit none of the writes that it gets.
@@ -200,10 +201,13 @@ impl Recovery {
         let pause = self.capacity_check.pause.take().filter(|_| !has_committed)?;
         let slow_node = nodes_in_mask(members & behind_nodes).next()?;
         let (states, timing) = (&view.environment.observations, &view.plan.timing);
+        // While heartbeats overtake entries, a leader must wait long before it takes them for lost.
+        let may_await_resend =
+            view.environment.capacity.plan.overtaking && view.plan.network.all.loss != Chance::NEVER;
         let is_ready = |node: NodeId| {
             let last_index = states[node.slot()].last_index;
             // A follower that has neither all entries nor exactly the committed ones may still be repairing its log.
-            (last_index >= earlier_last_index || last_index == states[leader.slot()].commit_index)
+            (last_index >= earlier_last_index || last_index == states[leader.slot()].commit_index && !may_await_resend)
                 && last_index <= states[leader.slot()].last_index
                 && queued_time(view, node) < timing.heartbeat
                 // A node with a full log may rightly wait for its own snapshot.
