@@ -56,8 +56,12 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         if let Some(count) = selected_count(&run.verdict.trace[position..], &own) {
             let spares_leader = entry.standing
                 && run.verdict.omitted_probe().is_some_and(|note| note.contains("message filter"));
+            // The trace has no record of a connection that a filter has blocked.
+            let may_block_connection = run.plan.network.is_ordered()
+                && matches!(own[0].effect, Effect::Filter(selector, _) if selector.kind.is_none() && selector.term.is_none());
+            let has_effect = count > 0 || spares_leader;
             let is_right = report.message_count == Some(count)
-                && report.no_effect.is_none() == (count > 0 || spares_leader);
+                && if report.no_effect.is_none() { has_effect || may_block_connection } else { !has_effect };
             require!(
                 is_right,
                 "the output miscounts messages",
