@@ -13,7 +13,7 @@ pub(crate) const LATE_COMMITS_NOTE: &str = "`committed_at_least` was met only du
 pub(crate) const LATE_CONDITION_NOTE: &str = "`eventually` was met only after the faults ended";
 
 pub(crate) const STALE_READS_NOTE: &str =
-    "`allow_stale_reads` leaves reads unchecked once a clock has broken a lease";
+    "`allow_stale_reads` leaves reads unchecked after any clock jump, or drift beyond `lease_drift`";
 
 /// One note for each check that was skipped, each expectation that this run does not decide, and an unvalidated prediction.
 #[must_use]

@@ -167,8 +167,8 @@ pub(crate) struct ScenarioFile {
     /// Whether overlapping faults of a node each last for their whole time. If false, the first to end also ends the
     /// others. Default: `true`, but `false` in a capsule, so that one from an earlier release keeps its run.
     pub(crate) compose_faults: Option<bool>,
-    /// Stop checking the results of reads that bypass the log once a clock has jumped, or has drifted by more than `lease_drift`. All else
-    /// is still checked. It has no effect without leases.
+    /// Stop checking the results of reads that bypass the log once a clock has jumped, or has drifted by more than `lease_drift`. They count as
+    /// unanswered, also in a history. All else is still checked. It has no effect without leases.
     #[serde(default)]
     pub(crate) allow_stale_reads: bool,
     /// A recorded failure. A scenario with this field is a capsule (a saved failing run).

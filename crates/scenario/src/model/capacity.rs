@@ -77,7 +77,9 @@ impl CapacityMeasure {
             Self::CatchUpTime => {
                 "Periods in which a running member is more than a max election timeout behind. Needs `capacity`."
             }
-            Self::LinkBytes => "Bytes sent on each direction of each link. Needs `capacity`.",
+            Self::LinkBytes => {
+                "Bytes sent on each direction of each link, including those that still wait for it. Needs `capacity`."
+            }
             Self::LinkQueue => "The most bytes queued on each direction of each link. Needs `capacity`.",
         }
     }

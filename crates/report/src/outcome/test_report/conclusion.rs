@@ -248,8 +248,8 @@ impl TestReport {
             notes.extend(inconclusive_expectations.map(|expectation| {
                 format!("not checked in {} (needs {min_runs}): {expectation}", subject.name)
             }));
-            // The suite has other scenarios for reads.
-            if !subject.file.starts_with("suite/")
+            // The whole suite has other scenarios for reads.
+            if self.suite.as_ref().is_none_or(|suite| suite.is_filtered())
                 && allows_stale_reads(&subject.scenario.plan(subject.seeds.first()))
             {
                 notes.push(format!("in {}, {STALE_READS_NOTE}", subject.name));
