@@ -65,7 +65,8 @@ impl ExplainedRun {
             && let Some((plan, last_step)) = plan_past_violation(batch, &run.verdict)
         {
             let records = run.recording.trace().records();
-            let (record_count, hash) = (records.len(), hash_records(records));
+            let record_count = records.len();
+            let hash = hash_records(records);
             let if_same_start = |(_, extended): (Verdict, Recording)| {
                 (extended.trace().records().get(..record_count).map(hash_records) == Some(hash))
                     .then_some(extended)

@@ -13,7 +13,8 @@ use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 /// Judges a run as the only one of its scenario. Afterwards, its outcome is that of the scenario, and its results are in
 /// the scenario's order.
 pub(crate) fn judge_alone(scenario: &Scenario, verdict: &mut Verdict) {
-    let (mut summary, plan) = (Summary::new(SeedRange::single(verdict.seed)), scenario.plan(verdict.seed));
+    let mut summary = Summary::new(SeedRange::single(verdict.seed));
+    let plan = scenario.plan(verdict.seed);
     let claims = scenario.claims(&plan);
     // The capsule of a violation or a stall fixes its seed, but keeps the expectations that were written for many seeds.
     if scenario.recorded_failure().is_some_and(|failure| !failure.is_unmet_expectation()) {

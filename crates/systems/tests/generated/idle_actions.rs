@@ -27,7 +27,8 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     let reports = &run.details.periods.actions;
     // Other entries may depend on an entry's ID, its names, or the time at which it ran.
     let is_idle = |index: &usize| {
-        let (entry, report) = (&run.annotated_plan.timeline[*index], &reports.timeline[*index]);
+        let entry = &run.annotated_plan.timeline[*index];
+        let report = &reports.timeline[*index];
         report.no_effect.is_some()
             // A request reaches its node, even if it asks for nothing new.
             && !matches!(entry.act, Action::Administer(..))

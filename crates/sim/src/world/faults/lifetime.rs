@@ -127,7 +127,9 @@ pub(crate) fn update_nodes<S: System>(world: &mut World<S>, condition: NodeFault
 
 /// Panics unless the flags of the nodes and links say what the list says. Call it between two events.
 pub(crate) fn assert_flags_agree<S: System>(world: &World<S>) {
-    let (faults, environment, view) = (&world.faults, &world.environment, world.view());
+    let faults = &world.faults;
+    let environment = &world.environment;
+    let view = world.view();
     let nodes_where = |has_flag: fn(&Process) -> bool| {
         view.nodes_where(|node| has_flag(&environment.processes[node.slot()]))
     };

@@ -220,7 +220,8 @@ impl<S: System> World<S> {
 
     /// Fills in the named nodes of an action. Returns the key for its random choices, and why it cannot run, if a name has no node.
     fn choose_nodes(&mut self, action_index: usize) -> (Key, Option<&'static str>) {
-        let (key, place) = (self.timeline.key.subkey(action_index as u64), Place::Timeline(action_index));
+        let key = self.timeline.key.subkey(action_index as u64);
+        let place = Place::Timeline(action_index);
         let missing_nodes = named_nodes::fill_in(self, place, key).err();
         let action = &self.plan.timeline[action_index].act;
         let has_two_ends = matches!(
