@@ -47,6 +47,8 @@ pub(super) enum FeatureRequirement {
     Action(&'static str),
     /// The system must detect an empty or an outdated disk.
     LossDetection,
+    /// The same, and membership changes.
+    LossDetectionAndMembers,
     OutdatedDiskDetection,
     IdReuse,
     /// The scenario asks more than Raft promises, but the built-in Raft does.
@@ -215,7 +217,7 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     randomized("campaign/operations", 1_500, 60).requiring(FeatureRequirement::LossDetection),
     randomized("campaign/replacements", 1_000, 60).requiring(FeatureRequirement::IdReuse),
     randomized("campaign/bursts", 250, 10).for_programs(400, 15),
-    randomized("campaign/stopped-clock", 600, 10).requiring(FeatureRequirement::LossDetection),
+    randomized("campaign/stopped-clock", 600, 10).requiring(FeatureRequirement::LossDetectionAndMembers),
     randomized("campaign/slow-return", 1_000, 15).requiring(FeatureRequirement::BuiltInRaft),
     randomized("campaign/all-options", 2_800, 40).requiring(FeatureRequirement::BuiltInRaft),
     randomized("campaign/long", 54_000, 8).mark_optional(),
@@ -346,9 +348,13 @@ impl SuiteScenario {
             FeatureRequirement::IdReuse => {
                 (!probe.reuses_ids()).then(|| "the immediate reuse of an ID".to_owned())
             }
-            FeatureRequirement::LossDetection => (!probe.detects_loss("wipe")
-                && !probe.detects_loss("restore"))
-            .then(|| "detection of an empty or outdated disk".to_owned()),
+            FeatureRequirement::LossDetectionAndMembers if !probe.supports_option("members") => {
+                Some("the option `members`".to_owned())
+            }
+            FeatureRequirement::LossDetection | FeatureRequirement::LossDetectionAndMembers => {
+                (!probe.detects_loss("wipe") && !probe.detects_loss("restore"))
+                    .then(|| "detection of an empty or outdated disk".to_owned())
+            }
         }
     }
 }
