@@ -91,7 +91,7 @@ fn campaigns_find_bugs_that_need_silence_overtaking_or_a_stopped_clock() {
     for (campaign, bug, symptom) in [
         ("stopped-clock", "admits-under-lease", "lost its disk"),
         ("stopped-clock", "done-without-quorum", "acknowledged the membership change"),
-        ("bursts", "heeds-old-rejection", "behind"),
+        ("bursts", "heeds-old-rejection", "did not catch up"),
         ("slow-return", "resends-overtaken-entries", "were repeats"),
         ("slow-return", "campaigns-with-old-tail", "a new leader was elected"),
         ("all-options", "queues-reads-without-limit", "above the limit"),

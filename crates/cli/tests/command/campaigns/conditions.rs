@@ -257,8 +257,8 @@ fn always_and_eventually_fail_a_single_run_and_say_why() {
         (crash, r#"always: "term <= 1""#, 0, "true throughout run_for"),
         (crash, r#"eventually: "n1.role == leader""#, 0, "true at 2.000s"),
         (crash, r#"eventually: "count(down) == 1""#, 3, "It was true at 500.0ms"),
-        (crash, r#"eventually: "term > 1""#, 3, "only after the recovery check"),
-        (crash, r#"eventually: "leader != n1""#, 3, "only after the recovery check"),
+        (crash, r#"eventually: "term > 1""#, 3, "false at 2.000s (term is 1)"),
+        (crash, r#"eventually: "leader != n1""#, 3, "false at 2.000s"),
         (crash, r#"eventually: "leader == n1""#, 0, "(n1 leads)"),
         (
             r#"{ at: "1s", do: { crash: { node: "all" } } }"#,

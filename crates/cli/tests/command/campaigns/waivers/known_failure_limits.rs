@@ -51,13 +51,13 @@ fn recorded_known_failures_pass_until_one_becomes_more_frequent() {
 #[ignore = "slow"]
 fn known_failure_limit_applies_to_the_total_across_merged_shards() {
     let known_failure_toml = "system = 'whitewater'\n[[known_failure]]\nproperty = 'persist_before_send'\n\
-                 cause = 'DiskHolds + Voted on RequestVote'\nreason = 'r'\nruns = 1\nbudget = 12000000\n";
+                 cause = 'DiskHolds + Voted on RequestVote'\nreason = 'r'\nruns = 1\nbudget = 16000000\n";
     let folder = temp_dir_with("known-shards", &[("whitewater.toml", known_failure_toml)]);
     let other_failure_flags = ["", " on AppendEntries reply", " on RequestVote reply"]
         .map(|trigger| format!("--known-failure 'persist_before_send: DiskHolds + Voted{trigger}'"))
         .join(" ");
     let test_command =
-        format!("test -k first-leader --budget 12000000 --bug never-stores-vote {other_failure_flags}");
+        format!("test -k first-leader --budget 16000000 --bug never-stores-vote {other_failure_flags}");
     for shard in 1..=3 {
         assert_exit(0, &folder, &format!("{test_command} --shard {shard}/3 --report-dir shards/{shard}"));
     }
