@@ -73,7 +73,7 @@ fast: ## a profile-guided build in target/fast/dist, as in a release
 	CARGO_ENCODED_RUSTFLAGS="-Cprofile-use=$(FAST)/whitewater.profdata" cargo build --profile dist --package whitewater-cli --target-dir "$(FAST)"
 wheel: ## a Python wheel with the command, the Python clients and the manual, in target/wheels
 	python3 -m pip wheel --no-deps --wheel-dir $(TARGET)/wheels .
-playground: ## the static site in target/playground; needs the Rust target wasm32-unknown-unknown
+playground: ## the static site in target/playground; needs the Rust target wasm32-unknown-unknown and wasm-opt
 	crates/playground/build $(TARGET)/playground
 
 ##@ CI
