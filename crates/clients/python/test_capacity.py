@@ -27,7 +27,7 @@ SCENARIO = {
     "seed": 1,
     "run_for": "2s",
     "system": {"program": {"snapshot_every": 5}},
-    "capacity": {"command_size": "100B", "state_size": "1MB", "link_rate": "1MB/s", "link_buffer": "64MB", "snapshot_time": "200ms"},
+    "capacity": {"overtaking": False, "command_size": "100B", "state_size": "1MB", "link_rate": "1MB/s", "link_buffer": "64MB", "snapshot_time": "200ms"},
     "clients": [{"count": 1, "every": "50ms", "reads": 0.0, "timeout": "1s"}],
     "timeline": [{"when": "leader elected", "do": {"crash": {"node": "follower"}}}],
     "expect": [{"sometimes": "snapshot_taken"}],
