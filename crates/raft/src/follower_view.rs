@@ -213,10 +213,10 @@ impl<C> FollowerView<'_, C> {
             if is_cheap || self.are_entries_overdue() {
                 return Rejection::Current;
             }
-            if self.change(|progress| progress.back_up(prev_log_index + 1)) {
-                if let Some(timer) = &mut self.timer {
-                    timer.on_gap();
-                }
+            if self.change(|progress| progress.back_up(prev_log_index + 1))
+                && let Some(timer) = &mut self.timer
+            {
+                timer.on_gap();
             }
             return Rejection::Early;
         }
