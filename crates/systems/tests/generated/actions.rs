@@ -56,14 +56,11 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         if let Some(count) = selected_count(&run.verdict.trace[position..], &own) {
             let spares_leader = entry.standing
                 && run.verdict.omitted_probe().is_some_and(|note| note.contains("message filter"));
-            // The trace has no record of a connection that a filter has blocked.
-            let may_block_connection = run.plan.network.is_ordered()
-                && matches!(own[0].effect, Effect::Filter(selector, _) if selector.kind.is_none() && selector.term.is_none());
             let has_effect = count > 0 || spares_leader;
-            let is_right = report.message_count == Some(count)
-                && if report.no_effect.is_none() { has_effect || may_block_connection } else { !has_effect };
+            let is_effect_right = report.no_effect.is_none() == has_effect;
+            let is_excepted = report.no_effect.is_none() && may_block_connection(run, &own[0]);
             require!(
-                is_right,
+                report.message_count == Some(count) && (is_effect_right || is_excepted),
                 "the output miscounts messages",
                 "entry {} selects {count}: {report:?}",
                 record.a
@@ -217,4 +214,10 @@ fn selected_count(records: &[Record], filter: &[Fault]) -> Option<u64> {
         Nth::Only(nth) => u64::from(count >= u64::from(nth)),
         Nth::From(nth) => (count + 1).saturating_sub(nth.into()),
     })
+}
+
+/// The trace has no record of a connection that a filter has blocked.
+fn may_block_connection(run: &Run, filter: &Fault) -> bool {
+    run.plan.network.is_ordered()
+        && matches!(filter.effect, Effect::Filter(selector, _) if selector.kind.is_none() && selector.term.is_none())
 }
