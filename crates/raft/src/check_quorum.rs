@@ -18,10 +18,9 @@ impl<C: Clone> Node<C> {
             // Without CheckQuorum, a leader does not track replies, so it always counts as active.
             Role::Leader => !self.features.check_quorum || self.has_active_quorum(timeout),
             // Without PreVote and CheckQuorum the node has no clock, but peers may still request a
-            // pre-vote. A known leader then counts as active until the election timer fires. A node that may
-            // not campaign keeps its leader even then, so it would refuse forever.
+            // pre-vote. A known leader then counts as active until the election timer fires.
             Role::Follower | Role::Candidate if !self.features.pre_vote && !self.features.check_quorum => {
-                self.state.leader.is_some() && self.may_campaign(false)
+                self.state.leader.is_some() && self.last_contact.leader_contact_time.is_some()
             }
             Role::Follower | Role::Candidate => self
                 .last_contact

@@ -222,6 +222,10 @@ impl<C: Clone> Node<C> {
                 if self.features.habits.sticky_leader || !self.has_required_log() {
                     self.state.leader = None;
                 }
+                // Without a clock, only this timer shows that the leader is silent and that pre-votes may be granted.
+                if !self.features.pre_vote && !self.features.check_quorum {
+                    self.last_contact.leader_contact_time = None;
+                }
                 out.set_timer(Timer::Election, Reason::Started);
             }
             // Check that the election can be won before incrementing the term (thesis §9.6).

@@ -381,9 +381,11 @@ fn node_campaigns_only_if_voter_in_committed_or_later_configuration() {
 
 /// The candidate has the configuration that promotes the learner, and needs its vote.
 #[test]
-fn learner_without_pre_vote_grants_one_after_its_leader_has_gone() {
+fn learner_without_pre_vote_grants_one_only_after_its_leader_has_gone() {
     let mut n1 = node_with_log(&["members 2 3 learning 1"]);
     n1.receive(2, append_entries(1, (1, 1), &[], 1));
+    n1.receive(3, extension_message(1, Extension::PreVote { last_log_index: 2, last_log_term: 1 }));
+    assert!(n1.effects().last().is_some_and(|effect| effect.contains("granted: false")));
     n1.node.set_clock(MAX_ELECTION_TIMEOUT);
     n1.election_timeout();
     n1.receive(3, extension_message(1, Extension::PreVote { last_log_index: 2, last_log_term: 1 }));
