@@ -51,7 +51,9 @@ fn late_requests_to_join_raise_no_alarm_whichever_run_sent_them() {
     cluster.run_for(3 * HEARTBEAT);
     cluster.change(0, &[0, 1, 2, 3], &[]).unwrap();
     let old_messages = Vec::from_iter(cluster.sent.iter().filter(|it| it.from() == NodeId(3)).cloned());
-    old_messages.into_iter().for_each(|envelope| cluster.deliver(envelope));
+    for envelope in old_messages {
+        cluster.deliver(envelope);
+    }
     cluster.run_for_seconds(1);
     let alarm = (0, Event::PeerLostState(NodeId(3)));
     assert!(!cluster.events.contains(&alarm));

@@ -77,8 +77,8 @@ impl Link {
     }
 }
 
-/// Lets node 2 catch up. Returns the bytes that it was sent, and the time, both relative to the least possible.
-fn catch_up(data: Data, order: Order, steps_per_message: usize, mut random: u64) -> (f64, f64) {
+/// Lets node 2 catch up. Returns the bytes that it was sent, and the time, both in percent of the min.
+fn catch_up(data: Data, order: Order, steps_per_message: usize, mut random: u64) -> (usize, usize) {
     let mut cluster = Cluster::new(|builder: Builder| {
         builder.max_message_bytes(MESSAGE_BYTES as u64).max_bytes_in_flight(4 * MESSAGE_BYTES as u64)
     });
@@ -106,14 +106,14 @@ fn catch_up(data: Data, order: Order, steps_per_message: usize, mut random: u64)
                 cluster.deliver(envelope);
             }
         }
-        link.transmit(MESSAGE_BYTES / steps_per_message)
-            .into_iter()
-            .for_each(|envelope| cluster.deliver(envelope));
+        for envelope in link.transmit(MESSAGE_BYTES / steps_per_message) {
+            cluster.deliver(envelope);
+        }
         if cluster.node(2).state_machine().0.len() >= DATA_BYTES {
-            return (sent_bytes as f64 / DATA_BYTES as f64, step as f64 / min_steps as f64);
+            return ((100 * sent_bytes).div_ceil(DATA_BYTES), (100 * step).div_ceil(min_steps));
         }
     }
-    (f64::INFINITY, f64::INFINITY)
+    (usize::MAX, usize::MAX)
 }
 
 #[test]
@@ -124,9 +124,11 @@ fn slow_link_carries_data_about_once_in_any_order() {
             for (seed, steps_per_message) in (1..).zip([4, 10, 16, 50]) {
                 let (bytes, time) = catch_up(data, order, steps_per_message, seed);
                 // Where data overtakes data, the leader loses a window each time that it tries several messages again.
-                let max_bytes = if matches!(order, Order::Shared | Order::Random) { 1.6 } else { 1.25 };
-                if bytes > max_bytes || time > 2.0 {
-                    failures.push(format!("{data:?}, {order:?}, {steps_per_message}: {bytes:.2} times the bytes, {time:.2} the time"));
+                let max_bytes = if matches!(order, Order::Shared | Order::Random) { 160 } else { 125 };
+                if bytes > max_bytes || time > 200 {
+                    failures.push(format!(
+                        "{data:?}, {order:?}, {steps_per_message}: {bytes}% of the bytes, {time}% of the time"
+                    ));
                 }
             }
         }
