@@ -26,9 +26,11 @@ impl WipedVoters {
         let running_voters = view.environment.lost_state.wiped_voters & view.live_nodes();
         let leader = view.leader().filter(|leader| running_voters != 0 && view.is_working_leader(*leader));
         let contacted_nodes = leader.map_or(0, |leader| {
+            // A leader whose demotion of the node is not committed yet can neither stop nor admit it.
+            let members = view.membership_of_node(leader);
             running_voters
                 & view.nodes_connected_to_leader(leader)
-                & view.membership_of_node(leader).all_nodes()
+                & (members.voters | members.outgoing)
                 & view.nodes_where(|node| view.describe_process_fault(node).is_none())
         });
         Self { leader, contacted_nodes }

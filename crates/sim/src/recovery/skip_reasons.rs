@@ -181,7 +181,11 @@ impl Recovery {
     /// against them (thesis §4.2.3).
     pub(super) fn explain_disruption_by_removed_nodes(&self, view: &ClusterView<'_>) -> Option<String> {
         let term_at_start = self.highest_term_at_start;
-        let members = view.membership.committed_configs.members().all_nodes();
+        // A leader stops contacting a node as soon as it appends the removal, which the disruption can keep from committing.
+        let contacted = view
+            .leader()
+            .map_or(u64::MAX, |leader| view.membership_of_node(leader).all_nodes() | leader.bit());
+        let members = view.membership.committed_configs.members().all_nodes() & contacted;
         let is_exposed = |node| {
             StandardOption::AllowDisruption.is_on(&view.plan.system, node) && !has_check_quorum(view, node)
         };

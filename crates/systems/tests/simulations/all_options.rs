@@ -69,3 +69,16 @@ fn all_options_and_faults_meet_in_the_service() {
     let options = standard_options().filter(|name| !lacks_in_service(name));
     assert_all_pairs_meet("whitewater-service", &Vec::from_iter(options));
 }
+
+/// In the first run a node disrupts the cluster, as `allow_disruption` permits, while its removal waits behind a burst. In
+/// the second a wiped voter keeps running while its demotion does.
+#[test]
+fn change_that_commits_slowly_is_no_failure() {
+    for (system, seed) in [("whitewater", 44_020), ("whitewater-service", 2_872)] {
+        let mut plan = load_scenario("campaign/all-options.json").plan(seed);
+        system.clone_into(&mut plan.system.name);
+        plan.system.options.retain(|name, _| system == "whitewater" || !lacks_in_service(name));
+        let verdict = run_plan(plan, &Settings::default());
+        assert_eq!(verdict.outcome(), Outcome::Held, "{system}: {:?}", verdict.failures().next());
+    }
+}
