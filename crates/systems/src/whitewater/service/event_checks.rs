@@ -59,8 +59,10 @@ impl EventChecks {
                 .is_some_and(|(empty, voter)| empty >= voter),
             Event::MembersChanged(members) => {
                 self.voter_since.retain(|node, _| members.is_voter(*node));
+                // The configuration that a node starts with is older than that step.
+                let since = if self.members.is_some() { step } else { 0 };
                 for voter in members.voters.union(members.outgoing).iter() {
-                    self.voter_since.entry(voter).or_insert(step);
+                    self.voter_since.entry(voter).or_insert(since);
                 }
                 self.members.replace(**members) != Some(**members)
             }
