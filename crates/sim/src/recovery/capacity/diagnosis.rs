@@ -105,15 +105,20 @@ impl Recovery {
 
     fn describe_elections(&self, view: &ClusterView<'_>, node: NodeId) -> String {
         let text = format!("a new leader was elected {} times", self.capacity_check.leader_change_count);
-        let chunk_bytes = view.environment.capacity.hosts[node.slot()].inbound.chunk_bytes;
-        let chunk_time =
-            self.inbound_rate(view, node).map_or(0, |rate| scale(chunk_bytes, NANOS_PER_SECOND, rate));
-        if chunk_time < view.plan.timing.election_timeout_min {
+        let traffic = &view.environment.capacity.hosts[node.slot()].inbound;
+        let bytes = traffic.largest_message_bytes;
+        let time = self.inbound_rate(view, node).map_or(0, |rate| scale(bytes, NANOS_PER_SECOND, rate));
+        if time < view.plan.timing.election_timeout_min || view.environment.capacity.plan.overtaking {
             return text;
         }
+        let (message, remedy) = if bytes == traffic.chunk_bytes {
+            ("snapshot message", "smaller chunks")
+        } else {
+            ("AppendEntries", "fewer entries in each")
+        };
         format!(
-            "{text}; one snapshot message holds up heartbeats to {node} for {} (try smaller chunks, or PreVote)",
-            format_duration(chunk_time)
+            "{text}; one {message} holds up heartbeats to {node} for {} (try {remedy}, or PreVote)",
+            format_duration(time)
         )
     }
 
