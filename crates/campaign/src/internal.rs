@@ -12,6 +12,7 @@ pub use crate::summary::evaluation::{EvaluatedExpectation, ExpectationStatus};
 pub use crate::text::{format_number, pluralize, printable};
 pub use crate::why::advice::{Advice, advise};
 
+use crate::debug::recording::Stop;
 use crate::jobs::batch::Batch;
 use crate::recording::Recording;
 use crate::runner::fuzz::CauseCounts;
@@ -31,6 +32,12 @@ use whitewater_sim::verdict::{ExpectationResult, Verdict};
 #[must_use]
 pub fn capacity_samples(recording: &Recording) -> &[CapacitySample] {
     &recording.capacity_samples
+}
+
+/// The number by which `go` reaches a stop: that of the step that has ended there, or else of the latest one.
+#[must_use]
+pub fn step_at(stop: &Stop) -> u32 {
+    stop.ended_step.unwrap_or(stop.step)
 }
 
 /// The outages and faults of a run.

@@ -53,7 +53,7 @@ interface Message {
     record Rejected(long term, long nextIndex) implements Message {
         @Override
         public Metadata metadata() {
-            return Metadata.appendRejected(term);
+            return Metadata.appendRejected(term).logPosition(Math.max(nextIndex - 1, 0), 0);
         }
     }
 }

@@ -80,7 +80,8 @@ function bar(part, whole) {
 const RESULTS = { held: "passed", violated: "failed", unmet: "failed" };
 
 function showScenarios({ scenarios }, components) {
-  const rows = scenarios.map(({ shown, standing, seeds, total, runs }) => [shown, RESULTS[standing] || standing, seeds.list ?? `${seeds.first} to ${seeds.last}`,
+  const failed = ({ standing }) => Number(RESULTS[standing] === "failed");
+  const rows = [...scenarios].sort((a, b) => failed(b) - failed(a)).map(({ shown, standing, seeds, total, runs }) => [shown, RESULTS[standing] || standing, seeds.list ?? `${seeds.first} to ${seeds.last}`,
     total.runs, runs.violated + runs.unmet, Math.round(total.steps / Math.max(total.runs, 1)), Math.round(total.commits / Math.max(total.runs, 1)),
     Math.round(total.faults / Math.max(total.runs, 1))]);
   const means = scenarios.length ? ["mean steps", "mean commits", "mean faults"] : [];
@@ -120,7 +121,7 @@ function showKinds({ kinds, scenarios, regressions, exit }, head) {
   });
   const words = "Failures are grouped by property and by the chain of events that led to them. A protocol invariant catches a broken rule before it causes damage.";
   return section("kinds", "failures", ...pooled, element("p", words, { class: "dim" }),
-    table(["failure", "rate", "runs", "smallest example", "found at", "replay"], rows));
+    table(["failure", "rate", "runs", "example", "found at", "replay"], rows));
 }
 
 // Which faults the smallest run of a kind has, by the property that it violates.

@@ -350,7 +350,7 @@ impl Debugger {
         let stop = match target {
             GotoTarget::Start => 0,
             GotoTarget::End => stop_table.last(),
-            GotoTarget::Step(step) => stop_table.first_stop_where(|stop| stop.step >= step),
+            GotoTarget::Step(step) => stop_table.stop_of_step(step),
             GotoTarget::Time(time) => {
                 stop_table.moments.partition_point(|stop| stop.time <= time).saturating_sub(1)
             }

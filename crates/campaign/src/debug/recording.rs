@@ -9,7 +9,7 @@ use crate::seed::{SeedRequest, run_plan};
 use std::cell::{Cell, RefCell};
 use std::ops::ControlFlow;
 use std::rc::Rc;
-use whitewater_check::types::Nanos;
+use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::predicate::Condition;
 use whitewater_scenario::scenario::Scenario;
@@ -34,6 +34,8 @@ pub struct Stop {
     /// The sequence number, counted from 1, of the cluster state that the runner reported at this
     /// position. 0 if the runner reported no state.
     pub(crate) state_number: usize,
+    /// The step that has just ended. While it waited for an fsync, later steps may have begun.
+    pub(crate) ended_step: Option<u32>,
 }
 
 /// All positions at which the debugger can stop in a complete run, and the verdict of that run.
@@ -66,15 +68,24 @@ pub(crate) fn record_stops(
     let trackers: Vec<BreakpointTracker> =
         breakpoints.iter().map(|breakpoint| BreakpointTracker::new((*breakpoint).clone())).collect();
     let (observer_state, node_log) = ((Vec::new(), trackers), Rc::default());
+    let mut last_ended_steps = [0; NodeId::MAX];
     let (observer_state, verdict) = run_with_observer(
         runner,
         (plan, scenario),
         &full_trace_settings(stop_on_invariant),
         Some(&node_log),
         observer_state,
-        |(states, trackers), cluster| {
+        move |(states, trackers), cluster| {
+            let mut ended_step = None;
+            for (node, last_ended) in (0..cluster.nodes()).map(NodeId).zip(&mut last_ended_steps) {
+                let process = cluster.server(node);
+                if process.up && !process.blocked && process.step != *last_ended {
+                    *last_ended = process.step;
+                    ended_step = Some(process.step);
+                }
+            }
             let (step, time, trace_len) = (cluster.step(), cluster.time(), cluster.noted());
-            states.push(Stop { step, time, noted: trace_len, state_number: states.len() + 1 });
+            states.push(Stop { step, time, noted: trace_len, state_number: states.len() + 1, ended_step });
             trackers.iter_mut().for_each(|tracker| tracker.observe(cluster, states.len()));
             ControlFlow::Continue(())
         },
@@ -166,14 +177,16 @@ fn merge_into_stops(states: &[Stop], verdict: &Verdict) -> Vec<Stop> {
             last_stop.time == state.time && new_records.iter().all(|record| record.what == RecordKind::Act)
         };
         match stops.last_mut().filter(is_same_stop) {
-            Some(last_stop) => *last_stop = *state,
+            Some(last_stop) => {
+                *last_stop = Stop { ended_step: state.ended_step.or(last_stop.ended_step), ..*state }
+            }
             None => stops.push(*state),
         }
     }
     let trace_len = verdict.trace.len();
     if stops.last().is_none_or(|last_stop| last_stop.noted < trace_len) {
         let (step, time) = (verdict.steps, verdict.time);
-        stops.push(Stop { step, time, noted: trace_len, state_number: states.len() });
+        stops.push(Stop { step, time, noted: trace_len, state_number: states.len(), ended_step: None });
     }
     stops
 }
@@ -200,15 +213,22 @@ impl StopTable {
         self.moments.partition_point(|stop| !is_at_or_past_target(stop)).min(self.last())
     }
 
+    /// The position at which `step` has ended. If it never does, the first position after it has begun.
+    pub(crate) fn stop_of_step(&self, step: u32) -> usize {
+        let begun = self.first_stop_where(|stop| stop.step >= step);
+        begun + self.moments[begun..].iter().position(|stop| stop.ended_step == Some(step)).unwrap_or(0)
+    }
+
     /// For each violation, the cursor position at which it is detected and its index among the verdict's
     /// failures.
     pub(crate) fn violation_stops(&self) -> impl Iterator<Item = (usize, usize)> {
         self.verdict.failures().enumerate().map(|(failure_index, failure)| {
             let detected_at = failure.at;
-            (
-                self.first_stop_where(|stop| stop.step >= detected_at.step && stop.time >= detected_at.time),
-                failure_index,
-            )
+            let first =
+                self.first_stop_where(|stop| stop.step >= detected_at.step && stop.time >= detected_at.time);
+            // The fsyncs of several steps can return at one time.
+            let end = self.stop_of_step(detected_at.step);
+            (if self.moments[end].time == detected_at.time { first.max(end) } else { first }, failure_index)
         })
     }
 

@@ -46,6 +46,7 @@ pub fn record_lean(
 /// Frees the log positions, timers, inbox lengths and clock readings of a recording, which only explanations use.
 pub(crate) fn discard_explanation_data(recording: &mut Recording) {
     recording.log_positions = Vec::new();
+    recording.stated_indexes = Vec::new();
     recording.timer_changes.fill_with(Vec::new);
     recording.inbox_length_changes.fill_with(Vec::new);
     recording.leader_clock_readings.fill_with(Vec::new);

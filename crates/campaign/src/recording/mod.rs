@@ -90,6 +90,9 @@ pub struct Recording {
     election_timeout_min: Nanos,
     /// The maximum election timeout.
     pub(crate) election_timeout_max: Nanos,
+    pub(crate) heartbeat: Nanos,
+    /// Whether the nodes restart their election timers in each new term, as the option `tick_timer` asks.
+    pub(crate) has_tick_timer: bool,
     /// Whether the simulated disk keeps all unsynced writes in a crash.
     pub(crate) unsynced_writes_survive: bool,
     /// False if the system declares that it saves nothing, and so has no fsync to omit.
@@ -112,6 +115,7 @@ pub struct Recording {
     lease_status: LeaseStatus,
     record_contents: Vec<RecordContent>,
     log_positions: Vec<(u32, Index, Term)>,
+    stated_indexes: Vec<(u32, u32)>,
     /// For each node of a stalled run, where its goroutines or tasks are blocked.
     pub(crate) stacks: Vec<Vec<String>>,
     pub(crate) capacity_samples: Vec<CapacitySample>,
@@ -229,6 +233,8 @@ fn run_and_record(
 ) -> Result<(Verdict, Recording), Unsupported> {
     let election_timeout_min = plan.timing.election_timeout_min;
     let election_timeout_max = plan.timing.election_timeout_max;
+    let heartbeat = plan.timing.heartbeat;
+    let has_tick_timer = plan.system.options.get("tick_timer").is_some_and(|value| *value > 0);
     let unsynced_writes_survive = plan.disk.crash_leaves == CrashMode::All;
     let has_persistence = !runner.limitations().contains(&Limitation::NoPersistence);
     let crash_keeps_write_order = plan.disk.crash_leaves != CrashMode::Any;
@@ -251,6 +257,8 @@ fn run_and_record(
         Recording {
             election_timeout_min,
             election_timeout_max,
+            heartbeat,
+            has_tick_timer,
             unsynced_writes_survive,
             has_persistence,
             crash_keeps_write_order,
@@ -331,6 +339,12 @@ impl Recording {
         let (_, index, term) =
             self.log_positions[self.log_positions.binary_search_by_key(&step, |position| position.0).ok()?];
         Some((index, term))
+    }
+
+    /// Returns the leaderCommit or the acknowledged index of the message handled in `step`, if the system exposes it.
+    pub(crate) fn stated_index(&self, step: u32) -> Option<Index> {
+        let position = self.stated_indexes.binary_search_by_key(&step, |stated| stated.0).ok()?;
+        Some(self.stated_indexes[position].1.into())
     }
 
     /// Returns the diagnostic log output of the nodes. Only [`record_until`] and

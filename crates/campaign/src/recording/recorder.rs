@@ -87,6 +87,7 @@ impl RunObserver for RecordingObserver {
         recorder.quorum_sizes = cluster.quorum_sizes();
         recorder.lease_status = cluster.leases();
         recorder.log_positions = cluster.log_positions().to_vec();
+        recorder.stated_indexes = cluster.stated_indexes().to_vec();
         recorder.capacity_samples = cluster.capacity_samples().to_vec();
         recorder.periods = cluster.periods();
         recorder.record_contents = cluster.contents().to_vec();
@@ -121,6 +122,7 @@ pub(super) struct Recorder {
     quorum_sizes: QuorumSizes,
     record_contents: Vec<RecordContent>,
     log_positions: Vec<(u32, Index, Term)>,
+    stated_indexes: Vec<(u32, u32)>,
     stacks: Vec<Vec<String>>,
     capacity_samples: Vec<CapacitySample>,
     periods: Periods,
@@ -226,6 +228,8 @@ impl Recorder {
             election_timeout_min: 0,
             election_timeout_max: 0,
             unsynced_writes_survive: false,
+            heartbeat: 0,
+            has_tick_timer: false,
             has_persistence: true,
             crash_keeps_write_order: true,
             wipe_recovery_node_mask: 0,
@@ -237,6 +241,7 @@ impl Recorder {
             quorum_sizes: self.quorum_sizes,
             record_contents: self.record_contents,
             log_positions: self.log_positions,
+            stated_indexes: self.stated_indexes,
             stacks: self.stacks,
             capacity_samples: self.capacity_samples,
             periods: self.periods,

@@ -29,7 +29,7 @@ pub(super) fn detail_to_explain_run(
     let explains_expectations = verdict.violations().next().is_none() && unexpected_stall(verdict).is_none();
     OptionalDetail {
         include_node_log: recorded_detail.include_node_log
-            || has_failure && may_have_lost_metadata(recording),
+            || has_failure && (may_have_lost_metadata(recording) || !recording.kit_choices.is_empty()),
         include_record_contents: recorded_detail.include_record_contents
             || has_failure && (has_corrupted_entry(recording) || has_lowered_stored_term(recording)),
         tracked_conditions: if explains_expectations { unmet_conditions(plan, verdict) } else { Vec::new() },

@@ -2,9 +2,8 @@
 //! must have applied every earlier entry since it last started.
 
 use crate::recording::Moment;
-use crate::recording::node_history::NodeState;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::facts::Fact::{After, Does, NeverSince};
+use crate::why::facts::Fact::{After, Does};
 use crate::why::facts::{Act, State, say};
 use crate::why::format::{
     format_entry, format_entry_range, format_entry_with_command, format_trigger, join_list,
@@ -13,53 +12,9 @@ use crate::why::priority::Priority;
 use crate::why::replication::append_entries::ReceivedAppend;
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::trace::{DiskState, Record, RecordKind};
+use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
-    /// Blames a node that leaves a committed entry unapplied for longer than an election timeout,
-    /// although no fault blocks the node. Figure 2 requires a node to apply the entries that it knows
-    /// to be committed.
-    pub(super) fn check_apply_stall(&mut self, node: NodeId, last_time_point: Moment) {
-        let recording = self.recording;
-        let last_applied = recording.state(node, last_time_point).last_applied;
-        let has_unapplied_commits = |state: &NodeState| {
-            state.up && state.last_applied == last_applied && state.commit_index > last_applied
-        };
-        let Some(unapplied_since) =
-            recording.history(node).state_matches_since(last_time_point, has_unapplied_commits)
-        else {
-            return;
-        };
-        let is_blocked = recording
-            .final_faults(node)
-            .is_some_and(|faults| faults.paused || faults.disk == DiskState::Stalled);
-        // A node may delay an apply until the entry is durable, and until the node has worked through its
-        // inbox.
-        let Some(disk_log_change) =
-            recording.history(node).disk.last_change(last_applied + 1, last_time_point)
-        else {
-            return;
-        };
-        let was_free_to_apply =
-            !is_blocked && recording.stored_entry(node, last_applied + 1, last_time_point).is_some();
-        // A node may apply the entry, and only fail to report that.
-        let is_applied = self.records(recording.trace_len(unapplied_since), usize::MAX).any(|(_, record)| {
-            (record.node, record.what) == (node, RecordKind::Applied)
-                && record.event().log_index() == last_applied + 1
-        });
-        if was_free_to_apply
-            && !is_applied
-            && self.inbox_idle_time(node, unapplied_since.max(disk_log_change.moment), last_time_point)
-                > recording.election_timeout_max
-        {
-            let (commit_index, index) =
-                (recording.state(node, unapplied_since).commit_index, last_applied + 1);
-            let text = say!("{node} advances commitIndex to {commit_index} but never applies entry {index}")
-                .stating(NeverSince(Act::Applies(index), recording.trace_len(unapplied_since)));
-            self.blame_step(node, unapplied_since, "figure 2", text);
-        }
-    }
-
     /// Blames a node whose lastApplied at the end of the run includes entries that never reached its
     /// state machine.
     pub(super) fn check_skipped_applies_at_end(&mut self, node: NodeId, last_time_point: Moment) {
@@ -160,7 +115,16 @@ impl Explainer<'_> {
             ..
         } = append;
         let Some(local_entry) = self.recording.entry(node, index, time_point_before_arrival) else {
-            return false;
+            let is_beyond_log =
+                index > last_index.max(self.recording.state(node, time_point_before_arrival).last_index);
+            if is_beyond_log {
+                let trigger = format_trigger(self.record_at(event_pos));
+                let text = format!(
+                    "{node} commits index {index}{trigger}, beyond its log; it must stop at the last new entry"
+                );
+                self.blame_record(event_pos, "§5.3", (LineTopic::Commit, text));
+            }
+            return is_beyond_log;
         };
         let leader_entry = self.recording.entry(leader, index, send_time_point);
         let apply_event = apply_record.event();

@@ -6,7 +6,7 @@ use crate::recording::Moment;
 use crate::recording::node_history::NodeState;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{After, WhenSent};
-use crate::why::facts::{State, say};
+use crate::why::facts::{Sentence, State, say};
 use crate::why::format::{
     format_entry, format_message, format_node_list, format_optional_entry, format_trigger, nodes_in_mask,
 };
@@ -387,7 +387,18 @@ impl Explainer<'_> {
             format_optional_entry(index, local_entry),
             format_entry(index, leader_entry)
         );
+        // The leader's own message may have carried the wrong entry.
+        let origin = recording.history(peer).memory.last_change(index, time_point);
+        let is_as_received = local_entry.is_some()
+            && origin.and_then(|change| recording.step_event(peer, change.moment)).is_some_and(
+                |(_, message)| {
+                    (message.what, message.peer, message.term)
+                        == (RecordKind::Received(Kind::AppendEntries), leader, ack.term)
+                        && message.event().log_index() >= index
+                },
+            );
         (is_same_term
+            && !is_as_received
             && !is_committed_or_compacted
             && local_entry.is_none_or(|local_entry| local_entry.term != leader_entry.term))
         .then_some((pos, text))
@@ -588,14 +599,32 @@ impl Explainer<'_> {
                 format_trigger(record),
                 WhenSent(State::CommitIndex(sent_state.commit_index))
             );
-            // The trace does not show the leaderCommit of the message, so either node may be at fault.
-            self.add_line(Priority::UNATTRIBUTED_VIOLATION, pos, "figure 2", (LineTopic::Commit, text));
+            self.blame_early_commit(pos, index, text);
         } else {
             let text =
                 (LineTopic::Commit, format!("{node} learns from {leader} that index {index} is committed"));
             self.add_line(Priority::FOLLOWER_COMMIT, pos, "§5.3", text);
         }
         self.queue_explanation(ExplainTask::Commit(leader, index, send_time_point));
+    }
+
+    /// The message at `pos` has made a follower commit `index` before its leader. Its leaderCommit shows which is at fault.
+    fn blame_early_commit(&mut self, pos: usize, index: Index, text: Sentence) {
+        let Record { node, peer, step, what, .. } = *self.record_at(pos);
+        let stated =
+            self.recording.stated_index(step).filter(|_| what == RecordKind::Received(Kind::AppendEntries));
+        if let Some((stated, send_pos)) = stated.zip(self.recording.trace().send_pos(pos)) {
+            if stated < index {
+                let text = say!("{} and its leaderCommit is {stated}", text);
+                return self.blame_record(pos, "§5.3", (LineTopic::Commit, text));
+            }
+            self.blame_record(
+                send_pos,
+                "§5.3",
+                format!("{peer} sends {node} leaderCommit {stated}, which it has not committed"),
+            );
+        }
+        self.add_line(Priority::UNATTRIBUTED_VIOLATION, pos, "figure 2", (LineTopic::Commit, text));
     }
 }
 

@@ -86,6 +86,9 @@ impl Explainer<'_> {
                 ),
             );
             self.blame_step(node, time_point, "§5.2", text);
+            if replies.uncounted_reply_texts.is_empty() {
+                self.show_earlier_votes(node, term, time_point, voter_mask);
+            }
         } else {
             let votes_clause = if can_count_votes { format!(" {vote_count_text}") } else { String::new() };
             let text = (
@@ -110,6 +113,34 @@ impl Explainer<'_> {
         }
         self.queue_explanation(ExplainTask::Votes(node, term));
         self.queue_leader_log_explanations(node, term, time_point);
+    }
+
+    /// Shows the votes of earlier terms that `node` has received since it started, if they complete the quorum that its
+    /// `voters` are not.
+    fn show_earlier_votes(&mut self, node: NodeId, term: Term, time_point: Moment, mut voters: u64) {
+        let end_pos = self.recording.trace_len(time_point);
+        let start_pos = self.last_record_pos(node, RecordKind::Started, 0, end_pos).unwrap_or(0);
+        let members = self.recording.state(node, time_point).members;
+        let mut votes = Vec::new();
+        for (pos, record) in self.records(start_pos, end_pos).rev() {
+            if (record.node, record.what, record.granted())
+                == (node, RecordKind::Received(Kind::RequestVoteReply), Some(true))
+                && voters & record.peer.bit() == 0
+                && !self.is_quorum(QuorumKind::Election, members, voters)
+            {
+                voters |= record.peer.bit();
+                votes.push((pos, record));
+            }
+        }
+        if self.is_quorum(QuorumKind::Election, members, voters) {
+            for (pos, vote) in votes {
+                let text = format!(
+                    "{node} receives {}'s vote for term {}, which does not count in term {term}",
+                    vote.peer, vote.term
+                );
+                self.add_line(Priority::VIOLATION_CONTEXT, pos, "", (LineTopic::StepStart, text));
+            }
+        }
     }
 
     /// Explains a leader whose election is visible only in its messages, because the step that elected it never ended.

@@ -340,8 +340,13 @@ impl Explainer<'_> {
     /// Describes the process startup at trace position `pos`, such as `n1 restarts in term 2`.
     pub(super) fn describe_startup(&self, pos: usize) -> String {
         let Record { node, term, .. } = *self.record_at(pos);
-        let restart_prefix =
-            if self.first_record_pos(node, RecordKind::Started, 0, pos).is_some() { "re" } else { "" };
+        let restart_prefix = if self.record_at(pos).time > 0
+            || self.first_record_pos(node, RecordKind::Started, 0, pos).is_some()
+        {
+            "re"
+        } else {
+            ""
+        };
         format!("{node} {restart_prefix}starts in term {term}")
     }
 }

@@ -10,6 +10,7 @@ use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::statement::{Evidence, Statement};
 use whitewater_check::types::{At, NodeId, Term};
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
@@ -169,8 +170,16 @@ impl Explainer<'_> {
         if let Some((_, earlier)) = led {
             self.queue_explanation(ExplainTask::Election(node, earlier.term));
         }
+        let mut step_records = self.recording.trace().step_records(message.step).map(|(_, record)| record);
+        let request = step_records.next().filter(|event| event.what == RecordKind::Requested);
+        let command = request.and_then(|request| request.event().request());
+        let append = command
+            .filter(|_| {
+                step_records.any(|record| matches!(record.event(), TraceEvent::Wrote { entries: 1.., .. }))
+            })
+            .map_or_else(String::new, |command| format!("appends the client's command {command} and "));
         let text = format!(
-            "{node} sends {} to {}, although it does not lead that term; it was a {} in term {}",
+            "{node} {append}sends {} to {}, although it does not lead that term; it was a {} in term {}",
             format_message(message),
             message.peer,
             role_name(state.role),

@@ -6,6 +6,7 @@ use std::fmt::Display;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Entry, Index, Nanos, NodeId, Term};
+use whitewater_scenario::text::format_duration;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::{Record, RecordKind};
@@ -98,9 +99,10 @@ pub(super) fn pluralize(count: u64, singular: &str, plural: &str) -> String {
     format!("{count} {}", if count == 1 { singular } else { plural })
 }
 
-/// A duration in whole milliseconds.
+/// A duration to the millisecond: `29ms`, `8.029s`.
 pub(super) fn format_millis(nanos: Nanos) -> String {
-    format!("{}ms", nanos / NANOS_PER_MILLI)
+    let millis = nanos / NANOS_PER_MILLI;
+    if millis < 1_000 { format!("{millis}ms") } else { format_duration(nanos) }
 }
 
 /// The name of a role.
@@ -129,6 +131,10 @@ pub(super) fn message_name(record: &Record) -> String {
 pub(super) fn format_message(record: &Record) -> String {
     let (term, last_index) = (record.term, record.event().log_index());
     let fields_text = match record.event().payload() {
+        // The trace saturates an index that has wrapped around.
+        Some(Payload::AppendEntries { prev_log_index: u32::MAX, .. }) => {
+            ", prevLogIndex out of range".to_owned()
+        }
         Some(Payload::AppendEntries { entries: 0, .. }) => {
             return format!("heartbeat (term {term}, prevLogIndex {last_index})");
         }

@@ -2,7 +2,9 @@
 //! those steps, in time order.
 
 use crate::why::explainer::{Explainer, LineTopic, RankedLine};
+use crate::why::forced_events::{forced_timeouts, last_kit_choice};
 use crate::why::format::format_nodes;
+use crate::why::priority::Priority;
 use crate::why::{Line, MAX_LINES};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -26,6 +28,11 @@ impl Explainer<'_> {
         self.add_node_fault_lines(&step_lines);
         self.add_partial_write_line(&step_lines);
         self.add_network_fault_lines(&step_lines);
+        let blamed = step_lines.iter().find(|ranked_line| ranked_line.line.broken);
+        let choice = blamed.and_then(|blamed| last_kit_choice(self.recording, blamed.line.at));
+        for (pos, text) in forced_timeouts(self.recording, &step_lines).into_iter().chain(choice) {
+            self.add_line(Priority::FORCED_EVENT, pos, "", (LineTopic::StepStart, text));
+        }
         self.keep_top_lines(MAX_LINES);
         self.lines.into_iter().map(|ranked_line| ranked_line.line).collect()
     }

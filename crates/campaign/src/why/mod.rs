@@ -30,7 +30,7 @@
 //!
 //! `roots` chooses the first events to explain, and `explainer` follows their causes. `invariants`
 //! adds violated protocol invariants. `line_selection` picks and orders the lines, including the
-//! relevant faults from `faults` and `network`. `reported_fields` detects which message fields the
+//! relevant faults from `faults`, `network` and `forced_events`. `reported_fields` detects which message fields the
 //! system under test omits, and `quorums` applies the quorum sizes that the system declares.
 //! `window` deals with a recording that has only a part of its run.
 //! `format` turns values into text. `priority` ranks the kinds of lines. `facts` has the reasons and counts that
@@ -47,6 +47,7 @@ mod extension_violations;
 mod facts;
 mod faults;
 mod figure_2;
+mod forced_events;
 mod format;
 mod interrupted_steps;
 mod invariants;

@@ -55,8 +55,8 @@ impl Priority {
     pub(super) const STUCK_TRANSFER_CONTEXT: Self = Self(212);
     /// A fault that lasts until the end of the run.
     pub(super) const PERMANENT_FAULT: Self = Self(210);
-    /// A leadership transfer ends, so the leader must accept client requests again.
-    pub(super) const LEADER_TRANSFER_END: Self = Self(210);
+    /// The step that a missing one should have followed.
+    pub(super) const MISSING_LINK_CONTEXT: Self = Self(210);
     /// A Raft rule is broken, but the trace does not show whether by the sender or by the receiver.
     pub(super) const UNATTRIBUTED_VIOLATION: Self = Self(210);
     /// A node is correct but slow: events queue up in its inbox, or its log lags behind the leader's.
@@ -143,6 +143,8 @@ impl Priority {
     pub(super) const OUTDATED_CONFIGURATION: Self = Self(119);
     /// A correct step that the reader must see to understand why the faulty step breaks a Raft rule.
     pub(super) const VIOLATION_CONTEXT: Self = Self(118);
+    /// A timeout that the scenario forces, or a delay that a kit chooses.
+    pub(super) const FORCED_EVENT: Self = Self(117);
     /// A client retries a command.
     pub(super) const CLIENT_RETRY: Self = Self(116);
     /// A node votes again in a term in which it has already voted.

@@ -14,6 +14,7 @@ use whitewater_check::property::Property;
 use whitewater_check::statement::{Effect, Evidence, Statement};
 use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
 use whitewater_sim::internal::unexpected_stall;
+use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::{Outcome, RecoveryOutcome};
 
@@ -96,6 +97,14 @@ impl Explainer<'_> {
             self.show_stacks();
             if verdict.outcome() != Outcome::Held && !self.has_blamed_step() {
                 self.show_departures();
+                if let Some(stall) = unexpected_stall(verdict)
+                    && matches!(
+                        Stall::from_finding(stall),
+                        Stall::Recovery | Stall::CatchUp | Stall::Capacity
+                    )
+                {
+                    self.show_slow_progress(stall);
+                }
             }
         }
         if let Some(first_violation) =

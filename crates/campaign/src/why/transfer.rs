@@ -3,13 +3,14 @@
 
 use crate::recording::indexed_trace::{is_receipt_of, is_send_of};
 use crate::why::explainer::{Explainer, LineTopic};
-use crate::why::format::{format_trigger, is_voter_in};
+use crate::why::format::{format_log_end, format_trigger, is_voter_in};
 use crate::why::priority::Priority;
+use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::trace::Record;
+use whitewater_sim::trace::{Record, RecordKind};
 
 const TRANSFER_THESIS_SECTION: &str = "thesis §3.10";
 
@@ -44,7 +45,8 @@ impl Explainer<'_> {
         let mut timeout_now_arrivals =
             later_records.filter(|(_, record)| record.peer == leader && is_receipt_of(record, "TimeoutNow"));
         if let Some((arrival_pos, _)) = timeout_now_arrivals.next() {
-            return self.check_transfer_election(arrival_pos, target);
+            self.check_transfer_election(arrival_pos, target);
+            return self.check_lost_transfers(pos, usize::MAX);
         }
         let last_index = |time_point| self.recording.state(leader, time_point).last_index;
         if self.step_has_admin_event(pos, refusal_event) {
@@ -57,6 +59,70 @@ impl Explainer<'_> {
             let text = format!("{leader} sends no TimeoutNow, although {target} has acked its whole log");
             self.blame_record(caught_up_pos, TRANSFER_THESIS_SECTION, text);
         }
+    }
+
+    /// Blames the first leader in a range of the trace that accepts a write after its TimeoutNow, if the target then loses its
+    /// election for lack of that entry.
+    pub(super) fn check_lost_transfers(&mut self, from_pos: usize, to_pos: usize) {
+        for (pos, record) in self.records(from_pos, to_pos) {
+            if is_send_of(record, "TimeoutNow") && !self.has_blamed_step() {
+                self.check_lost_transfer(pos);
+            }
+        }
+    }
+
+    fn check_lost_transfer(&mut self, send_pos: usize) -> Option<()> {
+        let recording = self.recording;
+        let Record { node: leader, peer: target, time, .. } = *self.record_at(send_pos);
+        let term = recording.state(leader, recording.moment_before(send_pos)).term;
+        // After an election timeout, the leader may abort the transfer.
+        let soon_after = || {
+            self.records(send_pos, usize::MAX)
+                .take_while(|(_, record)| record.time - time < recording.election_timeout_min())
+        };
+        let (write_pos, index) = soon_after()
+            .filter(|(_, record)| record.node == leader)
+            .take_while(|(_, record)| {
+                !matches!(
+                    record.event(),
+                    TraceEvent::Became { .. }
+                        | TraceEvent::TransferEnded { outcome: Transferred::GaveUp, .. }
+                )
+            })
+            .find_map(|(pos, record)| {
+                let [before, after] = [recording.moment_before(pos), recording.step_end(record.step, leader)]
+                    .map(|moment| recording.state(leader, moment).last_index);
+                (record.what == RecordKind::Requested && after > before).then_some((pos, after))
+            })?;
+        let (request_pos, _) =
+            soon_after().find(|(_, record)| record.node == target && is_send_of(record, "RequestVote"))?;
+        let log_end = recording.last_log_id(target, recording.moment_before(request_pos));
+        let (denial_pos, denial) = soon_after().find(|(pos, record)| {
+            is_send_of(record, "RequestVote reply")
+                && (record.peer, record.granted()) == (target, Some(false))
+                && recording.state(record.node, recording.moment_before(*pos)).last_index > log_end.0
+        })?;
+        let has_won = recording
+            .history(target)
+            .frames
+            .iter()
+            .any(|(_, state)| (state.role, state.term) == (Role::Leader, term + 1));
+        if has_won || log_end.0 + 1 < index {
+            return None;
+        }
+        self.add_timeout_now_line(Priority::STUCK_TRANSFER_CONTEXT, send_pos);
+        let text = format!(
+            "{leader} appends entry {index} for a client after its TimeoutNow; it must accept no writes during a transfer"
+        );
+        self.blame_record(write_pos, TRANSFER_THESIS_SECTION, (LineTopic::Log, text));
+        let text = format!(
+            "{} denies {target} its vote, because {target}'s log {}; {target} loses the election of term {}",
+            denial.node,
+            format_log_end(log_end),
+            term + 1
+        );
+        self.add_line(Priority::STUCK_TRANSFER_CONTEXT, denial_pos, "§5.4.1", (LineTopic::Vote, text));
+        Some(())
     }
 
     /// If the target of the leadership transfer requested at trace position `request_pos` was later

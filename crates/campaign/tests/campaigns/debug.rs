@@ -57,6 +57,8 @@ struct ClusterStateAtStop {
     observations: Vec<Observation>,
     in_flight_count: usize,
     is_break_condition_true: bool,
+    /// The last step of each node that is running and waits for no fsync.
+    finished_steps: Vec<u32>,
 }
 
 /// Runs the plan without the debugger. Returns the cluster state at every point where the debugger
@@ -75,6 +77,11 @@ fn expected_stop_states(plan: &Plan) -> (Vec<ClusterStateAtStop>, u64) {
             observations,
             in_flight_count: cluster.flights().len(),
             is_break_condition_true: cluster.holds(&break_condition),
+            finished_steps: (0..cluster.nodes())
+                .map(|node| cluster.server(NodeId(node)))
+                .filter(|process| process.up && !process.blocked)
+                .map(|process| process.step)
+                .collect(),
         };
         shared_states.borrow_mut().push((cluster.noted(), state));
         ControlFlow::Continue(())
@@ -156,7 +163,9 @@ fn expected_stop_after(
             }
         },
         MoveCommand::ToStep(step) => {
-            stop_position = stop_states.iter().position(|state| state.step >= step).unwrap_or(last_stop)
+            let begun = stop_states.iter().position(|state| state.step >= step);
+            let ended = stop_states.iter().position(|state| state.finished_steps.contains(&step));
+            stop_position = ended.or(begun).unwrap_or(last_stop)
         }
         MoveCommand::ToTime(time) => {
             stop_position = stop_states.iter().rposition(|state| state.time <= time).unwrap_or(0)

@@ -24,6 +24,7 @@ use whitewater_campaign::internal::{Advice, Resumption};
 use whitewater_campaign::shard::Shard;
 use whitewater_report::test_report::Suite;
 use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::internal::EarlyEnd;
 use whitewater_systems::SystemEntry;
 
 pub(super) struct ClusterPart<'a> {
@@ -129,13 +130,18 @@ impl ClusterPart<'_> {
     }
 
     fn explain_failure_group(&self, group: &mut FailureGroup) {
-        let should_explain = !group.is_unmet_expectation() && !self.stop_flag.load(Ordering::Relaxed);
+        // A message storm is saved as an unmet expectation, but a node is at fault.
+        let is_storm = group.facts.iter().any(|fact| EarlyEnd::from_text(fact) == EarlyEnd::MessageStorm);
+        let should_explain =
+            (is_storm || !group.is_unmet_expectation()) && !self.stop_flag.load(Ordering::Relaxed);
         let capsule = group.capsule.as_ref().filter(|_| should_explain);
         let explained_run =
             capsule.and_then(|capsule| explain_capsule(capsule.as_ref(), self.program, self.systems));
         let Some((verdict, explanation)) = explained_run else { return };
         // The violation details in the report must come from the run that was explained.
-        group.facts = verdict.failure_of(group.property).map_or_else(Vec::new, violation_messages);
+        if !is_storm {
+            group.facts = verdict.failure_of(group.property).map_or_else(Vec::new, violation_messages);
+        }
         group.story = explanation;
     }
 }

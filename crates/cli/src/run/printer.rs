@@ -174,8 +174,8 @@ pub(super) fn final_summary(
     if checked_determinism && verbosity > Verbosity::Quiet {
         text.append(determinism_summary(summaries));
     }
-    text.append(report.suggested_known_failures(verbosity == Verbosity::Verbose));
     text.append(failure_sections_with_logs(&report.record.results(), trace_mode, logs))
+        .append(report.suggested_known_failures(verbosity == Verbosity::Verbose))
         .append(report.closing_lines());
     text
 }

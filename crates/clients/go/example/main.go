@@ -296,6 +296,9 @@ func (n *node) broadcast(content func(peer int) message, do *whitewater.Effects)
 func (n *node) send(to int, m message, do *whitewater.Effects) {
 	n.sync(do)
 	m.Term = n.currentTerm
+	if m.Kind == whitewater.AppendEntriesReply && !m.Granted {
+		do.LogPosition(m.MatchIndex, 0) // Explanations use the index that a rejection suggests.
+	}
 	do.SendRPC(to, m)
 }
 

@@ -50,7 +50,7 @@ function entriesOf({ run, labels, diagram, only }) {
     [true, sample(10, '<path d="M0 4h10M5 7v5"/>'), "fsync"],
     [true, signSample("◆"), "commit"],
     [has("requested"), sample(10, '<path d="M1 11h8L5 4z" fill="currentColor" stroke="none"/>'), "client request"],
-    [clients.rows > 0, sample(18, '<path d="M1 4v6M17 4v6M1 7h16"/>', "var(--dim)"), "request to reply (c2#1: client 2's first; dashed: no reply)"],
+    [clients.rows > 0, sample(18, '<path d="M1 4v6M17 4v6M1 7h16"/>', "var(--dim)"), "request to reply (c2#1: session 2's first; dashed: no reply)"],
     [clients.contested.length > 0, signSample("✗", BAD), "operation in the violation"],
     [head.bands.length > 0, sample(16, '<path d="M0 3h16" stroke="var(--band)" stroke-width="7"/><path d="M0 10h16" stroke="var(--band-1)" stroke-width="7"/><text x="8" y="11">≠</text>'), "partition, a colour per side"],
     [head.faults.some((fault) => fault.needs_band), sample(16, '<path d="M0 7h16" stroke="var(--band)" stroke-width="12"/>'), "fault"],

@@ -388,7 +388,7 @@ function fillSigns() {
     "○: an election timeout; ▴: a client request; ♛: a new leader", "✂: log truncated; †: a crash; ⚠: a disk fault; ≠: a partition, with a colour for each group",
     "▣: a snapshot is written; bar below a lane: a leadership transfer",
     "clients: each operation from its request to its reply, dashed if none came; ✗ and red: those that the violation is about",
-    "c2#1: the first request of client 2, and also the value that it writes; a key that was never written has the value 0",
+    "c2#1: the first request of client session 2, and also the value that it writes; a key that was never written has the value 0",
     "recovery check: it ends the faults, and may crash a minority of the nodes for good",
     "log: each box is an entry with its term; ◆ committed, ● applied, dashed border: not yet durable, stripes: compacted into a snapshot",
     "red: the violation"];

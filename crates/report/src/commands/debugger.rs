@@ -6,12 +6,15 @@ use crate::sections::headline::violation_heading;
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::{Style, StyledText};
 use crate::timeline::trace::columns::ShortTraceTable;
-use crate::timeline::trace::{describe_message, log_lines_after, trace_line_at};
+use crate::timeline::trace::{
+    RecordDescriber, describe_message, format_trace_line, log_lines_after, trace_line_at,
+};
 use unicode_width::UnicodeWidthStr;
 use whitewater_campaign::debug::causes::{CauseLink, InFlightMessage, PendingRequest};
 use whitewater_campaign::debug::command::{COMMANDS, Command, CommandSpec};
 use whitewater_campaign::debug::paused::{PausedCluster, PausedNode};
 use whitewater_campaign::debug::{Debugger, Input, Response, StopReason};
+use whitewater_campaign::internal::step_at;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Entry, Index, Nanos, NodeId};
 use whitewater_scenario::predicate::SyntaxError;
@@ -46,7 +49,7 @@ pub fn prompt(debugger: &Debugger) -> String {
         .map_or(String::new(), |step| format!(", modified at step {}", format_number(step)));
     format!(
         "step {}, {}{modified_suffix}> ",
-        format_number(current_stop.step),
+        format_number(step_at(current_stop)),
         format_duration(current_stop.time)
     )
 }
@@ -149,9 +152,11 @@ fn format_current_step(debugger: &Debugger, stop_reasons: &[StopReason]) -> Styl
     let records = &debugger.stop_table().verdict.trace;
     let step_records = debugger.stop_table().records_of(debugger.cursor());
     let mut text = StyledText::new();
+    let mut describer = RecordDescriber::new(records, &debugger.plan().timeline).with_log(debugger.log());
     for record_index in step_records.clone() {
         if record_index < step_records.start + MAX_RESPONSE_LINES {
-            text.plain(trace_line_at(records, record_index, &debugger.plan().timeline)).end_line();
+            text.plain(format_trace_line(&records[record_index], &describer.describe(record_index)))
+                .end_line();
         }
         log_lines_after(records, record_index, debugger.log())
             .for_each(|line| _ = text.plain(line).end_line());

@@ -4,7 +4,7 @@ use crate::html::RunView;
 use crate::text::format::{format_number, pluralize};
 use crate::timeline::actions;
 use crate::timeline::describe::describe_event;
-use crate::timeline::highlights::{KeyEvent, elections_as_explanation, select_key_events};
+use crate::timeline::highlights::{KeyEvent, elections_as_explanation, key_events_of_trace};
 use crate::timeline::messages::MessageTrip;
 use crate::timeline::slice::{MAX_CAUSE_DEPTH, add_step_with_causes, relevant_messages, relevant_steps};
 use crate::timeline::trace::is_cluster_wide;
@@ -16,7 +16,7 @@ use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::TimelineEntry;
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::expectations::format_duration;
-use whitewater_sim::internal::ActionReport;
+use whitewater_sim::internal::Periods;
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// The maximum number of events in an overview.
@@ -88,7 +88,7 @@ impl DiagramContent {
     fn overview(run: &RunView<'_>) -> Self {
         let records = run.film.trace().records();
         let timeline = run.subject.timeline(run.verdict.seed);
-        let all_events = key_events(records, &timeline, &periods(run.film).actions.timeline);
+        let all_events = key_events(records, &timeline, periods(run.film));
         let shown_events = &all_events[..all_events.len().min(MAX_OVERVIEW_EVENTS)];
         let mut steps =
             relevant_steps(run.film, run.verdict, &elections_as_explanation(records, shown_events));
@@ -124,8 +124,8 @@ impl DiagramContent {
 
 /// Returns the faults, scenario actions, elections, restarts and each leader's first commit, in trace
 /// order.
-fn key_events(records: &[Record], timeline: &[TimelineEntry], reports: &[ActionReport]) -> Vec<KeyEvent> {
-    let mut events = select_key_events(records, timeline, reports);
+fn key_events(records: &[Record], timeline: &[TimelineEntry], periods: &Periods) -> Vec<KeyEvent> {
+    let mut events = key_events_of_trace(records, timeline, periods);
     let (mut started_nodes, mut new_leaders) = (BTreeSet::new(), BTreeSet::new());
     for (record_index, record) in records.iter().enumerate() {
         let Record { what: kind, node, term, .. } = *record;

@@ -137,7 +137,11 @@ fn page_title(files: &CampaignFiles) -> String {
     let scenarios = summary["scenarios"].as_array().map_or(&[][..], Vec::as_slice);
     let components = components_of(files);
     let mut names = Vec::from_iter(components.iter().map(|results| results.details.label()));
-    names.extend(scenarios.first().and_then(|scenario| Some(scenario["shown"].as_str()?.to_owned())));
+    let failed =
+        scenarios.iter().find(|scenario| matches!(scenario["standing"].as_str(), Some("violated" | "unmet")));
+    names.extend(
+        failed.or(scenarios.first()).and_then(|scenario| Some(scenario["shown"].as_str()?.to_owned())),
+    );
     let mut title = if names.is_empty() { files.name.clone() } else { names.join(", ") };
     if scenarios.len() > 1 {
         title += &format!(" and {}", pluralize(scenarios.len() as u64 - 1, "other scenario"));

@@ -11,7 +11,6 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use whitewater_campaign::recording::indexed_trace::is_sent;
 use whitewater_check::observe::Kind;
-use whitewater_scenario::plan::TimelineEntry;
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::decoded::{LinkState, Payload, TraceEvent, TracedMessage};
 use whitewater_sim::trace::{Record, RecordKind};
@@ -71,13 +70,13 @@ struct PartitionInterval {
 pub(super) fn write_records(
     columns: &mut EncodedColumns,
     records: &[Record],
-    timeline: &[TimelineEntry],
+    describer: RecordDescriber<'_>,
 ) -> LookupTables {
     let field_of_each_record = |extract_value: fn(&Record) -> u64| records.iter().map(extract_value);
     columns.add_deltas("micros", field_of_each_record(|record| record.time / 1000));
     columns.add_deltas("step", field_of_each_record(|record| u64::from(record.step)));
     columns.add_plain("back", field_of_each_record(|record| u64::from(steps_since_cause(record))));
-    let mut encoder = RecordEncoder::new(records, timeline);
+    let mut encoder = RecordEncoder::new(describer);
     let mut templates = Column::new("template", ColumnEncoding::Plain);
     let mut value_columns = VALUE_COLUMNS.map(|name| Column::new(name, ColumnEncoding::Keyed));
     for ((index, record), is_routine) in records.iter().enumerate().zip(routine_flags(records)) {
@@ -115,9 +114,9 @@ struct RecordEncoder<'a> {
 }
 
 impl<'a> RecordEncoder<'a> {
-    fn new(records: &'a [Record], timeline: &'a [TimelineEntry]) -> Self {
+    fn new(describer: RecordDescriber<'a>) -> Self {
         Self {
-            describer: RecordDescriber::new(records, timeline),
+            describer,
             kind_ids: BTreeMap::new(),
             template_ids: BTreeMap::new(),
             encodings_by_shape: BTreeMap::new(),
@@ -194,7 +193,8 @@ fn record_shape(record: &Record, is_routine: bool) -> Option<u64> {
         RecordKind::Syncing => 5,
         RecordKind::Synced => 6,
         RecordKind::Committed => 7,
-        RecordKind::Applied => 8,
+        // An entry without a command may hold a configuration.
+        RecordKind::Applied if a > 0 => 8,
         RecordKind::Asked => 9,
         RecordKind::Requested => 10,
         RecordKind::Replied => 11,
@@ -326,7 +326,7 @@ mod tests {
             }
         }
         records.retain(|record| record_shape(record, false).is_some());
-        let mut encoder = RecordEncoder::new(&records, &[]);
+        let mut encoder = RecordEncoder::new(RecordDescriber::new(&records, &[]));
         for (index, record) in records.iter().enumerate() {
             for is_routine in [false, true] {
                 let cached = encoder.encode_cached(index, record, is_routine);

@@ -14,9 +14,10 @@ use crate::sections::headline::{property_heading, violation_heading};
 use crate::sections::no_effect::no_effect_warnings;
 use crate::sections::shrunk::{describe_faults, result_without_fault};
 use crate::sections::unchecked::unchecked_in_run;
-use crate::timeline::highlights::{KeyEvent, elections_as_explanation, select_key_events};
+use crate::timeline::highlights::{KeyEvent, elections_as_explanation, key_events_of_trace};
 use crate::timeline::messages::{Delivery, message_trips};
 use crate::timeline::slice::relevant_steps;
+use crate::timeline::trace::RecordDescriber;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::internal::{ActionEffects, periods};
@@ -161,7 +162,11 @@ pub(super) fn encode_run(run: &RunView<'_>) -> String {
     let records = run.film.trace().records();
     let mut columns = EncodedColumns::new(records.len());
     let timeline = run.subject.timeline(run.verdict.seed);
-    let lookup_tables = write_records(&mut columns, records, &timeline);
+    let lookup_tables = write_records(
+        &mut columns,
+        records,
+        RecordDescriber::new(records, &timeline).with_log(run.film.log()),
+    );
     write_messages(&mut columns, run.film);
     write_step_boundaries(&mut columns, run.film);
     let node_histories: Vec<&NodeHistory> =
@@ -178,7 +183,7 @@ pub(super) fn encode_run(run: &RunView<'_>) -> String {
         disk: node_histories.iter().map(|history| history.disk.changes.len()).collect(),
     };
     let key_events = match run.story.lines.is_empty() {
-        true => select_key_events(records, &timeline, &periods(run.film).actions.timeline),
+        true => key_events_of_trace(records, &timeline, periods(run.film)),
         false => Vec::new(),
     };
     let header = build_header(

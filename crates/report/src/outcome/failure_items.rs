@@ -5,7 +5,7 @@
 //! one item. If there are no groups, there is one item per violated property.
 
 use crate::outcome::status::Status;
-use crate::sections::exemptions::{failure_group_hint, waiver_hint};
+use crate::sections::exemptions::waiver_hint;
 use crate::sections::failure::describe_divergence;
 use crate::sections::failure::{OverallMiss, describe_overall_misses};
 use crate::sections::headline::{failure_group_details, failure_name, short_property_heading, unmet_heading};
@@ -161,7 +161,7 @@ impl FailureItemBuilder<'_> {
             example_run: format_seed_and_step(group.seed, group.step),
             details: failure_group_details(group)
                 .into_iter()
-                .chain(failure_group_hint(group, self.summary.found.keys().copied()))
+                .chain(waiver_hint(group.property, self.summary.found.keys().copied()))
                 .collect(),
             component_scenario: None,
             capsule_path: group.capsule.clone(),

@@ -8,7 +8,7 @@ use crate::text::styled::{Style, StyledText};
 use crate::timeline::actions::{describe_effect, entry_of, outcome_suffix};
 use crate::timeline::describe::{describe_event, format_entry_count};
 use crate::timeline::faults::fault_label;
-use crate::timeline::highlights::select_key_events;
+use crate::timeline::highlights::{describe_change, select_key_events};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use whitewater_check::observe::Role;
@@ -100,6 +100,14 @@ pub(super) fn scenario_events(
         }
     }
     events
+}
+
+/// Lists the membership changes that were committed up to `scenario_end`.
+pub(super) fn membership_events(periods: &Periods, scenario_end: Nanos) -> impl Iterator<Item = Event> {
+    periods.configurations.iter().filter(move |(at, _)| at.time <= scenario_end).map(|&(at, members)| {
+        let rank = if members.is_joint() { Rank::Detail } else { Rank::Plot };
+        Event::new(at.time, rank, describe_change(at.node, members))
+    })
 }
 
 /// Lists the outages. One that lasts until `scenario_end` was still going on.

@@ -9,8 +9,8 @@ mod states;
 use crate::overview::bands::fault_bands;
 use crate::overview::chart::Chart;
 use crate::overview::events::{
-    Event, Rank, event_lines, keep_nearest_event, longest_outage, outage_events, random_fault_events,
-    scenario_events,
+    Event, Rank, event_lines, keep_nearest_event, longest_outage, membership_events, outage_events,
+    random_fault_events, scenario_events,
 };
 use crate::overview::layout::{height, paragraph, shorten_node_lists};
 use crate::overview::states::node_changes;
@@ -240,8 +240,13 @@ impl<'a> RunOverview<'a> {
     fn events(&self, chart: &Chart<'_>) -> Vec<Event> {
         let records = &self.records[..self.recovery_position];
         let drawn_count = records.partition_point(|record| record.time <= *chart.times().end());
-        let mut events =
-            scenario_events(&records[..drawn_count], self.subject.timeline(self.plan.seed), self.periods);
+        // A change comes before the action that waited for it.
+        let mut events = Vec::from_iter(membership_events(self.periods, self.plan.run_for));
+        events.extend(scenario_events(
+            &records[..drawn_count],
+            self.subject.timeline(self.plan.seed),
+            self.periods,
+        ));
         let drawn_faults = self.periods.faults.iter().filter(|fault| chart.times().contains(&fault.start));
         events.extend(random_fault_events(drawn_faults, records, &self.plan));
         if let Some(outage) = longest_outage(&self.periods.outages) {

@@ -2,11 +2,8 @@
 
 use crate::text::format::printable;
 use crate::text::styled::{Style, StyledText, Wrap};
-use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::why::Explanation;
 use whitewater_check::exemptions::{Cause, Exemptions, FailureFrequency, KnownFailure, Waiver};
 use whitewater_check::property::{Property, PropertyClass};
-use whitewater_sim::internal::keeps_useless_leader;
 
 /// The maximum number of known failures that are listed individually. Beyond it, only their count
 /// is printed, so that the list does not hide the explanation of a failure.
@@ -74,15 +71,6 @@ pub(crate) fn waiver_hint(
     is_design_dependent(&property).then(|| format!("If by design: --waive {}", names.join(",")))
 }
 
-/// The hint for a liveness failure: a system that recovers slowly by design needs a longer deadline.
-/// `None` if a step broke a rule, since a longer deadline could only hide that, or if `stall_text` names a cause that
-/// more time would not remove.
-pub(crate) fn slow_recovery_hint(explanation: &Explanation, stall_text: &str) -> Option<String> {
-    let hint = "If slow by design: raise settle_within in whitewater.toml, or with --set";
-    (explanation.lines.iter().all(|line| !line.broken) && !keeps_useless_leader(stall_text))
-        .then(|| hint.to_owned())
-}
-
 /// Formats a hint as an indented, dimmed line. Empty if `hint` is `None`.
 pub(crate) fn hint_line(hint: Option<String>) -> StyledText {
     let mut output = StyledText::new();
@@ -90,20 +78,6 @@ pub(crate) fn hint_line(hint: Option<String>) -> StyledText {
         output.plain("  ").add_with_wrap(Style::Dim, Wrap::Whole, hint).end_line();
     }
     output
-}
-
-/// Suggests a waiver or a longer recovery deadline if a correct Raft could fail in the way that
-/// the runs in `group` did.
-pub(crate) fn failure_group_hint(
-    group: &FailureGroup,
-    other_violated_properties: impl IntoIterator<Item = Property>,
-) -> Option<String> {
-    let is_stall = group.property == Property::Progress && !group.is_unmet_expectation();
-    if is_stall {
-        slow_recovery_hint(&group.story, group.facts.first()?)
-    } else {
-        waiver_hint(group.property, other_violated_properties)
-    }
 }
 
 /// Formats a `[[known_failure]]` entry for `whitewater.toml` that accepts failures with `cause`.

@@ -1,6 +1,6 @@
 //! Formats the failures of a scenario. Each failure ends with the command that reproduces it.
 
-use crate::sections::exemptions::{hint_line, slow_recovery_hint, waiver_hint};
+use crate::sections::exemptions::{hint_line, waiver_hint};
 use crate::sections::explanation;
 use crate::sections::headline::{
     Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, heading_for_details, join_by_severity,
@@ -232,9 +232,6 @@ impl ScenarioFailures<'_> {
         if matches!(trace_mode, TraceMode::All(_)) {
             output.append(trace_text(self.subject, verdict, trace_mode, log_source));
         }
-        output.append(hint_line(
-            stall.and_then(|stall| slow_recovery_hint(explanation, &stall.facts.first()?.text)),
-        ));
         output.append(replay_line(&self.subject.reproduce_command(verdict.seed)));
         (severity, output)
     }

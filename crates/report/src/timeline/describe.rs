@@ -159,7 +159,9 @@ pub(crate) fn describe_event(record: &Record) -> String {
             Transferred::Refused => format!("rejects the leadership transfer to {target}"),
         },
         TraceEvent::ChangeAsked { members } => format!("is asked to change the configuration to {members}"),
-        TraceEvent::MembersChanged { members } => format!("commits a membership change: {members}"),
+        TraceEvent::MembersChanged { members } => {
+            format!("reports the membership change as complete: {members}")
+        }
         TraceEvent::ChangeRefused => "rejects the membership change".to_owned(),
         TraceEvent::SnapshotAsked => "is asked to take a snapshot".to_owned(),
         unknown_event => format!("{unknown_event:?}"),

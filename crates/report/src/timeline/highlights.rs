@@ -6,6 +6,7 @@ use crate::timeline::actions::{describe_effect, entry_of, outcome_suffix};
 use crate::timeline::trace::{RecordDescriber, is_cluster_wide};
 use std::borrow::Cow;
 use whitewater_campaign::why::{Explanation, Line};
+use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::plan::TimelineEntry;
@@ -13,7 +14,7 @@ use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::expectations::format_duration;
-use whitewater_sim::internal::ActionReport;
+use whitewater_sim::internal::{ActionReport, Periods};
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// A notable event: a fault, a timeline action, an election, or the outcome of an admin request.
@@ -23,6 +24,32 @@ pub(crate) struct KeyEvent {
     /// The affected node, or the first one if there are several.
     pub(crate) node: NodeId,
     pub(crate) text: String,
+}
+
+/// Like [`select_key_events`], with the commits of membership changes, which only a whole trace has a record of.
+pub(crate) fn key_events_of_trace(
+    records: &[Record],
+    timeline: &[TimelineEntry],
+    periods: &Periods,
+) -> Vec<KeyEvent> {
+    let mut events = select_key_events(records, timeline, &periods.actions.timeline);
+    for &(at, members) in &periods.configurations {
+        let until_commit = &records[..records.partition_point(|record| record.time <= at.time)];
+        let commit = until_commit
+            .iter()
+            .rposition(|record| (record.what, record.step) == (RecordKind::Committed, at.step));
+        events.extend(commit.map(|record_index| KeyEvent {
+            record_index,
+            node: at.node,
+            text: describe_change(at.node, members),
+        }));
+    }
+    events.sort_by_key(|event| event.record_index);
+    events
+}
+
+pub(crate) fn describe_change(node: NodeId, members: Membership) -> String {
+    format!("{node} commits a membership change: {members}")
 }
 
 /// Returns the notable events of a run. The effects of a timeline action, such as a crash, are
@@ -83,8 +110,7 @@ pub(crate) fn elections_as_explanation(records: &[Record], events: &[KeyEvent]) 
 }
 
 fn is_key_event(record: &Record) -> bool {
-    let is_admin_outcome =
-        matches!(AdminEvent::from_record(record), Some(AdminEvent::TransferEnded(_) | AdminEvent::Changed));
+    let is_admin_outcome = matches!(AdminEvent::from_record(record), Some(AdminEvent::TransferEnded(_)));
     let is_notable_kind = matches!(
         record.what,
         RecordKind::Act

@@ -15,6 +15,7 @@ impl Environment {
             outages: self.metrics.outage_periods().to_vec(),
             longest: self.metrics.longest_periods(),
             faults: fault_log.periods(self.now),
+            configurations: fault_log.configurations.clone(),
             actions: self.action_reports.clone(),
         }
     }

@@ -1,8 +1,9 @@
 //! The diagnostic log lines that nodes print. The lines are stored beside the trace and do not
 //! affect the run's digest.
 
-use std::collections::VecDeque;
-use whitewater_check::types::At;
+use std::collections::{BTreeMap, VecDeque};
+use whitewater_check::membership::Membership;
+use whitewater_check::types::{At, Index};
 use whitewater_scenario::scenario::is_terminal_control;
 
 /// A log line with more characters than this is truncated.
@@ -49,9 +50,17 @@ pub enum StagedValue {
 pub struct NodeLog {
     lines: VecDeque<LogLine>,
     total_bytes: usize,
+    pub(crate) configurations: BTreeMap<Index, Membership>,
 }
 
 impl NodeLog {
+    /// The configuration in the committed entry at `index`, for which a trace record has no room. Not part of the stable API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn configuration_at(&self, index: Index) -> Option<Membership> {
+        self.configurations.get(&index).copied()
+    }
+
     /// All lines, oldest first.
     pub fn lines(&self) -> impl Iterator<Item = &LogLine> {
         self.lines.iter()

@@ -7,8 +7,9 @@ use crate::action_reports::ActionReports;
 use crate::record::trace::{DiskState, PartitionShape};
 use std::collections::BTreeMap;
 use std::ops::Range;
+use whitewater_check::membership::Membership;
 use whitewater_check::observe::Kind;
-use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_check::types::{At, Nanos, NodeId, Term};
 use whitewater_scenario::family::Family;
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::{Direction, Endpoint, Interference, Nth, Throttle};
@@ -23,6 +24,8 @@ pub struct Periods {
     pub longest: BTreeMap<Measure, Range<Nanos>>,
     /// The faults, ordered by their start. The crashes of the recovery check are not among them.
     pub faults: Vec<FaultPeriod>,
+    /// Each committed configuration, and the end of the first step that committed it.
+    pub configurations: Vec<(At, Membership)>,
     /// What each action did. Every run has these, even one that keeps no other periods.
     pub actions: ActionReports,
 }
@@ -174,10 +177,11 @@ pub(crate) enum FaultKey {
     Id(u32),
 }
 
-/// Collects the faults of a run that keeps a trace or an outline.
+/// Collects the faults and membership changes of a run that keeps a trace or an outline.
 #[derive(Debug, Default)]
 pub(crate) struct FaultLog {
     periods: Vec<FaultPeriod>,
+    pub(crate) configurations: Vec<(At, Membership)>,
     /// The position in `periods` of each fault that has not ended.
     active: BTreeMap<FaultKey, usize>,
     /// By fault ID, the faults that take effect only when a message matches.

@@ -55,6 +55,13 @@ impl CommittedConfigs {
         Self { last_two_configs, superseded_configs: Vec::new(), commit_index: 0, commit_term: 0 }
     }
 
+    /// Each committed configuration after the first `count` changes, with the index of its entry.
+    pub(crate) fn changes_after(&self, count: usize) -> impl Iterator<Item = (Index, Membership)> {
+        let changes = &self.superseded_configs[count..];
+        let last = changes.last().map(|_| (self.last_two_configs.latest_config_index, self.members()));
+        changes.windows(2).map(|pair| (pair[0].1, pair[1].0)).chain(last)
+    }
+
     /// The last committed configuration.
     pub(crate) fn members(&self) -> Membership {
         self.last_two_configs.latest_config

@@ -476,9 +476,11 @@ impl<S: System> World<S> {
                     environment.trace_contents.attach_entries(S::Replica::entries(message));
                 }
                 if self.observer.is_some() {
-                    environment
-                        .trace_contents
-                        .attach_log_position(at.step, S::Replica::log_position(message));
+                    environment.trace_contents.attach_fields(
+                        at.step,
+                        info,
+                        S::Replica::log_position(message),
+                    );
                 }
                 Event::Message { from, message: &**message }
             }
@@ -633,6 +635,7 @@ impl<S: System> World<S> {
                 self.admin_requests.on_config_committed(self.membership.committed_configs.members());
                 environment.metrics.on_config_committed(self.membership.committed_configs.members());
                 environment.lost_state.on_config_committed(self.membership.committed_configs.members());
+                self.note_committed_configs(at);
                 self.continue_disk_replacements();
             }
             if has_new_config && self.view().uses_uncommitted_config(node) {
@@ -659,6 +662,20 @@ impl<S: System> World<S> {
             step_digests.push(StepDigest { step: at.step, digest: self.environment.digest.value() as u32 });
         }
         self.after_event();
+    }
+
+    /// Keeps the configurations that the step `at` has committed, if the run is going to be shown.
+    #[cold]
+    fn note_committed_configs(&mut self, at: At) {
+        let Some(fault_log) = &mut self.environment.trace.fault_log else { return };
+        for (index, members) in
+            self.membership.committed_configs.changes_after(fault_log.configurations.len())
+        {
+            fault_log.configurations.push((at, members));
+            if let Some(log) = &mut self.environment.node_log {
+                log.configurations.insert(index, members);
+            }
+        }
     }
 
     /// Runs the slow, exhaustive checks over the full state of all running nodes.

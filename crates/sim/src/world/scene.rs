@@ -196,6 +196,12 @@ pub trait ClusterState {
         &[]
     }
 
+    /// The step and the value of each leaderCommit and acknowledged index that a node has received. Not part of the stable API.
+    #[doc(hidden)]
+    fn stated_indexes(&self) -> &[(u32, u32)] {
+        &[]
+    }
+
     /// The node's CheckQuorum limit. Not part of the stable API.
     #[doc(hidden)]
     fn step_down_limit(&self, _node: NodeId) -> Option<Nanos> {
@@ -434,6 +440,10 @@ impl<R: Replica> ClusterState for LiveClusterView<'_, R> {
 
     fn log_positions(&self) -> &[(u32, Index, Term)] {
         &self.environment.trace_contents.log_positions
+    }
+
+    fn stated_indexes(&self) -> &[(u32, u32)] {
+        &self.environment.trace_contents.stated_indexes
     }
 
     fn step_down_limit(&self, node: NodeId) -> Option<Nanos> {

@@ -7,10 +7,10 @@ use crate::recording::ConditionHistory;
 use crate::recording::window::measure_behind;
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_admin_request, format_log_end, format_millis, format_ordinal};
-use crate::why::liveness::outage::{describe_interference, describe_outage};
+use crate::why::liveness::outage::{describe_interference, describe_node_fault, describe_outage};
 use crate::why::network::describe_partition;
 use crate::why::priority::Priority;
-use crate::why::window::has_start;
+use crate::why::window::{has_start, is_at_edge};
 use std::ops::Range;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
@@ -206,8 +206,17 @@ impl Explainer<'_> {
         self.show_candidacies((range.0, range.1 + 1));
         let faults = self.recording.periods.faults.iter();
         for fault in faults.filter(|fault| fault.start < period.end && fault.end > period.start) {
-            if let Some(text) = describe_interference(fault) {
-                self.add_line(Priority::EVENT_IN_FAILING_PERIOD, position(fault.start), "", text);
+            let pos = position(fault.start);
+            // A window has no row for the start of an earlier fault.
+            if is_at_edge(self.recording, pos) {
+                if let Some(text) = describe_node_fault(fault)
+                    .or_else(|| describe_interference(fault, self.recording.nodes()))
+                {
+                    let text = format!("since {}, {text}", format_millis(fault.start));
+                    self.add_line(Priority::EVENT_IN_FAILING_PERIOD, range.0, "", text);
+                }
+            } else if let Some(text) = describe_interference(fault, self.recording.nodes()) {
+                self.add_line(Priority::EVENT_IN_FAILING_PERIOD, pos, "", text);
             }
         }
         true
@@ -224,6 +233,7 @@ impl Explainer<'_> {
             self.add_line(Priority::EVENT_IN_FAILING_PERIOD, pos, "", describe_partition(partition));
         }
         self.show_faults_and_elections(Priority::EVENT_IN_FAILING_PERIOD, (from_pos, to_pos + 1));
+        self.check_lost_transfers(from_pos, to_pos);
         for node in self.node_ids() {
             self.add_node_outage_line(node, first_time_point);
             self.add_disk_stall_line(node, from_pos);

@@ -38,7 +38,8 @@ impl Explainer<'_> {
             let is_member = committed.all_nodes() & node.bit() != 0;
             let is_active =
                 self.records(since_pos, usize::MAX).any(|(_, record)| record.node == node && is_sent(record));
-            if !state.up || state.members == committed || !is_member && !is_active {
+            // Once the cause is known, the views of the other nodes only distract.
+            if !state.up || state.members == committed || !is_member && !is_active || self.has_blamed_step() {
                 continue;
             }
             let status = if !is_member {
@@ -92,12 +93,14 @@ impl Explainer<'_> {
             let state = recording.state(*node, last_time_point);
             state.up && state.last_applied < commit_index
         });
-        for node in stuck_nodes.take(MAX_SHOWN_STUCK_NODES) {
+        for node in stuck_nodes.take(if self.has_blamed_step() { 1 } else { MAX_SHOWN_STUCK_NODES }) {
             self.failing_nodes |= node.bit();
             if let Some(start_pos) = self.last_record_pos(node, RecordKind::Started, since_pos, usize::MAX) {
                 self.show_recovered_state(start_pos);
             }
-            self.show_last_message_from(leader, node);
+            if !self.has_blamed_step() {
+                self.show_last_message_from(leader, node);
+            }
             let state = recording.state(node, last_time_point);
             let text = say!(
                 "{node} ends in term {} with commitIndex {} and lastApplied {}; its log {}",

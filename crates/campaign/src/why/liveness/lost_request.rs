@@ -6,7 +6,6 @@ use crate::why::format::{format_trigger, message_name};
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::Role;
-use whitewater_check::types::NodeId;
 use whitewater_sim::decoded::RequestId;
 use whitewater_sim::internal::is_stalled_request;
 use whitewater_sim::trace::{Record, RecordKind};
@@ -41,26 +40,7 @@ impl Explainer<'_> {
         self.add_line(Priority::STUCK_REQUEST_CAUSE, answer_pos, "§8", text);
     }
 
-    /// Shows the last request that `leader` has received and applied since `since_pos`, if no node has answered it.
-    pub(super) fn report_unanswered_write(&mut self, leader: NodeId, since_pos: usize) {
-        let requests_of = |kind: RecordKind, from_pos: usize| {
-            self.records(from_pos, usize::MAX)
-                .filter(move |(_, record)| (record.node, record.what) == (leader, kind))
-                .filter_map(|(pos, record)| Some((pos, record.event().request()?)))
-        };
-        let Some((_, write)) = requests_of(RecordKind::Requested, since_pos).next_back() else { return };
-        let apply = requests_of(RecordKind::Applied, since_pos).find(|(_, request)| *request == write);
-        if let Some((pos, _)) = apply.filter(|_| self.answer_to(write, 0).is_none()) {
-            self.add_line(
-                Priority::STUCK_REQUEST_CAUSE,
-                pos,
-                "§8",
-                format!("{leader} applies {write}, but never answers it"),
-            );
-        }
-    }
-
-    fn answer_to(&self, request: RequestId, since_pos: usize) -> Option<(usize, &Record)> {
+    pub(super) fn answer_to(&self, request: RequestId, since_pos: usize) -> Option<(usize, &Record)> {
         self.records(since_pos, usize::MAX).find(|(_, record)| {
             record.what == RecordKind::Replied && record.event().request() == Some(request)
         })

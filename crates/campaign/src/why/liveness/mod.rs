@@ -9,18 +9,22 @@
 //! | no leader is elected | `no_leader`, `vote_refusals`, `removed_node` |
 //! | a follower keeps rejecting entries | `rejections` |
 //! | a membership change, leadership transfer or read that does not complete | `stuck_requests` |
-//! | a follower that does not catch up, an election that does not end | `stuck_rpcs` |
+//! | the first step that should have advanced the cluster | `chain` |
+//! | a snapshot transfer that does not end | `endless_snapshot` |
 //! | a node that is correct but slow | `slow_nodes` |
 //! | the crashes that the simulator causes after fault injection ends | `recovery_phase` |
 //! | an unmet expectation | `expectations` |
-//! | where the time of an outage went | `outage` |
+//! | where the time of an outage went | `outage`, `obstacles` |
 
 mod capacity;
+mod chain;
+mod endless_snapshot;
 mod expectations;
 mod final_state;
 mod leaders;
 mod lost_request;
 mod no_leader;
+mod obstacles;
 mod outage;
 mod recovery_phase;
 mod rejections;
@@ -28,6 +32,4 @@ mod removed_node;
 mod slow_nodes;
 mod stalled_cluster;
 mod stuck_requests;
-mod stuck_rpcs;
 mod vote_refusals;
-mod withheld_entries;

@@ -1,4 +1,4 @@
-//! Explains why no leader is elected (§5.2): which nodes are candidates, which are not, and whose timers do not run.
+//! Explains why no leader is elected (§5.2): which nodes are candidates, which are not, and whose timers never expire.
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::{is_send_of, received_kind, sent_kind};
@@ -7,7 +7,6 @@ use crate::why::facts::Fact::{After, Does, Meanwhile, NeverSince, NoLeader, Nth}
 use crate::why::facts::{Act, Sentence, State, say};
 use crate::why::format::{format_nodes, format_trigger, is_voter_in};
 use crate::why::priority::Priority;
-use crate::why::quorums::QuorumKind;
 use std::collections::BTreeSet;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, Role};
@@ -15,17 +14,9 @@ use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
-    /// Explains why no leader is elected after trace position `since_pos`: missing or wrongly reset timers,
-    /// and the failed elections of the nodes in the bitmask `candidates`.
-    pub(super) fn explain_no_leader(&mut self, since_pos: usize, candidates: u64) {
-        // A leader that stops its timer may have told its followers to stop theirs, so it is checked first.
-        let leaders = self.leaders_at(self.recording.moments().len().saturating_sub(1));
-        let line_count = self.lines.len();
-        leaders.into_iter().for_each(|(leader, _)| self.check_missing_timer(leader));
-        if self.lines.len() == line_count {
-            self.node_ids().for_each(|node| self.check_missing_timer(node));
-        }
-        self.report_candidacies(since_pos, candidates);
+    /// Looks for wrongly reset timers after trace position `since_pos`, and shows the votes that were denied to the nodes in
+    /// the bitmask `candidates`.
+    pub(super) fn check_elections(&mut self, since_pos: usize, candidates: u64) {
         self.check_election_timer_resets(since_pos);
         self.node_ids().for_each(|node| self.check_starved_election_timer(node, since_pos));
         self.report_vote_refusals(since_pos, candidates);
@@ -58,8 +49,13 @@ impl Explainer<'_> {
             && self.is_voter_at_end(node)
             && self.is_leaderless(recording.moment_before(pos))
         {
+            let habit = if recording.has_tick_timer {
+                " (the habit `tick_timer`, which the preset `etcd` turns on)"
+            } else {
+                ""
+            };
             let text = format!(
-                "{node} resets its election timer on {}'s RequestVote, although it denies the vote; after {} such resets it has not timed out",
+                "{node} resets its election timer on {}'s RequestVote, although it denies the vote{habit}; after {} such resets it has not timed out",
                 self.record_at(pos).peer,
                 resets.len()
             );
@@ -69,7 +65,7 @@ impl Explainer<'_> {
 
     /// Adds an explanation line for each running node that says how many elections the node started
     /// after trace position `since_pos`, or that it started none.
-    fn report_candidacies(&mut self, since_pos: usize, candidates: u64) {
+    pub(super) fn report_candidacies(&mut self, since_pos: usize, candidates: u64) {
         let since_text = self.describe_period_start(since_pos);
         let is_role_change_to = |role: Role| move |record: &Record| record.what == RecordKind::Became(role);
         let has_elected_leader =
@@ -102,6 +98,7 @@ impl Explainer<'_> {
                 None if !has_elected_leader && self.report_pre_votes(node, since_pos) => {}
                 None if self.blocks_election_after_removal(node, since_pos) => {}
                 None if !has_elected_leader
+                    && !self.has_blamed_step()
                     && self
                         .leaders_at(last_time_point)
                         .iter()
@@ -164,16 +161,20 @@ impl Explainer<'_> {
         );
         let text = text.stating(NeverSince(Act::Record(RecordKind::Became(Role::Candidate)), since_pos));
         let time_point = self.recording.moment_before(pos);
-        let members = self.recording.state(node, time_point).members;
-        if self.is_quorum(QuorumKind::Election, members, node.bit()) {
-            let text =
-                say!("{}, although its own vote is a quorum of {}", text, After(State::Members(members)));
-            self.blame_record(pos, "thesis §9.6", text);
-        } else {
-            let text = say!("{}{}", text, self.config_clause(node, time_point));
-            self.add_line(Priority::FAILED_ELECTION, pos, "thesis §9.6", text);
-        }
+        let text = say!("{}{}", text, self.config_clause(node, time_point));
+        self.add_line(Priority::FAILED_ELECTION, pos, "thesis §9.6", text);
         true
+    }
+
+    /// A clause if the node that receives the message at `pos` does not know its sender as a voter. It must answer all the
+    /// same (thesis §4.1).
+    pub(super) fn unknown_sender_clause(&self, pos: usize) -> String {
+        let Record { node, peer, .. } = *self.record_at(pos);
+        let members = self.recording.state(node, self.recording.moment_before(pos)).members;
+        if is_voter_in(members, peer) {
+            return String::new();
+        }
+        format!("; its configuration ({members}) lacks {peer} as a voter, which must not matter")
     }
 
     /// Names the configuration that `node` uses, unless every node is a voter in it.
@@ -187,7 +188,7 @@ impl Explainer<'_> {
 
     /// Returns true if `node` is a voter in the cluster configuration that the node itself uses at the
     /// end of the run.
-    fn is_voter_at_end(&self, node: NodeId) -> bool {
+    pub(super) fn is_voter_at_end(&self, node: NodeId) -> bool {
         let last_time_point = self.recording.moments().len().saturating_sub(1);
         is_voter_in(self.recording.state(node, last_time_point).members, node)
     }
@@ -206,42 +207,6 @@ impl Explainer<'_> {
                 is_voter_in(self.recording.state(config_holder, last_time_point).members, node)
                     || latest_config.is_some_and(|(_, config)| is_voter_in(config, node))
             })
-    }
-
-    /// If `node` ends the run with no timer running, blames the step that left the node without a
-    /// timer. A leader needs a heartbeat timer, and any other voter needs an election timer (§5.2).
-    fn check_missing_timer(&mut self, node: NodeId) {
-        let recording = self.recording;
-        let last_time_point = recording.moments().len().saturating_sub(1);
-        let has_no_timer = |time_point: Moment| {
-            let timers = recording.timers(node, time_point);
-            timers.election.is_none() && timers.interval.is_none()
-        };
-        let state = recording.state(node, last_time_point);
-        let is_sole_leader = state.role == Role::Leader && self.peers(node, last_time_point).next().is_none();
-        if !state.up || is_sole_leader || !has_no_timer(last_time_point) || !self.is_voter_at_end(node) {
-            return;
-        }
-        let Some(no_timer_time_point) = self
-            .step_end_time_points(node)
-            .rev()
-            .take_while(|time_point| has_no_timer(*time_point))
-            .filter(|time_point| recording.step_event(node, *time_point).is_some())
-            .last()
-            .filter(|no_timer_time_point| !self.may_await_custom_timer(*no_timer_time_point))
-        else {
-            return;
-        };
-        let state_without_timer = recording.state(node, no_timer_time_point);
-        let timer_name = if state_without_timer.role == Role::Leader { "heartbeat" } else { "election" };
-        let topic =
-            if state_without_timer.role == Role::Leader { LineTopic::Election } else { LineTopic::Vote };
-        let text = say!(
-            "{node} does not set its {timer_name} timer as {} in term {}",
-            After(State::Role(state_without_timer.role)),
-            After(State::Term(state_without_timer.term))
-        );
-        self.blame_step(node, no_timer_time_point, "§5.2", (topic, text));
     }
 
     /// Blames the last step after trace position `since_pos` that reset an election timer on a stale AppendEntries or

@@ -1,15 +1,17 @@
 //! Says where the time of an outage went. The cluster's state at each moment decides what it was waiting for then.
 
+use crate::recording::indexed_trace::is_send_of;
 use crate::recording::{Moment, Recording};
 use crate::text::pluralize;
 use crate::why::format::{NANOS_PER_MILLI, format_millis, format_node_list};
+use crate::why::liveness::obstacles::{Obstacle, Obstacles};
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::{discriminant, take};
 use std::ops::Range;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::Interference;
 use whitewater_scenario::text::format_rate;
-use whitewater_sim::decoded::LinkState;
 use whitewater_sim::internal::{FaultEffect, FaultPeriod};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
@@ -17,13 +19,16 @@ use whitewater_sim::trace::{DiskState, Record, RecordKind};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Wait {
     /// No node has two-way links to a quorum of running nodes whose disks work.
-    Quorum,
+    Quorum(Obstacle),
     /// The links are back, but TCP has not yet sent again what they lost.
     Retransmission,
+    /// The links work for some messages, but a quorum lacks others.
+    Loss,
     /// A leader reaches a quorum, which therefore starts no election, but does not hear from one.
-    DeafLeader,
+    DeafLeader(Obstacle),
     /// No leader has such a quorum, and no election has begun since one had.
     Timeout,
+    PreVotes,
     FailedElections,
     WonElection,
     /// A leader has a quorum, and entries that it has not applied.
@@ -32,6 +37,8 @@ enum Wait {
     RestartedNode,
     /// A leader has a quorum, but has refused the latest request, as it does during a transfer.
     Refusal,
+    /// A leader has a quorum, and a request that needs no entry, such as a read.
+    Answer,
     /// A leader has a quorum, and nothing to do.
     Client,
     /// The same, but the latest request went to a node that has no link to it.
@@ -40,93 +47,61 @@ enum Wait {
     Unrecorded,
 }
 
-/// The faults that the states of the nodes do not show.
+/// What the states of the nodes do not show.
 #[derive(Default)]
-struct Faults {
-    links: LinkState,
-    cut_links: BTreeSet<(NodeId, NodeId)>,
-    /// The links on which nothing has arrived since TCP first held a message back for a cut.
-    stalled_links: Vec<(NodeId, NodeId)>,
-    paused_nodes: u64,
-    stalled_disks: u64,
+struct Cluster {
+    obstacles: Obstacles,
     /// The nodes that have refused a request, and have neither answered one nor changed their role since.
     refusing_nodes: u64,
-    /// The nodes that no leader has reached since they crashed.
+    /// The nodes that have neither answered nor refused anything since their last request.
+    asked_nodes: u64,
+    /// The nodes that no leader has reached since they started.
     unreached_nodes: u64,
     last_asked: Option<NodeId>,
-    /// When a cut of chosen links next begins or ends. The trace has no record of that.
-    next_change_at: Nanos,
 }
 
-impl Faults {
-    fn update_cuts(&mut self, recording: &Recording, time: Nanos) {
-        self.cut_links = self.links.cut_links();
-        self.cut_links.extend(recording.periods.chosen_cuts_at(time));
-        self.next_change_at = recording.periods.next_change_of_cuts(time);
-    }
-
+impl Cluster {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "other records change nothing here")]
     fn apply(&mut self, recording: &Recording, pos: usize, record: &Record) {
-        if record.time >= self.next_change_at {
-            self.update_cuts(recording, record.time);
-        }
-        if record.what == RecordKind::Crashed {
-            self.unreached_nodes |= record.node.bit();
-        } else if matches!(
-            record.what,
+        self.obstacles.apply(recording, pos, record);
+        let node = record.node.bit();
+        match record.what {
+            RecordKind::Started if record.time > 0 => self.unreached_nodes |= node,
             RecordKind::Received(Kind::AppendEntries | Kind::InstallSnapshot | Kind::Other)
-                | RecordKind::Applied
-                | RecordKind::Became(Role::Leader)
-        ) {
-            self.unreached_nodes &= !record.node.bit();
-        } else if matches!(record.what, RecordKind::Asked | RecordKind::AskedAgain) {
-            self.last_asked = Some(record.node);
+            | RecordKind::Applied
+            | RecordKind::Became(Role::Leader) => self.unreached_nodes &= !node,
+            RecordKind::Asked | RecordKind::AskedAgain => self.last_asked = Some(record.node),
+            RecordKind::Requested => self.asked_nodes |= node,
+            _ => {}
         }
-        if matches!(record.what, RecordKind::Held(_)) && self.cut_links.contains(&(record.node, record.peer))
-        {
-            if !self.stalled_links.contains(&(record.node, record.peer)) {
-                self.stalled_links.push((record.node, record.peer));
-            }
-        } else if matches!(record.what, RecordKind::Received(_) | RecordKind::Severed(_)) {
-            self.stalled_links.retain(|link| *link != (record.peer, record.node));
-        } else if record.what == RecordKind::Paused {
-            self.paused_nodes |= record.node.bit();
-        } else if matches!(record.what, RecordKind::Resumed | RecordKind::Crashed) {
-            self.paused_nodes &= !record.node.bit();
-        } else if record.what == RecordKind::Refused {
-            self.refusing_nodes |= record.node.bit();
-        } else if matches!(record.what, RecordKind::Replied | RecordKind::Became(_)) {
-            self.refusing_nodes &= !record.node.bit();
-        } else if record.what == RecordKind::Disk(DiskState::Stalled) {
-            self.stalled_disks |= record.node.bit();
-        } else if record.what == RecordKind::Disk(DiskState::Works) {
-            self.stalled_disks &= !record.node.bit();
-        } else if matches!(
-            record.what,
-            RecordKind::Partitioned(_) | RecordKind::Healed | RecordKind::Settling
-        ) {
-            self.links.apply(pos, record);
-            self.update_cuts(recording, record.time);
+        if matches!(record.what, RecordKind::Refused | RecordKind::Replied | RecordKind::Became(_)) {
+            self.asked_nodes &= !node;
+            self.refusing_nodes &= !node;
+        }
+        if record.what == RecordKind::Refused {
+            self.refusing_nodes |= node;
         }
     }
 
-    /// `None` if there is a quorum without a leader.
+    /// `None` if there is a quorum without a leader. The first kind of obstacle that explains a wait is its cause.
     fn wait_at(&self, recording: &Recording, moment: Moment) -> Option<Wait> {
-        let wait = self.wait_without(&|link| self.cut_links.contains(&link), recording, moment);
-        let is_down = |link| self.cut_links.contains(&link) || self.stalled_links.contains(&link);
-        let is_stalled =
-            !self.stalled_links.is_empty() && wait != self.wait_without(&is_down, recording, moment);
-        if is_stalled { Some(Wait::Retransmission) } else { wait }
+        let wait_with = |worst| self.wait_with(worst, recording, moment);
+        let wait = wait_with(Obstacle::Loss);
+        let is_same =
+            |other: Option<Wait>| other.map(|it| discriminant(&it)) == wait.map(|it| discriminant(&it));
+        let mut certain = [Obstacle::Cut, Obstacle::Dropped, Obstacle::Held].into_iter().map(wait_with);
+        certain.find(|other| is_same(*other)).unwrap_or_else(|| {
+            Some(if is_same(wait_with(Obstacle::Retransmission)) { Wait::Retransmission } else { Wait::Loss })
+        })
     }
 
-    fn wait_without(
-        &self,
-        is_down: &dyn Fn((NodeId, NodeId)) -> bool,
-        recording: &Recording,
-        moment: Moment,
-    ) -> Option<Wait> {
+    /// The wait if only the obstacles up to `last` counted.
+    fn wait_with(&self, last: Obstacle, recording: &Recording, moment: Moment) -> Option<Wait> {
+        let Obstacles { paused_nodes, stalled_disks, .. } = self.obstacles;
+        let is_down = |link| self.obstacles.on(link).is_some_and(|obstacle| obstacle <= last);
         let states = recording.node_ids().map(|node| (node, recording.state(node, moment)));
         let running =
-            Vec::from_iter(states.filter(|(node, state)| state.up && self.paused_nodes & node.bit() == 0));
+            Vec::from_iter(states.filter(|(node, state)| state.up && paused_nodes & node.bit() == 0));
         let (mut has_quorum, mut has_deaf_leader) = (false, false);
         for &(node, state) in &running {
             let peers = |max_term, needs_replies: bool| {
@@ -138,13 +113,15 @@ impl Faults {
             let leads = |nodes| {
                 state.role == Role::Leader && recording.quorum_sizes.is_commit_quorum(state.members, nodes)
             };
-            let followers = peers(state.term, true) & !self.stalled_disks;
+            let followers = peers(state.term, true) & !stalled_disks;
             if leads(followers) {
                 let is_cut_off = |peer| is_down((node, peer)) || is_down((peer, node));
                 return Some(if state.last_applied < state.last_index {
                     if leads(followers & !self.unreached_nodes) { Wait::Commit } else { Wait::RestartedNode }
                 } else if self.refusing_nodes & node.bit() != 0 {
                     Wait::Refusal
+                } else if self.asked_nodes & node.bit() != 0 {
+                    Wait::Answer
                 } else if self.last_asked.is_some_and(is_cut_off) {
                     Wait::CutOffClient
                 } else {
@@ -154,19 +131,19 @@ impl Faults {
             has_deaf_leader |= leads(peers(state.term, false));
             has_quorum |= recording
                 .quorum_sizes
-                .can_elect_and_commit(state.members, peers(u64::MAX, true) & !self.stalled_disks);
+                .can_elect_and_commit(state.members, peers(u64::MAX, true) & !stalled_disks);
         }
-        if has_quorum { has_deaf_leader.then_some(Wait::DeafLeader) } else { Some(Wait::Quorum) }
+        if has_quorum { has_deaf_leader.then_some(Wait::DeafLeader(last)) } else { Some(Wait::Quorum(last)) }
     }
 }
 
-/// Lists what the cluster waited for during `period`, each with its total time.
-pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> String {
+/// The total time of each wait during `period`, and the number of failed elections.
+fn split_outage(recording: &Recording, period: &Range<Nanos>) -> (BTreeMap<Wait, Nanos>, u64) {
     let (records, moments) = (recording.trace().records(), recording.moments());
     let is_leader = |record: &&Record| record.what == RecordKind::Became(Role::Leader);
     let winners =
         BTreeSet::from_iter(records.iter().filter(is_leader).map(|record| (record.node, record.term)));
-    let (mut faults, mut election, mut failed_count) = (Faults::default(), Wait::Timeout, 0);
+    let (mut cluster, mut election, mut failed_count) = (Cluster::default(), Wait::Timeout, 0);
     let (mut times, mut next_pos) = (BTreeMap::<Wait, Nanos>::new(), 0);
     let first_moment = moments.partition_point(|moment| moment.time <= period.start).saturating_sub(1);
     for (moment, info) in
@@ -174,33 +151,63 @@ pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> S
     {
         let mut failed_candidacies = 0;
         for (pos, record) in records.iter().enumerate().take(info.noted).skip(next_pos) {
-            faults.apply(recording, pos, record);
+            cluster.apply(recording, pos, record);
             if record.what == RecordKind::Became(Role::Candidate) && record.time >= period.start {
                 let is_won = winners.contains(&(record.node, record.term));
                 failed_candidacies += u64::from(!is_won);
                 election = if is_won { Wait::WonElection } else { Wait::FailedElections };
+            } else if election == Wait::Timeout
+                && record.time >= period.start
+                && is_send_of(record, "PreVote")
+            {
+                election = Wait::PreVotes;
             }
         }
         next_pos = info.noted;
-        let wait = faults.wait_at(recording, moment);
-        match wait {
-            Some(_) => election = Wait::Timeout,
-            None => failed_count += failed_candidacies,
-        }
         // The state after the last moment is known only if the run has ended there.
         let last_known_time = recording.omitted.as_ref().map_or(Nanos::MAX, |omitted| omitted.times.end);
         let end = moments.get(moment + 1).map_or(last_known_time, |next| next.time).min(period.end);
-        *times.entry(wait.unwrap_or(election)).or_default() += end - info.time.max(period.start);
+        let mut time = info.time.max(period.start);
+        // A fault can begin or end while no node takes a step.
+        loop {
+            cluster.obstacles.advance_to(recording, time);
+            let wait = cluster.wait_at(recording, moment);
+            match wait {
+                None | Some(Wait::Loss) => failed_count += take(&mut failed_candidacies),
+                Some(_) => election = Wait::Timeout,
+            }
+            let until = cluster.obstacles.next_change_at().min(end);
+            *times.entry(wait.unwrap_or(election)).or_default() += until - time;
+            time = until;
+            if time == end {
+                break;
+            }
+        }
     }
     let recorded_time: Nanos = times.values().sum();
     times.insert(Wait::Unrecorded, period.end - period.start - recorded_time);
+    (times, failed_count)
+}
+
+/// Lists what the cluster waited for during `period`, each with its total time.
+pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> String {
+    let (times, failed_count) = split_outage(recording, period);
+    let cause = |obstacle| match obstacle {
+        Obstacle::Dropped => " while the scenario drops messages",
+        Obstacle::Held => " while the scenario holds messages",
+        Obstacle::Cut | Obstacle::Retransmission | Obstacle::Loss => "",
+    };
     let describe = |(wait, time): (Wait, Nanos)| {
         let time = format_millis(time);
         match wait {
-            Wait::Quorum => format!("{time} without a quorum"),
+            Wait::Quorum(obstacle) => format!("{time} without a quorum{}", cause(obstacle)),
+            Wait::Loss => format!("{time} while messages that a quorum needs are lost or late"),
             Wait::Retransmission => format!("{time} waiting for TCP to retransmit after a cut"),
-            Wait::DeafLeader => format!("{time} with a leader that gets no replies from a quorum"),
+            Wait::DeafLeader(obstacle) => {
+                format!("{time} with a leader that gets no replies from a quorum{}", cause(obstacle))
+            }
             Wait::Timeout => format!("{time} waiting for an election timeout"),
+            Wait::PreVotes => format!("{time} in pre-votes"),
             Wait::FailedElections => format!("{time} in {}", pluralize(failed_count, "failed election")),
             Wait::WonElection => format!("{time} electing a leader"),
             Wait::Commit => format!("{time} with a leader that has entries to commit or apply"),
@@ -209,6 +216,7 @@ pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> S
                 format!("{time} with an idle leader, while the client tries a node that is cut off from it")
             }
             Wait::Refusal => format!("{time} with a leader that refuses requests"),
+            Wait::Answer => format!("{time} with a leader that has a request to answer"),
             Wait::Client => format!("{time} with an idle leader, in the client's own timeouts and retries"),
             Wait::Unrecorded => format!("{time} not recorded"),
         }
@@ -221,8 +229,25 @@ pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> S
     Vec::from_iter(parts.into_iter().map(describe).chain(rest)).join(", ")
 }
 
+/// Describes a fault that keeps nodes from working.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the other faults leave their nodes working")]
+pub(super) fn describe_node_fault(fault: &FaultPeriod) -> Option<String> {
+    let effect = match fault.effect {
+        FaultEffect::Crash | FaultEffect::Kill | FaultEffect::Stop => "takes down",
+        FaultEffect::Pause => "pauses",
+        FaultEffect::Disk(DiskState::Stalled) => "stalls the disk of",
+        FaultEffect::Disk(DiskState::Failing | DiskState::Full) => "fails the writes of",
+        _ => return None,
+    };
+    Some(format!(
+        "the scenario {effect} {} for {}",
+        format_node_list(fault.nodes),
+        format_millis(fault.end - fault.start)
+    ))
+}
+
 /// Describes a fault that interferes with messages or slows nodes down, which the other lines do not show.
-pub(super) fn describe_interference(fault: &FaultPeriod) -> Option<String> {
+pub(super) fn describe_interference(fault: &FaultPeriod, node_count: u8) -> Option<String> {
     let (nodes, length) = (format_node_list(fault.nodes), format_millis(fault.end - fault.start));
     if fault.effect == FaultEffect::SlowDisk {
         return Some(format!("the scenario slows the fsyncs of {nodes} for {length}"));
@@ -250,5 +275,13 @@ pub(super) fn describe_interference(fault: &FaultPeriod) -> Option<String> {
     };
     let kind =
         messages.and_then(|messages| messages.kind).map_or(String::new(), |kind| format!("{} ", kind.name()));
-    Some(format!("the scenario {verb} {kind}messages of {nodes} for {length}"))
+    let side = |preposition, nodes: u64| {
+        let is_all = nodes.count_ones() >= node_count.into();
+        if is_all { String::new() } else { format!(" {preposition} {}", format_node_list(nodes)) }
+    };
+    let nodes = messages.map_or_else(
+        || format!(" of {nodes}"),
+        |messages| side("from", messages.from) + &side("to", messages.to),
+    );
+    Some(format!("the scenario {verb} {kind}messages{nodes} for {length}"))
 }

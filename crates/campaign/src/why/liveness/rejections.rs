@@ -10,7 +10,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::decoded::Payload;
-use whitewater_sim::internal::EarlyEnd;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 /// A leader counts as stuck once a follower has rejected the same log index this many times. A few
@@ -99,7 +98,7 @@ impl Explainer<'_> {
 
     /// In a message storm, blames a leader that answers even repeated rejections with a new request.
     fn check_multiplying_retries(&mut self, node: NodeId, leader: NodeId, rejections: &[usize]) -> bool {
-        if EarlyEnd::of_run(self.verdict) != Some(EarlyEnd::MessageStorm) {
+        if !self.is_storm() {
             return false;
         }
         let causes_retry = |pos: &usize| {

@@ -2,24 +2,21 @@
 //! leader cannot commit.
 
 use crate::recording::Moment;
-use crate::recording::indexed_trace::{
-    is_positive_reply, is_receipt_of, is_reply_kind, is_sent, received_kind, sent_kind,
-};
-use crate::recording::node_history::NodeState;
+use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, received_kind, sent_kind};
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::Fact::{After, AtEnd, Meanwhile, NeverSince};
 use crate::why::facts::{Act, State, say};
 use crate::why::format::{format_message, format_millis, format_nodes, format_trigger, join_list};
+use crate::why::liveness::chain::{Chain, Detail, MissingLink};
 use crate::why::priority::Priority;
-use crate::why::quorums::QuorumKind;
 use std::collections::BTreeSet;
 use whitewater_check::observe::{Kind, Role};
-use whitewater_check::types::{Index, Nanos, NodeId, Term};
+use whitewater_check::types::{Nanos, NodeId, Term};
 use whitewater_scenario::plan::Interference;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
-use whitewater_sim::internal::{FaultEffect, FaultPeriod};
+use whitewater_sim::internal::{EarlyEnd, FaultEffect, FaultPeriod};
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
@@ -28,6 +25,11 @@ const NANOS_PER_SECOND: Nanos = 1_000_000_000;
 /// A duration, in multiples of the minimum election timeout. A leadership transfer that takes
 /// longer counts as stuck, and a leader that lasts longer counts as stable.
 pub(super) const STALL_ELECTION_TIMEOUTS: Nanos = 20;
+
+/// How often something must fail before the explanation blames a step for it. The first and the last
+/// failure must also be more than this many election timeouts apart.
+pub(super) const MIN_FAILED_ATTEMPTS: usize = 5;
+const MIN_FAILURES_IN_STORM: usize = 1_000;
 
 impl Explainer<'_> {
     /// Shows what was observed since the faults ended, and then looks for steps that broke a rule.
@@ -48,19 +50,80 @@ impl Explainer<'_> {
         let election_start_pos =
             stall_start_pos.max(self.stable_leader_election_pos(last_time_point).unwrap_or(0));
         let deposers = self.report_leaders(stall_start_pos).filter(|_| election_start_pos == stall_start_pos);
-        self.report_members(stall_start_pos, last_time_point);
-        self.explain_no_leader(election_start_pos, deposers.unwrap_or(u64::MAX));
-        self.node_ids().for_each(|node| self.check_ignored_term(node, last_time_point));
-        self.node_ids().for_each(|node| self.check_apply_stall(node, last_time_point));
-        self.node_ids().for_each(|node| self.check_skipped_applies_at_end(node, last_time_point));
-        self.node_ids().for_each(|node| self.report_inbox_backlog(node, last_time_point));
+        let candidates = deposers.unwrap_or(u64::MAX);
+        // A step that does something wrong comes before the steps that are missing because of it.
+        self.check_elections(election_start_pos, candidates);
+        for node in self.node_ids() {
+            self.check_ignored_term(node, last_time_point);
+            self.check_skipped_applies_at_end(node, last_time_point);
+            self.report_inbox_backlog(node, last_time_point);
+        }
         self.check_append_rejections(stall_start_pos);
-        self.check_heartbeats(since_pos);
+        for (leader, _) in self.leaders_at(last_time_point) {
+            self.check_followers(leader, last_time_point);
+            self.check_transfer_timeout(leader);
+        }
+        if !self.has_blamed_step()
+            && let Some(link) = Chain::new(self, since_pos).first_missing_link()
+        {
+            self.show_missing_link(link);
+        }
+        for node in self.node_ids() {
+            if self.is_healthy_at_end(node) && !self.has_blamed_step() {
+                self.check_endless_snapshot(node, since_pos);
+            }
+        }
+        self.report_members(stall_start_pos, last_time_point);
+        self.report_candidacies(election_start_pos, candidates);
         for (leader, term) in self.leaders_at(last_time_point) {
             self.explain_stalled_leader(leader, term, stall_start_pos, last_time_point);
             self.report_stuck_nodes(leader, since_pos, last_time_point);
         }
-        self.check_stuck_rpcs(since_pos);
+    }
+
+    fn show_missing_link(&mut self, MissingLink { pos, section, topic, text, detail }: MissingLink) {
+        let node = self.record_at(pos).node;
+        match detail {
+            Detail::None => {}
+            Detail::Unattributed => {
+                return self.add_line(Priority::UNATTRIBUTED_VIOLATION, pos, section, (topic, text));
+            }
+            Detail::Vote(decision) => return self.blame_response(pos, section, &decision, (topic, text)),
+            Detail::AbandonedPeer(peer) => {
+                self.add_message_loss_lines(
+                    self.undelivered_positions(node.bit(), peer.bit(), pos).into_iter().collect(),
+                );
+                self.show_config_rollback(node, pos);
+            }
+            Detail::Earlier(pos, text) => self.add_line(Priority::MISSING_LINK_CONTEXT, pos, "", text),
+        }
+        self.blame_record(pos, section, (topic, text));
+    }
+
+    /// Given the trace positions of repeated failures, returns the first position if there are at least
+    /// `MIN_FAILED_ATTEMPTS` failures and they span more than that many election timeouts. A message storm ends the run
+    /// sooner than that, so there the number decides.
+    pub(super) fn first_of_sustained_failures(&self, positions: &[usize]) -> Option<usize> {
+        let (first_pos, last_pos) = (*positions.first()?, *positions.last()?);
+        let time_span = self.record_at(last_pos).time - self.record_at(first_pos).time;
+        (positions.len() >= MIN_FAILED_ATTEMPTS
+            && time_span > self.recording.election_timeout_min().saturating_mul(MIN_FAILED_ATTEMPTS as u64)
+            || positions.len() >= MIN_FAILURES_IN_STORM && self.is_storm())
+        .then_some(first_pos)
+    }
+
+    /// Returns true if no node is leader at any time from `since_time_point` to the end of the run.
+    pub(super) fn is_leaderless(&self, since_time_point: Moment) -> bool {
+        self.node_ids().all(|node| {
+            self.recording
+                .history(node)
+                .first_moment_where(since_time_point, |state| state.up && state.role == Role::Leader)
+                .is_none()
+        })
+    }
+
+    pub(super) fn is_storm(&self) -> bool {
+        EarlyEnd::of_run(self.verdict) == Some(EarlyEnd::MessageStorm)
     }
 
     /// Shows the end of fault injection, the crashes of the recovery check, and the faults that remain.
@@ -94,13 +157,14 @@ impl Explainer<'_> {
             "§5.3",
             (LineTopic::FinalState, text),
         );
-        self.check_missed_commit(leader, last_time_point);
-        self.report_unanswered_write(leader, since_pos);
-        self.report_follower_progress(leader, last_time_point);
         for peer in self.peers(leader, last_time_point) {
-            self.report_slow_follower(leader, peer, recording.moment_before(since_pos), last_time_point);
+            if !recording.state(peer, last_time_point).up {
+                self.report_final_crash(peer);
+            } else if !self.has_blamed_step() {
+                self.show_last_append(leader, peer, last_time_point);
+                self.report_slow_follower(leader, peer, recording.moment_before(since_pos), last_time_point);
+            }
         }
-        self.check_transfer_timeout(leader);
     }
 
     /// Returns the trace position of the last election, if the winner is still leader and has been for
@@ -348,275 +412,60 @@ impl Explainer<'_> {
             || self.records(0, usize::MAX).any(|(_, record)| is_custom_timer(record))
     }
 
-    /// Among the leaders elected after trace position `since_pos`, blames the most recent one that failed
-    /// to send heartbeats to every peer within an election timeout (§5.2, §5.6).
-    fn check_heartbeats(&mut self, since_pos: usize) {
-        let recording = self.recording;
-        let end_time = recording.moments().last().map_or(0, |time_point_info| time_point_info.time);
-        let is_election = |record: &Record| record.what == RecordKind::Became(Role::Leader);
-        let (mut is_heartbeat_timer_blamed, mut is_missing_heartbeat_blamed) = (false, false);
-        for (pos, record) in
-            self.records(since_pos, usize::MAX).rev().filter(|(_, record)| is_election(record))
-        {
-            let (leader, term) = (record.node, record.term);
-            let leadership_end = self.records(pos + 1, usize::MAX).find(|(_, event)| {
-                let steps_down = matches!(event.what, RecordKind::Became(_) | RecordKind::Crashed);
-                event.node == leader && steps_down
-            });
-            let time_as_leader = leadership_end.map_or(end_time, |(_, event)| event.time) - record.time;
-            let election_time_point = recording.step_end(record.step, leader);
-            let timers = recording.timers(leader, election_time_point);
-            let heartbeat_delay = timers.interval.map_or(0, |deadline| deadline.saturating_sub(record.time));
-            // Some leaders start the heartbeat timer only when a follower replies, so check the whole
-            // leadership.
-            let has_no_timer = (election_time_point..recording.moments().len())
-                .take_while(|time_point| recording.state(leader, *time_point).role == Role::Leader)
-                .map(|time_point| recording.timers(leader, time_point))
-                .all(|timers| timers.interval.is_none() && timers.election.is_none());
-            let is_leader = recording.state(leader, election_time_point).role == Role::Leader;
-            // A node that uses a single timer for all its deadlines may reschedule the timer to fire earlier,
-            // so check when it actually fired.
-            let fires_in_time = self
-                .records(pos, usize::MAX)
-                .take_while(|(_, event)| event.time <= record.time + recording.election_timeout_min())
-                .any(|(_, event)| event.node == leader && event.what == RecordKind::Interval);
-            if has_no_timer
-                && is_leader
-                && !is_heartbeat_timer_blamed
-                && !self.may_await_custom_timer(election_time_point)
-            {
-                let text = format!("{leader} never starts its heartbeat timer as leader in term {term}");
-                self.blame_record(pos, "§5.2", (LineTopic::Election, text));
-                is_heartbeat_timer_blamed = true;
-            } else if heartbeat_delay > recording.election_timeout_min()
-                && !fires_in_time
-                && !is_heartbeat_timer_blamed
-            {
-                let text = format!(
-                    "{leader} becomes leader of term {term} with no heartbeat due for {} (min \
-                     election timeout {})",
-                    format_millis(heartbeat_delay),
-                    format_millis(recording.election_timeout_min())
-                );
-                self.blame_record(pos, "§5.6", (LineTopic::Election, text));
-                is_heartbeat_timer_blamed = true;
-            }
-            let start_pos = recording.trace_len(election_time_point.saturating_sub(1));
-            let leadership_records =
-                || self.records(start_pos, leadership_end.map_or(usize::MAX, |(pos, _)| pos));
-            let sends_to = |peer: NodeId| {
-                let is_to_peer =
-                    |(_, send): (usize, &Record)| (send.node, send.peer) == (leader, peer) && is_sent(send);
-                leadership_records().any(is_to_peer)
-            };
-            let peers = self.peers(leader, self.recording.moment_before(pos));
-            let uncontacted_peers: Vec<NodeId> = peers.filter(|peer| !sends_to(*peer)).collect();
-            if time_as_leader > recording.election_timeout_min()
-                && !uncontacted_peers.is_empty()
-                && !is_missing_heartbeat_blamed
-            {
-                let text = format!(
-                    "{leader} sends nothing to {} while leader of term {term}",
-                    join_list(uncontacted_peers)
-                );
-                self.blame_record(pos, "§5.2", text);
-                is_missing_heartbeat_blamed = true;
-            }
-        }
-    }
-
-    /// If a quorum holds an entry of the leader's term that the leader never commits (§5.3), blames the
-    /// first step in which the leader could have committed the entry.
-    fn check_missed_commit(&mut self, leader: NodeId, last_time_point: Moment) {
-        let recording = self.recording;
-        let state = recording.state(leader, last_time_point);
-        // A leader with a backlog in its inbox may simply not have processed the acks yet.
-        if !self.are_acks_observable() || self.backlogged_since(leader, last_time_point).is_some() {
-            return;
-        }
-        let mut match_indexes = self.acked_indexes(leader, state.term, last_time_point);
-        match_indexes
-            .push((leader, recording.history(leader).disk.entries_at(last_time_point).len() as Index));
-        match_indexes.sort_by_key(|(_, index)| std::cmp::Reverse(*index));
-        let mut replica_mask = 0;
-        let quorum_match_index = match_indexes.iter().find(|(node, _)| {
-            replica_mask |= node.bit();
-            self.is_quorum(QuorumKind::Commit, state.members, replica_mask)
-        });
-        let Some((_, index)) = quorum_match_index.copied() else { return };
-        let is_current_term = recording.term_at(leader, index, last_time_point) == Some(state.term);
-        if !is_current_term || index <= state.commit_index {
-            return;
-        }
-        // Use the first entry that the leader could have committed rather than the latest one, because the
-        // first entry shows when the stall began.
-        let log = recording.history(leader).memory.entries_at(last_time_point);
-        let is_from_leader_term = |entry_index: &Index| {
-            log.get(*entry_index as usize - 1).is_some_and(|entry| entry.term == state.term)
-        };
-        let index = (state.commit_index + 1..index).find(is_from_leader_term).unwrap_or(index);
-        let replica_mask_at = |time_point: Moment| {
-            let match_indexes = self.acked_indexes(leader, state.term, time_point);
-            let acked_mask = match_indexes
-                .iter()
-                .filter(|(_, acked_index)| *acked_index >= index)
-                .fold(0, |node_mask, (node, _)| node_mask | node.bit());
-            acked_mask | recording.stored_entry(leader, index, time_point).map_or(0, |_| leader.bit())
-        };
-        // The set of nodes that hold the entry only grows while this node leads, so a binary search finds
-        // the first step at which they form a quorum.
-        let config_adopted_at = recording
-            .history(leader)
-            .state_matches_since(last_time_point, |past_state| {
-                (past_state.life, past_state.members) == (state.life, state.members)
-            })
-            .unwrap_or(0);
-        let time_points: Vec<Moment> =
-            self.step_end_time_points(leader).filter(|time_point| *time_point >= config_adopted_at).collect();
-        let first_quorum_index = time_points.partition_point(|time_point| {
-            !self.is_quorum(QuorumKind::Commit, state.members, replica_mask_at(*time_point))
-        });
-        let time_point = time_points.get(first_quorum_index).copied().unwrap_or(last_time_point);
-        let text = format!(
-            "{leader} leaves entry {index} from its term uncommitted, although a quorum ({}) has it from here on",
-            format_nodes(replica_mask_at(time_point))
-        );
-        self.blame_step(leader, time_point, "§5.3", text);
-    }
-
-    /// Checks the replication from `leader` to each follower. For a follower that has not caught up,
-    /// adds an explanation line with the leader's last AppendEntries and the follower's last ack.
-    fn report_follower_progress(&mut self, leader: NodeId, last_time_point: Moment) {
+    /// Checks the last exchange of entries or a snapshot between `leader` and each follower.
+    fn check_followers(&mut self, leader: NodeId, last_time_point: Moment) {
         for peer in self.peers(leader, last_time_point) {
-            let is_message = |record: &Record, sender: NodeId, receiver: NodeId, expected_kind: Kind| {
-                let kind = sent_kind(record.what).map(|(kind, _)| kind);
-                (record.node, record.peer, kind) == (sender, receiver, Some(expected_kind))
-            };
-            let records = || self.records(0, usize::MAX);
-            let last_request =
-                records().rfind(|(_, record)| is_message(record, leader, peer, Kind::AppendEntries));
-            let reply =
-                records().rfind(|(_, record)| is_message(record, peer, leader, Kind::AppendEntriesReply));
-            let is_up = self.recording.state(peer, last_time_point).up;
-            if is_up {
+            if self.recording.state(peer, last_time_point).up {
                 self.explain_mismatched_ack(leader, peer, last_time_point);
                 self.check_unacked_match_index(leader, peer);
-                let answered_request =
-                    reply.and_then(|(_, reply)| self.recording.trace().step_start(reply.step));
-                let append = answered_request.and_then(|(pos, _)| self.append_received_at(pos));
-                append.into_iter().for_each(|append_request| {
-                    self.check_append_rules(&append_request);
-                });
-            } else {
-                self.report_final_crash(peer);
-            }
-            let Some((pos, record)) = last_request else {
-                let log_end = AtEnd(peer, State::LogEnd(self.recording.last_log_id(peer, last_time_point)));
-                let peer_status =
-                    if is_up { say!("{peer}'s log {}", log_end) } else { say!("{peer} is down") };
-                let text = say!("{leader} has sent no AppendEntries to {peer}; {}", peer_status);
-                self.add_step_line(Priority::STALLED_REPLICATION, leader, last_time_point, "§5.3", text);
-                continue;
-            };
-            // A leader may stop sending to a follower that is down or has a backlog of unread messages, so
-            // check only responsive followers.
-            if is_up && self.backlogged_since(peer, last_time_point).is_none() {
-                self.check_leader_skips_follower(leader, peer);
+                if let Some((_, reply)) = self.last_send((peer, leader), Kind::AppendEntriesReply, usize::MAX)
+                    && let Some((pos, _)) = self.recording.trace().step_start(reply.step)
+                    && let Some(append) = self.append_received_at(pos)
+                {
+                    self.check_append_rules(&append);
+                }
             }
             self.check_last_snapshot_send(leader, peer);
-            // The row describes the step that sends the request, so a later reply does not belong in it.
-            let earlier_reply = self
-                .records(0, pos)
-                .rfind(|(_, record)| is_message(record, peer, leader, Kind::AppendEntriesReply));
-            let last_ack_clause = earlier_reply.map_or(String::new(), |(_, reply)| match reply.granted() {
-                // A reply to a heartbeat may carry index 0, which acknowledges no entry.
-                Some(true) if self.are_acks_observable() && reply.event().log_index() > 0 => {
-                    format!(" and it last acked index {}", reply.event().log_index())
-                }
-                Some(_) | None => String::new(),
-            });
-            let acked_indexes = self.acked_indexes(
-                leader,
-                self.recording.state(leader, last_time_point).term,
-                last_time_point,
-            );
-            if !is_up || self.has_blamed_step() {
-                continue;
-            }
-            if acked_indexes.contains(&(peer, self.recording.state(leader, last_time_point).last_index)) {
-                continue;
-            }
-            if reply.is_some_and(|(_, reply)| reply.granted() == Some(true))
-                && self.check_only_heartbeats(leader, peer)
-            {
-                continue;
-            }
-            let step_pos = self.recording.trace().step_start(record.step).map_or(pos, |(pos, _)| pos);
-            let (moment, message) = (self.recording.moment_before(step_pos), format_message(record));
-            let text = if self.recording.state(peer, moment).up {
-                let log_end = Meanwhile(peer, State::LogEnd(self.recording.last_log_id(peer, moment)));
-                say!("{leader} sends its last {message} to {peer}; {peer}'s log {}{last_ack_clause}", log_end)
-            } else {
-                say!("{leader} sends its last {message} to {peer}, which is down")
-            };
-            self.add_line(Priority::STALLED_REPLICATION, pos, "§5.3", text);
         }
     }
 
-    /// Checks for a leader that has sent no request to `peer` for longer than an election timeout, and blames the
-    /// first heartbeat round that skipped the peer. A leader must retry until the follower replies (§5.3).
-    fn check_leader_skips_follower(&mut self, leader: NodeId, peer: NodeId) {
-        let (recording, last_time_point) = (self.recording, self.recording.moments().len() - 1);
-        let is_to_peer =
-            |record: &Record| (record.node, record.peer) == (leader, peer) && is_request_send(record);
-        let leads_peer =
-            |state: &NodeState| state.role == Role::Leader && state.members.all_nodes() & peer.bit() != 0;
-        let Some(leads_since) = recording.history(leader).state_matches_since(last_time_point, leads_peer)
-        else {
-            return;
+    fn last_send(&self, link: (NodeId, NodeId), kind: Kind, end_pos: usize) -> Option<(usize, Record)> {
+        let is_send = |record: &Record| {
+            (record.node, record.peer) == link && sent_kind(record.what).is_some_and(|(sent, _)| sent == kind)
         };
-        let last_send_pos =
-            self.records(0, usize::MAX).rfind(|(_, record)| is_to_peer(record)).map(|(pos, _)| pos);
-        let start_pos = recording.trace_len(leads_since.saturating_sub(1));
-        let silent_since = last_send_pos.map_or(start_pos, |pos| start_pos.max(pos + 1));
-        let is_heartbeat = |record: &Record| {
-            let mut step_records = recording.trace().step_records(record.step);
-            (record.node, record.what) == (leader, RecordKind::Interval)
-                && step_records.any(|(_, record)| is_sent(record))
+        self.records(0, end_pos).rfind(|(_, record)| is_send(record)).map(|(pos, record)| (pos, *record))
+    }
+
+    /// Shows the leader's last AppendEntries to a follower that has not caught up, and the follower's last ack.
+    fn show_last_append(&mut self, leader: NodeId, peer: NodeId, last_time_point: Moment) {
+        let Some((pos, record)) = self.last_send((leader, peer), Kind::AppendEntries, usize::MAX) else {
+            let log_end = AtEnd(peer, State::LogEnd(self.recording.last_log_id(peer, last_time_point)));
+            let text = say!("{leader} has sent no AppendEntries to {peer}; {peer}'s log {}", log_end);
+            return self.add_step_line(Priority::STALLED_REPLICATION, leader, last_time_point, "§5.3", text);
         };
-        let Some((pos, _)) = self.records(silent_since, usize::MAX).find(|(_, record)| is_heartbeat(record))
-        else {
-            return;
-        };
-        if self.time_between(recording.moment_before(silent_since), last_time_point)
-            <= recording.election_timeout_min()
-        {
+        let state = self.recording.state(leader, last_time_point);
+        if self.acked_indexes(leader, state.term, last_time_point).contains(&(peer, state.last_index)) {
             return;
         }
-        let text = if silent_since == start_pos {
-            say!(
-                "{leader} sends heartbeats to others, but no request to {peer} now or later, although {peer} is a member"
-            )
+        // The row describes the step that sends the request, so a later reply does not belong in it.
+        let earlier_reply = self.last_send((peer, leader), Kind::AppendEntriesReply, pos);
+        let last_ack_clause = earlier_reply.map_or(String::new(), |(_, reply)| match reply.granted() {
+            // A reply to a heartbeat may carry index 0, which acknowledges no entry.
+            Some(true) if self.are_acks_observable() && reply.event().log_index() > 0 => {
+                format!(" and it last acked index {}", reply.event().log_index())
+            }
+            Some(_) | None => String::new(),
+        });
+        let step_pos = self.recording.trace().step_start(record.step).map_or(pos, |(pos, _)| pos);
+        let moment = self.recording.moment_before(step_pos);
+        let message = format_message(&record);
+        let text = if self.recording.state(peer, moment).up {
+            let log_end = Meanwhile(peer, State::LogEnd(self.recording.last_log_id(peer, moment)));
+            say!("{leader} sends its last {message} to {peer}; {peer}'s log {}{last_ack_clause}", log_end)
         } else {
-            let is_reply = |record: &Record| {
-                (record.node, record.peer) == (leader, peer) && received_kind(record.what).is_some()
-            };
-            let records_since_reply =
-                self.records(0, silent_since).rev().take_while(|(_, record)| !is_reply(record));
-            let unanswered_clause = match records_since_reply.filter(|(_, record)| is_to_peer(record)).count()
-            {
-                0 | 1 => String::new(),
-                unanswered_count => format!(" after {unanswered_count} unanswered messages"),
-            };
-            say!(
-                "{leader} stops sending requests to {peer}{unanswered_clause}, but still sends heartbeats to others"
-            )
+            say!("{leader} sends its last {message} to {peer}, which is down")
         };
-        self.blame_record(pos, "§5.3", text.stating(NeverSince(Act::SendsRequestTo(peer), pos)));
-        self.add_message_loss_lines(
-            self.undelivered_positions(leader.bit(), peer.bit(), pos).into_iter().collect(),
-        );
-        self.show_config_rollback(leader, pos);
+        self.add_line(Priority::STALLED_REPLICATION, pos, "§5.3", text);
     }
 
     /// Adds an explanation line for the last crash of a node that is still down at the end of the run.
@@ -636,8 +485,4 @@ impl Explainer<'_> {
             );
         }
     }
-}
-
-fn is_request_send(record: &Record) -> bool {
-    is_sent(record) && record.what.message().is_some_and(|kind| !is_reply_kind(kind))
 }

@@ -196,7 +196,14 @@ impl Explainer<'_> {
         if let Some(clause) = self.describe_leader_contact(request_pos) {
             return (Reason::LiveLeader, clause);
         }
-        (Reason::Unjustified, say!(", although it has cast no other vote in term {term}; {}", logs))
+        (
+            Reason::Unjustified,
+            say!(
+                ", although it has cast no other vote in term {term}; {}{}",
+                logs,
+                self.unknown_sender_clause(request_pos)
+            ),
+        )
     }
 
     /// A clause if the node that receives the request at trace position `request_pos` may believe in a live leader.

@@ -50,6 +50,15 @@ impl Explainer<'_> {
     fn explain_local_append(&mut self, node: NodeId, index: Index, entry: Entry, time_point: Moment) {
         let state = self.recording.state(node, time_point);
         if state.role != Role::Leader {
+            if let Some((pos, event)) = self.recording.step_event(node, time_point)
+                && event.what == RecordKind::Requested
+                && entry.command.is_some_and(|command| event.event().concerns_command(command))
+                && self.recording.state(node, self.recording.moment_before(pos)).role != Role::Leader
+            {
+                let entry = format_entry_with_command(index, entry);
+                let text = format!("{node} appends a client's command as {entry}, although it does not lead");
+                return self.blame_record(pos, "§5.3", (LineTopic::Log, text));
+            }
             let text = (
                 LineTopic::Log,
                 format!(

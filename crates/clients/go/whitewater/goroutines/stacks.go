@@ -55,6 +55,13 @@ func (n node) Stacks() (lines []string) {
 	return lines
 }
 
+// Caller returns the function, file and line at which the tested code has called into the kit.
+func (p *Process) Caller() string {
+	calls := make([]uintptr, 32)
+	b, _ := findBlockage("reply", calls[:runtime.Callers(2, calls)])
+	return b.place
+}
+
 // findBlockage returns false for a goroutine that is of no interest.
 func findBlockage(reason string, calls []uintptr) (b blockage, ok bool) {
 	frames := runtime.CallersFrames(calls)

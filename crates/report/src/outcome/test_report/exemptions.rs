@@ -58,7 +58,7 @@ impl TestReport {
         // One bug in a component has a cause for each field or message that it affects, so its list is always long.
         let has_component_causes = causes.iter().any(|(cause, _)| self.component_of(cause).is_some());
         let has_too_many = (causes.len() > MAX_SUGGESTED_KNOWN_FAILURES || has_component_causes) && !verbose;
-        output.end_line().plain(match (has_too_many, self.suite.is_some() || has_component_causes) {
+        output.plain(match (has_too_many, self.suite.is_some() || has_component_causes) {
             (true, true) => {
                 format!("To accept these failures until they are fixed, run `{}`.", self.record_command())
             }
@@ -86,6 +86,7 @@ impl TestReport {
                 self.frequency_of(cause, occurrences.runs).filter(|_| self.has_counted_all_runs(cause));
             output.append(known_failure_toml(cause, frequency));
         }
+        output.end_line();
         output
     }
 

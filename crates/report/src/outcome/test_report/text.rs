@@ -61,8 +61,8 @@ impl TestReport {
             output.append(self.coverage_lines());
         }
         // The failure must stay on the screen, so the notes precede it.
-        output.append(self.note_lines()).append(self.suggested_known_failures(verbose));
-        output.append(join_by_severity(sections)).append(self.result_line());
+        output.append(self.note_lines()).append(join_by_severity(sections));
+        output.append(self.suggested_known_failures(verbose)).append(self.result_line());
         output
     }
 

@@ -307,7 +307,7 @@ impl<'a> ShortTraceBuilder<'a> {
             timeline,
             log,
             filter,
-            describer: RecordDescriber::new(records, timeline),
+            describer: RecordDescriber::new(records, timeline).with_log(log),
             node_states,
             rows: Vec::new(),
             next_row_records: Vec::new(),

@@ -52,8 +52,9 @@ pub fn lines(records: &[Record], timeline: &[TimelineEntry], style: TraceStyle) 
 /// Formats one line for every trace record and every log message of the nodes.
 fn full_lines(records: &[Record], timeline: &[TimelineEntry], log: &NodeLog) -> Vec<String> {
     let mut lines = Vec::new();
-    for (index, text) in describe_all_records(records, timeline).enumerate() {
-        lines.push(format_trace_line(&records[index], &text));
+    let mut describer = RecordDescriber::new(records, timeline).with_log(log);
+    for (index, record) in records.iter().enumerate() {
+        lines.push(format_trace_line(record, &describer.describe(index)));
         lines.extend(log_lines_after(records, index, log));
     }
     lines
@@ -128,6 +129,7 @@ pub(crate) fn describe_record_at(records: &[Record], index: usize, timeline: &[T
 }
 
 /// Describes every record as [`describe_record_at`] would, in a single pass over the trace.
+#[cfg(test)]
 pub(crate) fn describe_all_records<'a>(
     records: &'a [Record],
     timeline: &'a [TimelineEntry],
@@ -144,11 +146,17 @@ pub(crate) struct RecordDescriber<'a> {
     /// The state of the links after the first `applied_count` records.
     links: LinkState,
     applied_count: usize,
+    log: Option<&'a NodeLog>,
 }
 
 impl<'a> RecordDescriber<'a> {
     pub(crate) fn new(records: &'a [Record], timeline: &'a [TimelineEntry]) -> Self {
-        Self { records, timeline, links: LinkState::default(), applied_count: 0 }
+        Self { records, timeline, links: LinkState::default(), applied_count: 0, log: None }
+    }
+
+    /// Also names the configuration in an applied entry.
+    pub(crate) fn with_log(self, log: &'a NodeLog) -> Self {
+        Self { log: Some(log), ..self }
     }
 
     /// Describes the record at `index` as [`describe_record_at`] would.
@@ -157,6 +165,11 @@ impl<'a> RecordDescriber<'a> {
         assert!(applied_count <= index + 1, "record {index} is described after {applied_count} records");
         if records[index].what == RecordKind::Act {
             return describe_record_at(records, index, timeline);
+        }
+        if let TraceEvent::Applied { index, request: None } = records[index].event()
+            && let Some(members) = self.log.and_then(|log| log.configuration_at(index.into()))
+        {
+            return format!("applies entry {index} ({members})");
         }
         describe_with_partitions(&records[index], || {
             (applied_count..=index).for_each(|position| self.links.apply(position, &records[position]));

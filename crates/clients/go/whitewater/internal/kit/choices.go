@@ -3,6 +3,8 @@
 package kit
 
 import (
+	"fmt"
+	"os"
 	"reflect"
 	"time"
 )
@@ -99,10 +101,19 @@ func (s *Server) delayGoroutines(raft any) {
 			// A Raft with an event loop may lock for each field, and the checks must not see half of a change.
 			if delay := s.goroutineDelay(); delay > 0 {
 				if v := s.Inspect(); summarize(v, openLog(v.Log).length) == s.settled {
+					s.logHeldGoroutine(delay)
 					time.Sleep(delay)
 				}
 			}
 		})
+	}
+}
+
+// logHeldGoroutine says where the calling goroutine waits, if the scenario names that choice, as a shrunk one does.
+// An explanation shows a log line that starts with the name of a choice.
+func (s *Server) logHeldGoroutine(delay time.Duration) {
+	if name := choiceNames[lateGoroutines]; s.Option(name, 0) != 0 {
+		fmt.Fprintf(os.Stderr, "%s: has a goroutine held for %v before the Lock in %s\n", name, delay.Round(time.Microsecond), s.Caller())
 	}
 }
 
