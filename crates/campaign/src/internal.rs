@@ -9,7 +9,7 @@ pub use crate::runner::fuzz::resume::Resumption;
 pub use crate::seed::{Keep, SeedRequest, SeedRun, run_seed, run_seed_on};
 pub use crate::shrink::ddmin::ddmin;
 pub use crate::summary::evaluation::{EvaluatedExpectation, ExpectationStatus};
-pub use crate::text::{format_number, pluralize, printable};
+pub use crate::text::{format_number, pluralize, printable, role_name};
 pub use crate::why::advice::{Advice, advise};
 
 use crate::debug::recording::Stop;

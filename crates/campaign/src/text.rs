@@ -1,5 +1,6 @@
-//! Formats numbers and untrusted text for messages.
+//! Formats numbers, roles and untrusted text for messages.
 
+use whitewater_check::observe::Role;
 use whitewater_scenario::scenario::is_terminal_control;
 
 /// A number with commas between thousands, such as `18,904`.
@@ -20,7 +21,22 @@ pub fn format_number(number: impl Into<u128>) -> String {
 #[must_use]
 pub fn pluralize(number: impl Into<u128>, noun: &str) -> String {
     let number = number.into();
-    format!("{} {noun}{}", format_number(number), if number == 1 { "" } else { "s" })
+    let (stem, ending) = match noun {
+        _ if number == 1 => (noun, ""),
+        "entry" => ("entries", ""),
+        _ => (noun, "s"),
+    };
+    format!("{} {stem}{ending}", format_number(number))
+}
+
+/// The name of a role.
+#[must_use]
+pub fn role_name(role: Role) -> &'static str {
+    match role {
+        Role::Follower => "follower",
+        Role::Candidate => "candidate",
+        Role::Leader => "leader",
+    }
 }
 
 /// Replaces control characters, including line breaks, with spaces, so that untrusted text prints

@@ -19,6 +19,7 @@ pub use crate::model::measure::catalog::{
     MeasureBound, MeasureDetails, MeasureName, Measurements, Quantity, RunMeasure, RunValue, Statistic,
 };
 pub use crate::model::measure::landmarks::{LimitCount, landmarks_of, track_bound, with_landmarks};
+pub use crate::predicate::parse::join_with_or;
 pub use crate::scenario::from_plan::from_plan;
 pub use crate::scenario::overrides::VARIANT_PATH;
 pub use crate::syntax::likely_names::likely_names;

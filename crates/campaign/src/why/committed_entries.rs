@@ -8,13 +8,14 @@ use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{After, WhenSent};
 use crate::why::facts::{Sentence, State, say};
 use crate::why::format::{
-    format_entry, format_message, format_node_list, format_optional_entry, format_trigger, nodes_in_mask,
+    format_entry, format_message, format_node_list, format_optional_entry, format_trigger,
 };
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
+use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::trace::{Record, RecordKind};
 

@@ -8,7 +8,7 @@ use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{Before, NotYet, VotedFor};
 use crate::why::facts::{Act, State, say};
 use crate::why::format::{
-    candidate_name, format_entry, format_log_end, format_trigger, join_list, message_name, nodes_in_mask,
+    candidate_name, format_entry, format_log_end, format_trigger, join_list, message_name,
 };
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Index, NodeId, Term};
+use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// Maps `(voter, term)` to the candidates that the voter voted for in that term, each with the

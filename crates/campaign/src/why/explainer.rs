@@ -6,12 +6,13 @@ use crate::recording::{Moment, Recording};
 use crate::why::Line;
 use crate::why::facts::Sentence;
 use crate::why::facts::verify::Place;
-use crate::why::format::{format_trigger, nodes_in_mask};
+use crate::why::format::format_trigger;
 use crate::why::priority::{Priority, line_weight};
 use crate::why::window::is_at_edge;
 use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeSet, VecDeque};
 use whitewater_check::types::{At, Command, Entry, Index, NodeId, Term};
+use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::Verdict;
 

@@ -1,8 +1,9 @@
 //! Adds the crashes, restarts, pauses, disk faults and clock faults that affected the steps of an explanation.
 
 use crate::recording::Moment;
+use crate::text::pluralize;
 use crate::why::explainer::{Explainer, LineTopic, RankedLine};
-use crate::why::format::{format_entry_range, format_millis, join_list, pluralize};
+use crate::why::format::{format_entry_range, format_millis, join_list};
 use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
@@ -270,10 +271,7 @@ impl Explainer<'_> {
         let mut write_texts: Vec<String> = write_texts.collect();
         write_texts.reverse();
         let text = match kept_write_count {
-            0 => format!(
-                " and loses {}",
-                pluralize(lost_write_count.into(), "unsynced write", "unsynced writes")
-            ),
+            0 => format!(" and loses {}", pluralize(lost_write_count, "unsynced write")),
             _ => format!(" and loses {lost_write_count} of {unsynced_count} separate unsynced writes"),
         };
         // If the crash lost every unsynced write, the explanation line for the restart already shows

@@ -2,8 +2,9 @@
 //! may have slowed a cluster down.
 
 use crate::recording::indexed_trace::{is_receipt_of, sent_kind};
+use crate::text::role_name;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::format::{format_log_end, format_message, format_millis, format_trigger, role_name};
+use crate::why::format::{format_log_end, format_message, format_millis, format_trigger};
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::{Kind, Role};

@@ -4,9 +4,9 @@ use crate::recording::indexed_trace::is_positive_reply;
 use std::cmp::Ordering;
 use std::fmt::Display;
 use whitewater_check::membership::Membership;
-use whitewater_check::observe::{Kind, Role};
+use whitewater_check::observe::Kind;
 use whitewater_check::types::{Entry, Index, Nanos, NodeId, Term};
-use whitewater_scenario::text::format_duration;
+use whitewater_scenario::text::{format_duration, nodes_in_mask};
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::{Record, RecordKind};
@@ -26,11 +26,6 @@ pub(super) fn join_list<T: Display>(items: impl IntoIterator<Item = T>) -> Strin
 /// Formats a bitmask of nodes as a list such as `n1, n3 and n5`.
 pub(super) fn format_nodes(node_mask: u64) -> String {
     join_list(nodes_in_mask(node_mask))
-}
-
-/// Iterates over the nodes whose bits are set in the bitmask.
-pub(super) fn nodes_in_mask(node_mask: u64) -> impl Iterator<Item = NodeId> {
-    (0..NodeId::MAX as u8).map(NodeId).filter(move |node| node_mask & node.bit() != 0)
 }
 
 /// Returns true if `node` is a voter in the configuration. In a joint configuration, both the old
@@ -94,24 +89,10 @@ pub(super) fn format_log_end((index, term): (Index, Term)) -> String {
     if index == 0 { "is empty".to_owned() } else { format!("ends at entry {index} (term {term})") }
 }
 
-/// Formats a count with the singular or plural noun, such as `1 entry` or `2 entries`.
-pub(super) fn pluralize(count: u64, singular: &str, plural: &str) -> String {
-    format!("{count} {}", if count == 1 { singular } else { plural })
-}
-
 /// A duration to the millisecond: `29ms`, `8.029s`.
 pub(super) fn format_millis(nanos: Nanos) -> String {
     let millis = nanos / NANOS_PER_MILLI;
     if millis < 1_000 { format!("{millis}ms") } else { format_duration(nanos) }
-}
-
-/// The name of a role.
-pub(super) fn role_name(role: Role) -> &'static str {
-    match role {
-        Role::Follower => "follower",
-        Role::Candidate => "candidate",
-        Role::Leader => "leader",
-    }
 }
 
 /// Returns the name of `candidate`, or `itself` if the voter voted for itself.

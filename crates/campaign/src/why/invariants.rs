@@ -2,9 +2,10 @@
 //! explanation lines, each attached to the step that the statement describes.
 
 use crate::recording::indexed_trace::received_kind;
+use crate::text::role_name;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{
-    format_log_end, format_millis, format_nodes, format_quorum_shortfall, format_trigger, role_name,
+    format_log_end, format_millis, format_nodes, format_quorum_shortfall, format_trigger,
 };
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;

@@ -4,15 +4,14 @@
 use crate::recording::Moment;
 use crate::recording::indexed_trace::is_sent;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::format::{
-    format_admin_request, format_entry_with_command, format_message, format_trigger, nodes_in_mask,
-};
+use crate::why::format::{format_admin_request, format_entry_with_command, format_message, format_trigger};
 use crate::why::priority::Priority;
 use crate::why::window::has_start;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::statement::{Effect, Evidence, Statement};
 use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
+use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::internal::unexpected_stall;
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};

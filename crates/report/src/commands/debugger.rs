@@ -14,7 +14,7 @@ use whitewater_campaign::debug::causes::{CauseLink, InFlightMessage, PendingRequ
 use whitewater_campaign::debug::command::{COMMANDS, Command, CommandSpec};
 use whitewater_campaign::debug::paused::{PausedCluster, PausedNode};
 use whitewater_campaign::debug::{Debugger, Input, Response, StopReason};
-use whitewater_campaign::internal::step_at;
+use whitewater_campaign::internal::{role_name, step_at};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Entry, Index, Nanos, NodeId};
 use whitewater_scenario::predicate::SyntaxError;
@@ -245,7 +245,7 @@ pub(crate) fn format_node_statuses(cluster: &PausedCluster) -> StyledText {
     for node in &cluster.nodes {
         let state = &node.look;
         text.plain(format!("  {:<3} ", node.node.to_string()));
-        text.add(role_style(node), format!("{:<9}", role_name(node)));
+        text.add(role_style(node), format!("{:<9}", role_or_down(node)));
         // For a crashed node, show only what is on its disk: commitIndex and lastApplied are lost in a crash.
         let (term, commit_index, last_applied, last_index) = match node.server.up {
             true => {
@@ -268,13 +268,8 @@ fn last_durable_index(node: &PausedNode) -> Index {
     node.covered_on_disk.max(node.stored.len() as Index)
 }
 
-fn role_name(node: &PausedNode) -> &'static str {
-    match (node.server.up, node.look.role) {
-        (false, _) => "down",
-        (true, Role::Follower) => "follower",
-        (true, Role::Candidate) => "candidate",
-        (true, Role::Leader) => "leader",
-    }
+fn role_or_down(node: &PausedNode) -> &'static str {
+    if node.server.up { role_name(node.look.role) } else { "down" }
 }
 
 fn role_style(node: &PausedNode) -> Style {
@@ -314,7 +309,7 @@ fn format_node_details(cluster: &PausedCluster, node: NodeId) -> StyledText {
         text.add(Style::Dim, format!("  {label:<8}")).plain(value).end_line();
     };
     if process.up {
-        add_row(&node.node.to_string(), format!("{} in term {}", role_name(node), raft_state.term));
+        add_row(&node.node.to_string(), format!("{} in term {}", role_or_down(node), raft_state.term));
         add_row(
             "log",
             format!(

@@ -6,6 +6,7 @@
 use crate::text::markdown_table::{self, Align};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
+use whitewater_scenario::internal::join_with_or;
 
 /// The introduction of the scenario reference manual, which precedes the generated chapters.
 const INTRODUCTION: &str = include_str!("../scenarios.md");
@@ -257,15 +258,6 @@ fn required_fields(schema: &Value) -> impl Iterator<Item = &str> {
 
 fn array_elements(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
-}
-
-/// Joins items with commas and `or`.
-fn join_with_or(items: &[String]) -> String {
-    match items.split_last() {
-        Some((last, rest)) if !rest.is_empty() => format!("{} or {last}", rest.join(", ")),
-        Some((only_item, _)) => only_item.clone(),
-        None => String::new(),
-    }
 }
 
 /// Formats a JSON value as Markdown inline code.

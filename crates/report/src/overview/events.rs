@@ -1,14 +1,14 @@
 //! Lists the events of a run that matter most, in as many lines as there is room for.
 
 use crate::overview::layout::{fits_line, height, paragraph, shorten_node_lists};
-use crate::overview::states::NodeState;
 use crate::sections::measures::format_short_time;
 use crate::text::format::{format_time, pluralize};
 use crate::text::styled::{Style, StyledText};
 use crate::timeline::actions::{describe_effect, entry_of, outcome_suffix};
-use crate::timeline::describe::{describe_event, format_entry_count};
+use crate::timeline::describe::format_entry_count;
 use crate::timeline::faults::fault_label;
 use crate::timeline::highlights::{describe_change, select_key_events};
+use crate::timeline::process_state::ProcessState;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use whitewater_check::observe::Role;
@@ -17,6 +17,7 @@ use whitewater_scenario::family::Family;
 use whitewater_scenario::internal::action_of;
 use whitewater_scenario::plan::{Action, Plan, TimelineEntry};
 use whitewater_scenario::text::node_names;
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::internal::{ActionReport, FaultEffect, FaultPeriod, FaultedMessages, Periods};
 use whitewater_sim::trace::{PartitionShape, Record, RecordKind};
 
@@ -40,30 +41,73 @@ pub(super) enum Rank {
 pub(super) struct Event {
     pub(super) time: Nanos,
     rank: Rank,
-    /// The subjects of `text`, which then starts with a verb in the singular. 0 if `text` is a whole clause.
-    nodes: u64,
-    text: String,
+    kind: EventKind,
+}
+
+#[derive(Clone, Debug)]
+enum EventKind {
+    /// What the nodes in a bitmask did.
+    Nodes(u64, Act),
+    Clause(String),
+}
+
+/// What several nodes can do at about the same time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Act {
+    /// `rivals` are the other nodes that still lead, with their terms.
+    Win {
+        term: u32,
+        rivals: Vec<(NodeId, u32)>,
+    },
+    Crash,
+    Exit,
+    Restart,
+    StartWith {
+        entries: u32,
+    },
+    StepDown,
+    LoseElections,
+    Drop {
+        entries: u32,
+    },
+    InstallSnapshot,
+}
+
+impl Act {
+    fn predicate(&self, is_plural: bool) -> String {
+        let ending = if is_plural { "" } else { "s" };
+        match *self {
+            Self::Win { term, ref rivals } => {
+                let rivals = rivals.iter().map(|(node, term)| format!(", {node} still leads term {term}"));
+                format!("win{ending} term {term}{}", String::from_iter(rivals))
+            }
+            Self::Crash => if is_plural { "crash" } else { "crashes" }.to_owned(),
+            Self::Exit => format!("exit{ending}"),
+            Self::Restart => format!("restart{ending}"),
+            Self::StartWith { entries } => format!("start{ending} with {}", format_entry_count(entries)),
+            Self::StepDown => format!("step{ending} down"),
+            Self::LoseElections => format!("keep{ending} losing elections"),
+            Self::Drop { entries } => format!("drop{ending} {}", format_entry_count(entries)),
+            Self::InstallSnapshot => format!("install{ending} a snapshot"),
+        }
+    }
 }
 
 impl Event {
     pub(super) fn new(time: Nanos, rank: Rank, text: String) -> Self {
-        Self { time, rank, nodes: 0, text }
+        Self { time, rank, kind: EventKind::Clause(text) }
     }
 
-    fn of_node(record: &Record, rank: Rank, text: impl Into<String>) -> Self {
-        Self { time: record.time, rank, nodes: record.node.bit(), text: text.into() }
+    fn of_node(record: &Record, rank: Rank, act: Act) -> Self {
+        Self { time: record.time, rank, kind: EventKind::Nodes(record.node.bit(), act) }
     }
 
     fn clause(&self) -> String {
-        let (verb, rest) = self.text.split_at(self.text.find(' ').unwrap_or(self.text.len()));
-        shorten_node_lists(&match self.nodes.count_ones() {
-            0 => self.text.clone(),
-            1 => format!("{} {}", node_names(self.nodes), self.text),
-            _ => format!(
-                "{} {}{rest}",
-                node_names(self.nodes),
-                if verb == "crashes" { "crash" } else { verb.trim_end_matches('s') }
-            ),
+        shorten_node_lists(&match &self.kind {
+            EventKind::Clause(text) => text.clone(),
+            EventKind::Nodes(nodes, act) => {
+                format!("{} {}", node_names(*nodes), act.predicate(nodes.count_ones() > 1))
+            }
         })
     }
 }
@@ -81,21 +125,27 @@ pub(super) fn scenario_events(
     by_position.extend(node_events(records, &timeline));
     let mut events: Vec<Event> = Vec::new();
     for mut event in by_position.into_values() {
+        let EventKind::Nodes(nodes, act) = &mut event.kind else {
+            events.push(event);
+            continue;
+        };
         // The trace records the end of every process as a crash.
         let is_shutdown = |fault: &FaultPeriod| {
             matches!(fault.effect, FaultEffect::Stop | FaultEffect::Kill)
-                && fault.nodes & event.nodes != 0
+                && fault.nodes & *nodes != 0
                 && (fault.start..=fault.end).contains(&event.time)
         };
-        if event.text == "crashes" && periods.faults.iter().any(is_shutdown) {
-            event.text = "exits".to_owned();
+        if *act == Act::Crash && periods.faults.iter().any(is_shutdown) {
+            *act = Act::Exit;
         }
-        let mut recent = events
-            .iter_mut()
-            .rev()
-            .take_while(|earlier| earlier.nodes != 0 && event.time - earlier.time <= MERGE_WINDOW);
-        match recent.find(|earlier| earlier.text == event.text && earlier.nodes & event.nodes == 0) {
-            Some(earlier) => earlier.nodes |= event.nodes,
+        let mut recent = events.iter_mut().rev().map_while(|earlier| match &mut earlier.kind {
+            EventKind::Nodes(nodes, act) => {
+                (event.time - earlier.time <= MERGE_WINDOW).then_some((nodes, act))
+            }
+            EventKind::Clause(_) => None,
+        });
+        match recent.find(|(others, earlier_act)| **earlier_act == *act && **others & *nodes == 0) {
+            Some((others, _)) => *others |= *nodes,
             None => events.push(event),
         }
     }
@@ -225,7 +275,7 @@ fn fault_events(
                 if steers_messages { Rank::Consequence } else { Rank::Plot }
             }
             (None, RecordKind::Crashed) if record.b == 0 => {
-                events.insert(position, Event::of_node(record, Rank::Plot, "crashes"));
+                events.insert(position, Event::of_node(record, Rank::Plot, Act::Crash));
                 continue;
             }
             (
@@ -249,13 +299,15 @@ fn sides_of_partition(earlier_records: &[Record], entry: &TimelineEntry) -> Opti
     let [.., before, last] = earlier_records else { return None };
     // A partition into many groups takes several records, of which the last describes only one group.
     let is_whole = is_split(last) && !(is_split(before) && before.time == last.time);
+    let TraceEvent::Partitioned { partition } = last.event() else { return None };
+    let sides = Vec::from_iter(partition.groups().into_iter().map(node_names));
     (is_whole && entry.act.fault_kind() == Some(Family::Partition))
-        .then(|| describe_event(last).replacen("partitioned", "partition", 1))
+        .then(|| format!("partition into {}", sides.join(" | ")))
 }
 
 /// What the nodes did, by position in `records`.
 fn node_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize, Event> {
-    let (mut events, mut states) = (BTreeMap::new(), [NodeState::default(); NodeId::MAX]);
+    let (mut events, mut states) = (BTreeMap::new(), [ProcessState::default(); NodeId::MAX]);
     // For each node, the position of the first of its consecutive candidacies, and the step in which it started.
     let (mut first_candidacies, mut start_steps) = ([None; NodeId::MAX], [0; NodeId::MAX]);
     let mut truncations = BTreeMap::new();
@@ -263,7 +315,7 @@ fn node_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize
         let (slot, term) = (record.node.slot(), record.term);
         let was_leader = states[slot].role == Role::Leader;
         states[slot].apply(record);
-        let mut add = |rank, text: String| _ = events.insert(position, Event::of_node(record, rank, text));
+        let mut add = |rank, act| _ = events.insert(position, Event::of_node(record, rank, act));
         #[expect(clippy::wildcard_enum_match_arm, reason = "the others are faults, or do not matter")]
         match record.what {
             RecordKind::Became(Role::Leader) => {
@@ -271,13 +323,13 @@ fn node_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize
                     .map(NodeId)
                     .zip(&states)
                     .filter(|(node, state)| *node != record.node && state.role == Role::Leader);
-                let rivals = String::from_iter(
-                    leaders.map(|(node, state)| format!(", {node} still leads term {}", state.term)),
+                add(
+                    Rank::Plot,
+                    Act::Win { term, rivals: leaders.map(|(node, state)| (node, state.term)).collect() },
                 );
-                add(Rank::Plot, format!("wins term {term}{rivals}"));
                 first_candidacies[slot] = None;
             }
-            RecordKind::Became(_) if was_leader => add(Rank::Consequence, "steps down".to_owned()),
+            RecordKind::Became(_) if was_leader => add(Rank::Consequence, Act::StepDown),
             RecordKind::Became(Role::Candidate) => {
                 let (first, count) = first_candidacies[slot].get_or_insert((position, 0));
                 *count += 1;
@@ -285,7 +337,7 @@ fn node_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize
                 if *count > 2 {
                     events.insert(
                         *first,
-                        Event::of_node(&records[*first], Rank::Consequence, "keeps losing elections"),
+                        Event::of_node(&records[*first], Rank::Consequence, Act::LoseElections),
                     );
                 }
             }
@@ -295,16 +347,12 @@ fn node_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize
                 *count += record.b - record.a;
                 events.insert(
                     *first,
-                    Event::of_node(
-                        &records[*first],
-                        Rank::Consequence,
-                        format!("drops {}", format_entry_count(*count)),
-                    ),
+                    Event::of_node(&records[*first], Rank::Consequence, Act::Drop { entries: *count }),
                 );
             }
             // A node that restarts restores its own snapshot.
             RecordKind::Restored if record.step != start_steps[slot] => {
-                add(Rank::Consequence, "installs a snapshot".to_owned())
+                add(Rank::Consequence, Act::InstallSnapshot)
             }
             RecordKind::Started => {
                 (start_steps[slot], first_candidacies[slot]) = (record.step, None);
@@ -314,9 +362,9 @@ fn node_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize
                         .is_some_and(|entry| matches!(action_of(entry), Action::Restart(_)))
                 });
                 if record.time == 0 && record.a > 0 {
-                    add(Rank::Detail, format!("starts with {}", format_entry_count(record.a)));
+                    add(Rank::Detail, Act::StartWith { entries: record.a });
                 } else if record.time > 0 && !is_scripted {
-                    add(Rank::Detail, "restarts".to_owned());
+                    add(Rank::Detail, Act::Restart);
                 }
             }
             // A node that follows the leader of its term has stopped campaigning.

@@ -1,6 +1,7 @@
 //! Follows the state of each node through the outline of a run.
 
 use crate::text::styled::Style;
+use crate::timeline::process_state::ProcessState;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::text::nodes_in_mask;
@@ -47,11 +48,8 @@ impl Mark {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct NodeState {
-    pub(super) role: Role,
-    pub(super) term: u32,
-    pub(super) is_down: bool,
-    is_paused: bool,
+struct NodeState {
+    process: ProcessState,
     has_disk_fault: bool,
     clog_count: i32,
     is_cut_off: bool,
@@ -60,14 +58,9 @@ pub(super) struct NodeState {
 impl NodeState {
     /// Applies a record of this node.
     #[expect(clippy::wildcard_enum_match_arm, reason = "other records change nothing that a lane shows")]
-    pub(super) fn apply(&mut self, record: &Record) {
+    fn apply(&mut self, record: &Record) {
+        self.process.apply(record);
         match record.what {
-            RecordKind::Started => (self.is_down, self.term) = (false, record.term),
-            RecordKind::Crashed | RecordKind::Halted | RecordKind::DidNotStart => {
-                (self.is_down, self.is_paused, self.role) = (true, false, Role::Follower);
-            }
-            RecordKind::Became(role) => (self.role, self.term) = (role, record.term),
-            RecordKind::Paused | RecordKind::Resumed => self.is_paused = record.what == RecordKind::Paused,
             RecordKind::Disk(DiskState::Stalled | DiskState::Failing | DiskState::Full) => {
                 self.has_disk_fault = true
             }
@@ -77,9 +70,9 @@ impl NodeState {
     }
 
     fn mark(&self) -> Mark {
-        match self.role {
-            _ if self.is_down => Mark::Down,
-            _ if self.is_paused => Mark::Paused,
+        match self.process.role {
+            _ if self.process.is_down => Mark::Down,
+            _ if self.process.is_paused => Mark::Paused,
             Role::Leader if self.has_disk_fault => Mark::LeaderDiskFault,
             _ if self.has_disk_fault => Mark::DiskFault,
             Role::Leader if self.is_cut_off || self.clog_count > 0 => Mark::LeaderCutOff,
@@ -113,7 +106,7 @@ pub(super) fn node_changes(
     let (mut links, mut is_in_recovery) = (LinkState::default(), false);
     let mut note_changes = |states: &[NodeState], time, is_in_recovery| {
         for (state, changes) in states.iter().zip(&mut changes) {
-            let (mark, term) = (state.mark(), state.term);
+            let (mark, term) = (state.mark(), state.process.term);
             if changes.last().is_some_and(|last| (last.mark, last.term) != (mark, term)) {
                 changes.push(Change { time, is_in_recovery, mark, term });
             }

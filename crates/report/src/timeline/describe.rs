@@ -1,6 +1,6 @@
 //! Describes a trace event in words, for the text trace, the export formats and the HTML run viewer.
 
-use crate::timeline::event_fields::role_name;
+use whitewater_campaign::internal::role_name;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_scenario::plan::Direction;
 use whitewater_scenario::text::{format_duration, format_rate, node_names};
@@ -29,6 +29,7 @@ pub(crate) fn describe_with_partitions(
 
 /// Describes an event, without its time and node.
 #[expect(clippy::too_many_lines, reason = "a table with one arm for each event")]
+#[expect(clippy::wildcard_enum_match_arm, reason = "`describe_fault` has the other events")]
 pub(crate) fn describe_event(record: &Record) -> String {
     // Every node boots at time 0, so a later `Started` event is a restart.
     let start_verb = if record.time == 0 { "starts" } else { "restarts" };
@@ -124,25 +125,9 @@ pub(crate) fn describe_event(record: &Record) -> String {
             )
         }
         TraceEvent::PartialWrite { part } => format!("partial write: {part}"),
-        TraceEvent::BackupRestored { term, last_index } => {
-            format!("its disk is restored from a backup (term {term}, last index {last_index})")
-        }
         TraceEvent::Failed => "disk write or fsync fails".to_owned(),
         TraceEvent::Halted => "shuts itself down".to_owned(),
         TraceEvent::DidNotStart => "cannot start: corrupt records on disk".to_owned(),
-        TraceEvent::Disk { state } => describe_disk_state(state).to_owned(),
-        TraceEvent::Clogged { direction } => match direction {
-            Direction::Both => "messages to and from it are held".to_owned(),
-            Direction::In => "messages to it are held".to_owned(),
-            Direction::Out => "messages from it are held".to_owned(),
-        },
-        TraceEvent::Unclogged => "its held messages are released".to_owned(),
-        TraceEvent::ClockRate { ahead_ms, .. } if ahead_ms > 0 => {
-            format!("its clock jumps ahead by {}", format_duration(u64::from(ahead_ms) * 1_000_000))
-        }
-        TraceEvent::ClockRate { parts_per_million, .. } => {
-            format!("its clock runs at {}", format_rate(parts_per_million))
-        }
         TraceEvent::Asked { request } => format!("client sends {request}"),
         TraceEvent::AskedAgain { request } => format!("client retries {request}"),
         TraceEvent::RequestLost { request } => format!("request {request} is lost"),
@@ -164,8 +149,30 @@ pub(crate) fn describe_event(record: &Record) -> String {
         }
         TraceEvent::ChangeRefused => "rejects the membership change".to_owned(),
         TraceEvent::SnapshotAsked => "is asked to take a snapshot".to_owned(),
-        unknown_event => format!("{unknown_event:?}"),
+        other => describe_fault(other, "it", "its").unwrap_or_else(|| format!("{other:?}")),
     }
+}
+
+/// Describes a fault of a node's disk, clock or messages, with the given words for that node. `None` for other events.
+#[expect(clippy::wildcard_enum_match_arm, reason = "in other events, the node is the subject")]
+pub(crate) fn describe_fault(event: TraceEvent, it: &str, its: &str) -> Option<String> {
+    Some(match event {
+        TraceEvent::BackupRestored { term, last_index } => {
+            format!("{its} disk is restored from a backup (term {term}, last index {last_index})")
+        }
+        TraceEvent::Disk { state } => format!("{its} disk {}", describe_disk_state(state)),
+        TraceEvent::Clogged { direction: Direction::Both } => format!("messages to and from {it} are held"),
+        TraceEvent::Clogged { direction: Direction::In } => format!("messages to {it} are held"),
+        TraceEvent::Clogged { direction: Direction::Out } => format!("messages from {it} are held"),
+        TraceEvent::Unclogged => format!("{its} held messages are released"),
+        TraceEvent::ClockRate { ahead_ms, .. } if ahead_ms > 0 => {
+            format!("{its} clock jumps ahead by {}", format_duration(u64::from(ahead_ms) * 1_000_000))
+        }
+        TraceEvent::ClockRate { parts_per_million, .. } => {
+            format!("{its} clock runs at {}", format_rate(parts_per_million))
+        }
+        _ => return None,
+    })
 }
 
 fn describe_write(term: u32, first_index: Option<u32>, entry_total: u32) -> String {
@@ -221,12 +228,12 @@ pub(crate) fn message_text(message: TracedMessage) -> String {
 
 fn describe_disk_state(state: DiskState) -> &'static str {
     match state {
-        DiskState::Works => "its disk recovers",
-        DiskState::Stalled => "its disk stalls",
-        DiskState::Failing => "its disk starts failing",
-        DiskState::Full => "its disk is full",
-        DiskState::Damaged => "its disk corrupts durable records",
-        DiskState::Wiped => "its disk is wiped",
+        DiskState::Works => "recovers",
+        DiskState::Stalled => "stalls",
+        DiskState::Failing => "starts failing",
+        DiskState::Full => "is full",
+        DiskState::Damaged => "corrupts durable records",
+        DiskState::Wiped => "is wiped",
     }
 }
 

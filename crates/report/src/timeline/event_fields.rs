@@ -3,8 +3,9 @@
 use serde::Serialize;
 use serde::ser::{SerializeMap, Serializer};
 use std::collections::BTreeSet;
+use whitewater_campaign::internal::role_name;
 use whitewater_check::membership::Membership;
-use whitewater_check::observe::{Kind, Role};
+use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::Direction;
 use whitewater_scenario::text::nodes_in_mask;
@@ -302,14 +303,6 @@ fn direction_name(direction: Direction) -> &'static str {
         Direction::Both => "both",
         Direction::In => "in",
         Direction::Out => "out",
-    }
-}
-
-pub(crate) fn role_name(role: Role) -> &'static str {
-    match role {
-        Role::Follower => "follower",
-        Role::Candidate => "candidate",
-        Role::Leader => "leader",
     }
 }
 

@@ -3,6 +3,7 @@
 
 use crate::text::format::printable;
 use crate::timeline::actions::{describe_effect, entry_of, outcome_suffix};
+use crate::timeline::describe::describe_fault;
 use crate::timeline::trace::{RecordDescriber, is_cluster_wide};
 use std::borrow::Cow;
 use whitewater_campaign::why::{Explanation, Line};
@@ -160,12 +161,10 @@ fn describe_key_event(records: &[Record], index: usize, describer: &mut RecordDe
     if record.what == RecordKind::Became(Role::Leader) {
         return format!("{node} becomes leader of term {term}");
     }
-    let text = describer.describe(index).replace(" it ", &format!(" {node} "));
-    match text.strip_prefix("its ") {
-        Some(rest) => format!("{node}'s {rest}"),
-        None if is_cluster_wide(record.what) || text.starts_with("messages ") => text,
-        None => format!("{node} {text}"),
-    }
+    describe_fault(record.event(), &node.to_string(), &format!("{node}'s")).unwrap_or_else(|| {
+        let text = describer.describe(index);
+        if is_cluster_wide(record.what) { text } else { format!("{node} {text}") }
+    })
 }
 
 #[cfg(test)]

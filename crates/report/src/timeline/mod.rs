@@ -9,6 +9,7 @@ pub(crate) mod faults;
 pub(crate) mod highlights;
 pub mod messages;
 pub(crate) mod node_states;
+pub(crate) mod process_state;
 #[cfg(test)]
 pub(crate) mod sample_records;
 pub mod slice;

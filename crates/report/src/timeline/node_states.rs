@@ -2,11 +2,11 @@
 //! state, the votes and log entries that a node writes, and the entries that messages carry. These
 //! fields let a program track the term, vote, log, commit index and role of every node.
 
-use crate::timeline::event_fields::role_name;
 use crate::timeline::trace::is_cluster_wide;
 use crate::timeline::trace::is_heartbeat;
 use serde::Serialize;
 use std::collections::BTreeMap;
+use whitewater_campaign::internal::role_name;
 use whitewater_campaign::recording::{Moment, Recording};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Kind;

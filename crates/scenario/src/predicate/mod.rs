@@ -33,7 +33,7 @@
 mod condition;
 mod dependencies;
 mod display;
-mod parse;
+pub(crate) mod parse;
 
 pub(crate) use parse::DEADLINE;
 

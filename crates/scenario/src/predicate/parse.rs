@@ -408,11 +408,11 @@ fn parse_node(token: Token<'_>) -> Result<NodeId, SyntaxError> {
 }
 
 /// Joins words as `a, b or c`.
-fn join_with_or<'a>(words: impl Iterator<Item = &'a str>) -> String {
-    let words: Vec<&str> = words.collect();
+pub fn join_with_or(words: impl IntoIterator<Item = impl ToString>) -> String {
+    let words = Vec::from_iter(words.into_iter().map(|word| word.to_string()));
     match words.split_last() {
         Some((last, rest)) if !rest.is_empty() => format!("{} or {last}", rest.join(", ")),
-        Some((last, _)) => (*last).to_owned(),
+        Some((last, _)) => last.clone(),
         None => String::new(),
     }
 }

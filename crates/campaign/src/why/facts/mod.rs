@@ -6,7 +6,8 @@
 
 pub(super) mod verify;
 
-use crate::why::format::{format_log_end, format_optional_entry, format_ordinal, role_name};
+use crate::text::role_name;
+use crate::why::format::{format_log_end, format_optional_entry, format_ordinal};
 use std::fmt;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;

@@ -3,8 +3,9 @@
 //! a rule, so no step is blamed.
 
 use crate::recording::Moment;
+use crate::text::pluralize;
 use crate::why::explainer::Explainer;
-use crate::why::format::{format_millis, pluralize};
+use crate::why::format::format_millis;
 use crate::why::liveness::stalled_cluster::MIN_FAILED_ATTEMPTS;
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
@@ -74,7 +75,7 @@ impl Explainer<'_> {
         {
             let text = format!(
                 "{node} waits for an fsync, with {} queued behind it {} later; its queue has not been empty for {}",
-                pluralize(queued_count as u64, "event", "events"),
+                pluralize(queued_count as u64, "event"),
                 format_millis(self.recording.moments()[time_point].time - self.record_at(fsync_pos).time),
                 format_millis(self.time_between(backlog_start, time_point))
             );
@@ -163,10 +164,10 @@ impl Explainer<'_> {
         let text = format!(
             "{follower} is {} behind {leader}{trend_clause}: in {} it gained {} from {batch_count} AppendEntries \
              of at most {}, while {leader} appended {}{cut_clause}",
-            pluralize(entries_behind, "entry", "entries"),
+            pluralize(entries_behind, "entry"),
             format_millis(self.time_between(start, end)),
-            pluralize(log_growth(follower), "entry", "entries"),
-            pluralize(max_batch_size, "entry", "entries"),
+            pluralize(log_growth(follower), "entry"),
+            pluralize(max_batch_size, "entry"),
             log_growth(leader)
         );
         self.add_step_line(Priority::SLOW_NODE, follower, end, "", text);

@@ -2,9 +2,9 @@
 
 use crate::recording::Moment;
 use crate::why::explainer::{ExplainTask, Explainer};
-use crate::why::format::nodes_in_mask;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
+use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::admin_requests::AdminEvent;
 
 impl Explainer<'_> {

@@ -2,8 +2,9 @@
 //! index, and may serve the read only after applying the log up to that index.
 
 use crate::recording::indexed_trace::{is_sent, received_kind};
+use crate::text::role_name;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::format::{format_trigger, message_name, role_name};
+use crate::why::format::{format_trigger, message_name};
 use crate::why::priority::Priority;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;

@@ -12,6 +12,7 @@
 use crate::text::styled::{Style, StyledText};
 use crate::timeline::actions;
 use crate::timeline::describe::{describe_event, format_entry_count};
+use crate::timeline::process_state::ProcessState;
 use crate::timeline::trace::{
     RecordDescriber, ShortTraceFilter, format_log_message, format_seconds, is_cluster_wide, is_heartbeat,
 };
@@ -45,19 +46,15 @@ pub struct ShortTraceTable {
 enum Row {
     /// One event: its time and step, the bitmask of the affected nodes, the state of every node after
     /// the event, and a description.
-    StateChange { time: u64, step: u32, affected_node_mask: u64, node_states: Vec<NodeState>, text: String },
+    StateChange {
+        time: u64,
+        step: u32,
+        affected_node_mask: u64,
+        node_states: Vec<ProcessState>,
+        text: String,
+    },
     /// A line that counts omitted heartbeats.
     OmittedHeartbeats(String),
-}
-
-/// The state of a node as shown in its table column.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct NodeState {
-    is_known: bool,
-    is_up: bool,
-    is_paused: bool,
-    role: Role,
-    term: u32,
 }
 
 impl ShortTraceTable {
@@ -186,7 +183,7 @@ impl ShortTraceTable {
     }
 }
 
-fn node_columns(affected_node_mask: u64, node_states: &[NodeState], width: usize) -> StyledText {
+fn node_columns(affected_node_mask: u64, node_states: &[ProcessState], width: usize) -> StyledText {
     let mut output = StyledText::new();
     for (node_index, state) in node_states.iter().enumerate() {
         let (style, text) = (state.style(), state.text());
@@ -201,12 +198,11 @@ fn node_columns(affected_node_mask: u64, node_states: &[NodeState], width: usize
 
 /// Formats the two state columns of a large cluster: the first affected node, and the running leader
 /// with the highest term.
-fn large_cluster_columns(affected_node_mask: u64, node_states: &[NodeState], width: usize) -> StyledText {
+fn large_cluster_columns(affected_node_mask: u64, node_states: &[ProcessState], width: usize) -> StyledText {
     let label = |node: NodeId| format!("{node} {}", node_states[node.slot()].text());
     let first_affected =
         nodes_in_mask(affected_node_mask).next().filter(|node| node.slot() < node_states.len());
-    let is_leader =
-        |node_index: &usize| node_states[*node_index].is_up && node_states[*node_index].role == Role::Leader;
+    let is_leader = |node_index: &usize| node_states[*node_index].role == Role::Leader;
     let leader =
         (0..node_states.len()).filter(is_leader).max_by_key(|node_index| node_states[*node_index].term);
     let mut output = StyledText::new();
@@ -221,14 +217,14 @@ fn large_cluster_columns(affected_node_mask: u64, node_states: &[NodeState], wid
     output
 }
 
-impl NodeState {
+impl ProcessState {
     fn text(self) -> String {
         let role = match self.role {
             Role::Follower => "F",
             Role::Candidate => "C",
             Role::Leader => "L",
         };
-        match (self.is_known, self.is_up, self.is_paused) {
+        match (self.is_known, !self.is_down, self.is_paused) {
             (false, ..) => ".".to_owned(),
             (_, false, _) => "x".to_owned(),
             (_, _, true) => format!("={role}{}", self.term),
@@ -237,41 +233,12 @@ impl NodeState {
     }
 
     fn style(self) -> Style {
-        match (self.is_known && self.is_up, self.role) {
+        match (self.is_known && !self.is_down, self.role) {
             (false, _) if self.is_known => Style::Bad,
             (false, _) => Style::Dim,
             (_, Role::Leader) => Style::Good,
             (_, Role::Candidate) => Style::Notice,
             (_, Role::Follower) => Style::Plain,
-        }
-    }
-
-    /// Returns this node's state after applying `record`, a trace record of the same node.
-    fn after_record(self, record: &Record) -> Self {
-        let Self { role, .. } = self;
-        let with_record_term = Self { term: record.term, ..self };
-        if let RecordKind::Became(role) = record.what {
-            return Self { is_known: true, is_up: true, role, ..with_record_term };
-        }
-        match (
-            record.what == RecordKind::Started,
-            record.what == RecordKind::Crashed || record.what == RecordKind::DidNotStart,
-        ) {
-            (true, _) => Self {
-                is_known: true,
-                is_up: true,
-                is_paused: false,
-                role: Role::Follower,
-                ..with_record_term
-            },
-            (_, true) => {
-                Self { is_known: true, is_up: false, is_paused: false, role: Role::Follower, ..self }
-            }
-            (_, _) => {
-                let is_paused =
-                    self.is_paused && record.what != RecordKind::Resumed || record.what == RecordKind::Paused;
-                Self { is_paused, role, ..self }
-            }
         }
     }
 }
@@ -283,12 +250,12 @@ struct ShortTraceBuilder<'a> {
     log: &'a NodeLog,
     filter: ShortTraceFilter,
     describer: RecordDescriber<'a>,
-    node_states: Vec<NodeState>,
+    node_states: Vec<ProcessState>,
     rows: Vec<Row>,
     /// The trace indexes of the records that will form the next row.
     next_row_records: Vec<usize>,
     /// The state of each node after the records in `next_row_records`.
-    next_row_states: Vec<NodeState>,
+    next_row_states: Vec<ProcessState>,
     /// The number of omitted heartbeats since the last row, by sender.
     omitted_heartbeats: BTreeMap<NodeId, usize>,
 }
@@ -301,7 +268,7 @@ impl<'a> ShortTraceBuilder<'a> {
         log: &'a NodeLog,
     ) -> Self {
         let filter = ShortTraceFilter::new(records);
-        let node_states = vec![NodeState::default(); node_count];
+        let node_states = vec![ProcessState::default(); node_count];
         Self {
             records,
             timeline,
@@ -327,7 +294,7 @@ impl<'a> ShortTraceBuilder<'a> {
         if let Some(state) =
             self.node_states.get_mut(record.node.slot()).filter(|_| !is_cluster_wide(record.what))
         {
-            *state = state.after_record(record);
+            state.apply(record);
         }
     }
 
