@@ -34,7 +34,7 @@ pub fn capacity_samples(recording: &Recording) -> &[CapacitySample] {
     &recording.capacity_samples
 }
 
-/// The number by which `go` reaches a stop: that of the step that has ended there, or else of the latest one.
+/// The number by which `goto` reaches a stop: that of the step that has ended there, or else of the latest one.
 #[must_use]
 pub fn step_at(stop: &Stop) -> u32 {
     stop.ended_step.unwrap_or(stop.step)

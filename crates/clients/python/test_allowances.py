@@ -469,7 +469,7 @@ def check_blame() -> None:
         output = check(variant, f"run {scenario}.json", 3, blamed)
         assert output.count(" breaks ") == output.count(blamed), output
     assert " breaks " not in check("HidesLastTerm", "run restarted.json", 3, "log_position")
-    assert " breaks " not in check("NeverReplies", "run dwindles.json", 3, "but never answers it", hello=MEMBERS)
+    check("NeverReplies", "run dwindles.json", 3, "but never answers it", "breaks §5.3", hello=MEMBERS)
     check("FollowersNeverCommit", "run behind.json", 3, "commitIndex 0 and lastApplied 0; its log ends at entry 4")
 
 

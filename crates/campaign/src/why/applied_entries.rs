@@ -73,6 +73,16 @@ impl Explainer<'_> {
                 (LineTopic::Apply, format!("{node} applies {entry_text}")),
             );
         } else if step_ended
+            && let state = recording.state(node, time_point)
+            && (state.last_index + 1..=state.commit_index).contains(&index)
+        {
+            let trigger = self.describe_trigger(node, time_point);
+            let text = format!(
+                "{node} commits and applies index {index}{trigger}, although its log ends at index {}",
+                state.last_index
+            );
+            self.blame_record(pos, "§5.3", (LineTopic::Apply, text));
+        } else if step_ended
             && recording.state(node, time_point).up
             && recording.state(node, time_point).commit_index < index
         {
@@ -115,16 +125,7 @@ impl Explainer<'_> {
             ..
         } = append;
         let Some(local_entry) = self.recording.entry(node, index, time_point_before_arrival) else {
-            let is_beyond_log =
-                index > last_index.max(self.recording.state(node, time_point_before_arrival).last_index);
-            if is_beyond_log {
-                let trigger = format_trigger(self.record_at(event_pos));
-                let text = format!(
-                    "{node} commits index {index}{trigger}, beyond its log; it must stop at the last new entry"
-                );
-                self.blame_record(event_pos, "§5.3", (LineTopic::Commit, text));
-            }
-            return is_beyond_log;
+            return false;
         };
         let leader_entry = self.recording.entry(leader, index, send_time_point);
         let apply_event = apply_record.event();

@@ -18,7 +18,7 @@ pub(super) const MIN_FOLDED_LINES: usize = 3;
 impl Explainer<'_> {
     /// Selects the most important step lines, adds the related faults, and returns the lines in time
     /// order.
-    pub(super) fn select_lines(mut self) -> Vec<Line> {
+    pub(super) fn select_lines(mut self, max_lines: usize) -> Vec<Line> {
         // The order of steps explains a violation of safety, so each of them keeps its line.
         if self.verdict.stalled.is_some() {
             self.fold_repeated_lines();
@@ -33,7 +33,7 @@ impl Explainer<'_> {
         for (pos, text) in forced_timeouts(self.recording, &step_lines).into_iter().chain(choice) {
             self.add_line(Priority::FORCED_EVENT, pos, "", (LineTopic::StepStart, text));
         }
-        self.keep_top_lines(MAX_LINES);
+        self.keep_top_lines(max_lines);
         self.lines.into_iter().map(|ranked_line| ranked_line.line).collect()
     }
 

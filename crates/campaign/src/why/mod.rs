@@ -104,24 +104,15 @@ pub(crate) fn build_explanation(recording: &Recording, verdict: &Verdict) -> (Ex
     explainer.run_explain_tasks();
     explainer.finish_explanation();
     let lacks_contents = explainer.lacks_contents.get();
-    let mut lines = explainer.select_lines();
+    let mut lines = explainer
+        .select_lines(MAX_LINES - recording.kit_choices.len() - usize::from(recording.omitted.is_some()));
     window::add_notice(&mut lines, recording, verdict);
     if !lines.is_empty() {
-        make_room(&mut lines, recording.kit_choices.len());
         let at = At { time: 0, step: 0, node: NodeId(0) };
         let line = |text: &String| Line { at, text: text.clone(), section: "".into(), broken: false };
         lines.splice(..0, recording.kit_choices.iter().map(line));
     }
     (Explanation { lines, needs: None }, lacks_contents)
-}
-
-/// Removes the earliest lines that blame no step, until `count` more lines fit.
-fn make_room(lines: &mut Vec<Line>, count: usize) {
-    while lines.len() + count > MAX_LINES
-        && let Some(position) = lines.iter().position(|line| !line.broken)
-    {
-        lines.remove(position);
-    }
 }
 
 /// Runs one seed of the batch's scenario and explains the result. Returns the verdict, which

@@ -2,7 +2,7 @@
 
 use crate::recording::Recording;
 use crate::text::pluralize;
-use crate::why::{Line, make_room};
+use crate::why::Line;
 use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::text::format_duration;
 use whitewater_sim::trace::RecordKind;
@@ -37,7 +37,6 @@ pub(super) fn add_notice(lines: &mut Vec<Line>, recording: &Recording, verdict: 
         pluralize(omitted.faults as u64, "fault"),
         pluralize(omitted.elections as u64, "election"),
     );
-    make_room(lines, 1);
     let step = recording.moments().iter().find_map(|moment| moment.ended).map_or(0, |(step, _)| step);
     let at = At { time: omitted.times.start, step, node: NodeId(0) };
     // A partition that was already in effect comes first.

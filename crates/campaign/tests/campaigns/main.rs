@@ -19,4 +19,5 @@ mod why_cases;
 mod why_expectations;
 mod why_features;
 mod why_optional_properties;
+mod why_outages;
 mod why_trace_check;

@@ -19,6 +19,9 @@ type PatternCheck = (&'static str, fn(&MatchedLine<'_>) -> bool);
 /// Text patterns, each with a check that the trace supports an explanation line matching it. In a
 /// pattern, `#` is a number, `@` a node, `*` a list of nodes and `~` the name of a message.
 const PATTERN_CHECKS: &[PatternCheck] = &[
+    ("forced election timeout", |matched| {
+        matched.step_has_record(|record| record.what == RecordKind::ElectionTimeout)
+    }),
     ("becomes leader of term #", |matched| {
         matched.step_has_record(|record| {
             record.what == RecordKind::Became(Role::Leader) && record.term == matched.captured_number(0)
@@ -361,12 +364,12 @@ fn explanation_that_contradicts_the_trace_is_rejected() {
         verify_against_trace(&verdict.trace, &explanation).is_ok_and(|verified_count| verified_count >= 8)
     );
     let corruptions: [fn(&mut Vec<Line>); 6] = [
-        |lines| lines.swap(3, 5),
-        |lines| lines[5].at.step -= 1,
-        |lines| lines[5].at.time -= 1,
-        |lines| lines[3].text = lines[3].text.replace("n3", "n5"),
-        |lines| lines[3].text = lines[3].text.replace("term 4", "term 3"),
-        |lines| lines[5].text = lines[5].text.replace("entry 2", "entry 3"),
+        |lines| lines.swap(4, 6),
+        |lines| lines[6].at.step -= 1,
+        |lines| lines[6].at.time -= 1,
+        |lines| lines[4].text = lines[4].text.replace("n3", "n5"),
+        |lines| lines[4].text = lines[4].text.replace("term 4", "term 3"),
+        |lines| lines[6].text = lines[6].text.replace("entry 2", "entry 3"),
     ];
     for (index, corrupt) in corruptions.into_iter().enumerate() {
         let mut corrupted_explanation = explanation.clone();

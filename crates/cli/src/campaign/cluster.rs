@@ -103,6 +103,9 @@ impl ClusterPart<'_> {
         let representative_group_indexes = Suite::example_indexes(groups);
         let most_severe_index = representative_group_indexes.first().copied();
         let (groups_to_shrink, groups_to_explain) = match self.is_suite {
+            true if most_severe_index.is_none() => {
+                (Vec::new(), Vec::from_iter(groups.iter().position(is_storm)))
+            }
             true => (Vec::from_iter(most_severe_index), representative_group_indexes),
             false => ((0..groups.len()).collect(), (0..groups.len()).collect()),
         };
@@ -124,14 +127,14 @@ impl ClusterPart<'_> {
 
     /// Examines the failures that were explained.
     fn advice(&self, groups: &[FailureGroup]) -> Advice {
-        let explained_groups = groups.iter().filter(|group| !group.story.lines.is_empty());
+        let explained_groups =
+            groups.iter().filter(|group| !group.story.lines.is_empty() && !is_storm(group));
         let capsules = explained_groups.filter_map(|group| group.capsule.as_ref().map(Path::new));
         advise_on_capsules(capsules, self.program, self.systems).unwrap_or_default()
     }
 
     fn explain_failure_group(&self, group: &mut FailureGroup) {
-        // A message storm is saved as an unmet expectation, but a node is at fault.
-        let is_storm = group.facts.iter().any(|fact| EarlyEnd::from_text(fact) == EarlyEnd::MessageStorm);
+        let is_storm = is_storm(group);
         let should_explain =
             (is_storm || !group.is_unmet_expectation()) && !self.stop_flag.load(Ordering::Relaxed);
         let capsule = group.capsule.as_ref().filter(|_| should_explain);
@@ -144,6 +147,11 @@ impl ClusterPart<'_> {
         }
         group.story = explanation;
     }
+}
+
+/// A message storm is saved as an unmet expectation, but a node is at fault.
+fn is_storm(group: &FailureGroup) -> bool {
+    group.facts.iter().any(|fact| EarlyEnd::from_text(fact) == EarlyEnd::MessageStorm)
 }
 
 /// Returns the path of the group's capsule (saved failing run) and the seed that first hit the

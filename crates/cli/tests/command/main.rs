@@ -32,6 +32,9 @@ mod manual;
 #[cfg(test)]
 mod measures;
 mod memory;
+#[cfg(test)]
+#[cfg(unix)]
+mod missing_links;
 mod output_documentation;
 mod overview;
 mod partitions;

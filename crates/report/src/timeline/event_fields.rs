@@ -311,6 +311,7 @@ mod tests {
     use super::*;
     use crate::timeline::sample_records::records_of_every_kind;
     use std::collections::BTreeSet;
+    use whitewater_check::observe::Role;
     use whitewater_sim::trace::RecordKind;
 
     fn event_json(kind: RecordKind, term: u32, a: u32, b: u32) -> String {

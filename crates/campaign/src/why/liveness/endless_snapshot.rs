@@ -3,7 +3,7 @@
 use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of};
 use crate::why::explainer::Explainer;
 use crate::why::format::{format_message, format_trigger};
-use crate::why::liveness::stalled_cluster::MIN_FAILED_ATTEMPTS;
+use crate::why::liveness::duration::MIN_FAILED_ATTEMPTS;
 use std::collections::BTreeMap;
 use whitewater_check::types::{NodeId, Term};
 use whitewater_sim::decoded::Payload;

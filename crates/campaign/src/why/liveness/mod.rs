@@ -18,6 +18,7 @@
 
 mod capacity;
 mod chain;
+mod duration;
 mod endless_snapshot;
 mod expectations;
 mod final_state;

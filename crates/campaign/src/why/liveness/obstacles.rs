@@ -68,8 +68,6 @@ impl Obstacles {
     #[expect(clippy::wildcard_enum_match_arm, reason = "other records say nothing about links")]
     pub(super) fn apply(&mut self, recording: &Recording, pos: usize, record: &Record) {
         let outbound = (record.node, record.peer);
-        // A link that nobody uses shows nothing, so the evidence expires.
-        let expiry = |from: Nanos| from.saturating_add(recording.election_timeout_min());
         let lossy_from = match record.what {
             RecordKind::Partitioned(_) | RecordKind::Healed | RecordKind::Settling => {
                 self.partitions.apply(pos, record);
@@ -82,7 +80,7 @@ impl Obstacles {
                 return;
             }
             RecordKind::Held(_) | RecordKind::Lost(_) | RecordKind::Dropped(_) => record.time,
-            RecordKind::Sent(_) => expiry(record.time),
+            RecordKind::Sent(_) => record.time.saturating_add(recording.election_timeout_min()),
             _ => return,
         };
         self.advance_to(recording, record.time);
@@ -92,7 +90,13 @@ impl Obstacles {
             (Some(_), _) => {}
             (None, RecordKind::Sent(_))
                 if self.delayed_nodes & ends == 0 || record.event().message().is_none() => {}
-            (None, _) => self.lossy.entry(outbound).or_insert((lossy_from, 0)).1 = expiry(lossy_from),
+            // A link that nobody uses shows nothing, so the evidence expires.
+            (None, _) => {
+                let earlier = self.lossy.get(&outbound).filter(|(_, until)| *until >= record.time);
+                let from = earlier.map_or(lossy_from, |(from, _)| lossy_from.min(*from));
+                self.lossy
+                    .insert(outbound, (from, lossy_from.saturating_add(recording.election_timeout_max)));
+            }
         }
     }
 

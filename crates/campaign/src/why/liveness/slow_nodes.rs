@@ -6,7 +6,7 @@ use crate::recording::Moment;
 use crate::text::pluralize;
 use crate::why::explainer::Explainer;
 use crate::why::format::format_millis;
-use crate::why::liveness::stalled_cluster::MIN_FAILED_ATTEMPTS;
+use crate::why::liveness::duration::MIN_FAILED_ATTEMPTS;
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::Role;

@@ -8,6 +8,7 @@ use crate::why::facts::Fact::{After, AtEnd, Meanwhile, NeverSince};
 use crate::why::facts::{Act, State, say};
 use crate::why::format::{format_message, format_millis, format_nodes, format_trigger, join_list};
 use crate::why::liveness::chain::{Chain, Detail, MissingLink};
+use crate::why::liveness::duration::STALL_ELECTION_TIMEOUTS;
 use crate::why::priority::Priority;
 use std::collections::BTreeSet;
 use whitewater_check::observe::{Kind, Role};
@@ -16,20 +17,12 @@ use whitewater_scenario::plan::Interference;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
-use whitewater_sim::internal::{EarlyEnd, FaultEffect, FaultPeriod};
+use whitewater_sim::internal::{FaultEffect, FaultPeriod};
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
+use whitewater_sim::verdict::RecoveryOutcome;
 
 const NANOS_PER_SECOND: Nanos = 1_000_000_000;
-
-/// A duration, in multiples of the minimum election timeout. A leadership transfer that takes
-/// longer counts as stuck, and a leader that lasts longer counts as stable.
-pub(super) const STALL_ELECTION_TIMEOUTS: Nanos = 20;
-
-/// How often something must fail before the explanation blames a step for it. The first and the last
-/// failure must also be more than this many election timeouts apart.
-pub(super) const MIN_FAILED_ATTEMPTS: usize = 5;
-const MIN_FAILURES_IN_STORM: usize = 1_000;
 
 impl Explainer<'_> {
     /// Shows what was observed since the faults ended, and then looks for steps that broke a rule.
@@ -63,7 +56,9 @@ impl Explainer<'_> {
             self.check_followers(leader, last_time_point);
             self.check_transfer_timeout(leader);
         }
+        // A fault that rules out recovery explains any missing link.
         if !self.has_blamed_step()
+            && self.verdict.settling != RecoveryOutcome::Impossible
             && let Some(link) = Chain::new(self, since_pos).first_missing_link()
         {
             self.show_missing_link(link);
@@ -98,32 +93,6 @@ impl Explainer<'_> {
             Detail::Earlier(pos, text) => self.add_line(Priority::MISSING_LINK_CONTEXT, pos, "", text),
         }
         self.blame_record(pos, section, (topic, text));
-    }
-
-    /// Given the trace positions of repeated failures, returns the first position if there are at least
-    /// `MIN_FAILED_ATTEMPTS` failures and they span more than that many election timeouts. A message storm ends the run
-    /// sooner than that, so there the number decides.
-    pub(super) fn first_of_sustained_failures(&self, positions: &[usize]) -> Option<usize> {
-        let (first_pos, last_pos) = (*positions.first()?, *positions.last()?);
-        let time_span = self.record_at(last_pos).time - self.record_at(first_pos).time;
-        (positions.len() >= MIN_FAILED_ATTEMPTS
-            && time_span > self.recording.election_timeout_min().saturating_mul(MIN_FAILED_ATTEMPTS as u64)
-            || positions.len() >= MIN_FAILURES_IN_STORM && self.is_storm())
-        .then_some(first_pos)
-    }
-
-    /// Returns true if no node is leader at any time from `since_time_point` to the end of the run.
-    pub(super) fn is_leaderless(&self, since_time_point: Moment) -> bool {
-        self.node_ids().all(|node| {
-            self.recording
-                .history(node)
-                .first_moment_where(since_time_point, |state| state.up && state.role == Role::Leader)
-                .is_none()
-        })
-    }
-
-    pub(super) fn is_storm(&self) -> bool {
-        EarlyEnd::of_run(self.verdict) == Some(EarlyEnd::MessageStorm)
     }
 
     /// Shows the end of fault injection, the crashes of the recovery check, and the faults that remain.
@@ -365,6 +334,12 @@ impl Explainer<'_> {
             .map(|(_, record)| Term::from(record.term));
         let entered_terms = recording.history(node).frames.iter().map(|(_, state)| state.term);
         let highest_term = written_terms.chain(entered_terms).max().unwrap_or(0);
+        // A node that has lost its disk may stay out of the cluster.
+        if recording.state(node, last_time_point).last_index == 0
+            && self.first_record_pos(node, RecordKind::Disk(DiskState::Wiped), 0, usize::MAX).is_some()
+        {
+            return;
+        }
         // A PreVoteReply may echo the proposed term of the PreVote. No node has entered that term, so the
         // receiver need not adopt it.
         let is_pre_vote_term = |pos: usize, event: &Record| {

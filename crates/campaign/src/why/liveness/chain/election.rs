@@ -9,7 +9,7 @@ use crate::why::explainer::LineTopic;
 use crate::why::facts::Fact::After;
 use crate::why::facts::{State, say};
 use crate::why::format::{format_log_end, format_nodes, is_voter_in};
-use crate::why::liveness::stalled_cluster::MIN_FAILED_ATTEMPTS;
+use crate::why::liveness::duration::MIN_FAILED_ATTEMPTS;
 use crate::why::quorums::QuorumKind;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{NodeId, Term};
@@ -72,6 +72,14 @@ impl Chain<'_> {
             .run
             .node_ids()
             .filter(|voter| recording.state(*voter, self.end).up && is_voter_in(members, *voter));
+        // Over TCP, nothing is sent to a node to which no connection can be made.
+        let is_cut = |from: NodeId, to| {
+            recording.final_faults(to).is_some_and(|faults| faults.unheard & from.bit() != 0)
+        };
+        let live_voters = live_voters.filter(|voter| !is_cut(node, *voter) && !is_cut(*voter, node));
+        // A node need not ask for votes that its log rules out.
+        let log_end = |node| self.run.last_log_ids_around_step(node, self.end)[1];
+        let live_voters = live_voters.filter(|voter| log_end(*voter) <= log_end(node));
         let live_voter_mask = live_voters.fold(0, |node_mask, voter| node_mask | voter.bit());
         let send_positions_of = |rpc_name| {
             node_records()
@@ -126,7 +134,10 @@ impl Chain<'_> {
             .saturating_sub(recording.election_timeout_min().saturating_mul(MIN_FAILED_ATTEMPTS as u64));
         let cutoff_time_point =
             recording.moments().partition_point(|time_point_info| time_point_info.time < cutoff_time);
-        Term::from(request.term) >= recording.state(request.node, time_point).term
+        // In its own term, the voter may have voted already.
+        let min_term = recording.state(request.node, time_point).term
+            + Term::from(is_receipt_of(request, "RequestVote"));
+        Term::from(request.term) >= min_term
             && log_end_of(request.peer) >= log_end_of(request.node)
             && recording.state(request.node, cutoff_time_point).life
                 == recording.state(request.node, time_point).life

@@ -90,6 +90,7 @@ impl<'a> Chain<'a> {
             Link::Pair(Self::entries_sent),
             Link::Pair(Self::acknowledgement),
             Link::Pair(Self::match_index),
+            Link::Pair(Self::pace),
             Link::Leader(Self::commit),
             Link::Pair(Self::leader_commit),
             Link::Node(Self::apply),

@@ -1,12 +1,12 @@
 //! The links from a leader to its matchIndex (§5.2, §5.3).
 
 use super::{Chain, Detail, MissingLink};
-use crate::recording::indexed_trace::{is_receipt_of, is_reply_kind, is_send_of, is_sent};
+use crate::recording::indexed_trace::{is_receipt_of, is_reply_kind, is_sent};
 use crate::why::explainer::LineTopic;
 use crate::why::facts::Fact::{AtEnd, NeverSince};
 use crate::why::facts::{Act, State, say};
 use crate::why::format::{format_entry_range, format_message, format_millis};
-use crate::why::liveness::stalled_cluster::STALL_ELECTION_TIMEOUTS;
+use crate::why::liveness::duration::STALL_ELECTION_TIMEOUTS;
 use std::ops::Range;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId, Term};
@@ -113,12 +113,6 @@ impl Chain<'_> {
     pub(super) fn entries_sent(&self, leader: NodeId, peer: NodeId) -> Option<MissingLink> {
         let recording = self.recording;
         let start_pos = self.elected_pos(leader);
-        let (_, reply) = self
-            .records_of(peer, start_pos)
-            .rfind(|(_, record)| record.peer == leader && is_send_of(record, "AppendEntries reply"))?;
-        if reply.granted() != Some(true) {
-            return None;
-        }
         let is_to_peer = |record: &Record| is_sent(record) && (record.node, record.peer) == (leader, peer);
         let last_data = self.run.records(start_pos, usize::MAX).rfind(|(_, record)| {
             let payload = record.event().payload();
@@ -138,6 +132,11 @@ impl Chain<'_> {
             is_to_peer(record) && peer_last_index.max(Index::from(prev_log_index)) < last_index()
         });
         let (pos, _) = idle_heartbeat?;
+        // A leader that hears nothing from a follower may rightly wait for it.
+        self.first_lasting_miss(leader, pos.max(self.since), &|_, reply| {
+            (reply.peer == peer && is_receipt_of(reply, "AppendEntries reply"))
+                .then(|| reply.granted() == Some(true))
+        })?;
         // A follower that is busy with a snapshot may need that long.
         let idle_time = self.run.inbox_idle_time(peer, recording.moment_before(pos), self.end);
         if idle_time <= STALL_ELECTION_TIMEOUTS * recording.election_timeout_min() {
@@ -201,6 +200,31 @@ impl Chain<'_> {
         let is_stuck =
             state.commit_index < index || self.recording.state(peer, self.end).last_index < state.last_index;
         (is_stuck || self.run.is_storm()).then(|| MissingLink::new(ack_pos, "§5.3", text))
+    }
+
+    /// In a message storm, finds a leader that sends entries even on an ack that tells it nothing new.
+    pub(super) fn pace(&self, leader: NodeId, peer: NodeId) -> Option<MissingLink> {
+        let acks = self.run.is_storm().then(|| Vec::from_iter(self.acks(leader, peer, self.since)))?;
+        let mut highest = 0;
+        let mut repeats = Vec::new();
+        for &(pos, index) in &acks {
+            let mut effects = self.recording.trace().step_records(self.run.record_at(pos).step);
+            if index <= highest
+                && effects
+                    .any(|(_, record)| record.peer == peer && is_sent(record) && entries_of(record).is_some())
+            {
+                repeats.push(pos);
+            }
+            highest = highest.max(index);
+        }
+        let pos =
+            self.run.first_of_sustained_failures(&repeats).filter(|_| repeats.len() > acks.len() / 2)?;
+        let text = format!(
+            "{leader} sends entries on {peer}'s repeated {}; each ack causes a request, so duplicates multiply ({} such requests)",
+            format_message(self.run.record_at(pos)),
+            repeats.len()
+        );
+        Some(MissingLink::new(pos, "§5.3", text))
     }
 
     /// If the leader has long begun all entries for `peer` at one index, returns the first such message and its entries.
