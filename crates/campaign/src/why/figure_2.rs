@@ -2,7 +2,7 @@
 //! may have slowed a cluster down.
 
 use crate::recording::indexed_trace::{is_receipt_of, sent_kind};
-use crate::text::role_name;
+use crate::text::{format_number, role_name};
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_log_end, format_message, format_millis, format_trigger};
 use crate::why::priority::Priority;
@@ -57,8 +57,10 @@ impl Explainer<'_> {
             ] => {
                 let silence = format_millis(after);
                 self.queue_explanation(ExplainTask::Election(silent_at.node, leader_term));
-                self.blame_event(self.last_heartbeat_step(silent_at, leader_term), "§5.2", |node, _| {
-                    if has_sent {
+                self.blame_event(self.last_heartbeat_step(silent_at, leader_term), "§5.2", |node, event| {
+                    if has_sent && event.step != silent_at.step {
+                        format!("{node} sends its last heartbeat as leader of term {leader_term}; other traffic hides that until step {}, before a silence of {silence}", format_number(silent_at.step))
+                    } else if has_sent {
                         format!("{node} sends its last heartbeat as leader of term {leader_term}, before a silence of {silence}")
                     } else {
                         format!("{node} sends no heartbeat in its first {silence} as leader of term {leader_term}")

@@ -34,9 +34,21 @@ pub(super) fn forced_timeouts(recording: &Recording, lines: &[RankedLine]) -> Op
     };
     let positions = BTreeSet::from_iter(lines.iter().filter_map(origin));
     let timeouts = positions.iter().map(|pos| &trace.records()[*pos]);
-    let list =
-        join_list(timeouts.map(|timeout| format!("{} at {}", timeout.node, format_millis(timeout.time))));
-    let noun = if positions.len() == 1 { "timeout" } else { "timeouts" };
+    let mut items = Vec::from_iter(
+        timeouts.map(|timeout| format!("{} at {}", timeout.node, format_millis(timeout.time))),
+    );
+    let until = lines.last()?.line.at.time;
+    let forced = recording
+        .periods
+        .faults
+        .iter()
+        .filter(|fault| fault.effect == FaultEffect::Timeout && fault.start <= until);
+    let count: usize = forced.map(|fault| fault.nodes.count_ones() as usize).sum();
+    if count > items.len() {
+        items.push(format!("{} more", count - items.len()));
+    }
+    let noun = if items.len() == 1 { "timeout" } else { "timeouts" };
+    let list = join_list(items);
     let mut text = format!("forced election {noun}: {list}");
     if recording.heartbeat > recording.election_timeout_max {
         text += &format!("; heartbeats are {} apart", format_millis(recording.heartbeat));

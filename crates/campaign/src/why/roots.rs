@@ -5,6 +5,7 @@ use crate::recording::Moment;
 use crate::recording::indexed_trace::is_sent;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_admin_request, format_entry_with_command, format_message, format_trigger};
+use crate::why::liveness::slow_progress::advise_longer_deadline;
 use crate::why::priority::Priority;
 use crate::why::window::has_start;
 use whitewater_check::finding::Finding;
@@ -101,8 +102,15 @@ impl Explainer<'_> {
                         Stall::from_finding(stall),
                         Stall::Recovery | Stall::CatchUp | Stall::Capacity
                     )
+                    && let Some((node, text)) = advise_longer_deadline(self.recording, stall.at)
                 {
-                    self.show_slow_progress(stall);
+                    self.add_step_line(
+                        Priority::SLOW_NODE,
+                        node,
+                        self.recording.moments().len() - 1,
+                        "",
+                        text,
+                    );
                 }
             }
         }

@@ -3,7 +3,7 @@
 use crate::args::choices::{Debugger, JournalMode, RunFormat, ShrinkFormat, StopCondition, TraceDetail};
 use crate::args::groups::{OutputArgs, RunOutputArgs, RunSelector, SharedRunArgs, SingleRunArgs, ThreadArgs};
 use crate::args::shard::parse_shard;
-use crate::args::values::{SeedSelection, parse_seeds, parse_wall_time};
+use crate::args::values::{SeedSelection, parse_seeds, parse_step, parse_wall_time};
 use crate::args::vary::Axis;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use std::path::PathBuf;
@@ -118,7 +118,7 @@ pub(crate) struct ReplayArgs {
     #[arg(long, conflicts_with_all = ["to", "break_at", "exec", "interactive", "pause_at"])]
     pub(crate) judge: bool,
     /// Show the trace up to this step, and the state of every node there
-    #[arg(long, value_name = "STEP", value_hint = ValueHint::Other)]
+    #[arg(long, value_name = "STEP", value_hint = ValueHint::Other, value_parser = parse_step::<0>)]
     pub(crate) to: Option<u32>,
     /// Like --to, but stop when a predicate is true or a value changes: "count(leaders) > 1", "leader changes"
     #[arg(long = "break", value_name = "PREDICATE", value_hint = ValueHint::Other)]
@@ -131,7 +131,7 @@ pub(crate) struct ReplayArgs {
     pub(crate) interactive: bool,
     /// Run once without timeouts, and stop before this step for pdb, Delve or gdb
     #[arg(long, value_name = "STEP", value_hint = ValueHint::Other)]
-    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(value_parser = parse_step::<1>)]
     #[arg(conflicts_with_all = ["trace", "to", "break_at", "exec", "interactive"])]
     pub(crate) pause_at: Option<u32>,
     /// Repeat a state machine's calls in your own debugger, without timeouts

@@ -3,6 +3,7 @@
 use std::hash::{BuildHasher, Hasher};
 use std::num::NonZeroUsize;
 use std::time::Duration;
+use whitewater_campaign::internal::format_number;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_scenario::scenario::duration;
 
@@ -103,9 +104,24 @@ pub(crate) fn parse_thread_count(text: &str) -> Result<NonZeroUsize, &'static st
     number.ok_or("expected a number of threads from 1 to 1024")
 }
 
+/// Parses a step number, also as reports print it: `30,959`.
+pub(crate) fn parse_step<const FIRST: u32>(text: &str) -> Result<u32, String> {
+    let step = text.replace(',', "").parse::<u32>().ok();
+    step.filter(|step| *step >= FIRST && (!text.contains(',') || format_number(*step) == text))
+        .ok_or_else(|| format!("expected one step number from {FIRST} to {}", u32::MAX))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn step_may_have_thousands_separators_but_is_no_list() {
+        assert_eq!(["0", "30959", "30,959"].map(parse_step::<0>), [Ok(0), Ok(30_959), Ok(30_959)]);
+        for text in ["0", "3,4", ",", "-1", "4294967296"] {
+            assert!(parse_step::<1>(text).is_err(), "{text}");
+        }
+    }
 
     #[test]
     fn scenario_names_allow_only_lowercase_digits_and_dashes() {

@@ -165,7 +165,9 @@ impl Recovery {
             (RecoveryStage::UnderLoad, _) => {
                 let state = &view.environment.observations[leader.slot()];
                 let verb = if state.last_applied < state.commit_index { "applies" } else { "commits" };
-                format!("leader {leader} {verb} nothing while clients keep writing")
+                let is_slow = view.environment.counters.last_commit_at > self.diagnosis_window_start(view);
+                let amount = if is_slow { "too little" } else { "nothing" };
+                format!("leader {leader} {verb} {amount} while clients keep writing")
             }
             (RecoveryStage::Idle, false)
                 if view.environment.counters.last_commit_at > self.diagnosis_window_start(view) =>

@@ -476,11 +476,8 @@ impl<S: System> World<S> {
                     environment.trace_contents.attach_entries(S::Replica::entries(message));
                 }
                 if self.observer.is_some() {
-                    environment.trace_contents.attach_fields(
-                        at.step,
-                        info,
-                        S::Replica::log_position(message),
-                    );
+                    let position = S::Replica::log_position(message);
+                    environment.trace_contents.attach_fields(at.step, info, position);
                 }
                 Event::Message { from, message: &**message }
             }

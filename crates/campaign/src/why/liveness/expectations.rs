@@ -131,6 +131,7 @@ impl Explainer<'_> {
         }
         self.show_faults_and_elections(Priority::EVENT_AT_FAILED_EXPECTATION, (from_pos, to_pos));
         self.show_faults_and_elections(Priority::EVENT_BEFORE_FAILING_PERIOD, (0, from_pos));
+        self.check_lost_transfers(0, to_pos);
         if !is_invariant {
             self.show_faults_and_elections(Priority::EVENT_IN_FAILING_PERIOD, (to_pos, end_pos));
         }

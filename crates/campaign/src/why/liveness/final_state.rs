@@ -162,7 +162,7 @@ impl Explainer<'_> {
         let text = say!("{node} receives {leader}'s {}, the last message from it", format_message(message));
         let text = match reply {
             Some((_, reply)) => {
-                say!("{}, and its next message to {leader} is {}", text, format_message(reply))
+                say!("{}, and then sends it {}", text, format_message(reply))
             }
             None => {
                 say!("{}, and sends it nothing more", text).stating(NeverSince(Act::SendsTo(leader), pos))

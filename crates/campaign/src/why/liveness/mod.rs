@@ -11,7 +11,7 @@
 //! | a membership change, leadership transfer or read that does not complete | `stuck_requests` |
 //! | the first step that should have advanced the cluster | `chain` |
 //! | a snapshot transfer that does not end | `endless_snapshot` |
-//! | a node that is correct but slow | `slow_nodes` |
+//! | a node that is correct but slow | `slow_nodes`, `slow_progress` |
 //! | the crashes that the simulator causes after fault injection ends | `recovery_phase` |
 //! | an unmet expectation | `expectations` |
 //! | where the time of an outage went | `outage`, `obstacles` |
@@ -31,6 +31,7 @@ mod recovery_phase;
 mod rejections;
 mod removed_node;
 mod slow_nodes;
+pub(super) mod slow_progress;
 mod stalled_cluster;
 mod stuck_requests;
 mod vote_refusals;

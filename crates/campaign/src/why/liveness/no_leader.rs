@@ -92,10 +92,6 @@ impl Explainer<'_> {
                 }
                 None if self.is_non_voter_everywhere(node, last_time_point) => {}
                 None if !has_elected_leader && self.report_pre_votes(node, since_pos) => {}
-                None if self
-                    .lines
-                    .iter()
-                    .any(|ranked_line| ranked_line.line.broken && ranked_line.line.at.node == node) => {}
                 None if self.blocks_election_after_removal(node, since_pos) => {}
                 None if !has_elected_leader
                     && (self.is_voter_at_end(node) || !self.has_blamed_step())

@@ -53,6 +53,16 @@ impl Obstacles {
             .or_else(|| is_lossy().then_some(Obstacle::Loss))
     }
 
+    /// Returns false if no link has this obstacle.
+    pub(super) fn may_have(&self, obstacle: Obstacle) -> bool {
+        match obstacle {
+            Obstacle::Cut => true,
+            Obstacle::Dropped | Obstacle::Held => self.blocked.values().any(|other| *other == obstacle),
+            Obstacle::Retransmission => !self.awaiting_retransmission.is_empty(),
+            Obstacle::Loss => !self.lossy.is_empty(),
+        }
+    }
+
     /// When a fault next begins or ends.
     pub(super) fn next_change_at(&self) -> Nanos {
         self.next_change_at
@@ -89,7 +99,8 @@ impl Obstacles {
             (Some(Obstacle::Cut), RecordKind::Held(_)) => _ = self.awaiting_retransmission.insert(outbound),
             (Some(_), _) => {}
             (None, RecordKind::Sent(_))
-                if self.delayed_nodes & ends == 0 || record.event().message().is_none() => {}
+                if self.delayed_nodes & ends == 0 && self.on(outbound).is_none()
+                    || record.event().message().is_none() => {}
             // A link that nobody uses shows nothing, so the evidence expires.
             (None, _) => {
                 let earlier = self.lossy.get(&outbound).filter(|(_, until)| *until >= record.time);
@@ -141,8 +152,10 @@ impl Obstacles {
             }
             FaultEffect::Intercept(_, Interference::Delay(_))
             | FaultEffect::Straggle(..)
-            | FaultEffect::SlowLinks(_)
-            | FaultEffect::Throttle(_) => self.delayed_nodes |= fault.nodes,
+            | FaultEffect::SlowLinks(_) => self.delayed_nodes |= fault.nodes,
+            FaultEffect::Throttle(throttle) if throttle.link_rate.is_some() => {
+                self.delayed_nodes |= fault.nodes
+            }
             _ => {}
         }
     }

@@ -10,8 +10,9 @@ use std::mem::{discriminant, take};
 use std::ops::Range;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::plan::Interference;
+use whitewater_scenario::plan::{Direction, Interference};
 use whitewater_scenario::text::format_rate;
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::internal::{FaultEffect, FaultPeriod};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
@@ -71,6 +72,11 @@ impl Cluster {
             | RecordKind::Applied
             | RecordKind::Became(Role::Leader) => self.unreached_nodes &= !node,
             RecordKind::Asked | RecordKind::AskedAgain => self.last_asked = Some(record.node),
+            RecordKind::Sent(Kind::Named(_))
+                if matches!(record.event(), TraceEvent::TransferEnded { .. }) =>
+            {
+                self.refusing_nodes &= !node
+            }
             RecordKind::Requested => self.asked_nodes |= node,
             _ => {}
         }
@@ -85,14 +91,22 @@ impl Cluster {
 
     /// `None` if there is a quorum without a leader. The first kind of obstacle that explains a wait is its cause.
     fn wait_at(&self, recording: &Recording, moment: Moment) -> Option<Wait> {
-        let wait_with = |worst| self.wait_with(worst, recording, moment);
-        let wait = wait_with(Obstacle::Loss);
-        let is_same =
-            |other: Option<Wait>| other.map(|it| discriminant(&it)) == wait.map(|it| discriminant(&it));
-        let mut certain = [Obstacle::Cut, Obstacle::Dropped, Obstacle::Held].into_iter().map(wait_with);
-        certain.find(|other| is_same(*other)).unwrap_or_else(|| {
-            Some(if is_same(wait_with(Obstacle::Retransmission)) { Wait::Retransmission } else { Wait::Loss })
-        })
+        let kind_of = |wait: Option<Wait>| wait.map(|wait| discriminant(&wait));
+        let mut cause = Obstacle::Cut;
+        let mut wait = self.wait_with(cause, recording, moment);
+        let others = [Obstacle::Dropped, Obstacle::Held, Obstacle::Retransmission, Obstacle::Loss];
+        for obstacle in others.into_iter().filter(|obstacle| self.obstacles.may_have(*obstacle)) {
+            let worse = self.wait_with(obstacle, recording, moment);
+            if kind_of(worse) != kind_of(wait) {
+                cause = obstacle;
+                wait = worse;
+            }
+        }
+        match cause {
+            Obstacle::Cut | Obstacle::Dropped | Obstacle::Held => wait,
+            Obstacle::Retransmission => Some(Wait::Retransmission),
+            Obstacle::Loss => Some(Wait::Loss),
+        }
     }
 
     /// The wait if only the obstacles up to `last` counted.
@@ -247,10 +261,14 @@ pub(super) fn describe_node_fault(fault: &FaultPeriod) -> Option<String> {
 }
 
 /// Describes a fault that interferes with messages or slows nodes down, which the other lines do not show.
+#[expect(clippy::wildcard_enum_match_arm, reason = "other faults have no direction here")]
 pub(super) fn describe_interference(fault: &FaultPeriod, node_count: u8) -> Option<String> {
     let (nodes, length) = (format_node_list(fault.nodes), format_millis(fault.end - fault.start));
     if fault.effect == FaultEffect::SlowDisk {
         return Some(format!("the scenario slows the fsyncs of {nodes} for {length}"));
+    }
+    if let FaultEffect::Throttle(_) = fault.effect {
+        return Some(format!("the scenario throttles {nodes} for {length}"));
     }
     if let FaultEffect::Drift(rate) = fault.effect {
         return Some(format!("the scenario runs the clock of {nodes} at {} for {length}", format_rate(rate)));
@@ -280,8 +298,15 @@ pub(super) fn describe_interference(fault: &FaultPeriod, node_count: u8) -> Opti
         if is_all { String::new() } else { format!(" {preposition} {}", format_node_list(nodes)) }
     };
     let nodes = messages.map_or_else(
-        || format!(" of {nodes}"),
+        || match fault.effect {
+            FaultEffect::Clog(Direction::In) => format!(" to {nodes}"),
+            FaultEffect::Clog(Direction::Out) => format!(" from {nodes}"),
+            _ => format!(" of {nodes}"),
+        },
         |messages| side("from", messages.from) + &side("to", messages.to),
     );
+    if messages.is_some_and(|messages| messages.is_single) {
+        return Some(format!("the scenario {verb} one {kind}message{nodes}"));
+    }
     Some(format!("the scenario {verb} {kind}messages{nodes} for {length}"))
 }

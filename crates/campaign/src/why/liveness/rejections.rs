@@ -2,6 +2,7 @@
 //! follower or the leader is at fault.
 
 use crate::recording::indexed_trace::{is_receipt_of, is_send_of, sent_kind};
+use crate::text::format_number;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{After, Nth};
 use crate::why::facts::{Act, State, say};
@@ -63,7 +64,7 @@ impl Explainer<'_> {
         });
         let count = BTreeSet::from_iter(rejections.map(|record| record.step)).len();
         let nth = Nth { nodes: node.bit(), act: Act::RejectsEntries(leader), since, count };
-        let first_step = self.record_at(since).step;
+        let first_step = format_number(self.record_at(since).step);
         let mut text =
             say!("{node} rejects {leader}'s {request_name} ({} time since step {first_step})", nth);
         if let Some(time_point) = self.finished_step_end(step, node) {

@@ -6,11 +6,8 @@ use crate::recording::Moment;
 use crate::text::pluralize;
 use crate::why::explainer::Explainer;
 use crate::why::format::format_millis;
-use crate::why::liveness::duration::MIN_FAILED_ATTEMPTS;
 use crate::why::priority::Priority;
-use whitewater_check::finding::Finding;
-use whitewater_check::observe::Role;
-use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_check::types::{Nanos, NodeId};
 use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::RecordKind;
 
@@ -70,8 +67,12 @@ impl Explainer<'_> {
         // not attribute that backlog to an fsync.
         let is_paused = self.last_record_pos(node, RecordKind::Paused, 0, end_pos)
             > self.last_record_pos(node, RecordKind::Resumed, 0, end_pos);
-        if let Some(fsync_pos) =
-            self.last_record_pos(node, RecordKind::Syncing, 0, end_pos).filter(|_| !is_paused)
+        // A node that has taken steps since its last fsync is busy with something else.
+        let is_current =
+            |pos: &usize| self.record_at(*pos).step == self.recording.trace().last_step(node, end_pos);
+        if let Some(fsync_pos) = self
+            .last_record_pos(node, RecordKind::Syncing, 0, end_pos)
+            .filter(|pos| !is_paused && is_current(pos))
         {
             let text = format!(
                 "{node} waits for an fsync, with {} queued behind it {} later; its queue has not been empty for {}",
@@ -171,77 +172,6 @@ impl Explainer<'_> {
             log_growth(leader)
         );
         self.add_step_line(Priority::SLOW_NODE, follower, end, "", text);
-    }
-
-    /// Advises a longer deadline if every node that is behind still advanced in the last quarter of the stall.
-    pub(in crate::why) fn show_slow_progress(&mut self, stall: &Finding) {
-        let recording = self.recording;
-        let end = recording.moments().len() - 1;
-        let now = recording.moments()[end].time;
-        let waited = now.saturating_sub(stall.at.time);
-        let span = (waited / 4).max(recording.election_timeout_max);
-        let start = recording.moments().partition_point(|moment| moment.time < now.saturating_sub(span));
-        let is_stable = |(leader, term): &(NodeId, Term)| self.leaders_at(start).contains(&(*leader, *term));
-        let (node, progress) = match self
-            .leaders_at(end)
-            .into_iter()
-            .max_by_key(|(_, term)| *term)
-            .filter(is_stable)
-        {
-            Some((leader, _)) => {
-                let state = recording.state(leader, end);
-                let is_behind = |node: &NodeId| {
-                    let own = recording.state(*node, end);
-                    own.up
-                        && (own.last_applied < state.commit_index
-                            || recording.last_log_id(*node, end) != recording.last_log_id(leader, end))
-                };
-                let behind = self.peers(leader, end).chain([leader]).filter(is_behind);
-                let advances: Option<Vec<_>> =
-                    behind.map(|node| Some((node, self.describe_advance(node, start, end)?))).collect();
-                let Some((node, advance)) = advances.and_then(|mut advances| advances.pop()) else { return };
-                (node, format!("{node} still makes progress: in the last {}, {advance}", format_millis(span)))
-            }
-            None if waited < recording.election_timeout_max.saturating_mul(MIN_FAILED_ATTEMPTS as u64) => {
-                (stall.at.node, format!("an election can take longer than {}", format_millis(waited)))
-            }
-            None => return,
-        };
-        let text =
-            format!("{progress}; if slow by design, raise settle_within in whitewater.toml, or with --set");
-        self.add_step_line(Priority::SLOW_NODE, node, end, "", text);
-    }
-
-    /// Says how `node` came closer to its leader between two time points, if it did.
-    fn describe_advance(&self, node: NodeId, start: Moment, end: Moment) -> Option<String> {
-        let [before, after] = [start, end].map(|moment| self.recording.state(node, moment));
-        if after.last_applied > before.last_applied {
-            return Some(format!("lastApplied rose from {} to {}", before.last_applied, after.last_applied));
-        }
-        if after.last_index > before.last_index && after.role != Role::Leader {
-            return Some(format!("its last index rose from {} to {}", before.last_index, after.last_index));
-        }
-        // The search for the matching entry and the chunks of a snapshot change nothing until they end.
-        let arrivals = self.records(self.recording.trace_len(start), usize::MAX).map(|(_, record)| record);
-        let arrivals =
-            arrivals.filter(|record| record.node == node && matches!(record.what, RecordKind::Received(_)));
-        let mut probes = Vec::new();
-        let mut chunks = Vec::new();
-        for payload in arrivals.filter_map(|record| record.event().payload()) {
-            if let Payload::AppendEntries { prev_log_index, .. } = payload {
-                probes.push(prev_log_index);
-            } else if let Payload::InstallSnapshot { piece, .. } = payload {
-                chunks.push(piece);
-            }
-        }
-        // Messages can overtake each other, so the halves are compared by their extremes.
-        let (early, late) = chunks.split_at(chunks.len() / 2);
-        if let Some((from, to)) = early.iter().max().zip(late.iter().max()).filter(|(from, to)| from < to) {
-            return Some(format!("its snapshot advanced from chunk {from} to {to}"));
-        }
-        let (early, late) = probes.split_at(probes.len() / 2);
-        let (from, to) = early.iter().min().zip(late.iter().min()).filter(|(from, to)| from > to)?;
-        Some(format!("the leader lowered its prevLogIndex from {from} to {to}"))
     }
 
     /// A follower that was cut off lags without being slow.

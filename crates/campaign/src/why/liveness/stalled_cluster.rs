@@ -57,11 +57,10 @@ impl Explainer<'_> {
             self.check_transfer_timeout(leader);
         }
         // A fault that rules out recovery explains any missing link.
-        if !self.has_blamed_step()
-            && self.verdict.settling != RecoveryOutcome::Impossible
-            && let Some(link) = Chain::new(self, since_pos).first_missing_link()
-        {
-            self.show_missing_link(link);
+        let is_explained = self.has_blamed_step() || self.verdict.settling == RecoveryOutcome::Impossible;
+        match (!is_explained).then(|| Chain::new(self, since_pos).first_missing_link()).flatten() {
+            Some(link) => self.show_missing_link(link),
+            None => self.report_candidacies(election_start_pos, candidates),
         }
         for node in self.node_ids() {
             if self.is_healthy_at_end(node) && !self.has_blamed_step() {
@@ -69,7 +68,6 @@ impl Explainer<'_> {
             }
         }
         self.report_members(stall_start_pos, last_time_point);
-        self.report_candidacies(election_start_pos, candidates);
         for (leader, term) in self.leaders_at(last_time_point) {
             self.explain_stalled_leader(leader, term, stall_start_pos, last_time_point);
             self.report_stuck_nodes(leader, since_pos, last_time_point);
@@ -126,10 +124,13 @@ impl Explainer<'_> {
             "§5.3",
             (LineTopic::FinalState, text),
         );
+        if self.has_blamed_step() {
+            return;
+        }
         for peer in self.peers(leader, last_time_point) {
             if !recording.state(peer, last_time_point).up {
                 self.report_final_crash(peer);
-            } else if !self.has_blamed_step() {
+            } else {
                 self.show_last_append(leader, peer, last_time_point);
                 self.report_slow_follower(leader, peer, recording.moment_before(since_pos), last_time_point);
             }

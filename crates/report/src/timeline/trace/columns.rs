@@ -14,7 +14,8 @@ use crate::timeline::actions;
 use crate::timeline::describe::{describe_event, format_entry_count};
 use crate::timeline::process_state::ProcessState;
 use crate::timeline::trace::{
-    RecordDescriber, ShortTraceFilter, format_log_message, format_seconds, is_cluster_wide, is_heartbeat,
+    RecordDescriber, ShortTraceFilter, describe_applied_configuration, format_log_message, format_seconds,
+    is_cluster_wide, is_heartbeat,
 };
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -274,7 +275,7 @@ impl<'a> ShortTraceBuilder<'a> {
             timeline,
             log,
             filter,
-            describer: RecordDescriber::new(records, timeline).with_log(log),
+            describer: RecordDescriber::new(records, timeline),
             node_states,
             rows: Vec::new(),
             next_row_records: Vec::new(),
@@ -354,7 +355,11 @@ impl<'a> ShortTraceBuilder<'a> {
         } else {
             (
                 record.node.bit(),
-                format!("{:<3} {}", record.node.to_string(), describe_step(self.records, &record_indexes)),
+                format!(
+                    "{:<3} {}",
+                    record.node.to_string(),
+                    describe_step(self.records, &record_indexes, self.log)
+                ),
             )
         };
         let (time, step, node_states) = (record.time, record.step, self.next_row_states.clone());
@@ -394,7 +399,7 @@ impl<'a> ShortTraceBuilder<'a> {
 }
 
 /// Describes what happened to a node in one step.
-fn describe_step(records: &[Record], record_indexes: &[usize]) -> String {
+fn describe_step(records: &[Record], record_indexes: &[usize], log: &NodeLog) -> String {
     let mut parts: Vec<String> = Vec::new();
     let mut remaining = record_indexes;
     while let Some((&first_index, _)) = remaining.split_first() {
@@ -413,7 +418,8 @@ fn describe_step(records: &[Record], record_indexes: &[usize]) -> String {
             (2.., _, TraceEvent::Replied { request, .. }) => {
                 format!("replies to {count} requests (last: {request})")
             }
-            _ => describe_event(&records[first_index]),
+            _ => describe_applied_configuration(&records[first_index], log)
+                .unwrap_or_else(|| describe_event(&records[first_index])),
         });
         remaining = &remaining[count..];
     }

@@ -128,6 +128,11 @@ pub(crate) fn describe_record_at(records: &[Record], index: usize, timeline: &[T
     describe_with_partitions(&records[index], || LinkState::after_records(&records[..=index]))
 }
 
+fn describe_applied_configuration(record: &Record, log: &NodeLog) -> Option<String> {
+    let TraceEvent::Applied { index, request: None } = record.event() else { return None };
+    Some(format!("applies entry {index} ({})", log.configuration_at(index.into())?))
+}
+
 /// Describes every record as [`describe_record_at`] would, in a single pass over the trace.
 #[cfg(test)]
 pub(crate) fn describe_all_records<'a>(
@@ -166,10 +171,8 @@ impl<'a> RecordDescriber<'a> {
         if records[index].what == RecordKind::Act {
             return describe_record_at(records, index, timeline);
         }
-        if let TraceEvent::Applied { index, request: None } = records[index].event()
-            && let Some(members) = self.log.and_then(|log| log.configuration_at(index.into()))
-        {
-            return format!("applies entry {index} ({members})");
+        if let Some(text) = self.log.and_then(|log| describe_applied_configuration(&records[index], log)) {
+            return text;
         }
         describe_with_partitions(&records[index], || {
             (applied_count..=index).for_each(|position| self.links.apply(position, &records[position]));

@@ -193,7 +193,8 @@ impl Chain<'_> {
                 granted_mask |= record.peer.bit();
                 if !had_quorum
                     && self.run.is_quorum(QuorumKind::Election, state_at_reply.members, granted_mask)
-                    && state_at_reply == state_at_request
+                    && state_at_reply.role != Role::Leader
+                    && (NodeState { role: state_at_request.role, ..state_at_reply }) == state_at_request
                     && state_at_reply.stored_term == state_at_reply.term
                 {
                     ignored_quorums.push((pos, granted_mask));
