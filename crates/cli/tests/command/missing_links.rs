@@ -52,7 +52,7 @@ fn stall_blames_the_first_missing_link() {
         ("reply->last_index > *match_index", "0", "it must advance matchIndex"),
         ("node->commit_index = index;", "", "uncommitted, although a quorum"),
         ("message.commit_index = node->commit_index;", "", "with leaderCommit 0, while its commitIndex is"),
-        ("node->commit_index = commit_index;", ";", "but keeps commitIndex 0"),
+        ("node->commit_index = commit_index;", ";", "with leaderCommit 8, but keeps commitIndex 6"),
         ("node->last_applied == node->commit_index", "1", "but never applies entry 1"),
         ("ww_reply(&ww, entry->command, index);", ";", "but never answers it"),
     ] {

@@ -69,11 +69,10 @@ fn commands_without_an_argument_say_why_there_is_no_failure() {
 fn failing_test_ends_with_the_failure_and_keeps_its_notes_above_it() {
     let project = project("ending");
     let text = project.run(&[&FAILING_TEST[..], &["--waive", "terms_go_up"]].concat(), 1);
-    let last_lines = Vec::from_iter(text.lines().rev().take(3));
-    assert!(
-        last_lines[0].starts_with("FAILED ") && last_lines[2].starts_with("  whitewater replay "),
-        "{text}"
-    );
+    let last_paragraphs = Vec::from_iter(text.rsplit("\n\n").take(3));
+    assert!(last_paragraphs[0].starts_with("FAILED "), "{text}");
+    assert!(last_paragraphs[1].starts_with("To accept these failures"), "{text}");
+    assert!(last_paragraphs[2].lines().last().unwrap().starts_with("  whitewater replay "), "{text}");
     assert!(text.find("\nnote: ").unwrap() < text.find("\nFAIL ").unwrap(), "{text}");
     assert!(!text.contains("tested: "), "{text}");
     assert_contains(&project.run(&[&FAILING_TEST[..], &["-v"]].concat(), 1), "\nnot tested: ");

@@ -13,7 +13,9 @@ fn assert_found(project: &Project, args: &[&str], cause: &str) {
     }
     let (_, last_failure) = text.rsplit_once("\nFAIL ").unwrap();
     let (section, _) = last_failure.split_once("\n\n").unwrap();
-    assert!(last_failure.lines().count() < 24, "{text}");
+    let advice =
+        "To accept these failures until they are fixed, run `whitewater test --record-known-failures`.\n\n";
+    assert!(last_failure.replace(advice, "").lines().count() < 24, "{text}");
     assert!(format!("FAIL {section}").lines().all(|line| line.width() <= 80), "{text}");
     assert_contains(section.lines().last().unwrap(), "whitewater replay reports/failures/machine-");
 }
