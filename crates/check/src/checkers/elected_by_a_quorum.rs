@@ -122,6 +122,10 @@ impl ElectionQuorumChecker {
     ) {
         // If vote replies do not expose their result, only a single-node cluster can be checked.
         if !(self.exposes_vote_grants || self.node_count == 1) {
+            // A sole voter wins before any reply exists, and may resume its term after a restart, with more members.
+            if quorums.is_election_quorum(at.node, at.node.bit()) {
+                self.vote_tallies[at.node.slot()].get_or_insert_with(term, VoteTally::default).has_won = true;
+            }
             return;
         }
         violations.mark_checked(Property::ElectedByAQuorum);
