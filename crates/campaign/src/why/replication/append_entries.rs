@@ -215,6 +215,15 @@ impl Explainer<'_> {
         }
         match append.reply {
             Some((false, _)) if !changed_log_or_commit => self.check_wrong_rejection(append),
+            // A follower may delete the conflicting entry for which it rejects a request.
+            Some((false, _))
+                if state_after.last_index + 1 == append.prev_index
+                    && state_before.last_index >= append.prev_index
+                    && state_after.commit_index == state_before.commit_index
+                    && self.check_prev_entry(append).is_some() =>
+            {
+                None
+            }
             _ if is_accepted || changed_log_or_commit => self
                 .check_prev_entry(append)
                 .or_else(|| self.check_resulting_log(append))
