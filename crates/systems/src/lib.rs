@@ -150,8 +150,12 @@ pub const THIRD_PARTY: &[SystemEntry] = &[
         name: "openraft",
         about: "Databend's openraft crate: async, on a runtime driven by simulated time.",
         version: "0.9.25",
-        supports: &[],
-        runner: runner!(openraft::Openraft),
+        supports: &[
+            "entries_per_append (1 to 65536) and read_index (0 or 1)",
+            "snapshot_every (committed entries, 0 for never) and snapshot_pieces (1 to 1000)",
+            "membership changes (set members to the initial number of voters)",
+        ],
+        runner: runner!(openraft::ConfiguredOpenraft),
     },
     #[cfg(feature = "raft-consensus")]
     SystemEntry {

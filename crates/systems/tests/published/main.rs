@@ -3,6 +3,7 @@
 
 mod omnipaxos;
 mod openraft;
+mod openraft_adapter;
 mod raft_consensus;
 mod raft_io;
 mod raft_rs;
@@ -55,7 +56,7 @@ fn run_seed(runner: &mut dyn Runner, campaign: &str, system: &str, seed: u64) ->
     runner.run(plan, &Settings::default()).expect("it is asked for nothing special")
 }
 
-/// These campaigns have found no bugs in openraft or sailing, so both libraries must pass every seed.
+/// Without options, these campaigns have found no bugs in openraft or sailing, so both libraries must pass every seed.
 #[test]
 fn openraft_and_sailing_pass_campaigns_deterministically() {
     let passing_systems = ["openraft", "sailing"];

@@ -1,4 +1,4 @@
-//! Reproduces the finding of `reports/found/capacity.md` in openraft, on Tokio and without the simulator.
+//! Reproduces findings in openraft, on Tokio and without the simulator.
 
 use openraft::error::{Infallible, InstallSnapshotError, RPCError, RaftError};
 use openraft::network::RPCOption;
@@ -26,6 +26,46 @@ fn leader_repeats_a_batch_that_takes_longer_than_a_heartbeat() {
     assert_eq!(learner.batch_sizes[..BATCH_COUNT], [300; BATCH_COUNT]);
     assert_eq!(learner.entry_count, 0);
     assert!(add_learner(Config { max_payload_entries: 4, ..Config::default() }).entry_count > 0);
+}
+
+/// Node 1 hands its place as the only voter to the scripted node 2.
+#[test]
+#[cfg(debug_assertions)]
+fn removed_leader_panics_on_the_next_membership_change() {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("Tokio starts");
+    tokio::task::LocalSet::new().block_on(&runtime, async {
+        // A removed leader stops leading at its next tick.
+        let config = Config { enable_tick: false, ..Config::default() };
+        let store = Store::default();
+        let raft =
+            Raft::new(1, config.into(), Link::default(), store.clone(), store).await.expect("it starts");
+        raft.initialize(BTreeSet::from([1])).await.expect("the store is empty");
+        raft.wait(None).current_leader(1, "election").await.expect("it is the only voter");
+        raft.add_learner(2, EmptyNode {}, false).await.expect("it leads");
+        raft.change_membership([2], false).await.expect("it leads");
+        let error = raft.add_learner(3, EmptyNode {}, false).await.expect_err("it is no member");
+        assert_eq!(error.into_fatal(), Some(openraft::error::Fatal::Panicked));
+    });
+}
+
+/// A follower that has restarted gets a late copy of the first chunk, and then the third.
+#[test]
+fn follower_installs_a_snapshot_with_a_missing_chunk() {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("Tokio starts");
+    tokio::task::LocalSet::new().block_on(&runtime, async {
+        let store = Store::default();
+        let raft = Raft::new(2, Config::default().into(), Link::default(), store.clone(), store.clone())
+            .await
+            .expect("it starts");
+        let vote = Vote::new_committed(1, 1);
+        let meta =
+            SnapshotMeta { last_log_id: Some(LogId::new(vote.leader_id, 5)), ..SnapshotMeta::default() };
+        for (offset, data, done) in [(0, b"ab", false), (4, b"ef", true)] {
+            let chunk = InstallSnapshotRequest { vote, meta: meta.clone(), offset, data: data.into(), done };
+            raft.install_snapshot(chunk).await.expect("the chunk is accepted");
+        }
+        assert_eq!(store.1.take(), b"ab\0\0ef");
+    });
 }
 
 /// Adds a learner to a leader that has 400 commands, and returns it after `BATCH_COUNT` batches were sent.
@@ -102,9 +142,9 @@ impl RaftNetwork<Types> for Link {
     }
 }
 
-/// The log and the state machine of a leader that never restarts.
+/// The log and the installed snapshot of a node that never restarts.
 #[derive(Clone, Default)]
-struct Store(Rc<RefCell<Vec<Entry<Types>>>>);
+struct Store(Rc<RefCell<Vec<Entry<Types>>>>, Rc<RefCell<Vec<u8>>>);
 
 impl RaftLogReader<Types> for Store {
     async fn try_get_log_entries<R: RangeBounds<u64>>(
@@ -148,8 +188,9 @@ impl RaftLogStorage<Types> for Store {
         unreachable!("there is one voter")
     }
 
-    async fn purge(&mut self, _: LogId<u64>) -> StorageResult<()> {
-        unreachable!("the log is too short for a snapshot")
+    async fn purge(&mut self, last: LogId<u64>) -> StorageResult<()> {
+        self.0.borrow_mut().retain(|entry| entry.log_id.index > last.index);
+        Ok(())
     }
 }
 
@@ -171,15 +212,16 @@ impl RaftStateMachine<Types> for Store {
     }
 
     async fn begin_receiving_snapshot(&mut self) -> StorageResult<Box<Cursor<Vec<u8>>>> {
-        unreachable!("the log is too short for a snapshot")
+        Ok(Box::default())
     }
 
     async fn install_snapshot(
         &mut self,
         _: &SnapshotMeta<u64, EmptyNode>,
-        _: Box<Cursor<Vec<u8>>>,
+        file: Box<Cursor<Vec<u8>>>,
     ) -> StorageResult<()> {
-        unreachable!("the log is too short for a snapshot")
+        self.1.replace(file.into_inner());
+        Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> StorageResult<Option<Snapshot<Types>>> {

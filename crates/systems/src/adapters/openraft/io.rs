@@ -1,25 +1,28 @@
-//! The storage, state machine and network implementations that openraft requires.
+//! The log store and network implementations that openraft requires.
 //!
 //! These implementations perform no I/O. They queue openraft's requests in [`IoState`], and the
 //! adapter executes the requests in order once openraft is idle. Every write is therefore durable
 //! before any later message is sent.
 
 use super::runtime::Runtime;
+use super::to_sim_index;
 use openraft::async_runtime::AsyncRuntime;
-use openraft::error::{InstallSnapshotError, NetworkError, RPCError, RaftError};
+use openraft::error::{InstallSnapshotError, NetworkError, RPCError, RaftError, RemoteError};
 use openraft::network::RPCOption;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest};
 use openraft::raft::{InstallSnapshotResponse, VoteRequest, VoteResponse};
-use openraft::storage::{LogFlushed, RaftLogStorage, RaftStateMachine};
-use openraft::{EmptyNode, EntryPayload, LogId, LogState, RaftLogReader, RaftNetwork, RaftNetworkFactory};
-use openraft::{RaftSnapshotBuilder, Snapshot, SnapshotMeta, StorageError, StoredMembership, Vote};
+use openraft::storage::{LogFlushed, RaftLogStorage};
+use openraft::{EmptyNode, LogId, LogState, RaftLogReader, RaftNetwork, RaftNetworkFactory};
+use openraft::{StorageError, StoredMembership, Vote};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::io::Cursor;
 use std::ops::{Bound, RangeBounds};
 use std::rc::Rc;
-use whitewater_check::types::{Command, Index, NodeId};
+use whitewater_check::membership::Membership;
+use whitewater_check::types::{Command, Index, Nanos, NodeId};
+use whitewater_sim::contract_types::{Snapshot, StateName};
 
 openraft::declare_raft_types!(
     /// openraft's type configuration: commands and node IDs are both `u64`.
@@ -31,13 +34,22 @@ openraft::declare_raft_types!(
 );
 
 pub(super) type LogEntry = openraft::Entry<Types>;
-type StorageResult<T> = Result<T, StorageError<u64>>;
+pub(super) type StorageResult<T> = Result<T, StorageError<u64>>;
 type Sender<T> = <Runtime as AsyncRuntime>::OneshotSender<T>;
+pub(super) type Receiver<T> = <Runtime as AsyncRuntime>::OneshotReceiver<T>;
 
 /// State shared between openraft's components and the adapter.
 #[derive(Debug, Default)]
 pub(super) struct IoState {
+    /// The entries after `last_purged`.
     pub(super) log: Vec<LogEntry>,
+    pub(super) last_purged: Option<LogId<u64>>,
+    /// The last committed entry that the node found on its disk.
+    pub(super) saved_commit: Option<LogId<u64>>,
+    pub(super) applied: Applied,
+    pub(super) snapshot: StoredSnapshot,
+    /// The number of chunks in which this node sends a snapshot.
+    pub(super) chunk_count: u64,
     pub(super) vote: Option<Vote<u64>>,
     /// I/O requests that the adapter has not executed yet, in order.
     pub(super) pending_requests: Vec<IoRequest>,
@@ -48,6 +60,16 @@ pub(super) struct IoState {
 }
 
 impl IoState {
+    /// The number of entries, including the purged ones.
+    pub(super) fn entry_count(&self) -> u64 {
+        to_sim_index(self.last_purged) + self.log.len() as u64
+    }
+
+    /// The number of entries in `log` that come before openraft's `index`.
+    pub(super) fn position(&self, index: u64) -> usize {
+        index.min(self.entry_count()).saturating_sub(to_sim_index(self.last_purged)) as usize
+    }
+
     /// Queues an RPC and returns its request ID.
     fn send(&mut self, to: NodeId, request: Request, sender: Sender<Rc<Response>>) -> u64 {
         self.last_request_id += 1;
@@ -58,16 +80,42 @@ impl IoState {
     }
 }
 
+/// How far a state machine has got.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Applied {
+    pub(super) log_id: Option<LogId<u64>>,
+    pub(super) members: StoredMembership<u64, EmptyNode>,
+}
+
+/// A snapshot, or by default the lack of one.
+#[derive(Clone, Debug, Default)]
+pub(super) struct StoredSnapshot {
+    pub(super) applied: Applied,
+    pub(super) state: StateName,
+}
+
 /// An I/O operation requested by openraft.
 #[derive(Debug)]
 pub(super) enum IoRequest {
     SaveVote(Vote<u64>),
+    SaveCommit(LogId<u64>),
     /// `(first index, entries)`: replaces the log from the first index on with the entries.
     SaveLog(Index, Vec<LogEntry>),
     Send(NodeId, Wire),
     Apply(Index, Option<Command>),
     Reply(Command, Index),
     RejectNotLeader(Command, Option<u64>),
+    AnswerAt(Index, Command),
+    Capture(Applied, Sender<(StoredSnapshot, Nanos)>),
+    StoreChunk {
+        last_index: Index,
+        number: u32,
+        count: u32,
+    },
+    SaveSnapshot(Snapshot),
+    Restore(Snapshot),
+    MembersChanged(Membership),
+    ChangeFailed(Membership),
 }
 
 /// A message between two nodes. The request ID matches a response to its request.
@@ -87,6 +135,7 @@ pub enum Wire {
 pub enum Request {
     AppendEntries(AppendEntriesRequest<Types>),
     Vote(VoteRequest<u64>),
+    InstallSnapshot(InstallSnapshotRequest<Types>),
 }
 
 /// An RPC response.
@@ -100,6 +149,12 @@ pub enum Response {
         accepted: Option<Index>,
     },
     Vote(VoteResponse<u64>),
+    InstallSnapshot {
+        /// The follower's vote.
+        result: Result<Vote<u64>, InstallSnapshotError>,
+        /// The snapshot's last index, if the follower has accepted its last chunk.
+        accepted: Option<Index>,
+    },
 }
 
 /// A handle to the node's [`IoState`]. Implements openraft's storage, state machine and network
@@ -128,7 +183,7 @@ impl RaftLogReader<Types> for SimulatedIo {
     where
         R: RangeBounds<u64> + Clone + Debug + openraft::OptionalSend,
     {
-        let log = &self.0.borrow().log;
+        let state = self.0.borrow();
         let start = match range.start_bound() {
             Bound::Included(&first) => first,
             Bound::Excluded(&excluded_index) => excluded_index + 1,
@@ -139,8 +194,7 @@ impl RaftLogReader<Types> for SimulatedIo {
             Bound::Excluded(&end) => end,
             Bound::Unbounded => u64::MAX,
         };
-        let end = end.min(log.len() as u64);
-        Ok(log[start.min(end) as usize..end as usize].to_vec())
+        Ok(state.log[state.position(start.min(end))..state.position(end)].to_vec())
     }
 }
 
@@ -148,8 +202,9 @@ impl RaftLogStorage<Types> for SimulatedIo {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> StorageResult<LogState<Types>> {
-        let last_log_id = self.0.borrow().log.last().map(|entry| entry.log_id);
-        Ok(LogState { last_purged_log_id: None, last_log_id })
+        let state = self.0.borrow();
+        let last_log_id = state.log.last().map(|entry| entry.log_id).or(state.last_purged);
+        Ok(LogState { last_purged_log_id: state.last_purged, last_log_id })
     }
 
     async fn get_log_reader(&mut self) -> Self {
@@ -166,6 +221,15 @@ impl RaftLogStorage<Types> for SimulatedIo {
         Ok(self.0.borrow().vote)
     }
 
+    async fn save_committed(&mut self, log_id: Option<LogId<u64>>) -> StorageResult<()> {
+        self.0.borrow_mut().pending_requests.extend(log_id.map(IoRequest::SaveCommit));
+        Ok(())
+    }
+
+    async fn read_committed(&mut self) -> StorageResult<Option<LogId<u64>>> {
+        Ok(self.0.borrow().saved_commit)
+    }
+
     async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> StorageResult<()>
     where
         I: IntoIterator<Item = LogEntry> + openraft::OptionalSend,
@@ -173,9 +237,9 @@ impl RaftLogStorage<Types> for SimulatedIo {
     {
         let entries: Vec<LogEntry> = entries.into_iter().collect();
         let mut state = self.0.borrow_mut();
-        let log_len = state.log.len();
-        let first_index = entries.first().map_or(log_len as u64, |entry| entry.log_id.index);
-        assert_eq!(first_index, log_len as u64, "openraft appends right after the end of its log");
+        let log_len = state.entry_count();
+        let first_index = entries.first().map_or(log_len, |entry| entry.log_id.index);
+        assert_eq!(first_index, log_len, "openraft appends right after the end of its log");
         state.log.extend(entries.iter().cloned());
         drop(state);
         self.enqueue(IoRequest::SaveLog(first_index + 1, entries));
@@ -184,60 +248,19 @@ impl RaftLogStorage<Types> for SimulatedIo {
     }
 
     async fn truncate(&mut self, log_id: LogId<u64>) -> StorageResult<()> {
-        self.0.borrow_mut().log.truncate(log_id.index as usize);
+        let position = self.0.borrow().position(log_id.index);
+        self.0.borrow_mut().log.truncate(position);
         self.enqueue(IoRequest::SaveLog(log_id.index + 1, Vec::new()));
         Ok(())
     }
 
-    async fn purge(&mut self, _: LogId<u64>) -> StorageResult<()> {
-        unreachable!("without snapshots nothing is purged")
-    }
-}
-
-impl RaftStateMachine<Types> for SimulatedIo {
-    type SnapshotBuilder = Self;
-
-    /// The state machine is empty after every restart, so all entries are applied again.
-    async fn applied_state(
-        &mut self,
-    ) -> StorageResult<(Option<LogId<u64>>, StoredMembership<u64, EmptyNode>)> {
-        Ok((None, StoredMembership::default()))
-    }
-
-    async fn apply<I>(&mut self, entries: I) -> StorageResult<Vec<()>>
-    where
-        I: IntoIterator<Item = LogEntry> + openraft::OptionalSend,
-        I::IntoIter: openraft::OptionalSend,
-    {
-        let enqueue_apply =
-            |entry: LogEntry| self.enqueue(IoRequest::Apply(entry.log_id.index + 1, entry_command(&entry)));
-        Ok(entries.into_iter().map(enqueue_apply).collect())
-    }
-
-    async fn get_snapshot_builder(&mut self) -> Self {
-        self.clone()
-    }
-
-    async fn begin_receiving_snapshot(&mut self) -> StorageResult<Box<Cursor<Vec<u8>>>> {
-        unreachable!("the adapter takes no snapshots")
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        _: &SnapshotMeta<u64, EmptyNode>,
-        _: Box<Cursor<Vec<u8>>>,
-    ) -> StorageResult<()> {
-        unreachable!("the adapter takes no snapshots")
-    }
-
-    async fn get_current_snapshot(&mut self) -> StorageResult<Option<Snapshot<Types>>> {
-        Ok(None)
-    }
-}
-
-impl RaftSnapshotBuilder<Types> for SimulatedIo {
-    async fn build_snapshot(&mut self) -> StorageResult<Snapshot<Types>> {
-        unreachable!("the adapter takes no snapshots")
+    /// Changes only the memory: on the simulated disk, a snapshot replaces its entries when it is written.
+    async fn purge(&mut self, log_id: LogId<u64>) -> StorageResult<()> {
+        let mut state = self.0.borrow_mut();
+        let count = state.position(log_id.index + 1);
+        state.log.drain(..count);
+        state.last_purged = Some(log_id);
+        Ok(())
     }
 }
 
@@ -311,17 +334,15 @@ impl RaftNetwork<Types> for PeerConnection {
 
     async fn install_snapshot(
         &mut self,
-        _: InstallSnapshotRequest<Types>,
+        request: InstallSnapshotRequest<Types>,
         _: RPCOption,
     ) -> RpcResult<InstallSnapshotResponse<u64>, InstallSnapshotError> {
-        unreachable!("the adapter takes no snapshots")
-    }
-}
-
-/// The command in an entry, if there is one.
-pub(super) fn entry_command(entry: &LogEntry) -> Option<Command> {
-    match entry.payload {
-        EntryPayload::Normal(encoded_command) => Command::from_word(encoded_command),
-        EntryPayload::Blank | EntryPayload::Membership(_) => None,
+        let response = self.call(Request::InstallSnapshot(request)).await?;
+        let Response::InstallSnapshot { result, .. } = &*response else {
+            unreachable!("the number belongs to a chunk")
+        };
+        let vote =
+            result.clone().map_err(|error| RemoteError::new(self.to.0.into(), RaftError::APIError(error)))?;
+        Ok(InstallSnapshotResponse { vote })
     }
 }

@@ -10,34 +10,49 @@
 //! the low eight. openraft's flag for a vote granted by a quorum is persisted alongside the vote.
 //!
 //! openraft numbers entries from 0, so its entry `i` has index `i + 1` here. The first entry is the
-//! membership.
+//! initial membership, which the simulator knows, and so appears as a no-op.
 
 mod io;
+mod members;
+mod options;
+mod rpc;
 mod runtime;
+mod state_machine;
+mod status;
 
-use io::{IoRequest, IoState, LogEntry, Request, Response, SimulatedIo, Types, entry_command};
-use openraft::error::{ClientWriteError, RaftError};
-use openraft::raft::AppendEntriesResponse;
-use openraft::{Config, EntryPayload, LeaderId, LogId, Membership, Raft, RaftState, ServerState, Vote};
-use runtime::{Executor, Instant};
+use io::{IoRequest, IoState, LogEntry, Request, SimulatedIo, StoredSnapshot, Types};
+use members::{to_ids, to_raft_members, to_sim_members};
+use openraft::async_runtime::AsyncOneshotSendExt;
+use openraft::error::{CheckIsLeaderError, ClientWriteError, RaftError};
+use openraft::{EntryPayload, LeaderId, LogId, Raft, Vote};
+use runtime::Executor;
+use state_machine::to_words;
+use status::{NodeStatus, node_status, stored_status};
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::rc::Rc;
 use std::sync::Arc;
+use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
-use whitewater_check::types::{Entry, Index, Nanos, NodeId, Term};
+use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
 use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::contract_types::{HardState, NotLeader, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
 
 pub use io::Wire;
+pub(crate) use options::ConfiguredOpenraft;
 
 /// Number of recent request IDs kept per peer to detect duplicates.
 const MAX_RECENT_REQUEST_IDS: usize = 1000;
 
-/// The openraft system. It has no options and takes no snapshots.
+const COMMIT_KEY: &str = "committed";
+
+/// The size of a chunk in a scenario with `capacity`. openraft's 3 MiB would exceed its own timeout on a slow link.
+const CHUNK_BYTES: u64 = 64 * 1024;
+
+/// The openraft system without options. The one in `THIRD_PARTY` also has snapshots, membership changes and ReadIndex.
 #[derive(Clone, Copy, Debug)]
 pub struct Openraft;
 
@@ -56,84 +71,47 @@ impl System for Openraft {
     }
 
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let executor = Executor::new(start_state.luck);
-        let _executor_guard = executor.enter(effects.clock());
-        let members: BTreeSet<u64> = (0..start_state.voters).map(u64::from).collect();
-        let io = SimulatedIo(Rc::new(RefCell::new(recover_state(
-            &start_state,
-            &members,
-            effects.kept() == [1],
-            effects.clock(),
-        ))));
-        let config = Arc::new(raft_config(&start_state));
-        let raft_cell = Rc::new(RefCell::new(None));
-        let (task_io, task_raft_cell) = (io.clone(), Rc::clone(&raft_cell));
-        let (node_id, is_first_start) =
-            (start_state.node.0.into(), io.0.borrow().vote.is_none() && start_state.log.is_empty());
-        executor.spawn(async move {
-            let (log, state_machine) = (task_io.clone(), task_io.clone());
-            let raft =
-                Raft::new(node_id, config, task_io, log, state_machine).await.expect("the disk is readable");
-            task_raft_cell.replace(Some(raft.clone()));
-            if is_first_start {
-                // Initialization fails if a peer's message arrived first. The node then learns the
-                // membership from that peer.
-                let _ = raft.initialize(members).await;
-            }
-        });
-        executor.run();
-        let raft = raft_cell.take().expect("openraft starts without waiting for time");
-        let recent_request_ids = vec![BTreeSet::new(); start_state.voters.into()];
-        let mut server = Server {
-            raft,
-            executor,
-            io,
-            recent_request_ids,
-            status: Rc::default(),
-            last_applied: 0,
-            first_changed_index: None,
-        };
-        server.run_until_idle(effects);
-        server
+        Server::start(ConfiguredOpenraft::default(), &start_state, effects)
     }
 }
 
-/// Rebuilds openraft's vote and log from the simulated disk.
+/// Rebuilds openraft's vote, snapshot and log from the simulated disk.
 fn recover_state(
     start_state: &StartState<'_>,
-    members: &BTreeSet<u64>,
-    is_vote_committed: bool,
-    now: Nanos,
+    initial_members: Membership,
+    effects: &mut Effects<'_, Server>,
 ) -> IoState {
     let HardState { term, vote } = start_state.hard_state;
-    let vote = vote.map(|_| Vote { leader_id: to_leader_id(term), committed: is_vote_committed });
-    let to_log_entry = |(index, entry): (usize, &Entry)| LogEntry {
-        log_id: LogId::new(to_leader_id(entry.term), index as u64),
+    let vote = vote.map(|_| Vote { leader_id: to_leader_id(term), committed: effects.kept() == [1] });
+    let to_payload = |members| EntryPayload::Membership(to_raft_members(members));
+    let to_log_entry = |(index, entry): (Index, &Entry)| LogEntry {
+        log_id: to_log_id(index, entry.term),
         payload: match entry.command {
-            Some(command) => EntryPayload::Normal(command.word()),
-            None if index == 0 => EntryPayload::Membership(Membership::new(vec![members.clone()], None)),
+            Some(command) => {
+                Membership::from_command(command).map_or(EntryPayload::Normal(command.word()), to_payload)
+            }
+            None if index == 1 => to_payload(initial_members),
             None => EntryPayload::Blank,
         },
     };
-    // Request IDs start at the current time, so that IDs from before a crash are not reused.
+    let mut snapshot = StoredSnapshot::default();
+    if start_state.snapshot.last_index > 0 {
+        effects.restore(start_state.snapshot);
+        snapshot = StoredSnapshot::load(start_state.snapshot, effects);
+    }
+    let commit =
+        effects.stored_values().find(|(name, _)| *name == COMMIT_KEY).map(|(_, bytes)| to_words(bytes));
     IoState {
-        log: start_state.log.iter().enumerate().map(to_log_entry).collect(),
+        saved_commit: commit.map(|[index, term]| to_log_id(index, term)),
+        log: (start_state.snapshot.last_index + 1..).zip(start_state.log).map(to_log_entry).collect(),
+        last_purged: snapshot.applied.log_id,
+        applied: snapshot.applied.clone(),
+        snapshot,
         vote,
-        last_request_id: now,
+        // Request IDs start at the current time, so that IDs from before a crash are not reused.
+        last_request_id: effects.clock(),
         ..IoState::default()
     }
-}
-
-fn raft_config(start_state: &StartState<'_>) -> Config {
-    let to_millis = |time: Nanos| (time / 1_000_000).max(1);
-    let config = Config {
-        heartbeat_interval: to_millis(start_state.heartbeat),
-        election_timeout_min: to_millis(start_state.election_timeout.0),
-        election_timeout_max: to_millis(start_state.election_timeout.1),
-        snapshot_policy: openraft::SnapshotPolicy::Never,
-        ..Config::default()
-    };
-    config.validate().expect("heartbeat must be shorter than election_timeout")
 }
 
 /// An openraft node with its async executor, and its simulated disk and network.
@@ -143,17 +121,13 @@ pub struct Server {
     io: SimulatedIo,
     /// Recent request IDs per peer, used to drop duplicates, which TCP would never deliver.
     recent_request_ids: Vec<BTreeSet<u64>>,
-    /// openraft's role, term and commit index after the last step.
-    status: Rc<Cell<NodeStatus>>,
-    last_applied: Index,
+    /// openraft's role, term, commit index and configuration after the last step.
+    status: NodeStatus,
+    node_id: u64,
+    /// Confirmed reads, by the index that must be applied first.
+    waiting_reads: BTreeMap<Index, Vec<Command>>,
+    options: ConfiguredOpenraft,
     first_changed_index: Option<Index>,
-}
-
-#[derive(Clone, Copy, Debug, Default)]
-struct NodeStatus {
-    role: Role,
-    term: Term,
-    commit_index: Index,
 }
 
 impl fmt::Debug for Server {
@@ -184,6 +158,19 @@ impl Replica for Server {
             Event::Message { message: Wire::Response(request_id, response), .. } => {
                 self.io.deliver_response(*request_id, response);
             }
+            Event::Request { command, read_only: true } if self.options.has_read_index => {
+                let io = self.io.clone();
+                self.executor.spawn(async move {
+                    // `ensure_linearizable` would wait on a Tokio watch channel, which wakes its receivers in a random order.
+                    io.enqueue(match raft.get_read_log_id().await {
+                        Ok((log_id, _)) => IoRequest::AnswerAt(to_sim_index(log_id), command),
+                        Err(RaftError::APIError(CheckIsLeaderError::ForwardToLeader(redirect))) => {
+                            IoRequest::RejectNotLeader(command, redirect.leader_id)
+                        }
+                        Err(_) => IoRequest::RejectNotLeader(command, None),
+                    });
+                });
+            }
             Event::Request { command, .. } => {
                 let io = self.io.clone();
                 self.executor.spawn(async move {
@@ -199,7 +186,7 @@ impl Replica for Server {
                 });
             }
             // A scenario can force an election timeout. Leaders have no election timer.
-            Event::Timer(Timer::Election) if self.status.get().role != Role::Leader => {
+            Event::Timer(Timer::Election) if self.status.role != Role::Leader => {
                 self.executor.spawn(async move {
                     raft.trigger().elect().await.expect("openraft runs");
                 })
@@ -211,43 +198,97 @@ impl Replica for Server {
     }
 
     fn describe(message: &Wire) -> MessageInfo {
-        match message {
-            Wire::Nothing => MessageInfo::default(),
-            Wire::Request(_, request) => match &**request {
-                Request::Vote(request) => MessageInfo {
-                    kind: Kind::RequestVote,
-                    term: to_sim_term(&request.vote.leader_id),
-                    ..MessageInfo::default()
-                },
-                Request::AppendEntries(request) => MessageInfo {
-                    kind: Kind::AppendEntries,
-                    term: to_sim_term(&request.vote.leader_id),
-                    commit_index: Some(to_sim_index(request.leader_commit)),
-                    prev_log_index: to_sim_index(request.prev_log_id),
-                    entries: request.entries.len() as u32,
-                    ..MessageInfo::default()
-                },
-            },
-            Wire::Response(_, response) => match &**response {
-                Response::Vote(response) => MessageInfo {
-                    kind: Kind::RequestVoteReply,
-                    term: to_sim_term(&response.vote.leader_id),
-                    granted: Some(response.vote_granted),
-                    ..MessageInfo::default()
-                },
-                Response::AppendEntries { vote, accepted: last_accepted_index, .. } => MessageInfo {
-                    kind: Kind::AppendEntriesReply,
-                    term: to_sim_term(&vote.leader_id),
-                    granted: Some(last_accepted_index.is_some()),
-                    acknowledged: *last_accepted_index,
-                    ..MessageInfo::default()
-                },
-            },
+        rpc::describe(message)
+    }
+
+    fn called(message: &Wire) -> Option<&'static str> {
+        matches!(message, Wire::Response(..)).then_some("ChunkReply")
+    }
+
+    fn log_position(message: &Wire) -> Option<(Index, Term)> {
+        let Wire::Request(_, request) = message else { return None };
+        let log_id = match &**request {
+            Request::Vote(request) => request.last_log_id,
+            Request::AppendEntries(request) => request.prev_log_id,
+            Request::InstallSnapshot(_) => return None,
+        };
+        Some((to_sim_index(log_id), to_sim_term(&log_id.unwrap_or_default().leader_id)))
+    }
+
+    fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
+        let _executor_guard = Rc::clone(&self.executor).enter(effects.clock());
+        self.executor.spawn(members::change(self.raft.clone(), self.io.clone(), self.status.members, target));
+        self.executor.run();
+        let is_refusal =
+            |request: &IoRequest| matches!(request, IoRequest::ChangeFailed(members) if *members == target);
+        if self.io.0.borrow().pending_requests.iter().any(is_refusal) {
+            effects.change_refused();
         }
+        self.run_until_idle(effects);
+    }
+
+    fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
+        let _executor_guard = Rc::clone(&self.executor).enter(effects.clock());
+        let raft = self.raft.clone();
+        self.executor.spawn(async move { raft.trigger().snapshot().await.expect("openraft runs") });
+        self.run_until_idle(effects);
     }
 }
 
 impl Server {
+    fn start(
+        options: ConfiguredOpenraft,
+        start_state: &StartState<'_>,
+        effects: &mut Effects<'_, Self>,
+    ) -> Self {
+        let executor = Executor::new(start_state.luck);
+        let _executor_guard = executor.enter(effects.clock());
+        let has_dynamic_members = options.initial_voter_count > 0;
+        let voter_count = if has_dynamic_members { options.initial_voter_count } else { start_state.voters };
+        let members = Membership::with_first_voters(voter_count.into());
+        let mut state = recover_state(start_state, members, effects);
+        state.chunk_count = match options.snapshot_pieces {
+            0 => effects.sizes().map_or(1, |sizes| sizes.state.div_ceil(CHUNK_BYTES).max(1)),
+            count => count,
+        };
+        // Any other node waits until a leader adds it.
+        let is_founder =
+            start_state.node.0 < voter_count && !(has_dynamic_members && effects.has_replacement_disk());
+        let is_first_start = is_founder && state.vote.is_none() && state.entry_count() == 0;
+        let io = SimulatedIo(Rc::new(RefCell::new(state)));
+        let config = Arc::new(options.raft_config(start_state));
+        let raft_cell = Rc::new(RefCell::new(None));
+        let (task_io, task_raft_cell) = (io.clone(), Rc::clone(&raft_cell));
+        let node_id = start_state.node.0.into();
+        executor.spawn(async move {
+            let (log, state_machine) = (task_io.clone(), task_io.clone());
+            let raft =
+                Raft::new(node_id, config, task_io, log, state_machine).await.expect("the disk is readable");
+            task_raft_cell.replace(Some(raft.clone()));
+            if is_first_start {
+                // Initialization fails if a peer's message arrived first. The node then learns the
+                // membership from that peer.
+                let _ = raft.initialize(to_ids(members.voters)).await;
+            }
+        });
+        executor.run();
+        let raft = raft_cell.take().expect("openraft starts without waiting for time");
+        let recent_request_ids = vec![BTreeSet::new(); start_state.voters.into()];
+        let mut server = Server {
+            raft,
+            executor,
+            io,
+            recent_request_ids,
+            status: NodeStatus::default(),
+            waiting_reads: BTreeMap::new(),
+            node_id,
+            options,
+            first_changed_index: None,
+        };
+        server.run_until_idle(effects);
+        server
+    }
+
     /// Records a peer's request ID. Returns false for a duplicate.
     fn record_request_id(&mut self, from: NodeId, request_id: u64) -> bool {
         let recent_ids = &mut self.recent_request_ids[from.slot()];
@@ -262,33 +303,7 @@ impl Server {
     fn serve_request(&self, from: NodeId, request_id: u64, request: Rc<Request>) {
         let (raft, io) = (self.raft.clone(), self.io.clone());
         self.executor.spawn(async move {
-            let response = match &*request {
-                Request::Vote(request) => raft.vote(request.clone()).await.ok().map(Response::Vote),
-                Request::AppendEntries(request) => {
-                    let last_log_id =
-                        request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
-                    let vote = request.vote;
-                    raft.append_entries(request.clone()).await.ok().map(|response| match response {
-                        AppendEntriesResponse::HigherVote(vote) => {
-                            Response::AppendEntries { response, vote, accepted: None }
-                        }
-                        AppendEntriesResponse::Success => Response::AppendEntries {
-                            response,
-                            vote,
-                            accepted: Some(to_sim_index(last_log_id)),
-                        },
-                        AppendEntriesResponse::PartialSuccess(last_log_id) => Response::AppendEntries {
-                            response,
-                            vote,
-                            accepted: Some(to_sim_index(last_log_id)),
-                        },
-                        AppendEntriesResponse::Conflict => {
-                            Response::AppendEntries { response, vote, accepted: None }
-                        }
-                    })
-                }
-            };
-            if let Some(response) = response {
+            if let Some(response) = rpc::serve(&raft, &request).await {
                 io.enqueue(IoRequest::Send(from, Wire::Response(request_id, Rc::new(response))));
             }
         });
@@ -296,13 +311,27 @@ impl Server {
 
     /// Runs openraft until it is idle, refreshes its status, and executes its I/O requests.
     fn run_until_idle(&mut self, effects: &mut Effects<'_, Self>) {
-        self.executor.run();
-        let status = Rc::clone(&self.status);
-        self.raft.external_request(move |state| status.set(node_status(state)));
-        self.executor.run();
-        let requests = std::mem::take(&mut self.io.0.borrow_mut().pending_requests);
-        for request in requests {
-            self.execute_request(request, effects);
+        loop {
+            self.executor.run();
+            let answer = Rc::new(Cell::new(None));
+            let core_answer = Rc::clone(&answer);
+            self.raft.external_request(move |state| core_answer.set(Some(node_status(state))));
+            self.executor.run();
+            self.status = answer.get().unwrap_or_else(|| stored_status(&self.io.0.borrow(), self.node_id));
+            let requests = std::mem::take(&mut self.io.0.borrow_mut().pending_requests);
+            // Only a capture has a result, for which a task waits.
+            let wakes_task = requests.iter().any(|request| matches!(request, IoRequest::Capture(..)));
+            for request in requests {
+                self.execute_request(request, effects);
+            }
+            if !wakes_task {
+                break;
+            }
+        }
+        let last_applied = to_sim_index(self.io.0.borrow().applied.log_id);
+        while let Some(reads) = self.waiting_reads.first_entry().filter(|reads| *reads.key() <= last_applied)
+        {
+            reads.remove().into_iter().for_each(|command| effects.answer(command));
         }
         if let Some(deadline) = self.executor.next_deadline() {
             effects.set_interval_timer(deadline.saturating_sub(effects.clock()).max(1));
@@ -317,41 +346,89 @@ impl Server {
                 effects.write(Some(HardState { term: to_sim_term(&leader_id), vote }), None);
                 effects.sync();
             }
+            // A leader resumes its term after a restart, so openraft needs this to serve reads from a volatile state machine.
+            IoRequest::SaveCommit(log_id) if self.options.has_read_index => {
+                let words = [log_id.index + 1, to_sim_term(&log_id.leader_id)];
+                effects.set_value(COMMIT_KEY, Some(words.map(u64::to_le_bytes).as_flattened()));
+                effects.write(None, None);
+                effects.sync();
+            }
+            IoRequest::SaveCommit(_) => {}
             IoRequest::SaveLog(first_index, entries) => {
                 let entries: Vec<Entry> = entries.iter().map(to_sim_entry).collect();
                 effects.write(None, Some((first_index, &entries)));
                 effects.sync();
-                self.first_changed_index =
-                    Some(self.first_changed_index.map_or(first_index, |lowest| lowest.min(first_index)));
+                self.mark_log_changed(first_index);
             }
-            IoRequest::Send(to, message) => effects.send(to, &message),
-            IoRequest::Apply(index, command) => {
-                self.last_applied = index;
-                effects.apply(index, command);
+            IoRequest::Send(to, message) => {
+                if let Some(sizes) = effects.sizes()
+                    && Self::describe(&message).kind == Kind::InstallSnapshot
+                {
+                    effects.set_payload_size(sizes.state.div_ceil(self.io.0.borrow().chunk_count));
+                }
+                effects.send(to, &message);
             }
+            IoRequest::Apply(index, command) => effects.apply(index, command),
+            IoRequest::AnswerAt(index, command) => self.waiting_reads.entry(index).or_default().push(command),
+            IoRequest::Capture(applied, sender) => {
+                let (state, duration) = effects.capture_in_background();
+                let snapshot = StoredSnapshot { applied, state };
+                snapshot.attach_members(effects);
+                sender.send((snapshot, duration)).expect("the builder waits");
+            }
+            IoRequest::StoreChunk { last_index, number, count } => {
+                effects.store_chunk(last_index, number, count)
+            }
+            IoRequest::SaveSnapshot(snapshot) => {
+                effects.write_snapshot(None, snapshot, None);
+                effects.sync();
+            }
+            IoRequest::Restore(snapshot) => {
+                effects.restore(snapshot);
+                self.mark_log_changed(snapshot.last_index + 1);
+            }
+            IoRequest::MembersChanged(members) => effects.members_changed(members),
+            // A change that fails after its first step may still be committed, so that is no refusal.
+            IoRequest::ChangeFailed(_) => {}
             IoRequest::Reply(command, index) => effects.reply(command, index),
             IoRequest::RejectNotLeader(command, leader) => {
                 effects.refuse(command, NotLeader { hint: leader.map(|node| NodeId(node as u8)) });
             }
         }
     }
+
+    fn mark_log_changed(&mut self, first_index: Index) {
+        self.first_changed_index =
+            Some(self.first_changed_index.map_or(first_index, |lowest| lowest.min(first_index)));
+    }
 }
 
 impl Observe for Server {
     fn look(&self) -> Observation {
-        let NodeStatus { role, term, commit_index } = self.status.get();
+        let NodeStatus { role, term, commit_index, .. } = self.status;
+        let io = self.io.0.borrow();
         Observation {
             role,
             term,
             commit_index,
-            last_applied: self.last_applied,
-            last_index: self.io.0.borrow().log.len() as Index,
+            last_applied: to_sim_index(io.applied.log_id),
+            last_index: io.entry_count(),
             changed_from: self.first_changed_index,
         }
     }
 
     fn entry(&self, index: Index) -> Entry {
-        to_sim_entry(&self.io.0.borrow().log[index as usize - 1])
+        let io = self.io.0.borrow();
+        to_sim_entry(&io.log[io.position(index - 1)])
+    }
+
+    fn snapshot(&self) -> (Index, Term) {
+        let snapshot = self.io.0.borrow().snapshot.to_sim();
+        (snapshot.last_index, snapshot.last_term)
+    }
+
+    fn membership(&self) -> Option<Membership> {
+        (self.options.initial_voter_count > 0).then_some(self.status.members)
     }
 
     fn seen(&mut self) {
@@ -359,21 +436,17 @@ impl Observe for Server {
     }
 }
 
-fn node_status(state: &RaftState<u64, openraft::EmptyNode, Instant>) -> NodeStatus {
-    let role = match state.server_state {
-        ServerState::Leader => Role::Leader,
-        ServerState::Candidate => Role::Candidate,
-        ServerState::Learner | ServerState::Follower | ServerState::Shutdown => Role::Follower,
+fn to_sim_entry(entry: &LogEntry) -> Entry {
+    let command = match &entry.payload {
+        EntryPayload::Normal(word) => Command::from_word(*word),
+        EntryPayload::Membership(members) if entry.log_id.index > 0 => to_sim_members(members).to_command(),
+        EntryPayload::Blank | EntryPayload::Membership(_) => None,
     };
-    NodeStatus {
-        role,
-        term: to_sim_term(&state.vote_ref().leader_id),
-        commit_index: to_sim_index(state.committed),
-    }
+    Entry { term: to_sim_term(&entry.log_id.leader_id), command }
 }
 
-fn to_sim_entry(entry: &LogEntry) -> Entry {
-    Entry { term: to_sim_term(&entry.log_id.leader_id), command: entry_command(entry) }
+fn to_log_id(index: Index, term: Term) -> LogId<u64> {
+    LogId::new(to_leader_id(term), index - 1)
 }
 
 fn to_sim_index(log_id: Option<LogId<u64>>) -> Index {

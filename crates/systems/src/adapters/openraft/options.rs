@@ -1,0 +1,93 @@
+//! The adapter's options, and openraft's configuration for them.
+
+use super::Server;
+use super::state_machine::CHUNK_LEN;
+use openraft::{Config, SnapshotPolicy};
+use whitewater_check::types::Nanos;
+use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig};
+use whitewater_sim::effects::Effects;
+use whitewater_sim::replica::{Ability, Limitation, StartState, System, Unsupported};
+
+/// The openraft system with its options. 0 switches an option off, or selects its default.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ConfiguredOpenraft {
+    entries_per_append: u64,
+    snapshot_every: u64,
+    pub(super) snapshot_pieces: u64,
+    pub(super) has_read_index: bool,
+    pub(super) initial_voter_count: u8,
+}
+
+impl System for ConfiguredOpenraft {
+    type Replica = Server;
+
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        if let Some(bug) = &config.bug {
+            return Err(Unsupported(format!("openraft has no bug `{bug}` to plant")));
+        }
+        let mut system = Self::default();
+        for (name, &value) in &config.options {
+            let within = |min: u64, max: u64| {
+                let error = || Unsupported(format!("`{name}` must be from {min} to {max}, not {value}"));
+                (min..=max).contains(&value).then_some(value).ok_or_else(error)
+            };
+            match name.as_str() {
+                "entries_per_append" => system.entries_per_append = within(1, 65_536)?,
+                // openraft adds this to an index, which must not overflow.
+                "snapshot_every" => system.snapshot_every = value.min(u32::MAX.into()),
+                "snapshot_pieces" => system.snapshot_pieces = within(1, 1000)?,
+                "read_index" => system.has_read_index = within(0, 1)? == 1,
+                MEMBERS_OPTION => system.initial_voter_count = u8::try_from(value).unwrap_or(u8::MAX),
+                _ => {
+                    return Err(Unsupported(format!(
+                        "openraft has no option `{name}`; valid options: entries_per_append, snapshot_every, \
+                         snapshot_pieces, read_index and members"
+                    )));
+                }
+            }
+        }
+        Ok(system)
+    }
+
+    /// A log must begin with the membership, and a term names its leader.
+    fn limitations() -> &'static [Limitation] {
+        &[Limitation::NoPreloading]
+    }
+
+    fn abilities(&self) -> &[Ability] {
+        if self.initial_voter_count > 0 {
+            &[Ability::FlowControl, Ability::Snapshots, Ability::Members]
+        } else {
+            &[Ability::FlowControl, Ability::Snapshots]
+        }
+    }
+
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+        Server::start(*self, &start_state, effects)
+    }
+}
+
+impl ConfiguredOpenraft {
+    pub(super) fn raft_config(&self, start_state: &StartState<'_>) -> Config {
+        let to_millis = |time: Nanos| (time / 1_000_000).max(1);
+        let default = Config::default();
+        let config = Config {
+            heartbeat_interval: to_millis(start_state.heartbeat),
+            election_timeout_min: to_millis(start_state.election_timeout.0),
+            election_timeout_max: to_millis(start_state.election_timeout.1),
+            max_payload_entries: match self.entries_per_append {
+                0 => default.max_payload_entries,
+                count => count,
+            },
+            snapshot_policy: match self.snapshot_every {
+                0 => SnapshotPolicy::Never,
+                count => SnapshotPolicy::LogsSinceLast(count),
+            },
+            snapshot_max_chunk_size: CHUNK_LEN as u64,
+            // With the default of 1000, few runs would be long enough to purge an entry or send a snapshot.
+            max_in_snapshot_log_to_keep: 0,
+            ..default
+        };
+        config.validate().expect("heartbeat must be shorter than election_timeout")
+    }
+}
