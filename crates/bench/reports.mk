@@ -1,7 +1,7 @@
 # The targets that write the files in reports/. The Makefile includes this file, so paths start at the repository's root.
 FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 
-.PHONY: zoo mutants samples availability paper bench bench-commands bench-machines bench-stores bench-service bench-capacity bench-deployments bench-file-systems
+.PHONY: zoo mutants released-bugs samples availability paper bench bench-commands bench-machines bench-stores bench-service bench-capacity bench-deployments bench-file-systems
 
 ##@ Reports
 zoo: ## detect and shrink every planted bug, and write the report
@@ -9,6 +9,8 @@ zoo: ## detect and shrink every planted bug, and write the report
 mutants: ## test every mechanical mutant of the C example, and write the report; needs Python and cc
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/mutants $(TARGET)/release/whitewater --report reports/mutants.md
+released-bugs: ## test earlier releases of other libraries, and write the report; needs Python 3.11
+	python3 crates/bench/benches/released_bugs $(TARGET)/released-bugs --report reports/released-bugs.md
 samples: ## the pages and exports that the README shows
 	-$(WHITEWATER) fuzz scenarios/campaign/default.json --seeds 30 --bug commits-older-term -q
 	$(WHITEWATER) report reports -o reports/samples/campaign.html

@@ -1,0 +1,64 @@
+"""Builds the command with one release of a library, and the unchanged adapter for it."""
+
+import json
+import shutil
+import subprocess
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[4]
+# The adapter's file, its system, and the keys of its dependency.
+ADAPTERS = {
+    "openraft": ("openraft/mod.rs", "ConfiguredOpenraft", 'features = ["singlethreaded", "storage-v2"]'),
+    "noraft": ("noraft/mod.rs", "Noraft", "features = []"),
+    "omnipaxos": ("omnipaxos.rs", "Omnipaxos", "default-features = false"),
+    "raftbare": ("raftbare.rs", "Raftbare", "features = []"),
+}
+
+
+def manifest(library: str, version: str) -> str:
+    own_crates = "\n".join(
+        f"whitewater-{name}.path = {json.dumps(str(ROOT / 'crates' / name))}" for name in ("check", "cli", "scenario", "sim", "systems")
+    )
+    workspace = (ROOT / "Cargo.toml").read_text()
+    return f"""[workspace]
+[package]
+name = "released"
+edition = "2024"
+[dependencies]
+{own_crates}
+rand_core = "0.6"
+{library} = {{ version = "{version}", {ADAPTERS[library][2]} }}
+{workspace[workspace.index("[profile.release]") : workspace.index("[profile.dist]")]}
+{library}.debug-assertions = true
+"""
+
+
+def main_source(library: str, version: str) -> str:
+    file, system, _ = ADAPTERS[library]
+    return f"""#![allow(dead_code, unexpected_cfgs)]
+mod adapters {{
+    #[path = r#"{ROOT / "crates/systems/src/adapters" / file}"#]
+    pub mod {library};
+}}
+fn main() -> std::process::ExitCode {{
+    whitewater_cli::main_with(&[whitewater_systems::SystemEntry {{
+        name: "{library}",
+        about: "A release of {library}.",
+        version: "{version}",
+        supports: &[],
+        runner: || Box::new(whitewater_sim::run::Simulation::<adapters::{library}::{system}>::new()),
+    }}])
+}}
+"""
+
+
+def build(library: str, version: str, folder: Path) -> Path:
+    """Returns the command. All releases share one crate in `folder`, so that Whitewater is not compiled for each."""
+    (folder / "src").mkdir(parents=True, exist_ok=True)
+    (folder / "src/main.rs").write_text(main_source(library, version))
+    (folder / "Cargo.toml").write_text(manifest(library, version))
+    shutil.copy(ROOT / "Cargo.lock", folder)
+    # Unlike an exact requirement, `--precise` also selects a release that has been yanked.
+    for arguments in (["update", "--workspace"], ["update", library, "--precise", version], ["build", "--release", "--target-dir", "target"]):
+        subprocess.run(["cargo", "--quiet", *arguments], cwd=folder, check=True)
+    return Path(shutil.copy(folder / "target/release/released", folder / f"{library}-{version}"))

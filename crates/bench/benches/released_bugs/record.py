@@ -1,0 +1,58 @@
+"""Judges each listed bug by the trials of two releases, and writes the report."""
+
+from dataclasses import dataclass
+
+from trial import BUDGET, Trial
+
+Trials = dict[tuple[str, str], Trial]
+
+
+@dataclass(frozen=True)
+class Bug:
+    library: str
+    release: str
+    fixed_in: str
+    title: str
+    commit: str = ""
+    # A part of the "property: cause" by which the bug shows, if it does.
+    failure: str = ""
+    # Whether the explanation names the cause, or why the bug is missed.
+    remark: str = ""
+
+    def failing_runs(self, trial: Trial) -> int:
+        return sum(runs for failure, runs in trial.failures.items() if self.failure and self.failure in failure)
+
+    def result(self, trials: Trials) -> str:
+        trial, control = (trials.get((self.library, version)) for version in (self.release, self.fixed_in))
+        if not trial:
+            return "not run"
+        return "found" if self.failing_runs(trial) and control and not self.failing_runs(control) else "missed"
+
+
+def row(bug: Bug, trials: Trials) -> str:
+    trial = trials.get((bug.library, bug.release))
+    fix = f" ([fix](https://github.com/databendlabs/openraft/commit/{bug.commit}))" if bug.commit else ""
+    figures = f"{bug.failing_runs(trial)} | {trial.cpu_seconds:.0f}" if trial else "|"
+    return f"| {bug.library} {bug.release} | {bug.title}{fix} | {bug.result(trials)} | {figures} | {bug.remark} |\n"
+
+
+def render(bugs: list[Bug], trials: Trials) -> str:
+    results = [bug.result(trials) for bug in bugs]
+    return f"""# Released bugs
+
+Of {len(bugs)} bugs that other projects released and later fixed, Whitewater finds {results.count("found")} and misses {results.count("missed")}.
+Not run: {results.count("not run")}.
+
+[The list](../crates/bench/benches/released_bugs/bugs.toml) was committed before these runs, and no scenario or check was added for it. Only #1802 was
+known to be found. The adapter's snapshots, reads and membership changes were written after the list, and debugged on 0.9.24 to 0.9.26.
+
+Each release gets `whitewater test --no-shrink --budget {BUDGET}`, a quarter of the default profile, on an optimised build with the library's debug
+assertions. A bug is *found* if its failure occurs in that release and never in the next. The CPU time is that of the whole test. Which failure
+belongs to which bug is model-labelled, as are the remarks. `make released-bugs` writes this page.
+
+| release | bug | result | failing runs | CPU seconds | does the explanation name the cause, or why is the bug missed |
+|---|---|---|--:|--:|---|
+{"".join(row(bug, trials) for bug in bugs)}
+The adapters use APIs that noraft lacks before 0.7, raft-rs before 0.7 and raft-io before 0.10, so earlier fixes are not listed.
+Releases of omnipaxos before 0.2.3, raftbare before 0.2, raftlog before 0.5 and raft-consensus before 0.4 were not examined.
+"""

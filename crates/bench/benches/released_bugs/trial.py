@@ -1,0 +1,40 @@
+"""Runs `whitewater test` on one release."""
+
+import json
+import resource
+import shutil
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+# A quarter of the default profile, which is what openraft runs in about a CPU minute.
+BUDGET = 7_000_000
+# omnipaxos requires links that keep their order.
+SETTINGS = {"omnipaxos": ["--set", "network.in_order=true"]}
+
+
+@dataclass(frozen=True)
+class Trial:
+    cpu_seconds: float
+    # The number of failing runs for each "property: cause".
+    failures: dict[str, int]
+
+
+def cpu_of_children() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+def run_trial(command: Path, library: str, folder: Path) -> Trial:
+    """Leaves the output and the capsules in `folder`."""
+    # Regressions from an earlier trial would run first.
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    arguments = ["test", "--no-project", "--no-shrink", "--budget", str(BUDGET), "--system", library, *SETTINGS.get(library, [])]
+    start = cpu_of_children()
+    with (folder / "output.txt").open("w") as output:
+        code = subprocess.run([command, *arguments], cwd=folder, stdout=output, stderr=output, check=False).returncode
+    if code not in (0, 1, 3):
+        raise SystemExit(f"error: {command.name} exited with {code}; see {output.name}")
+    causes = json.loads((folder / "reports/latest/summary.json").read_text()).get("causes", {}).get("new", [])
+    return Trial(cpu_of_children() - start, {f"{cause['property']}: {cause['cause']}": cause["runs"] for cause in causes})
