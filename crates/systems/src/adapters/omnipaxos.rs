@@ -25,7 +25,7 @@ use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::contract_types::{HardState, NotLeader, Timer};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
+use whitewater_sim::replica::{Event, Limitation, Replica, StartState, System, Unsupported};
 
 /// The omnipaxos system. It has no options and takes no snapshots.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +39,11 @@ impl System for Omnipaxos {
             Some(name) => Err(Unsupported(format!("omnipaxos has no option or bug `{name}`"))),
             None => Ok(Self),
         }
+    }
+
+    fn limitations() -> &'static [Limitation] {
+        // A prepared disk has a term, but none of the ballots.
+        &[Limitation::MinNodes(2), Limitation::NoPreloading]
     }
 
     fn waives() -> &'static [Property] {
