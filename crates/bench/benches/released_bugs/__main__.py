@@ -28,6 +28,7 @@ def main() -> int:
             print(f"skipped: the adapter does not build with {library} {version}", file=sys.stderr)
             continue
         trials[library, version] = run_trial(command, library, folder / "runs" / command.name)
+        print(f"  {trials[library, version].cpu_seconds:.0f} CPU seconds", file=sys.stderr)
     arguments.report.write_text(render(bugs, trials))
     lost = [bug for bug in bugs if bug.failure and bug.result(trials) != "found"]
     for bug in lost:

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from trial import BUDGET, Trial
+from trial import Trial
 
 Trials = dict[tuple[str, str], Trial]
 
@@ -46,7 +46,7 @@ Not run: {results.count("not run")}.
 [The list](../crates/bench/benches/released_bugs/bugs.toml) was committed before these runs, and no scenario or check was added for it. Only #1802 was
 known to be found. The adapter's snapshots, reads and membership changes were written after the list, and debugged on 0.9.24 to 0.9.26.
 
-Each release gets `whitewater test --no-shrink --budget {BUDGET}`, a quarter of the default profile, on an optimised build with the library's debug
+Each release gets `whitewater test --no-shrink`, with the default profile, on an optimised build with the library's debug
 assertions. A bug is *found* if its failure occurs in that release and never in the next. The CPU time is that of the whole test. Which failure
 belongs to which bug is model-labelled, as are the remarks. `make released-bugs` writes this page.
 

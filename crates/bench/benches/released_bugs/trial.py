@@ -7,8 +7,6 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-# A quarter of the default profile, which is what openraft runs in about a CPU minute.
-BUDGET = 7_000_000
 # omnipaxos requires links that keep their order.
 SETTINGS = {"omnipaxos": ["--set", "network.in_order=true"]}
 
@@ -30,7 +28,7 @@ def run_trial(command: Path, library: str, folder: Path) -> Trial:
     # Regressions from an earlier trial would run first.
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
-    arguments = ["test", "--no-project", "--no-shrink", "--budget", str(BUDGET), "--system", library, *SETTINGS.get(library, [])]
+    arguments = ["test", "--no-project", "--no-shrink", "--system", library, *SETTINGS.get(library, [])]
     start = cpu_of_children()
     with (folder / "output.txt").open("w") as output:
         code = subprocess.run([command, *arguments], cwd=folder, stdout=output, stderr=output, check=False).returncode

@@ -29,7 +29,10 @@ openraft::declare_raft_types!(
     pub Types:
         D = u64,
         R = (),
+        NodeId = u64,
         Node = EmptyNode,
+        Entry = openraft::Entry<Types>,
+        SnapshotData = Cursor<Vec<u8>>,
         AsyncRuntime = Runtime,
 );
 
