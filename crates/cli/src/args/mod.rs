@@ -308,13 +308,21 @@ pub(crate) fn definition() -> Command {
 
 /// The name of this executable, for the commands that the output suggests.
 pub(crate) fn program_name(argv0: Option<&OsString>) -> String {
-    let name = argv0.and_then(|path| Path::new(path).file_stem()).map(|name| name.to_string_lossy());
-    name.map_or_else(|| "whitewater".to_owned(), |name| name.into_owned())
+    let name = argv0.and_then(|path| Path::new(path).file_name()).map(|name| name.to_string_lossy());
+    name.map_or_else(|| "whitewater".to_owned(), |name| name.strip_suffix(".exe").unwrap_or(&name).to_owned())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn program_name_keeps_a_version() {
+        assert_eq!(
+            ["bin/raft-0.9.25", "raft.exe"].map(|path| program_name(Some(&path.into()))),
+            ["raft-0.9.25", "raft"]
+        );
+    }
 
     #[test]
     fn clap_definition_is_valid() {
