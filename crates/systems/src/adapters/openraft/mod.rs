@@ -258,10 +258,12 @@ impl Server {
         let io = SimulatedIo(Rc::new(RefCell::new(state)));
         let config = Arc::new(options.raft_config(start_state));
         let raft_cell = Rc::new(RefCell::new(None));
-        let (task_io, task_raft_cell) = (io.clone(), Rc::clone(&raft_cell));
+        let task_io = io.clone();
+        let task_raft_cell = Rc::clone(&raft_cell);
         let node_id = start_state.node.0.into();
         executor.spawn(async move {
-            let (log, state_machine) = (task_io.clone(), task_io.clone());
+            let log = task_io.clone();
+            let state_machine = task_io.clone();
             let raft =
                 Raft::new(node_id, config, task_io, log, state_machine).await.expect("the disk is readable");
             task_raft_cell.replace(Some(raft.clone()));

@@ -1,20 +1,19 @@
 //! Reproduces findings in openraft, on Tokio and without the simulator.
 
+mod elections;
+mod store;
+
 use openraft::error::{Infallible, InstallSnapshotError, RPCError, RaftError};
 use openraft::network::RPCOption;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest};
 use openraft::raft::{InstallSnapshotResponse, VoteRequest, VoteResponse};
-use openraft::storage::{LogFlushed, RaftLogStorage, RaftStateMachine};
-use openraft::{
-    Config, EmptyNode, Entry, LogId, LogState, Raft, RaftLogReader, RaftNetwork, RaftNetworkFactory,
-};
-use openraft::{RaftSnapshotBuilder, Snapshot, SnapshotMeta, StorageError, StoredMembership, Vote};
+use openraft::{Config, EmptyNode, LogId, Raft, RaftNetwork, RaftNetworkFactory, SnapshotMeta, Vote};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::io::Cursor;
-use std::ops::RangeBounds;
 use std::rc::Rc;
 use std::time::Duration;
+use store::Store;
 
 /// The time for an entry of 24 KB at 4 MB/s.
 const TIME_PER_ENTRY: Duration = Duration::from_millis(6);
@@ -32,8 +31,7 @@ fn leader_repeats_a_batch_that_takes_longer_than_a_heartbeat() {
 #[test]
 #[cfg(debug_assertions)]
 fn removed_leader_panics_on_the_next_membership_change() {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("Tokio starts");
-    tokio::task::LocalSet::new().block_on(&runtime, async {
+    run(async {
         // A removed leader stops leading at its next tick.
         let config = Config { enable_tick: false, ..Config::default() };
         let store = Store::default();
@@ -51,8 +49,7 @@ fn removed_leader_panics_on_the_next_membership_change() {
 /// A follower that has restarted gets a late copy of the first chunk, and then the third.
 #[test]
 fn follower_installs_a_snapshot_with_a_missing_chunk() {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("Tokio starts");
-    tokio::task::LocalSet::new().block_on(&runtime, async {
+    run(async {
         let store = Store::default();
         let raft = Raft::new(2, Config::default().into(), Link::default(), store.clone(), store.clone())
             .await
@@ -64,14 +61,57 @@ fn follower_installs_a_snapshot_with_a_missing_chunk() {
             let chunk = InstallSnapshotRequest { vote, meta: meta.clone(), offset, data: data.into(), done };
             raft.install_snapshot(chunk).await.expect("the chunk is accepted");
         }
-        assert_eq!(store.1.take(), b"ab\0\0ef");
+        assert_eq!(store.snapshot.take(), b"ab\0\0ef");
     });
+}
+
+/// The follower has two configurations, so it takes the first for committed, but a restart has reset its commit index.
+#[test]
+#[cfg(debug_assertions)]
+fn follower_panics_on_a_snapshot_that_conflicts_with_its_log() {
+    use openraft::{Entry, EntryPayload, Membership, Snapshot};
+    run(async {
+        let store = Store::default();
+        let start = || Raft::new(2, Config::default().into(), Link::default(), store.clone(), store.clone());
+        let raft = start().await.expect("it starts");
+        let vote = Vote::new_committed(1, 1);
+        let entry = |log_id, learners| Entry {
+            log_id,
+            payload: EntryPayload::Membership(Membership::new(vec![[1, 2, 3].into()], learners)),
+        };
+        let blank = Entry { log_id: LogId::new(vote.leader_id, 1), payload: EntryPayload::Blank };
+        let leader_commit = Some(blank.log_id);
+        let entries = vec![
+            entry(LogId::default(), None),
+            blank,
+            entry(LogId::new(vote.leader_id, 2), Some(BTreeSet::from([4]))),
+        ];
+        raft.append_entries(AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit })
+            .await
+            .expect("it follows");
+        raft.shutdown().await.expect("it runs");
+        let raft = start().await.expect("it starts");
+        let vote = Vote::new_committed(2, 3);
+        let meta =
+            SnapshotMeta { last_log_id: Some(LogId::new(vote.leader_id, 2)), ..SnapshotMeta::default() };
+        let result = raft.install_full_snapshot(vote, Snapshot { meta, snapshot: Box::default() }).await;
+        assert_eq!(result.err(), Some(openraft::error::Fatal::Panicked));
+    });
+}
+
+/// Runs a test on Tokio's paused clock, which skips the time in which every task waits.
+fn run<T>(test: impl Future<Output = T>) -> T {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .build()
+        .expect("Tokio starts");
+    tokio::task::LocalSet::new().block_on(&runtime, test)
 }
 
 /// Adds a learner to a leader that has 400 commands, and returns it after `BATCH_COUNT` batches were sent.
 fn add_learner(config: Config) -> Learner {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("Tokio starts");
-    tokio::task::LocalSet::new().block_on(&runtime, async {
+    run(async {
         let (link, store) = (Link::default(), Store::default());
         let raft = Raft::new(1, config.into(), link.clone(), store.clone(), store).await.expect("it starts");
         raft.initialize(BTreeSet::from([1])).await.expect("the store is empty");
@@ -89,7 +129,6 @@ fn add_learner(config: Config) -> Learner {
 
 openraft::declare_raft_types!(Types: D = (), R = (), Node = EmptyNode);
 
-type StorageResult<T> = Result<T, StorageError<u64>>;
 type RpcResult<T, E = Infallible> = Result<T, RPCError<u64, EmptyNode, RaftError<u64, E>>>;
 
 #[derive(Default)]
@@ -138,99 +177,6 @@ impl RaftNetwork<Types> for Link {
         _: InstallSnapshotRequest<Types>,
         _: RPCOption,
     ) -> RpcResult<InstallSnapshotResponse<u64>, InstallSnapshotError> {
-        unreachable!("the log is too short for a snapshot")
-    }
-}
-
-/// The log and the installed snapshot of a node that never restarts.
-#[derive(Clone, Default)]
-struct Store(Rc<RefCell<Vec<Entry<Types>>>>, Rc<RefCell<Vec<u8>>>);
-
-impl RaftLogReader<Types> for Store {
-    async fn try_get_log_entries<R: RangeBounds<u64>>(
-        &mut self,
-        range: R,
-    ) -> StorageResult<Vec<Entry<Types>>> {
-        Ok(self.0.borrow().iter().filter(|entry| range.contains(&entry.log_id.index)).cloned().collect())
-    }
-}
-
-impl RaftLogStorage<Types> for Store {
-    type LogReader = Self;
-
-    async fn get_log_state(&mut self) -> StorageResult<LogState<Types>> {
-        Ok(LogState::default())
-    }
-
-    async fn get_log_reader(&mut self) -> Self {
-        self.clone()
-    }
-
-    async fn save_vote(&mut self, _: &Vote<u64>) -> StorageResult<()> {
-        Ok(())
-    }
-
-    async fn read_vote(&mut self) -> StorageResult<Option<Vote<u64>>> {
-        Ok(None)
-    }
-
-    async fn append<I: IntoIterator<Item = Entry<Types>>>(
-        &mut self,
-        entries: I,
-        callback: LogFlushed<Types>,
-    ) -> StorageResult<()> {
-        self.0.borrow_mut().extend(entries);
-        callback.log_io_completed(Ok(()));
-        Ok(())
-    }
-
-    async fn truncate(&mut self, _: LogId<u64>) -> StorageResult<()> {
-        unreachable!("there is one voter")
-    }
-
-    async fn purge(&mut self, last: LogId<u64>) -> StorageResult<()> {
-        self.0.borrow_mut().retain(|entry| entry.log_id.index > last.index);
-        Ok(())
-    }
-}
-
-impl RaftStateMachine<Types> for Store {
-    type SnapshotBuilder = Self;
-
-    async fn applied_state(
-        &mut self,
-    ) -> StorageResult<(Option<LogId<u64>>, StoredMembership<u64, EmptyNode>)> {
-        Ok(Default::default())
-    }
-
-    async fn apply<I: IntoIterator<Item = Entry<Types>>>(&mut self, entries: I) -> StorageResult<Vec<()>> {
-        Ok(entries.into_iter().map(drop).collect())
-    }
-
-    async fn get_snapshot_builder(&mut self) -> Self {
-        self.clone()
-    }
-
-    async fn begin_receiving_snapshot(&mut self) -> StorageResult<Box<Cursor<Vec<u8>>>> {
-        Ok(Box::default())
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        _: &SnapshotMeta<u64, EmptyNode>,
-        file: Box<Cursor<Vec<u8>>>,
-    ) -> StorageResult<()> {
-        self.1.replace(file.into_inner());
-        Ok(())
-    }
-
-    async fn get_current_snapshot(&mut self) -> StorageResult<Option<Snapshot<Types>>> {
-        Ok(None)
-    }
-}
-
-impl RaftSnapshotBuilder<Types> for Store {
-    async fn build_snapshot(&mut self) -> StorageResult<Snapshot<Types>> {
         unreachable!("the log is too short for a snapshot")
     }
 }
