@@ -77,6 +77,28 @@ fn faults_of(node: &str) -> Vec<Value> {
     faults
 }
 
+/// Under a constant delay, messages keep arriving, so only the fault itself shows why a commit takes long.
+#[test]
+fn time_on_a_slowed_link_does_not_go_to_the_leader() {
+    let faults = [
+        json!({ "delay": { "takes": "100ms" } }),
+        json!({ "delay": { "to": "leader", "takes": "250ms" } }),
+        json!({ "slow_link": { "node": "leader", "latency": "100ms" } }),
+    ];
+    for (seed, fault) in faults.iter().cycle().take(9).enumerate() {
+        let file = json!({
+            "version": 1, "name": "outage", "nodes": 3, "seed": seed, "run_for": "5s", "outage_threshold": "100ms",
+            "clients": [{ "count": 1, "every": "500ms", "reads": 0, "timeout": "1s" }],
+            "timeline": [{ "at": "2s", "do": fault, "for": "2s" }]
+        });
+        let (parts, _) = outage_of(&file).unwrap_or_else(|| panic!("no outage in {file}"));
+        assert!(
+            parts.iter().all(|(time, cause)| *time < 50 || !cause.contains("commit or apply")),
+            "{file}: {parts:?}"
+        );
+    }
+}
+
 /// One node fails long before the window, and another for two seconds. Only that time can lack a quorum, and it cannot go
 /// to an election timer, to a leader that works, or to the client.
 #[test]

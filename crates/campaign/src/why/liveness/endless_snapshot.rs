@@ -64,7 +64,8 @@ impl Explainer<'_> {
     /// Returns true if `node`'s commitIndex increases within a few election timeouts after trace
     /// position `pos`.
     fn commit_advances_soon(&self, node: NodeId, pos: usize) -> bool {
-        let (recording, time_point) = (self.recording, self.recording.moment_before(pos));
+        let recording = self.recording;
+        let time_point = self.recording.moment_before(pos);
         let commit_index = recording.state(node, time_point).commit_index;
         let deadline = self
             .record_at(pos)
@@ -80,8 +81,11 @@ impl Explainer<'_> {
     /// advance from the first to the second, returns the trace position and a description of the step
     /// responsible.
     fn find_stalled_chunk(&self, first_pos: usize, second_pos: usize) -> Option<(usize, String)> {
-        let (trace, record) = (self.recording.trace(), self.record_at(first_pos));
-        let (node, leader, send_pos) = (record.node, record.peer, trace.send_pos(second_pos)?);
+        let trace = self.recording.trace();
+        let record = self.record_at(first_pos);
+        let node = record.node;
+        let leader = record.peer;
+        let send_pos = trace.send_pos(second_pos)?;
         let ((snapshot_index, chunk_number), (next_snapshot_index, next_chunk_number)) =
             (chunk_id(record)?, chunk_id(self.record_at(second_pos))?);
         let is_installed = self.recording.state(node, self.recording.moment_before(second_pos)).commit_index

@@ -5,11 +5,12 @@
 
 use crate::recording::Recording;
 use std::collections::{BTreeMap, BTreeSet};
+use whitewater_check::observe::Kind;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{Direction, Interference};
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::decoded::LinkState;
-use whitewater_sim::internal::{FaultEffect, FaultPeriod, FaultedMessages};
+use whitewater_sim::internal::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 /// A sender and a receiver.
@@ -36,6 +37,8 @@ pub(super) struct Obstacles {
     blocked: BTreeMap<Link, Obstacle>,
     /// The nodes at either end of the links on which a fault delays messages.
     delayed_nodes: u64,
+    /// For each fault that slows replication, the nodes on its two sides.
+    slowed_sides: Vec<(u64, u64)>,
     awaiting_retransmission: BTreeSet<Link>,
     /// From when and until when each link counts as lossy, unless a message arrives.
     lossy: BTreeMap<Link, (Nanos, Nanos)>,
@@ -61,6 +64,13 @@ impl Obstacles {
             Obstacle::Retransmission => !self.awaiting_retransmission.is_empty(),
             Obstacle::Loss => !self.lossy.is_empty(),
         }
+    }
+
+    /// The nodes to which a fault lengthens the round trip from `node`.
+    pub(super) fn slowed_peers(&self, node: NodeId) -> u64 {
+        let sides = self.slowed_sides.iter().flat_map(|&(left, right)| [(left, right), (right, left)]);
+        sides.filter(|(own, _)| own & node.bit() != 0).fold(0, |peers, (_, other)| peers | other)
+            & !node.bit()
     }
 
     /// When a fault next begins or ends.
@@ -119,6 +129,7 @@ impl Obstacles {
         self.paused_nodes = 0;
         self.stalled_disks = 0;
         self.delayed_nodes = 0;
+        self.slowed_sides.clear();
         for fault in periods.faults.iter().filter(|fault| (fault.start..fault.end).contains(&now)) {
             self.add_fault(fault, (1 << recording.nodes()) - 1);
         }
@@ -150,9 +161,23 @@ impl Obstacles {
                     if interference == Interference::Drop { Obstacle::Dropped } else { Obstacle::Held };
                 self.block(from & all_nodes, to & all_nodes, obstacle);
             }
-            FaultEffect::Intercept(_, Interference::Delay(_))
-            | FaultEffect::Straggle(..)
-            | FaultEffect::SlowLinks(_) => self.delayed_nodes |= fault.nodes,
+            FaultEffect::Intercept(
+                FaultedMessages {
+                    from,
+                    to,
+                    kind: None | Some(Kind::AppendEntries | Kind::AppendEntriesReply),
+                    term: None,
+                    is_single: false,
+                },
+                Interference::Delay(_),
+            )
+            | FaultEffect::SlowLinks(FaultedLinks { nodes: from, peers: to, .. }) => {
+                self.delayed_nodes |= fault.nodes;
+                self.slowed_sides.push((from, to));
+            }
+            FaultEffect::Intercept(_, Interference::Delay(_)) | FaultEffect::Straggle(..) => {
+                self.delayed_nodes |= fault.nodes
+            }
             FaultEffect::Throttle(throttle) if throttle.link_rate.is_some() => {
                 self.delayed_nodes |= fault.nodes
             }

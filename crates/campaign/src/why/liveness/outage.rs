@@ -6,7 +6,7 @@ use crate::text::pluralize;
 use crate::why::format::{NANOS_PER_MILLI, format_millis, format_node_list};
 use crate::why::liveness::obstacles::{Obstacle, Obstacles};
 use std::collections::{BTreeMap, BTreeSet};
-use std::mem::{discriminant, take};
+use std::mem::discriminant;
 use std::ops::Range;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Nanos, NodeId};
@@ -36,6 +36,8 @@ enum Wait {
     Commit,
     /// The same, but its quorum needs a node that has had no entries or heartbeats since it restarted.
     RestartedNode,
+    /// A leader has work, and its quorum needs a link on which a fault delays messages.
+    SlowedLink,
     /// A leader has a quorum, but has refused the latest request, as it does during a transfer.
     Refusal,
     /// A leader has a quorum, and a request that needs no entry, such as a read.
@@ -130,12 +132,18 @@ impl Cluster {
             let followers = peers(state.term, true) & !stalled_disks;
             if leads(followers) {
                 let is_cut_off = |peer| is_down((node, peer)) || is_down((peer, node));
+                let is_slowed = !leads(followers & !self.obstacles.slowed_peers(node));
+                let unless_slowed = |wait| if is_slowed { Wait::SlowedLink } else { wait };
                 return Some(if state.last_applied < state.last_index {
-                    if leads(followers & !self.unreached_nodes) { Wait::Commit } else { Wait::RestartedNode }
+                    if leads(followers & !self.unreached_nodes) {
+                        unless_slowed(Wait::Commit)
+                    } else {
+                        Wait::RestartedNode
+                    }
                 } else if self.refusing_nodes & node.bit() != 0 {
                     Wait::Refusal
                 } else if self.asked_nodes & node.bit() != 0 {
-                    Wait::Answer
+                    unless_slowed(Wait::Answer)
                 } else if self.last_asked.is_some_and(is_cut_off) {
                     Wait::CutOffClient
                 } else {
@@ -151,24 +159,25 @@ impl Cluster {
     }
 }
 
-/// The total time of each wait during `period`, and the number of failed elections.
+/// The total time of each wait during `period`, and the number of terms in which no candidate won.
 fn split_outage(recording: &Recording, period: &Range<Nanos>) -> (BTreeMap<Wait, Nanos>, u64) {
     let (records, moments) = (recording.trace().records(), recording.moments());
     let is_leader = |record: &&Record| record.what == RecordKind::Became(Role::Leader);
-    let winners =
-        BTreeSet::from_iter(records.iter().filter(is_leader).map(|record| (record.node, record.term)));
-    let (mut cluster, mut election, mut failed_count) = (Cluster::default(), Wait::Timeout, 0);
+    let won_terms = BTreeSet::from_iter(records.iter().filter(is_leader).map(|record| record.term));
+    let mut cluster = Cluster::default();
+    let mut election = Wait::Timeout;
+    let mut failed_terms = BTreeSet::new();
     let (mut times, mut next_pos) = (BTreeMap::<Wait, Nanos>::new(), 0);
     let first_moment = moments.partition_point(|moment| moment.time <= period.start).saturating_sub(1);
     for (moment, info) in
         moments.iter().enumerate().skip(first_moment).take_while(|(_, info)| info.time < period.end)
     {
-        let mut failed_candidacies = 0;
+        let mut new_failed_terms = BTreeSet::new();
         for (pos, record) in records.iter().enumerate().take(info.noted).skip(next_pos) {
             cluster.apply(recording, pos, record);
             if record.what == RecordKind::Became(Role::Candidate) && record.time >= period.start {
-                let is_won = winners.contains(&(record.node, record.term));
-                failed_candidacies += u64::from(!is_won);
+                let is_won = won_terms.contains(&record.term);
+                new_failed_terms.extend((!is_won).then_some(record.term));
                 election = if is_won { Wait::WonElection } else { Wait::FailedElections };
             } else if election == Wait::Timeout
                 && record.time >= period.start
@@ -187,7 +196,7 @@ fn split_outage(recording: &Recording, period: &Range<Nanos>) -> (BTreeMap<Wait,
             cluster.obstacles.advance_to(recording, time);
             let wait = cluster.wait_at(recording, moment);
             match wait {
-                None | Some(Wait::Loss) => failed_count += take(&mut failed_candidacies),
+                None | Some(Wait::Loss) => failed_terms.append(&mut new_failed_terms),
                 Some(_) => election = Wait::Timeout,
             }
             let until = cluster.obstacles.next_change_at().min(end);
@@ -200,7 +209,7 @@ fn split_outage(recording: &Recording, period: &Range<Nanos>) -> (BTreeMap<Wait,
     }
     let recorded_time: Nanos = times.values().sum();
     times.insert(Wait::Unrecorded, period.end - period.start - recorded_time);
-    (times, failed_count)
+    (times, failed_terms.len() as u64)
 }
 
 /// Lists what the cluster waited for during `period`, each with its total time.
@@ -226,6 +235,9 @@ pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> S
             Wait::WonElection => format!("{time} electing a leader"),
             Wait::Commit => format!("{time} with a leader that has entries to commit or apply"),
             Wait::RestartedNode => format!("{time} with a leader that has yet to reach a restarted node"),
+            Wait::SlowedLink => {
+                format!("{time} with a leader whose quorum needs a link that the scenario slows")
+            }
             Wait::CutOffClient => {
                 format!("{time} with an idle leader, while the client tries a node that is cut off from it")
             }
@@ -239,7 +251,7 @@ pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> S
     let (parts, small_parts): (Vec<_>, Vec<_>) =
         times.into_iter().partition(|(_, time)| *time > (period.end - period.start) / 100);
     let rest: Nanos = small_parts.iter().map(|(_, time)| time).sum();
-    let rest = (rest >= NANOS_PER_MILLI).then(|| format!("{} in shorter waits", format_millis(rest)));
+    let rest = (rest >= NANOS_PER_MILLI).then(|| format!("{} for other reasons", format_millis(rest)));
     Vec::from_iter(parts.into_iter().map(describe).chain(rest)).join(", ")
 }
 

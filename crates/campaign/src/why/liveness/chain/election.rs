@@ -158,7 +158,8 @@ impl Chain<'_> {
             pre_vote_positions.filter(|pos| self.should_grant_vote(*pos)).collect();
         positions.reverse();
         let pos = self.run.first_of_sustained_failures(&positions)?;
-        let (candidate, time_point) = (self.run.record_at(pos).peer, self.recording.moment_before(pos));
+        let candidate = self.run.record_at(pos).peer;
+        let time_point = self.recording.moment_before(pos);
         let decision = format!("{node} does not grant {candidate} a pre-vote");
         let text = format!(
             "{decision}, although there is no leader; its log {}, {candidate}'s {}{}",
@@ -173,7 +174,9 @@ impl Chain<'_> {
     /// an election, and a quorum of votes must make the candidate leader.
     pub(super) fn victory(&self, node: NodeId) -> Option<MissingLink> {
         let recording = self.recording;
-        let (mut round_start_step, mut granted_mask, mut ignored_quorums) = (0, 0, Vec::new());
+        let mut round_start_step = 0;
+        let mut granted_mask = 0;
+        let mut ignored_quorums = Vec::new();
         for (pos, record) in
             self.run.records(self.since, usize::MAX).filter(|(_, record)| record.node == node)
         {
@@ -212,7 +215,8 @@ impl Chain<'_> {
                     true => ("pre-votes", "start an election", "thesis §9.6"),
                     false => ("votes", "become leader", "§5.2"),
                 };
-            let (time_point, voter_mask) = (recording.moment_before(pos), ignored_quorums[0].1);
+            let time_point = recording.moment_before(pos);
+            let voter_mask = ignored_quorums[0].1;
             let tally_text = self.run.describe_quorum_tally(
                 QuorumKind::Election,
                 vote_label,
