@@ -11,6 +11,7 @@ pub use crate::shrink::ddmin::ddmin;
 pub use crate::summary::evaluation::{EvaluatedExpectation, ExpectationStatus};
 pub use crate::text::{format_number, pluralize, printable, role_name};
 pub use crate::why::advice::{Advice, advise};
+pub use crate::why::format::format_millis;
 
 use crate::debug::recording::Stop;
 use crate::jobs::batch::Batch;

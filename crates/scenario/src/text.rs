@@ -28,6 +28,22 @@ pub fn node_names(node_mask: u64) -> String {
     names.join(" ")
 }
 
+/// Like [`node_names`], but a long list has ranges: `n1-n16 n20`.
+#[doc(hidden)]
+#[must_use]
+pub fn node_ranges(node_mask: u64) -> String {
+    const MAX_NAMES: usize = 7;
+    let nodes = Vec::from_iter(nodes_in_mask(node_mask));
+    if nodes.len() <= MAX_NAMES {
+        return node_names(node_mask);
+    }
+    let ranges = nodes.chunk_by(|node, next| node.0 + 1 == next.0).map(|range| match range {
+        [first, .., last] => format!("{first}-{last}"),
+        _ => range[0].to_string(),
+    });
+    Vec::from_iter(ranges).join(" ")
+}
+
 /// Iterates over the nodes in a bitmask.
 #[inline]
 pub fn nodes_in_mask(node_mask: u64) -> impl Iterator<Item = NodeId> {
@@ -41,7 +57,12 @@ pub fn nodes_in_mask(node_mask: u64) -> impl Iterator<Item = NodeId> {
 
 #[cfg(test)]
 mod tests {
-    use super::format_duration;
+    use super::{format_duration, node_ranges};
+
+    #[test]
+    fn only_long_lists_of_nodes_have_ranges() {
+        assert_eq!([0b111, 0b1101_0111_1111].map(node_ranges), ["n1 n2 n3", "n1-n7 n9 n11-n12"]);
+    }
 
     #[test]
     fn durations_below_one_second_are_formatted_in_milliseconds() {

@@ -90,7 +90,8 @@ pub(super) fn format_log_end((index, term): (Index, Term)) -> String {
 }
 
 /// A duration to the millisecond: `29ms`, `8.029s`.
-pub(super) fn format_millis(nanos: Nanos) -> String {
+#[must_use]
+pub fn format_millis(nanos: Nanos) -> String {
     let millis = nanos / NANOS_PER_MILLI;
     if millis < 1_000 { format!("{millis}ms") } else { format_duration(nanos) }
 }

@@ -48,7 +48,7 @@ mod facts;
 mod faults;
 mod figure_2;
 mod forced_events;
-mod format;
+pub(crate) mod format;
 mod interrupted_steps;
 mod invariants;
 mod line_selection;

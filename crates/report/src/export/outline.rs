@@ -3,8 +3,9 @@
 use crate::html::RunView;
 use crate::text::format::{format_number, pluralize};
 use crate::timeline::actions;
-use crate::timeline::describe::describe_event;
-use crate::timeline::highlights::{KeyEvent, elections_as_explanation, key_events_of_trace};
+use crate::timeline::highlights::{
+    KeyEvent, KeyEventDescriber, KeyEventKind, elections_as_explanation, key_events_of_trace,
+};
 use crate::timeline::messages::MessageTrip;
 use crate::timeline::slice::{MAX_CAUSE_DEPTH, add_step_with_causes, relevant_messages, relevant_steps};
 use crate::timeline::trace::is_cluster_wide;
@@ -100,17 +101,19 @@ impl DiagramContent {
                 false => fault_indexes.push(event.record_index),
             }
         }
-        let event_to_note = |&KeyEvent { record_index, node, ref text }: &KeyEvent| {
+        let mut describer = KeyEventDescriber::new(records, &timeline, &periods(run.film).actions.timeline);
+        let event_to_note = |event: &KeyEvent| {
+            let record_index = event.record_index;
             let record = &records[record_index];
             let target_mask = actions::target_node_mask(records, record_index, &timeline);
             let node = match is_cluster_wide(record.what) {
                 true => nodes_in_mask(target_mask).next().filter(|_| target_mask.is_power_of_two()),
-                false => Some(node),
+                false => Some(event.first_node()),
             };
             DiagramNote {
                 record_index,
                 node,
-                text: format!("at {}: {text}", format_duration(record.time)),
+                text: format!("at {}: {}", format_duration(record.time), describer.describe(event)),
                 violates_raft_rule: false,
             }
         };
@@ -125,23 +128,19 @@ impl DiagramContent {
 /// Returns the faults, scenario actions, elections, restarts and each leader's first commit, in trace
 /// order.
 fn key_events(records: &[Record], timeline: &[TimelineEntry], periods: &Periods) -> Vec<KeyEvent> {
-    let mut events = key_events_of_trace(records, timeline, periods);
+    let mut events = key_events_of_trace(records, periods);
     let (mut started_nodes, mut new_leaders) = (BTreeSet::new(), BTreeSet::new());
     for (record_index, record) in records.iter().enumerate() {
         let Record { what: kind, node, term, .. } = *record;
         if kind == RecordKind::Became(Role::Leader) {
             new_leaders.insert((node, term));
         } else if kind == RecordKind::Committed && new_leaders.remove(&(node, term)) {
-            events.push(KeyEvent {
-                record_index,
-                node,
-                text: format!("{node} advances {}", describe_event(record)),
-            });
+            events.push(KeyEvent::new(records, record_index, KeyEventKind::FirstCommit));
         } else if kind == RecordKind::Started
             && !started_nodes.insert(node)
             && !actions::is_effect_of_action(records, record_index, timeline)
         {
-            events.push(KeyEvent { record_index, node, text: format!("{node} {}", describe_event(record)) });
+            events.push(KeyEvent::new(records, record_index, KeyEventKind::Restart));
         }
     }
     events.sort_by_key(|event| event.record_index);

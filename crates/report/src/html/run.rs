@@ -14,7 +14,9 @@ use crate::sections::headline::{property_heading, violation_heading};
 use crate::sections::no_effect::no_effect_warnings;
 use crate::sections::shrunk::{describe_faults, result_without_fault};
 use crate::sections::unchecked::unchecked_in_run;
-use crate::timeline::highlights::{KeyEvent, elections_as_explanation, key_events_of_trace};
+use crate::timeline::highlights::{
+    KeyEvent, KeyEventDescriber, elections_as_explanation, key_events_of_trace,
+};
 use crate::timeline::messages::{Delivery, message_trips};
 use crate::timeline::slice::relevant_steps;
 use crate::timeline::trace::RecordDescriber;
@@ -183,12 +185,15 @@ pub(super) fn encode_run(run: &RunView<'_>) -> String {
         disk: node_histories.iter().map(|history| history.disk.changes.len()).collect(),
     };
     let key_events = match run.story.lines.is_empty() {
-        true => key_events_of_trace(records, &timeline, periods(run.film)),
+        true => key_events_of_trace(records, periods(run.film)),
         false => Vec::new(),
     };
+    let mut describer = KeyEventDescriber::new(records, &timeline, &periods(run.film).actions.timeline);
+    let texts = Vec::from_iter(key_events.iter().map(|event| describer.describe(event)));
     let header = build_header(
         run,
         &key_events,
+        &texts,
         lookup_tables,
         row_counts,
         values_by_id(configurations.0),
@@ -200,7 +205,8 @@ pub(super) fn encode_run(run: &RunView<'_>) -> String {
 
 fn build_header<'a>(
     run: &RunView<'a>,
-    key_events: &'a [KeyEvent],
+    key_events: &[KeyEvent],
+    key_event_texts: &'a [String],
     lookup_tables: LookupTables,
     row_counts: RowCounts,
     configurations: Vec<ConfigurationJson>,
@@ -241,7 +247,12 @@ fn build_header<'a>(
         finding: first_violation.map(violation_json),
         early: invariant_violations.map(violation_json).collect(),
         story: explanation_lines
-            .chain(key_events.iter().map(|event| key_event_json(recording, event)))
+            .chain(
+                key_events
+                    .iter()
+                    .zip(key_event_texts)
+                    .map(|(event, text)| key_event_json(recording, event, text)),
+            )
             .collect(),
         log: recording.log().lines().map(|line| LogLineJson::from_log_line(recording, line)).collect(),
         needs: required_faults(run),
@@ -320,14 +331,14 @@ fn explanation_line_json<'a>(recording: &Recording, line: &'a Line) -> Explanati
     }
 }
 
-fn key_event_json<'a>(recording: &Recording, event: &'a KeyEvent) -> ExplanationLineJson<'a> {
-    let KeyEvent { record_index, node, text } = event;
+fn key_event_json<'a>(recording: &Recording, event: &KeyEvent, text: &'a str) -> ExplanationLineJson<'a> {
+    let KeyEvent { record_index, .. } = event;
     let Record { step, time, .. } = recording.trace().records()[*record_index];
     ExplanationLineJson {
         moment: recording.moment_after(*record_index),
         step,
         time,
-        node: node.0,
+        node: event.first_node().0,
         text,
         section: "",
         broken: false,

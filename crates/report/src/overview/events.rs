@@ -1,13 +1,13 @@
 //! Lists the events of a run that matter most, in as many lines as there is room for.
 
-use crate::overview::layout::{fits_line, height, paragraph, shorten_node_lists};
+use crate::overview::layout::{fits_line, height, paragraph};
 use crate::sections::measures::format_short_time;
 use crate::text::format::{format_time, pluralize};
 use crate::text::styled::{Style, StyledText};
 use crate::timeline::actions::{describe_effect, entry_of, outcome_suffix};
 use crate::timeline::describe::format_entry_count;
 use crate::timeline::faults::fault_label;
-use crate::timeline::highlights::{describe_change, select_key_events};
+use crate::timeline::highlights::{KeyEventDescriber, describe_change, select_key_events};
 use crate::timeline::process_state::ProcessState;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -16,7 +16,7 @@ use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::family::Family;
 use whitewater_scenario::internal::action_of;
 use whitewater_scenario::plan::{Action, Plan, TimelineEntry};
-use whitewater_scenario::text::node_names;
+use whitewater_scenario::text::node_ranges;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::internal::{ActionReport, FaultEffect, FaultPeriod, FaultedMessages, Periods};
 use whitewater_sim::trace::{PartitionShape, Record, RecordKind};
@@ -103,26 +103,24 @@ impl Event {
     }
 
     fn clause(&self) -> String {
-        shorten_node_lists(&match &self.kind {
+        match &self.kind {
             EventKind::Clause(text) => text.clone(),
             EventKind::Nodes(nodes, act) => {
-                format!("{} {}", node_names(*nodes), act.predicate(nodes.count_ones() > 1))
+                format!("{} {}", node_ranges(*nodes), act.predicate(nodes.count_ones() > 1))
             }
-        })
+        }
     }
 }
 
 /// Lists the events in `records`, which must not include the recovery check.
 pub(super) fn scenario_events(
     records: &[Record],
-    mut timeline: Vec<TimelineEntry>,
+    timeline: &[TimelineEntry],
     periods: &Periods,
 ) -> Vec<Event> {
-    // A note says what the author expects, which this seed or system may not do.
-    timeline.iter_mut().for_each(|entry| entry.note = None);
     // An election's line here also names rival leaders, so it replaces that of the key events.
-    let mut by_position = fault_events(records, &timeline, &periods.actions.timeline);
-    by_position.extend(node_events(records, &timeline));
+    let mut by_position = fault_events(records, timeline, &periods.actions.timeline);
+    by_position.extend(node_events(records, timeline));
     let mut events: Vec<Event> = Vec::new();
     for mut event in by_position.into_values() {
         let EventKind::Nodes(nodes, act) = &mut event.kind else {
@@ -257,22 +255,21 @@ fn fault_events(
     reports: &[ActionReport],
 ) -> BTreeMap<usize, Event> {
     let mut events = BTreeMap::new();
-    for key_event in
-        select_key_events(records, timeline, reports).into_iter().filter(|event| !event.text.is_empty())
-    {
-        let (position, mut text) = (key_event.record_index, key_event.text);
+    let mut describer = KeyEventDescriber::new(records, timeline, reports);
+    for key_event in select_key_events(records) {
+        let position = key_event.record_index;
         let record = &records[position];
-        let rank = match (entry_of(record, timeline), record.what) {
+        let (rank, text) = match (entry_of(record, timeline), record.what) {
             (Some(entry), _) => {
                 let report = reports.get(record.a as usize - 1);
-                text = describe_effect(records, position, timeline, report);
-                text = sides_of_partition(&records[..position], entry).unwrap_or(text);
+                let mut text = sides_of_partition(&records[..position], entry)
+                    .unwrap_or_else(|| describe_effect(records, position, timeline, report));
                 text.extend(entry.lasts.map(|duration| format!(" for {}", format_time(duration))));
                 text.extend(entry.standing.then_some(", for good"));
                 text.extend(report.map(|report| outcome_suffix(report, record.time)));
                 let steers_messages = matches!(action_of(entry), Action::Timeout(_) | Action::Release)
                     || entry.act.message_selector().is_some();
-                if steers_messages { Rank::Consequence } else { Rank::Plot }
+                (if steers_messages { Rank::Consequence } else { Rank::Plot }, text)
             }
             (None, RecordKind::Crashed) if record.b == 0 => {
                 events.insert(position, Event::of_node(record, Rank::Plot, Act::Crash));
@@ -285,10 +282,13 @@ fn fault_events(
                 | RecordKind::DidNotStart
                 | RecordKind::Partitioned(_)
                 | RecordKind::Sent(_),
-            ) => Rank::Plot,
-            (None, _) => Rank::Detail,
+            ) => (Rank::Plot, describer.describe(&key_event)),
+            (None, _) => (Rank::Detail, describer.describe(&key_event)),
         };
-        events.insert(position, Event::new(record.time, rank, text));
+        // An entry that is only a note did nothing.
+        if !text.is_empty() {
+            events.insert(position, Event::new(record.time, rank, text));
+        }
     }
     events
 }
@@ -300,14 +300,15 @@ fn sides_of_partition(earlier_records: &[Record], entry: &TimelineEntry) -> Opti
     // A partition into many groups takes several records, of which the last describes only one group.
     let is_whole = is_split(last) && !(is_split(before) && before.time == last.time);
     let TraceEvent::Partitioned { partition } = last.event() else { return None };
-    let sides = Vec::from_iter(partition.groups().into_iter().map(node_names));
+    let sides = Vec::from_iter(partition.groups().into_iter().map(node_ranges));
     (is_whole && entry.act.fault_kind() == Some(Family::Partition))
         .then(|| format!("partition into {}", sides.join(" | ")))
 }
 
 /// What the nodes did, by position in `records`.
 fn node_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize, Event> {
-    let (mut events, mut states) = (BTreeMap::new(), [ProcessState::default(); NodeId::MAX]);
+    let mut events = BTreeMap::new();
+    let mut states = [ProcessState::default(); NodeId::MAX];
     // For each node, the position of the first of its consecutive candidacies, and the step in which it started.
     let (mut first_candidacies, mut start_steps) = ([None; NodeId::MAX], [0; NodeId::MAX]);
     let mut truncations = BTreeMap::new();

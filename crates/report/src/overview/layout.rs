@@ -53,35 +53,3 @@ pub(super) fn height(text: &StyledText) -> usize {
     let rows = |line: &str| if line.width() <= WIDTH { 1 } else { line.width().div_ceil(WIDTH - 12) };
     text.to_string().lines().map(rows).sum()
 }
-
-/// Shortens each long list of node names: `n1 n2 n3 and 28 more`.
-pub(super) fn shorten_node_lists(text: &str) -> String {
-    const MAX_NAMES: usize = 7;
-    let is_node = |word: &str| word.strip_prefix('n').is_some_and(|number| number.parse::<u8>().is_ok());
-    let is_closing = |character| matches!(character, ')' | ',' | ';');
-    let words = Vec::from_iter(text.split(' '));
-    let lists =
-        words.chunk_by(|a, b| is_node(a.trim_start_matches('(')) && is_node(b.trim_end_matches(is_closing)));
-    let shorten = |list: &[&str]| match list {
-        [a, b, c, .., last] if list.len() > MAX_NAMES => {
-            format!(
-                "{a} {b} {c} and {} more{}",
-                list.len() - 3,
-                &last[last.trim_end_matches(is_closing).len()..]
-            )
-        }
-        _ => list.join(" "),
-    };
-    Vec::from_iter(lists.map(shorten)).join(" ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_long_lists_of_nodes_are_shortened() {
-        let text = "crash (n1 n2 n3 n4 n5 n6 n7 n8), not n9 n10";
-        assert_eq!(shorten_node_lists(text), "crash (n1 n2 n3 and 5 more), not n9 n10");
-    }
-}

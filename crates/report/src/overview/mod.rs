@@ -12,7 +12,7 @@ use crate::overview::events::{
     Event, Rank, event_lines, keep_nearest_event, longest_outage, membership_events, outage_events,
     random_fault_events, scenario_events,
 };
-use crate::overview::layout::{height, paragraph, shorten_node_lists};
+use crate::overview::layout::{height, paragraph};
 use crate::overview::states::node_changes;
 use crate::sections::activity::{event_counts, property_phrases};
 use crate::sections::measures::{format_short_time, measure_notes, single_run_phrases};
@@ -26,7 +26,7 @@ use whitewater_check::observe::Role;
 use whitewater_scenario::internal::DISRUPTION_OPTION;
 use whitewater_scenario::internal::{ClientRetries, ScenarioExt, client_settings_of, is_set_by_preset};
 use whitewater_scenario::plan::{MEMBERS_OPTION, Plan, Quantifier};
-use whitewater_scenario::text::node_names;
+use whitewater_scenario::text::node_ranges;
 use whitewater_sim::internal::expectation_title;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, Periods, RunDetails, is_known_failure};
 use whitewater_sim::trace::{Record, RecordKind};
@@ -244,7 +244,7 @@ impl<'a> RunOverview<'a> {
         let mut events = Vec::from_iter(membership_events(self.periods, self.plan.run_for));
         events.extend(scenario_events(
             &records[..drawn_count],
-            self.subject.timeline(self.plan.seed),
+            &self.subject.timeline(self.plan.seed),
             self.periods,
         ));
         let drawn_faults = self.periods.faults.iter().filter(|fault| chart.times().contains(&fault.start));
@@ -313,7 +313,7 @@ impl<'a> RunOverview<'a> {
         let crashed_nodes = crashes.fold(0, |nodes, pair| nodes | pair[1].node.bit());
         let mut text = "recovery check: ".to_owned();
         text.extend(
-            (crashed_nodes != 0).then(|| format!("simulator crashes {}; ", node_names(crashed_nodes))),
+            (crashed_nodes != 0).then(|| format!("simulator crashes {}; ", node_ranges(crashed_nodes))),
         );
         let election = records.iter().rfind(|record| record.what == RecordKind::Became(Role::Leader));
         text.extend(election.map(|record| format!("{} wins term {}; ", record.node, record.term)));
@@ -332,7 +332,7 @@ impl<'a> RunOverview<'a> {
                 ),
             ),
         };
-        paragraph(&format_time(first_record.time), "", [(style, shorten_node_lists(&(text + &outcome)))])
+        paragraph(&format_time(first_record.time), "", [(style, text + &outcome)])
     }
 
     fn measure_lines(&self) -> StyledText {

@@ -106,7 +106,8 @@ pub(super) fn node_changes(
     let (mut links, mut is_in_recovery) = (LinkState::default(), false);
     let mut note_changes = |states: &[NodeState], time, is_in_recovery| {
         for (state, changes) in states.iter().zip(&mut changes) {
-            let (mark, term) = (state.mark(), state.process.term);
+            let mark = state.mark();
+            let term = state.process.term;
             if changes.last().is_some_and(|last| (last.mark, last.term) != (mark, term)) {
                 changes.push(Change { time, is_in_recovery, mark, term });
             }

@@ -14,6 +14,7 @@ use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::{Style, StyledText, Wrap};
 use serde::{Deserialize, Serialize};
 use whitewater_campaign::finding::failure_to_report;
+use whitewater_campaign::internal::format_millis;
 use whitewater_campaign::why::{Explanation, Line};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
@@ -215,7 +216,7 @@ pub(crate) fn explanation_table(explanation: &Explanation) -> StyledText {
     let Some(last_line) = explanation.lines.last() else { return output };
     let step_width =
         explanation.lines.iter().map(|line| format_number(line.at.step).len()).fold("step".len(), usize::max);
-    let time_width = format_time(last_line.at.time, last_line.at.time).len().max("time".len());
+    let time_width = format_millis(last_line.at.time).len().max("time".len());
     let format_columns = |step: &str, time: &str, node: &str| {
         format!("  {step:>step_width$}  {time:>time_width$}  {node:<4}  ")
     };
@@ -237,7 +238,7 @@ pub(crate) fn explanation_table(explanation: &Explanation) -> StyledText {
             .strip_prefix(&node_name)
             .and_then(|rest| rest.strip_prefix(' ').or(rest.strip_prefix("'s ")));
         let (node, text) = text_after_node.map_or(("-", line.text.as_str()), |rest| (&node_name, rest));
-        output.add(Style::Dim, format_columns(&step, &format_time(line.at.time, last_line.at.time), node));
+        output.add(Style::Dim, format_columns(&step, &format_millis(line.at.time), node));
         output.append(format_event_cell(line, text, header.len())).end_line();
     }
     output
@@ -278,16 +279,6 @@ fn split_words(mut text: &str) -> impl Iterator<Item = &str> {
         text = rest.trim_start();
         (!word.is_empty() || !text.is_empty()).then_some(word)
     })
-}
-
-/// Formats a time for the table. The unit is milliseconds, or seconds if `last_row_nanos`, the time of the
-/// table's last row, is one second or more.
-fn format_time(nanos: u64, last_row_nanos: u64) -> String {
-    let millis = nanos / 1_000_000;
-    match last_row_nanos < 1_000_000_000 {
-        true => format!("{millis}ms"),
-        false => format!("{}.{:03}s", millis / 1_000, millis % 1_000),
-    }
 }
 
 /// Converts the lines of an explanation to their JSON form.

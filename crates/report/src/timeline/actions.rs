@@ -7,7 +7,7 @@ use crate::text::format::{format_time, pluralize, printable};
 use whitewater_check::types::Nanos;
 use whitewater_scenario::internal::action_of;
 use whitewater_scenario::plan::{Action, AdminRequest, TimelineEntry, TrafficAction};
-use whitewater_scenario::text::node_names;
+use whitewater_scenario::text::node_ranges;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::expectations::format_duration;
@@ -57,7 +57,7 @@ pub(crate) fn describe_effect(
 /// What to add to the description of a timeline entry that ran at `time`.
 pub(crate) fn outcome_suffix(report: &ActionReport, time: Nanos) -> String {
     let mut remarks = Vec::from_iter(
-        report.names.iter().map(|(name, nodes)| format!("`{name}` is {}", node_names(*nodes))),
+        report.names.iter().map(|(name, nodes)| format!("`{name}` is {}", node_ranges(*nodes))),
     );
     let due = report.waited_since.filter(|due| *due < time);
     remarks.extend(due.map(|due| format!("late, due at {}", format_time(due))));
@@ -67,7 +67,7 @@ pub(crate) fn outcome_suffix(report: &ActionReport, time: Nanos) -> String {
         remarks.extend(report.message_count.map(|count| format!("matched {}", pluralize(count, "message"))));
         remarks.extend(report.cut_short.iter().map(|&(end, nodes)| match nodes {
             0 => format!("cut short at {}", format_time(end)),
-            _ => format!("cut short on {} at {}", node_names(nodes), format_time(end)),
+            _ => format!("cut short on {} at {}", node_ranges(nodes), format_time(end)),
         }));
     }
     remarks.extend(report.continuing.iter().map(|action| format!("`{action}` continues")));

@@ -3,7 +3,7 @@
 use whitewater_campaign::internal::role_name;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_scenario::plan::Direction;
-use whitewater_scenario::text::{format_duration, format_rate, node_names};
+use whitewater_scenario::text::{format_duration, format_rate, node_ranges};
 use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::{LinkState, Partition, Payload, TraceEvent, TracedMessage};
 use whitewater_sim::trace::{DiskState, PartitionShape, Record};
@@ -238,8 +238,8 @@ fn describe_disk_state(state: DiskState) -> &'static str {
 }
 
 fn describe_partition(partition: Partition) -> String {
-    let groups: Vec<String> = partition.groups().into_iter().map(node_names).collect();
-    let names = node_names(partition.nodes);
+    let groups: Vec<String> = partition.groups().into_iter().map(node_ranges).collect();
+    let names = node_ranges(partition.nodes);
     match partition.shape {
         PartitionShape::Isolated => format!("isolated: {names}"),
         PartitionShape::Deaf => format!("inbound links cut: {names}"),

@@ -2,7 +2,7 @@
 
 use crate::text::format::format_time;
 use whitewater_scenario::plan::{Direction, Endpoint, Interference};
-use whitewater_scenario::text::{format_rate, node_names};
+use whitewater_scenario::text::{format_rate, node_ranges};
 use whitewater_sim::internal::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages};
 use whitewater_sim::trace::{DiskState, PartitionShape};
 
@@ -22,7 +22,7 @@ pub(crate) fn fault_label(fault: &FaultPeriod, node_count: u8) -> String {
         FaultEffect::Partition(PartitionShape::Deaf, _) => format!("block messages to {nodes}"),
         FaultEffect::Partition(PartitionShape::Mute, _) => format!("block messages from {nodes}"),
         FaultEffect::Partition(PartitionShape::Groups, sides) => {
-            format!("partition {}", Vec::from_iter(sides.iter().map(|side| node_names(*side))).join(" | "))
+            format!("partition {}", Vec::from_iter(sides.iter().map(|side| node_ranges(*side))).join(" | "))
         }
         FaultEffect::Partition(PartitionShape::Bridge, _) => format!("bridge through {nodes}"),
         FaultEffect::Partition(PartitionShape::Ring, _) => "ring partition".to_owned(),
@@ -71,7 +71,7 @@ fn name_nodes(nodes: u64, node_count: u8) -> String {
     if node_count > 2 && nodes.count_ones() == u32::from(node_count) {
         "all".to_owned()
     } else {
-        node_names(nodes)
+        node_ranges(nodes)
     }
 }
 

@@ -3,7 +3,7 @@
 
 use crate::text::format::printable;
 use crate::timeline::actions::{describe_effect, entry_of, outcome_suffix};
-use crate::timeline::describe::describe_fault;
+use crate::timeline::describe::{describe_event, describe_fault};
 use crate::timeline::trace::{RecordDescriber, is_cluster_wide};
 use std::borrow::Cow;
 use whitewater_campaign::why::{Explanation, Line};
@@ -22,28 +22,82 @@ use whitewater_sim::trace::{Record, RecordKind};
 pub(crate) struct KeyEvent {
     /// The index of the event's record in the trace.
     pub(crate) record_index: usize,
-    /// The affected node, or the first one if there are several.
-    pub(crate) node: NodeId,
-    pub(crate) text: String,
+    /// The affected nodes, as a bitmask that is never empty.
+    nodes: u64,
+    pub(crate) kind: KeyEventKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KeyEventKind {
+    /// An entry of the timeline, with its effects.
+    Action,
+    /// A random fault, the end of a fault, or the outcome of an admin request.
+    Unscripted,
+    Election,
+    MembershipChange(Membership),
+    /// A new leader advances its commit index.
+    FirstCommit,
+    Restart,
+}
+
+impl KeyEvent {
+    pub(crate) fn new(records: &[Record], record_index: usize, kind: KeyEventKind) -> Self {
+        Self { record_index, nodes: affected_nodes(&records[record_index]), kind }
+    }
+
+    pub(crate) fn first_node(&self) -> NodeId {
+        nodes_in_mask(self.nodes).next().expect("every record has a node")
+    }
+}
+
+/// Turns the key events of a run into text, in the order of their records.
+pub(crate) struct KeyEventDescriber<'a> {
+    records: &'a [Record],
+    timeline: &'a [TimelineEntry],
+    reports: &'a [ActionReport],
+    record_describer: RecordDescriber<'a>,
+}
+
+impl<'a> KeyEventDescriber<'a> {
+    pub(crate) fn new(
+        records: &'a [Record],
+        timeline: &'a [TimelineEntry],
+        reports: &'a [ActionReport],
+    ) -> Self {
+        Self { records, timeline, reports, record_describer: RecordDescriber::new(records, timeline) }
+    }
+
+    pub(crate) fn describe(&mut self, event: &KeyEvent) -> String {
+        let index = event.record_index;
+        let record = &self.records[index];
+        let Record { node, term, .. } = *record;
+        match event.kind {
+            KeyEventKind::Action => describe_scripted_event(self.records, index, self.timeline, self.reports),
+            KeyEventKind::Unscripted => {
+                describe_fault(record.event(), &node.to_string(), &format!("{node}'s")).unwrap_or_else(|| {
+                    let text = self.record_describer.describe(index);
+                    if is_cluster_wide(record.what) { text } else { format!("{node} {text}") }
+                })
+            }
+            KeyEventKind::Election => format!("{node} becomes leader of term {term}"),
+            KeyEventKind::MembershipChange(members) => describe_change(node, members),
+            KeyEventKind::FirstCommit => format!("{node} advances {}", describe_event(record)),
+            KeyEventKind::Restart => format!("{node} {}", describe_event(record)),
+        }
+    }
 }
 
 /// Like [`select_key_events`], with the commits of membership changes, which only a whole trace has a record of.
-pub(crate) fn key_events_of_trace(
-    records: &[Record],
-    timeline: &[TimelineEntry],
-    periods: &Periods,
-) -> Vec<KeyEvent> {
-    let mut events = select_key_events(records, timeline, &periods.actions.timeline);
+pub(crate) fn key_events_of_trace(records: &[Record], periods: &Periods) -> Vec<KeyEvent> {
+    let mut events = select_key_events(records);
     for &(at, members) in &periods.configurations {
         let until_commit = &records[..records.partition_point(|record| record.time <= at.time)];
         let commit = until_commit
             .iter()
             .rposition(|record| (record.what, record.step) == (RecordKind::Committed, at.step));
-        events.extend(commit.map(|record_index| KeyEvent {
-            record_index,
-            node: at.node,
-            text: describe_change(at.node, members),
-        }));
+        events.extend(
+            commit.map(|index| KeyEvent::new(records, index, KeyEventKind::MembershipChange(members))),
+        );
     }
     events.sort_by_key(|event| event.record_index);
     events
@@ -55,13 +109,8 @@ pub(crate) fn describe_change(node: NodeId, members: Membership) -> String {
 
 /// Returns the notable events of a run. The effects of a timeline action, such as a crash, are
 /// recorded just before the action with the same timestamp. They are merged into the action's event.
-pub(crate) fn select_key_events(
-    records: &[Record],
-    timeline: &[TimelineEntry],
-    reports: &[ActionReport],
-) -> Vec<KeyEvent> {
+pub(crate) fn select_key_events(records: &[Record]) -> Vec<KeyEvent> {
     let mut events: Vec<KeyEvent> = Vec::new();
-    let mut describer = RecordDescriber::new(records, timeline);
     for (index, record) in records.iter().enumerate().filter(|(_, record)| is_key_event(record)) {
         let is_halt_of_same_node = |event: &KeyEvent| {
             let Record { what: kind, time, node, .. } = records[event.record_index];
@@ -70,14 +119,13 @@ pub(crate) fn select_key_events(
         if record.what == RecordKind::Crashed && events.last().is_some_and(is_halt_of_same_node) {
             continue;
         }
-        let mut event = KeyEvent {
-            record_index: index,
-            node: affected_node(record),
-            text: match record.what == RecordKind::Act {
-                true => describe_scripted_event(records, index, timeline, reports),
-                false => describe_key_event(records, index, &mut describer),
-            },
+        #[expect(clippy::wildcard_enum_match_arm, reason = "`is_key_event` lists the others")]
+        let kind = match record.what {
+            RecordKind::Act => KeyEventKind::Action,
+            RecordKind::Became(_) => KeyEventKind::Election,
+            _ => KeyEventKind::Unscripted,
         };
+        let mut event = KeyEvent::new(records, index, kind);
         let is_effect_of_action = |event: &&KeyEvent| {
             let Record { what: kind, time, .. } = records[event.record_index];
             record.what == RecordKind::Act
@@ -85,7 +133,7 @@ pub(crate) fn select_key_events(
                 && !matches!(kind, RecordKind::Act | RecordKind::Became(_) | RecordKind::Sent(_))
         };
         while let Some(effect) = events.last().filter(is_effect_of_action) {
-            event.node = effect.node;
+            event.nodes = effect.nodes;
             events.pop();
         }
         events.push(event);
@@ -96,13 +144,13 @@ pub(crate) fn select_key_events(
 /// Builds an `Explanation` with one line per leader election in `events`. This makes the HTML
 /// viewer draw the votes, which it does only for elections that an explanation mentions.
 pub(crate) fn elections_as_explanation(records: &[Record], events: &[KeyEvent]) -> Explanation {
-    let election_events =
-        events.iter().filter(|event| matches!(records[event.record_index].what, RecordKind::Became(_)));
+    let election_events = events.iter().filter(|event| event.kind == KeyEventKind::Election);
+    let mut describer = KeyEventDescriber::new(records, &[], &[]);
     let to_line = |event: &KeyEvent| {
         let Record { time, step, node, .. } = records[event.record_index];
         Line {
             at: At { time, step, node },
-            text: event.text.clone(),
+            text: describer.describe(event),
             section: Cow::Borrowed(""),
             broken: false,
         }
@@ -132,11 +180,14 @@ fn is_key_event(record: &Record) -> bool {
     is_notable_kind || is_admin_outcome
 }
 
-/// Returns the node that a record is about. For a network partition, returns the first node that
-/// the partition lists.
-fn affected_node(record: &Record) -> NodeId {
-    let TraceEvent::Partitioned { partition } = record.event() else { return record.node };
-    nodes_in_mask(partition.nodes).next().unwrap_or(record.node)
+/// Returns the nodes that a record is about. For a network partition, those are the ones that it lists.
+fn affected_nodes(record: &Record) -> u64 {
+    if let TraceEvent::Partitioned { partition } = record.event()
+        && partition.nodes != 0
+    {
+        return partition.nodes;
+    }
+    record.node.bit()
 }
 
 fn describe_scripted_event(
@@ -153,18 +204,6 @@ fn describe_scripted_event(
     let separator = if text.is_empty() { "" } else { ". " };
     text.extend(entry.note.as_ref().map(|note| format!("{separator}{}", printable(note))));
     text
-}
-
-fn describe_key_event(records: &[Record], index: usize, describer: &mut RecordDescriber<'_>) -> String {
-    let record = &records[index];
-    let Record { node, term, .. } = *record;
-    if record.what == RecordKind::Became(Role::Leader) {
-        return format!("{node} becomes leader of term {term}");
-    }
-    describe_fault(record.event(), &node.to_string(), &format!("{node}'s")).unwrap_or_else(|| {
-        let text = describer.describe(index);
-        if is_cluster_wide(record.what) { text } else { format!("{node} {text}") }
-    })
 }
 
 #[cfg(test)]
@@ -196,9 +235,10 @@ mod tests {
             trace_record(6, 1, RecordKind::Clogged(Direction::Both)),
             Record { a: 0, ..trace_record(7, 0, RecordKind::Healed) },
         ];
-        let events = select_key_events(&records, &timeline, &[]);
-        let actual: Vec<(u8, &str)> =
-            events.iter().map(|event| (event.node.0, event.text.as_str())).collect();
+        let events = select_key_events(&records);
+        let mut describer = KeyEventDescriber::new(&records, &timeline, &[]);
+        let actual =
+            Vec::from_iter(events.iter().map(|event| (event.first_node().0, describer.describe(event))));
         let expected = [
             (2, "n3 becomes leader of term 4"),
             (0, "n1's disk is full"),
@@ -207,7 +247,7 @@ mod tests {
             (1, "messages to and from n2 are held"),
             (0, "network heals"),
         ];
-        assert_eq!(actual, expected);
+        assert_eq!(actual, expected.map(|(node, text)| (node, text.to_owned())));
         assert_eq!(elections_as_explanation(&records, &events).lines.len(), 1);
     }
 }

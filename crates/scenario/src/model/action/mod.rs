@@ -19,7 +19,7 @@ pub use traffic::{MessageSelector, Nth, TrafficAction};
 
 use crate::model::action::node_names::{NodeNames, TargetField};
 use crate::model::action::traffic::describe_message_fault;
-use crate::text::{format_duration, format_rate, node_names};
+use crate::text::{format_duration, format_rate, node_ranges};
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::operation::Operation;
@@ -504,7 +504,7 @@ impl Action {
             Self::Isolate(target, Direction::In) => format!("block messages to {}", name(target)),
             Self::Isolate(target, Direction::Out) => format!("block messages from {}", name(target)),
             Self::Partition(groups) => {
-                let groups: Vec<String> = groups.iter().map(|group| node_names(*group)).collect();
+                let groups: Vec<String> = groups.iter().map(|group| node_ranges(*group)).collect();
                 format!("partition into {} | the rest", groups.join(" | "))
             }
             Self::Bridge(target) => format!("partition into two halves bridged by {}", name(target)),
@@ -596,7 +596,7 @@ fn describe_request(client: u32, request: ScriptedRequest, recipient: &str) -> S
 /// that had the role, or 0 if those nodes are unknown.
 pub(crate) fn describe_target(target: Target, resolved_nodes: u64) -> String {
     let role = match target {
-        Target::Nodes(nodes) => return node_names(nodes),
+        Target::Nodes(nodes) => return node_ranges(nodes),
         Target::Leader => "the leader",
         Target::Follower => "a follower",
         Target::Candidate => "a candidate",
@@ -611,6 +611,6 @@ pub(crate) fn describe_target(target: Target, resolved_nodes: u64) -> String {
     };
     match resolved_nodes {
         0 => role.to_owned(),
-        _ => format!("{role} ({})", node_names(resolved_nodes)),
+        _ => format!("{role} ({})", node_ranges(resolved_nodes)),
     }
 }

@@ -3,7 +3,7 @@
 //! The action itself has [`STAND_IN`] in such a field, and the simulator replaces that before the action runs.
 
 use crate::model::action::{Action, AdminRequest, MembershipChange, Target, TrafficAction, describe_target};
-use crate::text::node_names;
+use crate::text::node_ranges;
 
 /// What an action has in a field that [`NodeNames::uses`] fills. Every field accepts it.
 pub(crate) const STAND_IN: Target = Target::Random;
@@ -127,7 +127,7 @@ impl NodeNames {
         let Some((_, references)) = self.uses.iter().find(|(other, _)| *other == field) else {
             return describe_target(target, resolved_nodes);
         };
-        let (text, nodes) = (self.describe(references), node_names(resolved_nodes));
+        let (text, nodes) = (self.describe(references), node_ranges(resolved_nodes));
         if resolved_nodes == 0 || text == nodes { text } else { format!("{text} ({nodes})") }
     }
 }

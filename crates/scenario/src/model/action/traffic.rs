@@ -4,7 +4,7 @@ use crate::model::action::degradation::{LinkFault, describe_distribution};
 use crate::model::action::node_names::{NodeNames, TargetField};
 use crate::model::action::{Interference, LateMessagePlan, MessageFilter, Target, Throttle};
 use crate::random::distribution::Distribution;
-use crate::text::{format_duration, node_names};
+use crate::text::{format_duration, node_ranges};
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Term;
 
@@ -204,7 +204,7 @@ impl TrafficAction {
     pub(crate) fn describe(&self, names: &NodeNames, resolved_nodes: u64) -> String {
         match self {
             Self::Halve if resolved_nodes == 0 => "partition into two halves".to_owned(),
-            Self::Halve => format!("partition into two halves, {} and the rest", node_names(resolved_nodes)),
+            Self::Halve => format!("partition into two halves, {} and the rest", node_ranges(resolved_nodes)),
             Self::Straggle(late_message_fault) => late_message_fault.describe(names),
             Self::CutQuorum(target) => {
                 format!(
@@ -222,7 +222,7 @@ impl TrafficAction {
                 let mut sides = Vec::from_iter(groups.iter().enumerate().map(describe_group));
                 // With several groups, the bitmask does not say which node is in which.
                 if let ([side], 1..) = (&mut sides[..], resolved_nodes) {
-                    *side += &format!(" ({})", node_names(resolved_nodes));
+                    *side += &format!(" ({})", node_ranges(resolved_nodes));
                 }
                 format!("partition into {} | the rest", sides.join(" | "))
             }
