@@ -1,14 +1,17 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
+pub use crate::advice::MESSAGE_TRIGGER;
 pub use crate::bytes::format_bytes;
 pub use crate::file::condition::ALWAYS_TRUE;
 pub use crate::file::short_names::{KNOWN_OPTIONS, section_of};
 pub use crate::model::action::degradation::{LinkEffect, LinkFault, Slowdown};
+pub use crate::model::action::message_trigger::{MessageStage, MessageTrigger};
 pub use crate::model::action::node_names::{NodeNames, NodeReference, TargetField};
+pub use crate::model::action::traffic::ClientMessage;
 pub use crate::model::annotations::{
     DecodedAction, DecodedEntry, PlanSettings, action_of, allows_stale_reads, capacity_of, chaos_actions,
-    client_settings_of, composes_faults, described_timeline, has_partial_writes, node_names_of,
-    restart_options_mut, timeline_actions, timeline_entries,
+    client_settings_of, composes_faults, described_timeline, has_partial_writes, message_trigger_of,
+    node_names_of, restart_options_mut, timeline_actions, timeline_entries,
 };
 pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
 pub use crate::model::claims::{Claim, claims_of, retain_claims};

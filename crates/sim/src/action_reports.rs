@@ -1,5 +1,6 @@
 //! What each entry of the timeline and each chaos rule did in a run, as opposed to what it asked for.
 
+use crate::net::sightings::Sighting;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use whitewater_check::observe::Kind;
@@ -74,6 +75,10 @@ pub struct ActionReport {
     pub names: Vec<(String, u64)>,
     /// When it was due, if it had to wait for its target.
     pub waited_since: Option<Nanos>,
+    /// The message that its `when` has waited for.
+    pub fired_on: Option<Sighting>,
+    /// Whether its `when` was true at once, through a marker from before the previous entry.
+    pub has_stale_marker: bool,
     /// When a repair or the end of `run_for` ended it before its time, and on which nodes; 0 stands for all of them.
     pub cut_short: Vec<(Nanos, u64)>,
     /// How many messages its filter selected.

@@ -3,6 +3,7 @@
 pub use crate::action_reports::{ActionReport, ActionReports, NoEffect};
 pub use crate::capacity::series::CapacitySample;
 pub use crate::measures::bounds::{bound_key, check_measure_bound, has_value_beyond};
+pub use crate::net::sightings::{SeenMessage, Sighting};
 pub use crate::net::tcp::Transport;
 pub use crate::options::StandardOption;
 pub use crate::record::node_log::StagedValue;

@@ -45,6 +45,9 @@ pub struct ActionEffects {
     /// In how many runs an `eventually` was met only after the faults had ended.
     #[serde(default)]
     pub late_condition_runs: u64,
+    /// The entries of the timeline that did not wait in some run, because a marker was true already.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub stale_markers: BTreeSet<usize>,
     /// Ordered by place.
     pub no_effect: Vec<IdleAction>,
 }
@@ -69,6 +72,9 @@ impl ActionEffects {
             recovery_crashes: reports.recovery_crashes,
             late_commit_runs: 0,
             late_condition_runs: 0,
+            stale_markers: (0..reports.timeline.len())
+                .filter(|index| reports.timeline[*index].has_stale_marker)
+                .collect(),
             no_effect: timeline.chain(chaos).filter_map(to_idle_action).collect(),
         }
     }
@@ -82,6 +88,7 @@ impl ActionEffects {
         self.recovery_crashes = self.recovery_crashes.saturating_add(other.recovery_crashes);
         self.late_commit_runs = self.late_commit_runs.saturating_add(other.late_commit_runs);
         self.late_condition_runs = self.late_condition_runs.saturating_add(other.late_condition_runs);
+        self.stale_markers.extend(&other.stale_markers);
         self.no_effect.retain_mut(|action| {
             let Ok(position) = other.no_effect.binary_search_by_key(&action.place, |other| other.place)
             else {

@@ -7,6 +7,7 @@
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::Chance;
+use whitewater_scenario::internal::ClientMessage;
 use whitewater_scenario::plan::{
     Action, ClockPlan, CrashMode, LinkPlan, NetworkPlan, Plan, Target, TimelineEntry, Timing, Trigger,
 };
@@ -31,6 +32,11 @@ pub(super) fn scheduled_time(timeline_entry: &TimelineEntry) -> Nanos {
     }
 }
 
+/// The log has each request as it arrived, so such a filter must not apply to it again.
+fn filters_requests(entry: &TimelineEntry) -> bool {
+    entry.act.message_selector().is_some_and(|selector| selector.client == Some(ClientMessage::Request))
+}
+
 /// Returns the plan with the faults, election timeouts and client requests that its run had up to `end_time`
 /// as explicit timeline actions.
 pub(super) fn script_all_events(plan: &Plan, action_log: &ActionLog, end_time: Nanos) -> Plan {
@@ -38,7 +44,9 @@ pub(super) fn script_all_events(plan: &Plan, action_log: &ActionLog, end_time: N
     let timeline_entries = logged_event_lists
         .into_iter()
         .flatten()
-        .filter(|timeline_entry| scheduled_time(timeline_entry) <= end_time)
+        .filter(|timeline_entry| {
+            scheduled_time(timeline_entry) <= end_time && !filters_requests(timeline_entry)
+        })
         .cloned();
     let mut timeline: Vec<TimelineEntry> = timeline_entries.collect();
     timeline.sort_by_key(scheduled_time);
@@ -98,7 +106,8 @@ pub(super) fn script_stalled_run(plan: &Plan, action_log: &ActionLog) -> [Plan; 
 pub(super) fn script_requests(plan: &Plan, action_log: &ActionLog) -> Plan {
     let requests =
         action_log.requests.iter().filter(|timeline_entry| scheduled_time(timeline_entry) <= plan.run_for);
-    let mut timeline: Vec<TimelineEntry> = requests.chain(&plan.timeline).cloned().collect();
+    let mut timeline: Vec<TimelineEntry> =
+        requests.chain(&plan.timeline).filter(|entry| !filters_requests(entry)).cloned().collect();
     timeline.sort_by_key(scheduled_time);
     Plan { timeline, clients: Vec::new(), ..plan.clone() }
 }

@@ -36,12 +36,16 @@ impl FaultMark {
             | FaultEffect::Disk(
                 DiskState::Stalled | DiskState::Failing | DiskState::Full | DiskState::Works,
             ) => None,
-            FaultEffect::Intercept(_, Interference::Drop) | FaultEffect::CutLinks(_) => Some(Self::Drop),
-            FaultEffect::Intercept(_, Interference::Hold) => Some(Self::Hold),
-            FaultEffect::Intercept(_, Interference::Delay(_)) | FaultEffect::Straggle(..) => {
-                Some(Self::Delay)
+            FaultEffect::Intercept(_, interference) | FaultEffect::InterceptClients(_, interference) => {
+                Some(match interference {
+                    Interference::Drop => Self::Drop,
+                    Interference::Hold => Self::Hold,
+                    Interference::Delay(_) => Self::Delay,
+                    Interference::Duplicate(_) => Self::Duplicate,
+                })
             }
-            FaultEffect::Intercept(_, Interference::Duplicate(_)) => Some(Self::Duplicate),
+            FaultEffect::CutLinks(_) => Some(Self::Drop),
+            FaultEffect::Straggle(..) => Some(Self::Delay),
             FaultEffect::Throttle(_) => Some(Self::Throttle),
             FaultEffect::SlowLinks(_) => Some(Self::SlowLinks),
             FaultEffect::SlowDisk => Some(Self::SlowDisk),

@@ -207,6 +207,7 @@ pub(super) fn random_fault_events<'a>(
         matches!(
             fault.effect,
             FaultEffect::Intercept(..)
+                | FaultEffect::InterceptClients(..)
                 | FaultEffect::Straggle(..)
                 | FaultEffect::Throttle(_)
                 | FaultEffect::CutLinks(_)

@@ -1,8 +1,8 @@
-//! Warns of the entries and chaos rules that did nothing.
+//! Warns of the entries and chaos rules that did nothing, and of triggers that did not wait.
 
 use crate::subject::Subject;
 use whitewater_campaign::internal::{ActionEffects, ActionPlace, IdleAction};
-use whitewater_scenario::internal::ScenarioExt;
+use whitewater_scenario::internal::{MESSAGE_TRIGGER, ScenarioExt};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::internal::NoEffect;
 
@@ -12,13 +12,18 @@ pub(crate) fn no_effect_warnings(subject: &Subject, effects: &ActionEffects) -> 
     // A capsule is the record of a run. The suite cannot be edited, and lists the features that it could not test.
     let is_generated = scenario.recorded_failure().is_some()
         || subject.file.starts_with("suite/") && scenario.name().starts_with("suite-");
-    if is_generated || effects.no_effect.is_empty() || effects.complete_runs == 0 {
+    if is_generated
+        || effects.no_effect.is_empty() && effects.stale_markers.is_empty()
+        || effects.complete_runs == 0
+    {
         return Vec::new();
     }
     let plan = scenario.plan(subject.seeds.first());
+    let stale_markers =
+        effects.stale_markers.iter().filter_map(|index| stale_marker_warning(subject, &plan, *index));
     // A file with random values stands for many scenarios, and an action may be meant for only some of them.
     if !plan.drawn.is_empty() && effects.complete_runs < scenario.min_runs() {
-        return Vec::new();
+        return stale_markers.collect();
     }
     let mut places_by_explanation: Vec<(String, Vec<String>)> = Vec::new();
     for action in &effects.no_effect {
@@ -36,7 +41,17 @@ pub(crate) fn no_effect_warnings(subject: &Subject, effects: &ActionEffects) -> 
     let warnings = places_by_explanation.iter().map(|(explanation, places)| {
         format!("{} of {} had no effect{runs}: {explanation}", places.join(", "), subject.name)
     });
-    warnings.collect()
+    warnings.chain(stale_markers).collect()
+}
+
+fn stale_marker_warning(subject: &Subject, plan: &Plan, index: usize) -> Option<String> {
+    let condition = plan.actions().nth(index)?.trigger()?;
+    Some(format!(
+        "{} of {} did not wait for `{condition}`: a marker stays true, and its event came before the previous entry. \
+         To wait for a new one, write a state such as `leader elected`, or a message as in {MESSAGE_TRIGGER}",
+        subject.scenario.path_of_action(index),
+        subject.name
+    ))
 }
 
 /// The cause and the remedy, or `None` if there is nothing to warn of.

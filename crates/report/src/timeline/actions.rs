@@ -5,13 +5,13 @@
 
 use crate::text::format::{format_time, pluralize, printable};
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::action_of;
+use whitewater_scenario::internal::{ClientMessage, action_of};
 use whitewater_scenario::plan::{Action, AdminRequest, TimelineEntry, TrafficAction};
 use whitewater_scenario::text::node_ranges;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::expectations::format_duration;
-use whitewater_sim::internal::ActionReport;
+use whitewater_sim::internal::{ActionReport, SeenMessage, Sighting};
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// Describes the timeline action with the 1-based `action_number`: its effect, target nodes, duration and
@@ -59,6 +59,7 @@ pub(crate) fn outcome_suffix(report: &ActionReport, time: Nanos) -> String {
     let mut remarks = Vec::from_iter(
         report.names.iter().map(|(name, nodes)| format!("`{name}` is {}", node_ranges(*nodes))),
     );
+    remarks.extend(report.fired_on.map(describe_sighting));
     let due = report.waited_since.filter(|due| *due < time);
     remarks.extend(due.map(|due| format!("late, due at {}", format_time(due))));
     if report.no_effect.is_some() {
@@ -72,6 +73,15 @@ pub(crate) fn outcome_suffix(report: &ActionReport, time: Nanos) -> String {
     }
     remarks.extend(report.continuing.iter().map(|action| format!("`{action}` continues")));
     if remarks.is_empty() { String::new() } else { format!(" ({})", remarks.join("; ")) }
+}
+
+fn describe_sighting(Sighting { time, stage, message, .. }: Sighting) -> String {
+    let (name, way) = match message {
+        SeenMessage::Peer { kind, from, to, .. } => (kind.name(), format!("from {from} to {to}")),
+        SeenMessage::Client(request @ ClientMessage::Request, node) => (request.name(), format!("to {node}")),
+        SeenMessage::Client(reply @ ClientMessage::Reply, node) => (reply.name(), format!("from {node}")),
+    };
+    format!("{name} {} {way} at {}", stage.name(), format_time(time))
 }
 
 /// Returns the timeline entry that a trace record refers to.

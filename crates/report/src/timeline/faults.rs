@@ -30,16 +30,11 @@ pub(crate) fn fault_label(fault: &FaultPeriod, node_count: u8) -> String {
         FaultEffect::Clog(Direction::In) => format!("clog messages to {nodes}"),
         FaultEffect::Clog(Direction::Out) => format!("clog messages from {nodes}"),
         FaultEffect::Intercept(messages, interference) => {
-            let messages = describe_messages(messages, node_count);
-            match interference {
-                Interference::Drop => format!("drop {messages}"),
-                Interference::Hold => format!("hold {messages}"),
-                Interference::Delay(latency) if *latency >= 1_000_000 => {
-                    format!("delay {messages} ({})", format_time(*latency))
-                }
-                Interference::Delay(_) => format!("delay {messages}"),
-                Interference::Duplicate(_) => format!("duplicate {messages}"),
-            }
+            describe_interference(*interference, &describe_messages(messages, node_count))
+        }
+        FaultEffect::InterceptClients(message, interference) => {
+            let amount = if fault.start == fault.end { "one" } else { "every" };
+            describe_interference(*interference, &format!("{amount} {} at {nodes}", message.name()))
         }
         FaultEffect::Straggle(messages, endpoint) => {
             let isolation = endpoint.map_or_else(String::new, |endpoint| {
@@ -64,6 +59,18 @@ pub(crate) fn fault_label(fault: &FaultPeriod, node_count: u8) -> String {
         FaultEffect::Drift(rate) => format!("clock of {nodes} at {}", format_rate(*rate)),
         FaultEffect::Jump(offset) => format!("clock of {nodes} jumps {}", format_time(*offset)),
         FaultEffect::Timeout => format!("force timeout on {nodes}"),
+    }
+}
+
+fn describe_interference(interference: Interference, messages: &str) -> String {
+    match interference {
+        Interference::Drop => format!("drop {messages}"),
+        Interference::Hold => format!("hold {messages}"),
+        Interference::Delay(latency) if latency >= 1_000_000 => {
+            format!("delay {messages} ({})", format_time(latency))
+        }
+        Interference::Delay(_) => format!("delay {messages}"),
+        Interference::Duplicate(_) => format!("duplicate {messages}"),
     }
 }
 

@@ -10,6 +10,7 @@ use crate::file::clients::ClientGroup;
 use crate::file::condition::for_bound;
 use crate::file::expect::Expectation;
 use crate::file::option_value::OptionValue;
+use crate::file::references::end_named;
 use crate::file::short_names::{KNOWN_OPTIONS, field_names, section_of, sections};
 use crate::file::{ScenarioFile, TimelineEntrySpec};
 use crate::model::measure::catalog::MeasureName;
@@ -19,6 +20,9 @@ use crate::syntax::spans::{JsonContents, JsonNode};
 use crate::syntax::suggest::closest_match;
 
 pub(crate) const REGIONS: &str = r#"write "regions": { "east": { "nodes": ["n1", "n2"], "rtt": { "west": "60ms" } }, "west": { "nodes": "n3" } }"#;
+
+/// An example of a trigger on a message.
+pub const MESSAGE_TRIGGER: &str = r#""when": { "sent": { "kind": "install_snapshot" } }"#;
 
 /// The fields whose name does not tell how to write their value.
 const SNIPPETS: [(&str, &str); 16] = [
@@ -184,6 +188,7 @@ impl Mistake<'_> {
         match self.fields[..] {
             [] if self.value.read::<OptionValue>(self.text).is_some() => Some(format!(r#"if your system has this option, write "system": {{ "NAME": {{ "{word}": {} }} }}"#, self.json())),
             [] => Some("the usual fields are `clients`, `network`, `timeline`, `chaos` and `expect`; `whitewater manual scenario-reference` has all".to_owned()),
+["timeline", "when"] => Some(format!("write {MESSAGE_TRIGGER}")),
             [.., "do"] => listed_by("faults"),
             _ if known.contains(&"downtime") => listed_by("measures"),
             _ if known.contains(&"election_safety") => listed_by("properties"),
@@ -270,6 +275,10 @@ impl Mistake<'_> {
                 "a list has at least one action, and no other list",
                 r#"write "do": [{ "crash": { "node": "n1" } }, "heal"]"#,
             ),
+            ["chaos", "when"] if !self.value.object_fields().is_empty() => {
+                Advice::help("only an entry of `timeline` can wait for a message")
+            }
+            ["timeline", "when", "sent" | "delivered"] => Advice::help(format!("write {MESSAGE_TRIGGER}")),
             ["chaos", "pick", "do"] if is_list => Advice::instead(
                 "a choice of `chaos` has one action",
                 "give each action a choice of its own, or put the list in `timeline`",
@@ -322,6 +331,14 @@ fn snippet_of(field: &str) -> Option<String> {
 pub(crate) fn for_target(word: &str, known: &[&str]) -> String {
     if word == "followers" {
         return r#"`follower` is one follower; for two, add "as": { "a": "follower", "b": "follower" } to the entry, and write ["a", "b"]"#.to_owned();
+    }
+    if end_named(word).is_some() {
+        return format!(
+            r#"only the timeline's actions can use it, after {MESSAGE_TRIGGER}; for other uses, add "as": {{ "x": "{word}" }} to that entry"#
+        );
+    }
+    if ["client", "clients"].contains(&word) {
+        return r#"a filter selects the messages of clients with "kind": "client_request" or "kind": "client_reply""#.to_owned();
     }
     // A part of the word is no clue here: `old_leader` is not the leader.
     match likely_names(word, known).into_iter().find(|name| !word.split(['_', '-']).any(|part| part == *name))

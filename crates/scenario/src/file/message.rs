@@ -6,6 +6,7 @@
 use crate::duration::DurationSpec;
 use crate::file::random_value::{MaybeRandom, Sampler};
 use crate::file::target::TargetSpec;
+use crate::model::action::traffic::ClientMessage;
 use crate::model::plan;
 use crate::syntax::path::JsonPath;
 use crate::syntax::suggest::edit_distance;
@@ -15,7 +16,7 @@ use serde::de::{self, Deserializer, IntoDeserializer, Visitor};
 use std::fmt;
 use whitewater_check::observe::{self, MessageName};
 
-/// Selects messages. Omitted fields match anything, so `{}` matches every message. Roles are resolved once,
+/// Selects messages. Omitted fields match anything, so `{}` matches every message between nodes. Roles are resolved once,
 /// when the action runs: `"from": "leader"` keeps matching that node after it steps down.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "a message filter (`{}` matches every message)")]
@@ -65,17 +66,22 @@ impl FilterWithLatency {
     }
 }
 
-/// A message type: either one from the Raft paper, or one specific to the system under test.
+/// A message type: one from the Raft paper, one specific to the system under test, or one of a client.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct MessageKind(observe::Kind);
+pub(crate) enum MessageKind {
+    Peer(observe::Kind),
+    Client(ClientMessage),
+}
 
-/// The names of the message types in the Raft paper, in the order of `STANDARD_NAMES`, and in common Raft extensions.
+/// The names of the message types in the Raft paper, in the order of `STANDARD_NAMES`, of clients, and in common Raft extensions.
 const COMMON_MESSAGE_KINDS: &[&str] = &[
     "request_vote",
     "request_vote_reply",
     "append_entries",
     "append_entries_reply",
     "install_snapshot",
+    "client_request",
+    "client_reply",
     "Heartbeat",
     "HeartbeatReply",
     "MatchCheck",
@@ -92,7 +98,7 @@ impl MessageKind {
     /// Detects a probably misspelled message type. If the name differs from a common message type only
     /// in case, underscores or one character, returns the name as written and the suggested name.
     pub(crate) fn likely_typo(self) -> Option<(String, &'static str)> {
-        let observe::Kind::Named(name) = self.0 else { return None };
+        let Self::Peer(observe::Kind::Named(name)) = self else { return None };
         let name = name.text();
         let suggestion = COMMON_MESSAGE_KINDS
             .iter()
@@ -118,22 +124,21 @@ impl Visitor<'_> for MessageKindVisitor {
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<MessageKind, E> {
         // Traces print the paper's messages under these names.
-        let text = &text.replace(" reply", "Reply")[..];
+        let text = &text.replace("client ", "client_").replace(" reply", "Reply")[..];
         let standard_name =
             MessageName::STANDARD_NAMES.iter().zip(COMMON_MESSAGE_KINDS).find(|(name, _)| **name == text);
         let text = standard_name.map_or(text, |(_, name)| name);
         if !MessageName::is_valid(text) {
-            return RaftMessageKind::deserialize(text.into_deserializer())
-                .map(|kind| MessageKind(kind.to_observed_kind()));
+            return RaftMessageKind::deserialize(text.into_deserializer()).map(RaftMessageKind::to_kind);
         }
         let custom_kind = MessageName::new(text).map(observe::Kind::Named);
         custom_kind
-            .map(MessageKind)
+            .map(MessageKind::Peer)
             .ok_or_else(|| E::custom("too many distinct custom message types in this process"))
     }
 }
 
-/// A message type from the Raft paper.
+/// A message type from the Raft paper, or that of a client.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "Kind")]
@@ -150,9 +155,17 @@ pub(crate) enum RaftMessageKind {
     InstallSnapshot,
     /// Any other message that the system gives no name.
     Other,
+    /// A client's read or write, or a retry. `to` selects its node.
+    ClientRequest,
+    /// The result of a read or a write, but not a refusal. `from` selects its node.
+    ClientReply,
 }
 
 impl MessageFilter {
+    pub(crate) fn client_message(&self) -> Option<ClientMessage> {
+        if let Some(MessageKind::Client(message)) = self.kind { Some(message) } else { None }
+    }
+
     /// Converts the filter to the message selector of one run's plan, sampling any random values.
     pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> plan::MessageSelector {
         let mut sample_field = |field_name, field_value: &Option<MaybeRandom<u64>>| {
@@ -162,7 +175,12 @@ impl MessageFilter {
             target_spec.map_or(plan::Target::All, |target_spec| target_spec.0)
         };
         let mut selector = plan::MessageSelector::default();
-        (selector.kind, selector.term) = (self.kind.map(|kind| kind.0), sample_field("term", &self.term));
+        match self.kind {
+            Some(MessageKind::Peer(kind)) => selector.kind = Some(kind),
+            Some(MessageKind::Client(message)) => selector.client = Some(message),
+            None => {}
+        }
+        selector.term = sample_field("term", &self.term);
         (selector.from, selector.to) = (to_target(self.from), to_target(self.to));
         selector.nth = match (sample_field("nth", &self.nth), sample_field("from_nth", &self.from_nth)) {
             (Some(nth), _) => plan::Nth::Only(nth as u32),
@@ -202,14 +220,23 @@ impl RaftMessageKind {
         }
     }
 
-    fn to_observed_kind(self) -> observe::Kind {
-        match self {
+    pub(crate) fn name_of_client_message(message: ClientMessage) -> &'static str {
+        match message {
+            ClientMessage::Request => "client_request",
+            ClientMessage::Reply => "client_reply",
+        }
+    }
+
+    fn to_kind(self) -> MessageKind {
+        MessageKind::Peer(match self {
+            Self::ClientRequest => return MessageKind::Client(ClientMessage::Request),
+            Self::ClientReply => return MessageKind::Client(ClientMessage::Reply),
             Self::RequestVote => observe::Kind::RequestVote,
             Self::RequestVoteReply => observe::Kind::RequestVoteReply,
             Self::AppendEntries => observe::Kind::AppendEntries,
             Self::AppendEntriesReply => observe::Kind::AppendEntriesReply,
             Self::InstallSnapshot => observe::Kind::InstallSnapshot,
             Self::Other => observe::Kind::Other,
-        }
+        })
     }
 }

@@ -32,6 +32,7 @@ pub(crate) mod short_names;
 pub(crate) mod system;
 pub(crate) mod target;
 pub(crate) mod to_json;
+pub(crate) mod trigger;
 pub(crate) mod write_resolved;
 
 use crate::duration::DurationSpec;
@@ -49,6 +50,7 @@ use crate::file::random_value::MaybeRandom;
 use crate::file::regions::RegionSpec;
 use crate::file::system::SystemSpec;
 use crate::file::target::{NodeSet, TargetSpec};
+use crate::file::trigger::{MessageTriggerSpec, WhenSpec};
 use crate::model::action::node_names::NodeNames;
 use crate::model::client_settings::ClientRetries;
 use crate::model::measure::catalog::MeasureName;
@@ -368,8 +370,8 @@ pub(crate) struct TimelineEntrySpec {
     pub(crate) id: Option<String>,
     /// Run at this virtual time, measured from the start of the run.
     pub(crate) at: Option<MaybeRandom<DurationSpec>>,
-    /// Run when this predicate is true. It is evaluated only after the previous entry has run.
-    pub(crate) when: Option<ConditionSpec>,
+    /// Run when this predicate is true, or on this message. It is watched only after the previous entry has run.
+    pub(crate) when: Option<WhenSpec>,
     /// Whether `when` waits for the previous entry. If false, it is evaluated from the start of the run, so
     /// several triggers can be pending at once.
     #[serde(default = "default_waits_for_previous")]
@@ -399,6 +401,16 @@ pub(crate) struct TimelineEntrySpec {
     pub(crate) standing: bool,
     /// A comment that appears in the trace when the entry runs.
     pub(crate) note: Option<String>,
+}
+
+impl TimelineEntrySpec {
+    pub(crate) fn condition(&self) -> Option<&ConditionSpec> {
+        if let Some(WhenSpec::Condition(condition)) = &self.when { Some(condition) } else { None }
+    }
+
+    pub(crate) fn awaited_message(&self) -> Option<&MessageTriggerSpec> {
+        if let Some(WhenSpec::Message(message)) = &self.when { Some(message) } else { None }
+    }
 }
 
 /// A stream of random faults, triggered by either `every` or `when`.

@@ -6,30 +6,49 @@
 use crate::file::ScenarioFile;
 use crate::file::target::{LEADER_REGION, REST_KEYWORDS, ordinary_target};
 use crate::file::to_json::{json_list, target_to_json};
+use crate::file::trigger::WhenSpec;
 use crate::model::action::node_names::{NodeNames, NodeReference, TargetField};
+use crate::model::plan::Endpoint;
 use crate::syntax::json::Json;
 use crate::syntax::lexer::looks_like_node_name;
 use crate::syntax::spans::JsonNode;
 
 /// Fills in the `names` of the entries and choices of `file`, which was deserialized from `text`.
 pub(crate) fn read_references(file: &mut ScenarioFile, text: &str, root: &JsonNode) {
+    // In any other file, `sender` and `receiver` are free for `as`.
+    let has_ends = file.timeline.iter().any(|entry| entry.awaited_message().is_some());
     for (entry, json) in file.timeline.iter_mut().zip(root.elements_of("timeline")) {
-        entry.names = read_names(text, json);
+        entry.names = read_names(text, json, "do");
+        for reference in entry.names.references_mut().filter(|_| has_ends) {
+            if let NodeReference::Name(name) = reference
+                && let Some(end) = end_named(name)
+            {
+                *reference = NodeReference::End(end);
+            }
+        }
+        if let Some(WhenSpec::Message(message)) = &mut entry.when {
+            message.names.uses = read_names(text, json, "when").uses;
+        }
     }
     for (rule, json) in file.chaos.iter_mut().zip(root.elements_of("chaos")) {
         for (choice, json) in rule.pick.iter_mut().zip(json.elements_of("pick")) {
-            choice.names = read_names(text, json);
+            choice.names = read_names(text, json, "do");
         }
     }
 }
 
-fn read_names(text: &str, entry: &JsonNode) -> NodeNames {
+pub(crate) fn end_named(word: &str) -> Option<Endpoint> {
+    [Endpoint::Sender, Endpoint::Receiver].into_iter().find(|end| end.name() == word)
+}
+
+/// `part` is the field of the entry that has the action or the trigger.
+fn read_names(text: &str, entry: &JsonNode, part: &str) -> NodeNames {
     use TargetField::{Ask, From, Group, Node, Peer, To, With};
     let references = |value: &JsonNode| Vec::from_iter(value.strings(text).into_iter().map(to_reference));
     let definitions =
         entry.fields_of("as").iter().map(|field| (field.name.clone(), references(&field.value))).collect();
     let mut uses = Vec::new();
-    for action in entry.fields_of("do") {
+    for action in entry.fields_of(part) {
         for field in [Node, Peer, From, To, With, Ask] {
             uses.extend(action.value.field(field.name()).map(|value| (field, references(value))));
         }
@@ -61,6 +80,7 @@ pub(crate) fn references_to_json(references: &[NodeReference]) -> Json {
         NodeReference::Name(name) => Json::string(name),
         NodeReference::LeaderRegion => Json::string(LEADER_REGION),
         NodeReference::Rest => Json::string("rest"),
+        NodeReference::End(end) => Json::string(end.name()),
     };
     if let [reference] = references { to_json(reference) } else { json_list(references.iter().map(to_json)) }
 }

@@ -24,6 +24,7 @@ use crate::model::plan::{
     AnnotatedAction, ChaosTrigger, ClockPlan, DiskPlan, InitialState, LinkPlan, NetworkPlan, Plan,
     TimelineEntry, Timing, Trigger,
 };
+use crate::predicate::ALWAYS_FALSE;
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;
 use crate::syntax::path::JsonPath;
@@ -321,22 +322,24 @@ impl TimelineEntrySpec {
             sample_duration("after", &self.after),
             sample_duration("for", &self.lasts),
         );
+        let predicate = self.condition().map_or(ALWAYS_FALSE, ConditionSpec::predicate_or_placeholder);
         let trigger = match &self.when {
             None => start_time.map_or(Trigger::When(ALWAYS_TRUE, delay.unwrap_or(0)), Trigger::At),
-            Some(condition) if self.waits => {
-                Trigger::When(condition.predicate_or_placeholder(), delay.unwrap_or(0))
-            }
-            Some(condition) => Trigger::Whenever(condition.predicate_or_placeholder(), delay.unwrap_or(0)),
+            Some(_) if self.waits => Trigger::When(predicate, delay.unwrap_or(0)),
+            Some(_) => Trigger::Whenever(predicate, delay.unwrap_or(0)),
         };
         let action = self.act.as_ref().map_or(plan::Action::Nothing, |action| match self.origin.1 {
             None => action.resolve(sampler, &path.field("do")),
             Some(position) => action.resolve(sampler, &path.field("do").item(position)),
         });
-        let condition = self.when.as_ref().and_then(ConditionSpec::extended_condition);
+        let condition = self.condition().and_then(ConditionSpec::extended_condition);
         let action = AnnotatedAction {
             id: self.id.clone(),
             names: self.names.clone(),
             trigger_condition: condition,
+            trigger_message: self
+                .awaited_message()
+                .map(|message| message.resolve(sampler, &path.field("when"))),
             ..AnnotatedAction::new(action)
         }
         .into_action();

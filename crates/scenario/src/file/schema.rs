@@ -387,7 +387,7 @@ impl JsonSchema for TargetSpec {
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let role_names: Vec<&str> =
-            TARGET_ROLES.iter().map(|(name, _)| *name).chain([LEADER_REGION]).collect();
+            TARGET_ROLES.iter().map(|(name, _)| *name).chain([LEADER_REGION, "sender", "receiver"]).collect();
         json_schema!({
             "description": "The nodes that an action applies to, by name or by role. A role is resolved \
                             when the action is due; the action waits until a node has that role. A name from `as` \

@@ -2,6 +2,7 @@
 //! are attached to actions because the plan's own fields cannot represent them.
 
 use crate::family::Family;
+use crate::model::action::message_trigger::MessageTrigger;
 use crate::model::action::node_names::NodeNames;
 use crate::model::capacity::CapacityPlan;
 use crate::model::client_settings::ClientSettings;
@@ -81,6 +82,14 @@ pub fn chaos_actions(plan: &Plan) -> impl Iterator<Item = (&FaultChoice, &Action
 #[must_use]
 pub fn node_names_of(action: &Action) -> Option<&NodeNames> {
     Some(&action.as_annotated_action()?.names).filter(|names| !names.is_empty())
+}
+
+/// The message that an entry waits for, if any.
+#[must_use]
+pub fn message_trigger_of(entry: &TimelineEntry) -> Option<&MessageTrigger> {
+    // The shrinker may have given the entry a fixed time.
+    entry.due.condition()?;
+    entry.act.as_annotated_action()?.trigger_message.as_ref()
 }
 
 /// Decodes the action of an entry of [`described_timeline`].

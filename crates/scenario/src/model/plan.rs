@@ -90,7 +90,10 @@ impl Plan {
     #[must_use]
     pub fn selects_nth_message(&self) -> bool {
         let selects_by_position = |timeline_entry: &TimelineEntry| {
-            timeline_entry.act.message_selector().is_some_and(|selector| selector.nth != Nth::Every)
+            timeline_entry
+                .act
+                .message_selector()
+                .is_some_and(|selector| selector.nth != Nth::Every && selector.client.is_none())
         };
         self.timeline.iter().any(selects_by_position)
     }

@@ -4,6 +4,7 @@
 
 use crate::duration::{self, DisplayDuration};
 use crate::file::preset::Preset;
+use crate::file::references::end_named;
 use crate::file::system::DEFAULT_SYSTEM;
 use crate::file::target::{LEADER_REGION, NODE_FIELDS, NodeSet, TARGET_ROLES};
 use crate::scenario::overrides::{Overrider, SourcedProblem, problem_at};
@@ -109,7 +110,7 @@ impl Expander<'_> {
         }
         let choices = file.elements_of("chaos").iter().flat_map(|rule| rule.elements_of("pick"));
         for entry in file.elements_of("timeline").iter().chain(choices) {
-            for action in entry.fields_of("do") {
+            for action in entry.fields_of("do").iter().chain(entry.fields_of("when")) {
                 self.expand_fields(&action.value, BORDER_ACTIONS.contains(&action.name.as_str()));
             }
         }
@@ -185,6 +186,7 @@ impl Expander<'_> {
             }
             None if self.regions.is_empty()
                 || is_target(&name)
+                || end_named(&name).is_some()
                 || self.names.iter().any(|(other, _)| *other == name) =>
             {
                 return node.read(self.text.text()).map_or(0, |nodes: NodeSet| nodes.0);

@@ -3,6 +3,7 @@
 use crate::duration::DAY;
 use crate::file::action::SlowLinkArgs;
 use crate::file::action::{Action, RestartArgs};
+use crate::file::message::MessageFilter;
 use crate::file::target::TargetSpec;
 use crate::model::plan::FIXED_OPTIONS;
 use crate::model::plan::Target;
@@ -10,6 +11,18 @@ use crate::syntax::path::JsonPath;
 use crate::validate::{MILLISECOND, Validator};
 
 impl Action {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few actions have a filter")]
+    pub(super) fn message_filter(&self) -> Option<MessageFilter> {
+        match self {
+            Self::Drop(filter) | Self::Hold(filter) | Self::Deliver(filter) | Self::DeliverCopy(filter) => {
+                Some(filter.clone())
+            }
+            Self::Delay(args) | Self::Duplicate(args) => Some(args.message_filter()),
+            Self::Straggle(args) => Some(args.message_filter()),
+            _ => None,
+        }
+    }
+
     /// Validates the action's arguments, which are at `path` in the scenario file. The caller checks that
     /// the action's target nodes exist.
     pub(crate) fn check_arguments(&self, validator: &mut Validator<'_>, path: &JsonPath<'_>) {

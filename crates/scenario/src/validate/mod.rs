@@ -13,6 +13,7 @@ mod conditions;
 mod expect;
 mod groups;
 mod initial_state;
+mod messages;
 mod node_names;
 mod regions;
 mod targets;
@@ -134,6 +135,7 @@ impl Validator<'_> {
         self.check_each(&file.timeline, &root_path.field("timeline"), Self::check_timeline_entry);
         self.check_timeline_ids(&file.timeline, &root_path.field("timeline"));
         self.check_definitions(&root_path.field("timeline"));
+        self.check_message_ends(&root_path.field("timeline"));
         self.check_each(&file.chaos, &root_path.field("chaos"), Self::check_random_faults);
         self.check_measures(&file.measure, &root_path.field("measure"));
         if let Some(threshold) = file.outage_threshold {

@@ -3,6 +3,7 @@
 use crate::advice;
 use crate::file::action::Action;
 use crate::file::groups::PartitionGroups;
+use crate::file::references::end_named;
 use crate::file::target::{LEADER_REGION, TARGET_ROLES};
 use crate::model::action::node_names::{NodeNames, NodeReference, TargetField};
 use crate::model::plan::Target;
@@ -18,15 +19,25 @@ impl<'a> Validator<'a> {
 
     pub(super) fn check_definitions(&mut self, timeline_path: &JsonPath<'_>) {
         let mut earlier_names = Vec::new();
+        let has_ends = self.scenario.timeline.iter().any(|entry| entry.awaited_message().is_some());
         for (index, entry) in self.scenario.timeline.iter().enumerate() {
             let entry_path = timeline_path.item(index);
             let path = entry_path.field("as");
-            let trigger = entry.when.as_ref().and_then(|condition| condition.0.as_ref().ok());
+            let trigger = entry.condition().and_then(|condition| condition.0.as_ref().ok());
             for (name, references) in &entry.names.definitions {
-                let problem = if is_target(name) || self.scenario.regions.contains_key(name) || name == "not"
+                let problem = if is_target(name)
+                    || self.scenario.regions.contains_key(name)
+                    || name == "not"
+                    || has_ends && end_named(name).is_some()
                 {
                     Some(format!("`{name}` has a meaning already; choose another name"))
-                } else if references.contains(&NodeReference::Name(name.clone()))
+                } else if entry
+                    .awaited_message()
+                    .iter()
+                    .flat_map(|trigger| &trigger.names.uses)
+                    .flat_map(|(_, used)| used)
+                    .chain(references)
+                    .any(|reference| matches!(reference, NodeReference::Name(used) if used == name))
                     || trigger.is_some_and(|trigger| trigger.node_names().contains(&name.as_str()))
                 {
                     Some(format!(
@@ -65,7 +76,7 @@ impl<'a> Validator<'a> {
         }
     }
 
-    fn check_references(
+    pub(super) fn check_references(
         &mut self,
         references: &[NodeReference],
         field: Option<TargetField>,
@@ -93,7 +104,10 @@ impl<'a> Validator<'a> {
                         "only `peer` and the groups of a partition take the rest of the nodes".to_owned(),
                     );
                 }
-                NodeReference::Target(_) | NodeReference::LeaderRegion | NodeReference::Rest => {}
+                NodeReference::Target(_)
+                | NodeReference::LeaderRegion
+                | NodeReference::Rest
+                | NodeReference::End(_) => {}
             }
         }
     }
@@ -124,6 +138,7 @@ impl<'a> Validator<'a> {
                 Some([NodeReference::Target(target)]) => {
                     return matches!(target, All | Majority | Minority | Crashed);
                 }
+                Some([NodeReference::End(_)]) => return false,
                 references => return references.is_some(),
             }
         }

@@ -15,6 +15,11 @@ impl Validator<'_> {
         let timeline_path = root_path.field("timeline");
         for (index, timeline_entry) in file.timeline.iter().enumerate() {
             let entry_path = timeline_path.item(index);
+            if let Some((stage, filter)) =
+                timeline_entry.awaited_message().and_then(|trigger| trigger.filter())
+            {
+                self.warn_misspelled_message_kind(filter.kind, &entry_path.field("when").field(stage.name()));
+            }
             timeline_entry
                 .act
                 .iter()
@@ -40,20 +45,7 @@ impl Validator<'_> {
 
     /// Warns if a message filter's type looks like a misspelling of a common message type. This is not an
     /// error, because each system under test may define its own message types.
-    fn warn_misspelled_message_kind(&mut self, action: &Action, path: &JsonPath<'_>) {
-        let message_kind = if let Action::Drop(filter)
-        | Action::Hold(filter)
-        | Action::Deliver(filter)
-        | Action::DeliverCopy(filter) = action
-        {
-            filter.kind
-        } else if let Action::Delay(filter) | Action::Duplicate(filter) = action {
-            filter.kind
-        } else if let Action::Straggle(late_message_args) = action {
-            late_message_args.message_filter().kind
-        } else {
-            None
-        };
+    fn warn_misspelled_message_kind(&mut self, message_kind: Option<MessageKind>, path: &JsonPath<'_>) {
         // Skip capsules (saved failing runs): their message types were recorded from the system under test,
         // so they are not typos.
         if let Some((name, suggestion)) = message_kind.and_then(MessageKind::likely_typo)
@@ -62,12 +54,15 @@ impl Validator<'_> {
             let message = format!(
                 "`{name}` matches only messages with exactly that name; did you mean `{suggestion}`?"
             );
-            self.report_problem(&path.field(action.name()).field("kind"), message);
+            self.report_problem(&path.field("kind"), message);
         }
     }
 
     fn warn_suspicious_target(&mut self, action: &Action, path: &JsonPath<'_>) {
-        self.warn_misspelled_message_kind(action, path);
+        self.warn_misspelled_message_kind(
+            action.message_filter().and_then(|filter| filter.kind),
+            &path.field(action.name()),
+        );
         let Some(target) = action.target() else { return };
         let path = path.field(action.name());
         if let Action::Transfer(transfer) = action

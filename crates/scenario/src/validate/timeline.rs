@@ -23,7 +23,10 @@ impl Validator<'_> {
         if let Some(delay) = &timeline_entry.after {
             self.check_duration(&path.field("after"), delay, 0..=self.min_run_duration);
         }
-        if let Some(condition) = &timeline_entry.when {
+        if let Some(trigger) = timeline_entry.awaited_message() {
+            self.check_message_trigger(trigger, &path.field("when"));
+        }
+        if let Some(condition) = timeline_entry.condition() {
             self.check_condition(&path.field("when"), condition);
         }
         self.check_timeline_entry_action(timeline_entry, path);
@@ -106,6 +109,8 @@ impl Validator<'_> {
             self.report_problem(path, format!("`{action_name}` is instantaneous; remove `standing`"));
         } else if action.requires_duration() || matches!(action, Action::SlowLink(_) | Action::SlowDisk(_)) {
             self.report_problem(path, format!("`{action_name}` must end; replace `standing` with `for`"));
+        } else if action.message_filter().is_some_and(|filter| filter.client_message().is_some()) {
+            self.report_problem(path, "the recovery check needs its clients; remove `standing`".to_owned());
         }
     }
 
@@ -169,6 +174,11 @@ impl Validator<'_> {
             self.check_nodes_exist(&path.field(action.target_field_name()), node_mask);
         }
         action.check_arguments(self, &path);
+        if let Action::Deliver(_) | Action::DeliverCopy(_) | Action::Straggle(_) = action
+            && let Some(filter) = action.message_filter()
+        {
+            self.require_peer_messages(&filter, &path);
+        }
     }
 
     /// Requires a client request to have both `"client"` (the client ID) and `"what"` (the operation), or
@@ -258,6 +268,7 @@ impl Validator<'_> {
             }
         }
         self.reject_self_messages(filter, path);
+        self.check_client_filter(filter, path);
         self.check_optional_integer(&path.field("term"), filter.term.as_ref(), 1, MAX_TERM);
         self.check_optional_integer(&path.field("nth"), filter.nth.as_ref(), 1, 1_000_000);
         self.check_optional_integer(&path.field("from_nth"), filter.from_nth.as_ref(), 1, 1_000_000);

@@ -1,10 +1,12 @@
 //! Serializes a plan's scripted timeline and its random faults (`"chaos"`).
 
-use crate::file::action::action_to_json;
+use crate::file::action::{action_to_json, selector_to_json};
 use crate::file::condition::ALWAYS_TRUE;
-use crate::file::references::references_to_json;
+use crate::file::references::{references_to_json, with_references};
 use crate::file::to_json::{distribution_to_json, duration_to_json, json_list, json_object, number_to_json};
-use crate::model::annotations::{DecodedAction, chaos_actions, node_names_of, timeline_actions};
+use crate::model::annotations::{
+    DecodedAction, chaos_actions, message_trigger_of, node_names_of, timeline_actions,
+};
 use crate::model::plan::{Action, Chaos, ChaosTrigger, FaultChoice, Plan, Trigger};
 use crate::syntax::json::Json;
 
@@ -32,10 +34,12 @@ pub(super) fn timeline_entry_to_json(decoded_action: DecodedAction<'_>) -> Json 
             json.push_field("after", duration_to_json(*delay));
         }
         Trigger::When(_, delay) | Trigger::Whenever(_, delay) => {
-            timeline_entry
-                .trigger()
-                .iter()
-                .for_each(|condition| json.push_field("when", Json::string(&condition.to_string())));
+            if let Some(trigger) = message_trigger_of(timeline_entry) {
+                let filter = json_object([(trigger.stage.name(), selector_to_json(trigger.selector))]);
+                json.push_field("when", with_references(filter, &trigger.names));
+            } else if let Some(condition) = timeline_entry.trigger() {
+                json.push_field("when", Json::string(&condition.to_string()));
+            }
             if *delay != 0 {
                 json.push_field("after", duration_to_json(*delay));
             }

@@ -4,7 +4,9 @@
 
 use crate::clients::{NewOperation, Request, Response, TimeoutAction};
 use crate::contract_types::{LeaseStatus, raise_contract_violation};
+use crate::environment::watched_messages::{intercept_reply, intercept_request, sight};
 use crate::environment::{Environment, ResponseInFlight, command_trace_detail};
+use crate::net::sightings::SeenMessage;
 use crate::node::process::current_leader;
 use crate::options::StandardOption;
 use crate::queue::event::ScheduledEvent;
@@ -12,7 +14,7 @@ use crate::record::trace::RecordKind;
 use whitewater_check::markers::Marker;
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
 use whitewater_scenario::draws::mix;
-use whitewater_scenario::internal::allows_stale_reads;
+use whitewater_scenario::internal::{ClientMessage, MessageStage, allows_stale_reads};
 use whitewater_scenario::plan::Plan;
 
 impl Environment {
@@ -92,16 +94,39 @@ impl Environment {
         {
             (sender, first_hop) = (relay, self.delay_to_relay(command, from, relay));
         }
-        let Some((first_hop, delay)) = first_hop.zip(self.client_latency(command, sender, true)) else {
-            return self.trace_node_event(
-                from,
-                RecordKind::AnswerLost,
-                command_trace_detail(Some(command), 0),
-            );
-        };
-        let response_slot = self.responses.allocate();
-        self.responses[response_slot] = Some(ResponseInFlight { command, from: sender, response });
-        self.schedule(delay.saturating_add(first_hop), ScheduledEvent::DeliverResponse(response_slot));
+        let latency = first_hop
+            .zip(self.client_latency(command, sender, true))
+            .map(|(first_hop, delay)| delay.saturating_add(first_hop));
+        let in_flight = ResponseInFlight { command, from: sender, response };
+        if self.interceptor.is_watching
+            && matches!(response, Response::Succeeded { .. })
+            && intercept_reply(self, from, in_flight, latency)
+        {
+            return;
+        }
+        let Some(latency) = latency else { return self.trace_lost_response(from, command) };
+        let arrival = self.store_response(in_flight);
+        self.schedule(latency, arrival);
+    }
+
+    pub(super) fn trace_lost_response(&mut self, from: NodeId, command: Command) {
+        self.trace_node_event(from, RecordKind::AnswerLost, command_trace_detail(Some(command), 0));
+    }
+
+    /// Returns the event of its arrival.
+    #[inline(always)]
+    pub(super) fn store_response(&mut self, response: ResponseInFlight) -> ScheduledEvent {
+        let slot = self.responses.allocate();
+        self.responses[slot] = Some(response);
+        ScheduledEvent::DeliverResponse(slot)
+    }
+
+    /// Returns the event of its arrival.
+    #[inline(always)]
+    pub(super) fn store_request(&mut self, request: Request) -> ScheduledEvent {
+        let slot = self.requests.allocate();
+        self.requests[slot] = Some(request);
+        ScheduledEvent::DeliverRequest(slot)
     }
 
     /// Records a client's new operation. Needed even with checks disabled, because the state machines
@@ -122,12 +147,15 @@ impl Environment {
     pub(crate) fn send_request(&mut self, request: Request) {
         let Request { command, to, .. } = request;
         self.arm_client_timer(command);
-        let Some(delay) = self.client_latency(command, to, false) else {
+        let latency = self.client_latency(command, to, false);
+        if self.interceptor.is_watching && intercept_request(self, request, latency) {
+            return;
+        }
+        let Some(delay) = latency else {
             return self.trace_client_event(RecordKind::RequestLost, to, command);
         };
-        let request_slot = self.requests.allocate();
-        self.requests[request_slot] = Some(request);
-        self.schedule(delay, ScheduledEvent::DeliverRequest(request_slot));
+        let arrival = self.store_request(request);
+        self.schedule(delay, arrival);
     }
 
     #[inline(always)]
@@ -207,6 +235,9 @@ impl Environment {
                 self.metrics.on_answer(command.client(), completed.is_read, self.now);
                 self.digest.add_words(self.now, mix(command.word(), result));
                 self.trace_client_event(RecordKind::Answered, from, command);
+                if self.interceptor.is_watching {
+                    sight(self, MessageStage::Delivered, SeenMessage::Client(ClientMessage::Reply, from));
+                }
                 if let Some(delay) = completed.next_request_delay {
                     self.schedule(delay, ScheduledEvent::NextClientRequest(completed.client));
                 }

@@ -17,6 +17,7 @@ pub(crate) mod sockets;
 pub(crate) mod step;
 pub(crate) mod storage;
 mod volatile;
+pub(crate) mod watched_messages;
 
 use crate::action_reports::ActionReports;
 use crate::capacity::Capacity;

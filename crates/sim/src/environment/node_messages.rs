@@ -7,14 +7,17 @@
 
 use crate::environment::Environment;
 use crate::environment::slowdowns::Loss;
+use crate::environment::watched_messages::sight;
 use crate::net::intercept::InterceptionResult;
 use crate::net::network::SendOutcome;
 use crate::net::payloads::SentSlots;
+use crate::net::sightings::SeenMessage;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::{REPLY_RESULT_UNKNOWN, RecordDetail, RecordKind};
 use whitewater_check::internal::facts::SimulatorFacts;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Index, Nanos, NodeId};
+use whitewater_scenario::internal::MessageStage;
 use whitewater_scenario::plan::MessageFilter;
 
 /// A run is aborted if it has more than this many messages in flight.
@@ -146,6 +149,9 @@ impl Environment {
     ) -> (RecordKind, Nanos, DeliveryDecision) {
         let interception = self.interceptor.intercept(from, to, info);
         self.note_intercepted_message(from, to, info);
+        if self.interceptor.is_watching {
+            sight(self, MessageStage::Sent, SeenMessage::Peer { kind: info.kind, term: info.term, from, to });
+        }
         let InterceptionResult {
             dropped,
             held,

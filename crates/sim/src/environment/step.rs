@@ -6,8 +6,10 @@
 
 use crate::contract_types::{HardState, TimerId, Transferred};
 use crate::environment::node_messages::{Envelope, message_trace_detail};
+use crate::environment::watched_messages::sight;
 use crate::environment::{Environment, command_trace_detail};
 use crate::measures::Delivery;
+use crate::net::sightings::SeenMessage;
 use crate::node::process::running_nodes;
 use crate::record::admin_requests::AdminEvent;
 use crate::record::trace::{RecordDetail, RecordKind};
@@ -17,6 +19,7 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageName, Observation, Role};
 use whitewater_check::statement::Changed;
 use whitewater_check::types::{At, Command, Nanos, NodeId};
+use whitewater_scenario::internal::{ClientMessage, MessageStage};
 use whitewater_scenario::predicate::StateDependencies;
 
 /// Encodes a non-joint membership as a trace record's `RecordDetail`. [`AdminEvent::members`] is the
@@ -91,6 +94,14 @@ impl Environment {
         if self.lost_state.is_tracking() {
             self.track_witnesses(at, message_slot);
         }
+        if self.interceptor.is_watching {
+            let info = self.messages[message_slot].info;
+            sight(
+                self,
+                MessageStage::Delivered,
+                SeenMessage::Peer { kind: info.kind, term: info.term, from, to: at.node },
+            );
+        }
         from
     }
 
@@ -115,6 +126,9 @@ impl Environment {
     pub(crate) fn record_client_request(&mut self, at: At, command: Command) {
         self.digest.add_words(pack_time_and_node(at), command.word());
         self.trace.record(at, RecordKind::Requested, command_trace_detail(Some(command), 0));
+        if self.interceptor.is_watching {
+            sight(self, MessageStage::Delivered, SeenMessage::Client(ClientMessage::Request, at.node));
+        }
     }
 
     /// Records that a step handles the completion of an asynchronous fsync. `started_in_step` is the number of

@@ -12,7 +12,9 @@
 //! Interceptions never affect unselected messages, because each message's outcome comes from an
 //! independent random draw.
 
+use crate::net::client_filters::ClientFilters;
 use crate::net::late_messages::LateMessageFaults;
+use crate::net::sightings::Sightings;
 use crate::net::tally::Tally;
 use whitewater_check::observe::{Kind, MessageInfo, Observation};
 use whitewater_check::types::{Nanos, NodeId};
@@ -171,6 +173,10 @@ pub(crate) struct Interceptor {
     active_interceptions: Vec<Interception>,
     link_stalls: Vec<LinkStall>,
     pub late_message_faults: LateMessageFaults,
+    pub client_filters: ClientFilters,
+    pub sightings: Sightings,
+    /// Set once the run has a trigger on a message or a filter for clients. Other runs test only this.
+    pub is_watching: bool,
     /// The IDs of the faults (link stalls and hold rules) that hold the last intercepted message.
     last_holding_fault_ids: Vec<u32>,
     held_messages: Vec<HeldMessage>,
@@ -187,6 +193,9 @@ impl Interceptor {
         self.active_interceptions.clear();
         self.link_stalls.clear();
         self.late_message_faults.reset();
+        self.client_filters = ClientFilters::default();
+        self.sightings = Sightings::default();
+        self.is_watching = false;
         self.held_messages.clear();
         self.has_new_intercepted_link = false;
         self.is_always_needed = false;
@@ -318,6 +327,7 @@ impl Interceptor {
             self.late_message_faults.active_faults.iter().map(|fault| (fault.id, &fault.tally));
         interceptions
             .chain(late_message_faults)
+            .chain(self.client_filters.active.iter().map(|filter| (filter.id, &filter.tally)))
             .find(|(other, _)| *other == id)
             .expect("the fault is active")
             .1
@@ -329,7 +339,7 @@ impl Interceptor {
             fault.id == id
                 && !fault.includes_later_matches
                 && fault.filter.nth.is_some_and(|nth| fault.tally.matched >= nth)
-        })
+        }) || self.client_filters.active.iter().any(|filter| filter.id == id && filter.is_spent())
     }
 
     /// Holds back the arriving message in `slot` if its link is stalled. Returns true if it was held.

@@ -54,6 +54,8 @@ pub(crate) enum ScheduledEvent {
     Served(Resource),
     /// The lags and queues of a run with `capacity` are sampled.
     SampleCapacity,
+    /// The triggers of the timeline look at the messages of the previous instant.
+    ReadSightings,
 }
 
 const VARIANT_TAG_SHIFT: u32 = 28;
@@ -84,6 +86,7 @@ impl ScheduledEvent {
             Self::Served(Resource::Disk(node)) => (13, u32::from(node.0)),
             Self::Served(Resource::Machine(node)) => (14, u32::from(node.0)),
             Self::SampleCapacity => (15, 0),
+            Self::ReadSightings => (15, 1),
             Self::Reconnect(a, b) => (2, u32::from(a.0) << 8 | u32::from(b.0)),
             Self::SocketTimer(SocketId { from, to, is_second }) => {
                 (2, SOCKET_BIT | u32::from_be_bytes([0, is_second.into(), from.0, to.0]))
@@ -117,6 +120,7 @@ impl ScheduledEvent {
             12 => Self::Served(Resource::Link(NodeId((operand >> 8) as u8), NodeId(operand as u8))),
             13 => Self::Served(Resource::Disk(NodeId(operand as u8))),
             14 => Self::Served(Resource::Machine(NodeId(operand as u8))),
+            15 if operand == 1 => Self::ReadSightings,
             15 => Self::SampleCapacity,
             _ => Self::PhaseEnd,
         }
@@ -132,6 +136,8 @@ mod tests {
         let node = NodeId(62);
         for event in [
             ScheduledEvent::DeliverMessage((1 << 28) - 1),
+            ScheduledEvent::ReadSightings,
+            ScheduledEvent::SampleCapacity,
             ScheduledEvent::Timer(node, TimerId::ELECTION),
             ScheduledEvent::Timer(node, TimerId::INTERVAL),
             ScheduledEvent::Timer(node, TimerId::from_custom_id(u8::MAX)),

@@ -11,6 +11,7 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{At, Nanos, NodeId, Term};
 use whitewater_scenario::family::Family;
+use whitewater_scenario::internal::ClientMessage;
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::{Direction, Endpoint, Interference, Nth, Throttle};
 use whitewater_scenario::text::nodes_in_mask;
@@ -91,6 +92,8 @@ pub enum FaultEffect {
     Clog(Direction),
     /// Messages are dropped, held, delayed or duplicated.
     Intercept(FaultedMessages, Interference),
+    /// The same happens to messages between the nodes and their clients.
+    InterceptClients(ClientMessage, Interference),
     /// One message on each link is late and its retries are dropped. One endpoint may lose all its other messages.
     Straggle(FaultedMessages, Option<Endpoint>),
     /// Chosen links are cut.
@@ -152,7 +155,7 @@ impl FaultEffect {
             Self::Partition(PartitionShape::Bridge, _) => Family::Bridge,
             Self::Partition(PartitionShape::Ring, _) => Family::Ring,
             Self::Clog(_) | Self::Throttle(_) | Self::SlowLinks(_) => Family::Clog,
-            Self::Intercept(..) | Self::Straggle(..) => Family::Intercept,
+            Self::Intercept(..) | Self::InterceptClients(..) | Self::Straggle(..) => Family::Intercept,
             Self::Disk(DiskState::Stalled) | Self::SlowDisk => Family::StallDisk,
             Self::Disk(DiskState::Failing | DiskState::Works) => Family::FailDisk,
             Self::Disk(DiskState::Full) => Family::FillDisk,

@@ -62,6 +62,7 @@ use crate::view::delivery_times::DeliveryTimes;
 use crate::view::design::ObservedDesign;
 use crate::view::members::MembershipTracker;
 use crate::view::{ClusterView, RecoveryPhase};
+use crate::world::faults::message_triggers;
 use crate::world::faults::nemesis::Nemesis;
 use crate::world::faults::timeline::Timeline;
 use crate::world::scene::RunObserver;
@@ -141,12 +142,14 @@ impl<S: System> World<S> {
         if lacks_persistence::<S>() {
             environment.count_memory_as_disk();
         }
+        let timeline = Timeline::new(&plan, &environment.keys);
+        timeline.message_triggers.subscribe(&mut environment.interceptor);
         let mut replicas = Vec::new();
         replicas.resize_with(usize::from(plan.nodes), || None);
         Self {
             systems,
             replicas,
-            timeline: Timeline::new(&plan, &environment.keys),
+            timeline,
             faults: ActiveFaults::new(!composes_faults(&plan)),
             nemesis: Nemesis::new(&plan, &environment.keys),
             expectation_watcher: ExpectationWatcher::new(&plan),
@@ -211,6 +214,7 @@ impl<S: System> World<S> {
                     self.resume_after_sync(node);
                 }
             }
+            ScheduledEvent::ReadSightings => message_triggers::read_sightings(self),
             ScheduledEvent::SampleCapacity => return Some(DriverEvent::CapacitySample),
         }
         None

@@ -5,7 +5,7 @@ use crate::replica::System;
 use crate::world::World;
 use whitewater_scenario::draws::Key;
 use whitewater_scenario::internal::{
-    NodeNames, NodeReference, TargetField, client_settings_of, node_names_of,
+    NodeNames, NodeReference, TargetField, client_settings_of, message_trigger_of, node_names_of,
 };
 use whitewater_scenario::plan::{Action, Plan, Target};
 
@@ -58,7 +58,7 @@ impl NamedNodes {
                 .chain(random)
                 .filter_map(|(place, action)| Some((place, node_names_of(action)?.clone()))),
         );
-        if actions.is_empty() {
+        if actions.is_empty() && plan.actions().all(|entry| message_trigger_of(entry).is_none()) {
             return Self::default();
         }
         let mut names = Vec::new();
@@ -82,6 +82,16 @@ impl NamedNodes {
     pub(super) fn nodes_of(&self, text: &str, running: Option<Place>) -> Option<u64> {
         let is_known = |name: &&Name| name.text == text && (name.is_given || Some(name.given_at) == running);
         self.names.iter().find(is_known).map(|name| name.nodes)
+    }
+
+    /// A bitmask of the nodes that the trigger of an entry lists; 0 while one of its names has none.
+    pub(super) fn nodes_in_trigger<S: System>(
+        &self,
+        world: &World<S>,
+        references: &[NodeReference],
+        entry: usize,
+    ) -> u64 {
+        self.select(world, references, Place::Timeline(entry), 0, world.timeline.key).unwrap_or(0)
     }
 
     /// Makes the names of an entry that has just run final, and returns them with their nodes.
@@ -158,6 +168,14 @@ impl NamedNodes {
                         self.regions.iter().copied().find(|nodes| nodes & leader != 0).unwrap_or(0),
                         "there was no leader",
                     )
+                }
+                NodeReference::End(end) => {
+                    let node = if let Place::Timeline(entry) = place {
+                        world.timeline.message_triggers.node_at(entry, *end)
+                    } else {
+                        None
+                    };
+                    (node.map_or(0, |node| node.bit()), "it uses an end of a message that had not come")
                 }
                 NodeReference::Rest => {
                     (world.matching_nodes_and_count(Target::All).0 & !taken, "its `node` left no other nodes")

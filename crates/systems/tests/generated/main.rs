@@ -22,6 +22,7 @@ mod faults;
 mod generator;
 mod idle_actions;
 mod measures;
+mod messages;
 mod model;
 mod names;
 mod properties;
@@ -60,6 +61,8 @@ fn judge(file: &Value) -> Vec<Finding> {
         idle_actions::check,
         faults::check,
         measures::check,
+        messages::check_triggers,
+        messages::check_client_filters,
         names::check,
         names::check_deadlines,
     ];

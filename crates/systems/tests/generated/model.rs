@@ -5,10 +5,10 @@
 
 use crate::run::Run;
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::internal::LinkEffect;
+use whitewater_scenario::internal::{ClientMessage, LinkEffect};
 use whitewater_scenario::plan::{
-    Action, AdminRequest, Direction, Interference, MessageSelector, Target, TimelineEntry, TrafficAction,
-    Trigger,
+    Action, AdminRequest, Direction, Interference, MessageSelector, Nth, Target, TimelineEntry,
+    TrafficAction, Trigger,
 };
 use whitewater_sim::trace::{DiskState, RecordKind};
 
@@ -27,6 +27,7 @@ pub(crate) enum Effect {
     /// The min latency that is added.
     SlowLink(Nanos),
     Filter(MessageSelector, Interference),
+    ClientFilter(ClientMessage, Nth, Interference),
     Straggle,
 }
 
@@ -136,7 +137,10 @@ pub(crate) fn effect_of(action: &Action) -> Option<Effect> {
         }
         Action::Clog(..) => Effect::Clogged,
         Action::Intercept(_, interference) | Action::Traffic(TrafficAction::Intercept(_, interference)) => {
-            Effect::Filter(action.message_selector()?, *interference)
+            let selector = action.message_selector()?;
+            selector.client.map_or(Effect::Filter(selector, *interference), |message| {
+                Effect::ClientFilter(message, selector.nth, *interference)
+            })
         }
         Action::Traffic(TrafficAction::Straggle(_)) => Effect::Straggle,
         Action::Traffic(TrafficAction::SlowDisk(_, latency)) => Effect::SlowDisk(latency.sample(0)),
@@ -160,7 +164,12 @@ pub(crate) fn repairs(action: &Action, effect: Effect) -> bool {
         ) | (Action::Administer(_, SwapDisk), Effect::Disk(_))
             | (Action::Resume(_), Effect::Paused)
             | (Action::Heal, Effect::Cut)
-            | (Action::Release, Effect::Clogged | Effect::Filter(_, Interference::Hold))
+            | (
+                Action::Release,
+                Effect::Clogged
+                    | Effect::Filter(_, Interference::Hold)
+                    | Effect::ClientFilter(.., Interference::Hold)
+            )
     )
 }
 
@@ -189,6 +198,7 @@ fn hits(action: &Action, node_count: u8, from: NodeId, to: NodeId) -> bool {
         Action::Ring => 2 * distance(from.0, to.0).min(distance(to.0, from.0)) > node_count / 2 + 1,
         Action::Traffic(TrafficAction::Straggle(_)) => true,
         _ => match action.message_selector() {
+            Some(selector) if selector.client.is_some() => has(selector.from, from) && has(selector.to, from),
             Some(selector) => is_between(selector.from, selector.to, Direction::Out),
             None => action.target().is_some_and(|nodes| has(nodes, from)),
         },

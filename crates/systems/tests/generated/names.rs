@@ -26,6 +26,10 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         let listed_nodes = |reference: &NodeReference| match reference {
             NodeReference::Name(name) => named[name],
             NodeReference::Target(Target::Nodes(nodes)) => *nodes,
+            NodeReference::End(end) => {
+                let fired_on = reports[..=index].iter().rev().find_map(|report| report.fired_on);
+                fired_on.and_then(|sighting| sighting.message.node_at(*end)).map_or(0, |node| node.bit())
+            }
             _ => panic!("the grammar lists only names and nodes"),
         };
         let stands_for = |references: &[NodeReference], nodes: u64| match references {

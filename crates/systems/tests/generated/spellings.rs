@@ -84,6 +84,8 @@ fn name_of_a_node_does_what_the_node_does() {
         edit_values("", &mut renamed, &|field, value| {
             if ["timeline", "pick"].contains(&field) && value.get("do").is_some() {
                 edit_values("", &mut value["do"], &rename);
+            } else if ["sent", "delivered"].contains(&field) {
+                edit_values("", value, &rename);
             }
         });
         assert!(Run::of(&renamed).verdict.trace == Run::of(&file).verdict.trace, "{renamed}");

@@ -285,13 +285,16 @@ pub(super) fn describe_interference(fault: &FaultPeriod, node_count: u8) -> Opti
     if let FaultEffect::Drift(rate) = fault.effect {
         return Some(format!("the scenario runs the clock of {nodes} at {} for {length}", format_rate(rate)));
     }
+    if let FaultEffect::InterceptClients(message, interference) = fault.effect {
+        let verb = hindering_verb(interference)?;
+        return Some(if fault.start == fault.end {
+            format!("the scenario {verb} one {} at {nodes}", message.name())
+        } else {
+            format!("the scenario {verb} every {} at {nodes} for {length}", message.name())
+        });
+    }
     let (verb, messages) = if let FaultEffect::Intercept(messages, interference) = &fault.effect {
-        match interference {
-            Interference::Drop => ("drops", Some(messages)),
-            Interference::Hold => ("holds", Some(messages)),
-            Interference::Delay(_) => ("delays", Some(messages)),
-            Interference::Duplicate(_) => return None,
-        }
+        (hindering_verb(*interference)?, Some(messages))
     } else if let FaultEffect::Straggle(messages, _) = &fault.effect {
         ("delays", Some(messages))
     } else if let FaultEffect::Clog(_) = fault.effect {
@@ -321,4 +324,13 @@ pub(super) fn describe_interference(fault: &FaultPeriod, node_count: u8) -> Opti
         return Some(format!("the scenario {verb} one {kind}message{nodes}"));
     }
     Some(format!("the scenario {verb} {kind}messages{nodes} for {length}"))
+}
+
+fn hindering_verb(interference: Interference) -> Option<&'static str> {
+    match interference {
+        Interference::Drop => Some("drops"),
+        Interference::Hold => Some("holds"),
+        Interference::Delay(_) => Some("delays"),
+        Interference::Duplicate(_) => None,
+    }
 }

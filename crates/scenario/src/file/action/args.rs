@@ -260,6 +260,7 @@ pub(crate) fn selector_to_json(selector: plan::MessageSelector) -> Json {
     selector
         .kind
         .map(RaftMessageKind::name)
+        .or(selector.client.map(RaftMessageKind::name_of_client_message))
         .iter()
         .for_each(|kind| json.push_field("kind", Json::string(kind)));
     for (field_name, nodes) in [("from", selector.from), ("to", selector.to)] {

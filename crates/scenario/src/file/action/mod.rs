@@ -11,6 +11,7 @@ mod members;
 mod operator;
 mod throttle;
 
+pub(crate) use args::selector_to_json;
 pub(crate) use args::{ClientOperation, ClientRequestArgs, CrashArgs, LeaderTransferArgs, NodeArgs};
 pub(crate) use degradation::SlowLinkArgs;
 pub(crate) use members::MembershipRequest;
@@ -21,7 +22,6 @@ use crate::family::Family;
 use crate::file::action::args::{ClockDriftArgs, ClockJumpArgs, LinkFaultArgs, PartitionArgs};
 use crate::file::action::args::{
     link_fault_to_json, message_fault_to_json, node_action_to_json, request_to_json, resolve_direction,
-    selector_to_json,
 };
 use crate::file::action::degradation::{FlapLinksArgs, IsolateArgs, SlowDiskArgs, links_to_json};
 use crate::file::action::late_message::LateMessageArgs;

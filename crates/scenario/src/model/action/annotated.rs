@@ -3,6 +3,7 @@
 //! fields for this data, so it is stored in a wrapper that moves with the action when the plan is
 //! edited.
 
+use crate::model::action::message_trigger::MessageTrigger;
 use crate::model::action::node_names::NodeNames;
 use crate::model::action::{Action, AdminRequest, Target};
 use crate::model::capacity::CapacityPlan;
@@ -22,6 +23,8 @@ pub struct AnnotatedAction {
     /// The condition that triggers the action. If present, it overrides the predicate in the trigger of
     /// the enclosing timeline entry or `chaos` entry.
     pub(crate) trigger_condition: Option<Condition>,
+    /// The message that triggers the action, in place of that predicate.
+    pub(crate) trigger_message: Option<MessageTrigger>,
     /// An expectation stored in the timeline. A timeline entry that holds one runs no action, and traces
     /// skip that entry when they number the actions.
     pub(crate) expectation: Option<(Quantifier, Condition)>,
@@ -46,6 +49,7 @@ impl fmt::Debug for AnnotatedAction {
             id,
             names,
             trigger_condition,
+            trigger_message,
             expectation,
             enables_partial_writes,
             capacity,
@@ -58,6 +62,9 @@ impl fmt::Debug for AnnotatedAction {
         fields.field("trigger_condition", trigger_condition).field("expectation", expectation);
         if !names.is_empty() {
             fields.field("names", names);
+        }
+        if let Some(trigger) = trigger_message {
+            fields.field("trigger_message", trigger);
         }
         if *enables_partial_writes {
             fields.field("enables_partial_writes", enables_partial_writes);
@@ -120,6 +127,7 @@ impl AnnotatedAction {
             id: None,
             names: NodeNames::default(),
             trigger_condition: None,
+            trigger_message: None,
             expectation: None,
             enables_partial_writes: false,
             capacity: None,
@@ -144,6 +152,7 @@ impl AnnotatedAction {
         if self.id.is_none()
             && self.names.is_empty()
             && self.trigger_condition.is_none()
+            && self.trigger_message.is_none()
             && !self.is_placeholder()
         {
             return self.action;

@@ -7,9 +7,10 @@ mod annotated;
 pub(crate) mod degradation;
 mod late_message;
 mod membership_change;
+pub(crate) mod message_trigger;
 pub(crate) mod node_names;
 mod throttle;
-mod traffic;
+pub(crate) mod traffic;
 
 pub use annotated::{AnnotatedAction, Quantifier};
 pub use late_message::{Endpoint, LateMessagePlan};

@@ -2,7 +2,9 @@
 //!
 //! The action itself has [`STAND_IN`] in such a field, and the simulator replaces that before the action runs.
 
-use crate::model::action::{Action, AdminRequest, MembershipChange, Target, TrafficAction, describe_target};
+use crate::model::action::{
+    Action, AdminRequest, Endpoint, MembershipChange, Target, TrafficAction, describe_target,
+};
 use crate::text::node_ranges;
 
 /// What an action has in a field that [`NodeNames::uses`] fills. Every field accepts it.
@@ -28,6 +30,8 @@ pub enum NodeReference {
     LeaderRegion,
     /// Those that the action's `node` does not select.
     Rest,
+    /// One end of the message that this entry has waited for, or else the nearest such entry before it.
+    End(Endpoint),
 }
 
 /// A field of an action in a scenario file that selects nodes.
@@ -118,6 +122,7 @@ impl NodeNames {
             },
             NodeReference::LeaderRegion => "the leader's region".to_owned(),
             NodeReference::Rest => "the rest".to_owned(),
+            NodeReference::End(end) => format!("the {}", end.name()),
         };
         Vec::from_iter(references.iter().map(describe)).join(" and ")
     }

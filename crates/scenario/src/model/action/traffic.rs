@@ -5,6 +5,7 @@ use crate::model::action::node_names::{NodeNames, TargetField};
 use crate::model::action::{Interference, LateMessagePlan, MessageFilter, Target, Throttle};
 use crate::random::distribution::Distribution;
 use crate::text::{format_duration, node_ranges};
+use std::fmt;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Term;
 
@@ -51,7 +52,7 @@ pub enum TrafficAction {
 
 /// Selects messages for an action. Unlike a [`MessageFilter`], it can refer to nodes by role.
 #[non_exhaustive]
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct MessageSelector {
     /// Matches only messages of this type, such as AppendEntries. `None` matches every type.
     pub kind: Option<Kind>,
@@ -63,6 +64,42 @@ pub struct MessageSelector {
     pub term: Option<Term>,
     /// Which of the matching messages to select, by position.
     pub nth: Nth,
+    /// Matches these messages of clients, and none between nodes. The client's end is then [`Target::All`].
+    #[doc(hidden)]
+    pub client: Option<ClientMessage>,
+}
+
+// An `explore` checkpoint identifies its plan by this text, so `client` appears only if it is set.
+impl fmt::Debug for MessageSelector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { kind, from, to, term, nth, client } = self;
+        let mut fields = f.debug_struct("MessageSelector");
+        fields.field("kind", kind).field("from", from).field("to", to).field("term", term).field("nth", nth);
+        if let Some(client) = client {
+            fields.field("client", client);
+        }
+        fields.finish()
+    }
+}
+
+/// A message between a client and a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum ClientMessage {
+    /// A read or a write, or another attempt at it.
+    Request,
+    /// Its result. A refusal is none.
+    Reply,
+}
+
+impl ClientMessage {
+    /// What reports call it.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Request => "client request",
+            Self::Reply => "client reply",
+        }
+    }
 }
 
 /// Selects among matching messages by their position, counted from 1.
@@ -80,7 +117,7 @@ pub enum Nth {
 impl Default for MessageSelector {
     /// Selects every message.
     fn default() -> Self {
-        Self { kind: None, from: Target::All, to: Target::All, term: None, nth: Nth::Every }
+        Self { kind: None, from: Target::All, to: Target::All, term: None, nth: Nth::Every, client: None }
     }
 }
 
@@ -89,12 +126,19 @@ impl From<MessageFilter> for MessageSelector {
         let MessageFilter { kind, from, to, term, nth } = filter;
         let to_target =
             |node_mask| if node_mask == u64::MAX { Target::All } else { Target::Nodes(node_mask) };
-        Self { kind, from: to_target(from), to: to_target(to), term, nth: nth.map_or(Nth::Every, Nth::Only) }
+        Self {
+            kind,
+            from: to_target(from),
+            to: to_target(to),
+            term,
+            nth: nth.map_or(Nth::Every, Nth::Only),
+            client: None,
+        }
     }
 }
 
 impl MessageSelector {
-    /// Converts to a [`MessageFilter`], unless the selector uses a role or [`Nth::From`].
+    /// Converts to a [`MessageFilter`], unless the selector uses a role or [`Nth::From`], or is for clients.
     #[must_use]
     pub fn to_filter(&self) -> Option<MessageFilter> {
         let to_node_mask = |target| {
@@ -106,7 +150,7 @@ impl MessageSelector {
             Nth::Only(nth) => Some(nth),
             Nth::From(_) => return None,
         };
-        let Self { kind, term, .. } = *self;
+        let Self { kind, term, client: None, .. } = *self else { return None };
         Some(MessageFilter { kind, from: to_node_mask(self.from)?, to: to_node_mask(self.to)?, term, nth })
     }
 
@@ -119,8 +163,8 @@ impl MessageSelector {
 
     /// Describes the selected messages, as in `every AppendEntries from n1`.
     pub(crate) fn describe(&self, names: &NodeNames) -> String {
-        let Self { kind, from, to, term, nth } = *self;
-        let kind_name = kind.map_or("message", |kind| kind.name());
+        let Self { kind, from, to, term, nth, client } = *self;
+        let kind_name = client.map(ClientMessage::name).or(kind.map(Kind::name)).unwrap_or("message");
         let mut text = match nth {
             Nth::Every | Nth::From(_) => format!("every {kind_name}"),
             Nth::Only(nth) => format!("{kind_name} #{nth}"),

@@ -245,11 +245,15 @@ pub(crate) fn end_where<S: System>(
         }
     }
     // These end together, so that their messages are released in the order in which they were held.
-    let released =
-        environment.interceptor.end_interceptions(|id| ended.iter().any(|active| active.fault.id == id));
-    if !released.is_empty() {
-        environment.trace_cluster_event(RecordKind::Released, released.len() as u64, 0);
+    let has_ended = |id| ended.iter().any(|active| active.fault.id == id);
+    let released = environment.interceptor.end_interceptions(has_ended);
+    let of_clients = environment.interceptor.client_filters.end(has_ended);
+    if !released.is_empty() || !of_clients.is_empty() {
+        environment.trace_cluster_event(RecordKind::Released, (released.len() + of_clients.len()) as u64, 0);
         environment.schedule_released_messages(released);
+        for arrival in of_clients {
+            environment.schedule(arrival.delay, arrival.event);
+        }
     }
     ended
 }

@@ -8,6 +8,7 @@ pub(crate) mod applied;
 mod degradation;
 mod groups;
 pub(crate) mod lifetime;
+pub(crate) mod message_triggers;
 pub(crate) mod nemesis;
 pub(crate) mod node;
 pub(crate) mod operator;

@@ -5,6 +5,7 @@
 use crate::active_faults::NodeFault;
 use crate::contract_types::{LeaseStatus, TimerId};
 use crate::environment::Environment;
+use crate::environment::watched_messages::intercept_request;
 use crate::node::disk::DiskCondition;
 use crate::node::process::{DeferredEffect, InboxEvent, Shutdown, TimerState};
 use crate::queue::event::ScheduledEvent;
@@ -243,7 +244,9 @@ impl<S: System> World<S> {
         environment.record_invocation(&operation);
         self.expectation_watcher.completions.record_command_sent(operation.request.command);
         // A request to a crashed node is lost, but stays in the history as unanswered.
-        if environment.processes[node.slot()].is_up {
+        if !intercept_request(environment, operation.request, Some(0))
+            && environment.processes[node.slot()].is_up
+        {
             self.log_client_request(node, operation.request.command);
             self.receive(node, InboxEvent::Request(operation.request));
         }
@@ -277,7 +280,9 @@ impl<S: System> World<S> {
             | ScriptedRequest::CompareAndSet(_) => environment.record_invocation(&operation),
         }
         self.expectation_watcher.completions.record_command_sent(operation.request.command);
-        if environment.processes[node.slot()].is_up {
+        if !intercept_request(environment, operation.request, Some(0))
+            && environment.processes[node.slot()].is_up
+        {
             self.log_client_request(node, operation.request.command);
             self.receive(node, InboxEvent::Request(operation.request));
         }

@@ -10,6 +10,7 @@ use crate::record::trace::RecordKind;
 use crate::replica::System;
 use crate::world::World;
 use crate::world::expectations::format_duration;
+use crate::world::faults::message_triggers::MessageTriggers;
 use crate::world::faults::operator::is_operator_action;
 use crate::world::named_nodes::{self, NamedNodes, Place};
 use crate::world::watch::deadline;
@@ -39,8 +40,9 @@ enum ActionState {
 /// Tracks the progress of a scenario's scripted actions during a run.
 #[derive(Debug)]
 pub(crate) struct Timeline {
-    key: Key,
+    pub key: Key,
     pub names: NamedNodes,
+    pub message_triggers: MessageTriggers,
     /// When the first action ran.
     pub began_at: Option<Nanos>,
     action_states: Vec<ActionState>,
@@ -61,6 +63,7 @@ impl Timeline {
         let mut timeline = Self {
             key,
             names: NamedNodes::new(plan),
+            message_triggers: MessageTriggers::new(plan),
             began_at: None,
             action_states,
             trigger_conditions,
@@ -71,7 +74,7 @@ impl Timeline {
             // Watch the condition from the start if the action is the first, or has a `Whenever` trigger,
             // which does not wait for the previous action.
             if action_index == 0 || matches!(timeline_entry.due, Trigger::Whenever(..)) {
-                timeline.watch_condition(action_index);
+                timeline.watch_condition(action_index, 0);
             }
         }
         timeline
@@ -112,8 +115,12 @@ impl Timeline {
     fn reason_not_run(&self, plan: &Plan, action_index: usize) -> String {
         let has_previous_action_run =
             action_index == 0 || self.action_states[action_index - 1] == ActionState::Done;
-        let condition_text =
-            self.trigger_conditions[action_index].as_ref().map(Condition::to_string).unwrap_or_default();
+        let condition_text = self
+            .message_triggers
+            .of_entry(action_index)
+            .map(ToString::to_string)
+            .or_else(|| self.trigger_conditions[action_index].as_ref().map(Condition::to_string))
+            .unwrap_or_default();
         match (&plan.timeline[action_index].due, self.action_states[action_index]) {
             (_, ActionState::AwaitingTarget)
                 if self.blocked_reasons[action_index].is_none()
@@ -154,7 +161,8 @@ impl Timeline {
     }
 
     /// Starts watching an action's trigger condition, if the action has one.
-    fn watch_condition(&mut self, action_index: usize) {
+    fn watch_condition(&mut self, action_index: usize, now: Nanos) {
+        self.message_triggers.arm(action_index, now);
         if self.trigger_conditions[action_index].is_some() {
             self.set_state(action_index, ActionState::AwaitingCondition);
         }
@@ -162,14 +170,14 @@ impl Timeline {
 
     /// Marks an action as done, and starts watching the next action's condition if that action has a
     /// `When` trigger.
-    fn mark_done(&mut self, plan: &Plan, action_index: usize) {
+    fn mark_done(&mut self, plan: &Plan, action_index: usize, now: Nanos) {
         self.set_state(action_index, ActionState::Done);
         if plan
             .timeline
             .get(action_index + 1)
             .is_some_and(|timeline_entry| matches!(timeline_entry.due, Trigger::When(..)))
         {
-            self.watch_condition(action_index + 1);
+            self.watch_condition(action_index + 1, now);
         }
     }
 
@@ -198,6 +206,7 @@ impl<S: System> World<S> {
             return self.finish_timeline_action(action_index);
         }
         deadline::prepare(self, action_index);
+        let earlier_markers = *self.environment.checks.markers();
         let request_counts_before = self.request_counts();
         if missing_nodes.is_some()
             || self.perform_action(&timeline_entry.act, timeline_entry.lasts, key, origin).is_none()
@@ -215,6 +224,13 @@ impl<S: System> World<S> {
         self.timeline.began_at.get_or_insert(self.environment.now);
         deadline::start(self, action_index);
         self.environment.trace_cluster_event(RecordKind::Act, action_index as u64 + 1, 0);
+        if let Some(next) = self.plan.timeline.get(action_index + 1)
+            && matches!(next.due, Trigger::When(..))
+            && let Some(condition) = &self.timeline.trigger_conditions[action_index + 1]
+        {
+            self.environment.action_reports.timeline[action_index + 1].has_stale_marker =
+                self.cluster_view().holds_only_through(condition, &earlier_markers);
+        }
         self.finish_timeline_action(action_index);
     }
 
@@ -247,7 +263,7 @@ impl<S: System> World<S> {
     fn finish_timeline_action(&mut self, action_index: usize) {
         self.environment.action_reports.timeline[action_index].names =
             self.timeline.names.give_names(Place::Timeline(action_index));
-        self.timeline.mark_done(&self.plan, action_index);
+        self.timeline.mark_done(&self.plan, action_index, self.environment.now);
         // The next action's trigger condition may already be true, so evaluate the conditions now.
         self.environment.changed_condition_inputs = StateDependencies::ALL;
         self.after_event();
@@ -273,10 +289,14 @@ impl<S: System> World<S> {
             .as_ref()
             .is_some_and(|trigger| trigger.holds(&self.cluster_view()))
         {
-            // Stop polling, or the action would be scheduled again after every step.
-            self.timeline.set_state(action_index, ActionState::Pending);
-            self.environment.schedule(delay, ScheduledEvent::TimelineAction(action_index as u32));
+            self.schedule_timeline_action(action_index, delay);
         }
+    }
+
+    pub(super) fn schedule_timeline_action(&mut self, action_index: usize, delay: Nanos) {
+        // Stop polling, or the action would be scheduled again after every step.
+        self.timeline.set_state(action_index, ActionState::Pending);
+        self.environment.schedule(delay, ScheduledEvent::TimelineAction(action_index as u32));
     }
 
     fn poll_action_target(&mut self, action_index: usize) {
@@ -304,9 +324,8 @@ impl<S: System> World<S> {
             None => self.timeline.blocked_reasons[action_index].is_some(),
         };
         if is_runnable {
-            self.timeline.set_state(action_index, ActionState::Pending);
             // Schedule the action instead of running it here, because a node's step is still finishing.
-            self.environment.schedule(0, ScheduledEvent::TimelineAction(action_index as u32));
+            self.schedule_timeline_action(action_index, 0);
         }
     }
 }

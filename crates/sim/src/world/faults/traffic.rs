@@ -5,9 +5,11 @@ use crate::action_reports::NoEffect;
 use crate::active_faults::{Fault, FaultKind};
 use crate::capacity::ActiveThrottle;
 use crate::environment::node_messages::Envelope;
+use crate::net::client_filters::ClientFilter;
 use crate::net::late_messages::LateMessageFault;
 use crate::net::network::partition_reachability;
 use crate::net::payloads::SentSlots;
+use crate::net::tally::Tally;
 use crate::node::selection::pick_random_nodes;
 use crate::record::periods::{FaultEffect, FaultKey, FaultedMessages};
 use crate::record::trace::{PartitionShape, RecordKind};
@@ -246,7 +248,29 @@ impl<S: System> World<S> {
         duration: Option<Nanos>,
     ) -> Option<Applied> {
         let fault @ Fault { id, .. } = self.faults.create(FaultKind::Filter(interference), 0);
-        if let Nth::From(nth) = selector.nth {
+        if let Some(message) = selector.client {
+            // The client's end selects all nodes.
+            let nodes =
+                self.matching_nodes_and_count(selector.from).0 & self.matching_nodes_and_count(selector.to).0;
+            let interceptor = &mut self.environment.interceptor;
+            interceptor.client_filters.active.push(ClientFilter {
+                id,
+                message,
+                nodes,
+                nth: selector.nth,
+                interference,
+                tally: Tally::default(),
+            });
+            interceptor.is_watching = true;
+            if selector.nth == Nth::Every {
+                self.environment.note_fault(
+                    FaultKey::Id(id),
+                    nodes,
+                    FaultEffect::InterceptClients(message, interference),
+                );
+            }
+            self.log_action(Action::Traffic(TrafficAction::Intercept(selector, interference)), duration);
+        } else if let Nth::From(nth) = selector.nth {
             // A `MessageFilter` can match only the n-th message itself. Matching every message from the
             // n-th onward needs a separate interceptor call.
             let filter = MessageFilter { nth: Some(nth), ..filter_ignoring_nth(&selector)? };

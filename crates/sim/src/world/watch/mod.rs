@@ -220,6 +220,14 @@ impl<S: System> World<S> {
     }
 }
 
+impl<R: Replica> LiveClusterView<'_, R> {
+    /// Returns true if the condition holds, but would not without the events in `earlier_markers`.
+    pub(crate) fn holds_only_through(&self, condition: &Condition, earlier_markers: &Markers) -> bool {
+        condition.holds(self)
+            && !condition.holds(&LiveClusterView { earlier_markers: Some(earlier_markers), ..*self })
+    }
+}
+
 /// A read-only view of the running cluster, on which scenario conditions are evaluated.
 pub(crate) struct LiveClusterView<'a, R: Replica> {
     pub environment: &'a Environment,
