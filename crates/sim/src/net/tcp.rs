@@ -15,7 +15,9 @@ const MAX_RETRANSMISSION_TIMEOUT: Nanos = 120_000_000_000;
 /// Linux's `TCP_TIMEOUT_MIN_US`. With several segments in flight, a loss probe waits for this and two round trips.
 const MIN_PROBE_TIMEOUT: Nanos = 2_000_000;
 /// Linux's `TCP_TIMEOUT_INIT`, after which it repeats a SYN.
-const DIAL_INTERVAL: Nanos = 1_000_000_000;
+const SYN_TIMEOUT: Nanos = 1_000_000_000;
+/// Linux's `tcp_syn_linear_timeouts`: how often that timeout is repeated before it starts to double.
+const LINEAR_SYN_TIMEOUTS: Nanos = 4;
 /// A writer that fills its buffers closes the connection. etcd's `streamBufSize` stands for their size.
 const MAX_BACKLOG: usize = 4096;
 
@@ -24,6 +26,8 @@ const MAX_BACKLOG: usize = 4096;
 pub struct Transport {
     /// How long a connection may be silent while data is expected. The product then dials a new one.
     pub timeout: Nanos,
+    /// How long the product waits for a handshake before it dials again.
+    pub dial_timeout: Nanos,
     /// The interval at which the product writes to each connection of its own accord.
     pub keepalive: Option<Nanos>,
     /// Whether the first connection is one of a pool, so that a new term does not wait behind the calls of an old one.
@@ -58,6 +62,10 @@ enum State {
     BackingOff {
         timeout_at: Nanos,
     },
+    /// Like `Dialing`, but data waits for the connection.
+    Connecting {
+        retry_at: Nanos,
+    },
     Dialing {
         retry_at: Nanos,
     },
@@ -71,6 +79,8 @@ pub(crate) struct Stream {
     retransmission_timeout: Nanos,
     last_arrival: Nanos,
     closes_at: Nanos,
+    dialed_at: Nanos,
+    dial_timeout: Nanos,
 }
 
 impl Stream {
@@ -82,9 +92,8 @@ impl Stream {
     /// Leaves a connection that is in trouble for a new one, whose data waits for the handshake.
     pub(crate) fn redial_unless_open(&mut self, now: Nanos, transport: &Transport) {
         if self.state != State::Open {
-            self.state = State::BackingOff { timeout_at: now };
-            // The first failure doubles it.
-            self.retransmission_timeout = DIAL_INTERVAL / 2;
+            self.state = State::Connecting { retry_at: now };
+            self.dialed_at = now;
             self.closes_at = now + transport.timeout;
         }
     }
@@ -104,8 +113,13 @@ impl Stream {
     ) -> bool {
         let arrives = fate != Fate::Lost && self.backlog.is_empty();
         match &mut self.state {
-            State::BackingOff { .. } if self.backlog.len() >= MAX_BACKLOG => self.closes_at = now,
-            State::Repairing { .. } | State::BackingOff { .. } | State::Dialing { .. } => return false,
+            State::BackingOff { .. } | State::Connecting { .. } if self.backlog.len() >= MAX_BACKLOG => {
+                self.closes_at = now
+            }
+            State::Repairing { .. }
+            | State::BackingOff { .. }
+            | State::Connecting { .. }
+            | State::Dialing { .. } => return false,
             // Acknowledgements are cumulative, so this one replaces any that was lost.
             _ if arrives && fate == Fate::Acknowledged => self.state = State::Open,
             State::Open => {
@@ -113,6 +127,7 @@ impl Stream {
                 // Without a keepalive, only a caller expects data.
                 let silent_since = if transport.keepalive.is_some() { self.last_arrival } else { now };
                 self.retransmission_timeout = timeout;
+                self.dial_timeout = transport.dial_timeout;
                 self.closes_at = now.max(silent_since + transport.timeout);
                 self.state = State::Probing {
                     probe_at: Some(now + timeout),
@@ -147,9 +162,9 @@ impl Stream {
             State::Probing { probe_at, timeout_at, .. } => {
                 Some(probe_at.unwrap_or(Nanos::MAX).min(timeout_at).min(self.closes_at))
             }
-            State::Repairing { resend_at: time } | State::BackingOff { timeout_at: time } => {
-                Some(time.min(self.closes_at))
-            }
+            State::Repairing { resend_at: time }
+            | State::BackingOff { timeout_at: time }
+            | State::Connecting { retry_at: time } => Some(time.min(self.closes_at)),
             State::Dialing { retry_at } => Some(retry_at),
         }
     }
@@ -161,6 +176,7 @@ impl Stream {
             State::Probing { timeout_at: time, .. }
             | State::Repairing { resend_at: time }
             | State::BackingOff { timeout_at: time }
+            | State::Connecting { retry_at: time }
             | State::Dialing { retry_at: time } => *time = now,
         }
     }
@@ -170,6 +186,7 @@ impl Stream {
         debug_assert_eq!(self.due_at(), Some(now));
         if !self.is_closed() && now >= self.closes_at {
             self.state = State::Dialing { retry_at: now };
+            self.dialed_at = now;
             return false;
         }
         // Before the first timeout, the receiver has the later segments already.
@@ -186,7 +203,12 @@ impl Stream {
                 self.retransmission_timeout = MAX_RETRANSMISSION_TIMEOUT.min(2 * self.retransmission_timeout);
                 self.state = State::BackingOff { timeout_at: now + self.retransmission_timeout };
             }
-            State::Dialing { retry_at } => *retry_at = now + DIAL_INTERVAL,
+            State::Connecting { retry_at } | State::Dialing { retry_at } => {
+                let elapsed = (now - self.dialed_at) % self.dial_timeout;
+                // A doubled timeout is one more than the sum of those before it.
+                let timeout = SYN_TIMEOUT + elapsed.saturating_sub(LINEAR_SYN_TIMEOUTS * SYN_TIMEOUT);
+                *retry_at = now + timeout.min(self.dial_timeout - elapsed);
+            }
         }
         arrives
     }
@@ -199,6 +221,7 @@ mod tests {
     const MS: Nanos = 1_000_000;
     const TRANSPORT: Transport = Transport {
         timeout: 5_000 * MS,
+        dial_timeout: 15_000 * MS,
         keepalive: None,
         has_pool: false,
         uses_second_connection: |_| false,
@@ -233,6 +256,19 @@ mod tests {
         assert!(idle.is_closed());
         let mut busy = after(&[(0, Fate::Lost), (100, Fate::Lost)]);
         assert_eq!(failed_attempts(&mut busy, Fate::Lost), [114, 204, 612, 1_428, 3_060]);
+    }
+
+    #[test]
+    fn syn_is_repeated_as_linux_does_until_the_product_dials_again() {
+        let mut closed = after(&[(0, Fate::Lost)]);
+        failed_attempts::<6>(&mut closed, Fate::Lost);
+        assert_eq!(
+            failed_attempts(&mut closed, Fate::Lost).map(|time| time / 1_000 - 5),
+            [0, 1, 2, 3, 4, 5, 7, 11, 15, 16]
+        );
+        let mut replaced = after(&[(0, Fate::Lost)]);
+        replaced.redial_unless_open(0, &TRANSPORT);
+        assert_eq!(failed_attempts(&mut replaced, Fate::Lost), [0, 1_000, 2_000, 3_000, 4_000]);
     }
 
     #[test]

@@ -40,9 +40,11 @@ pub(super) const MIN_HEARTBEATS: Nanos = 5;
 const SECOND: Nanos = 1_000_000_000;
 
 /// etcd sends a link heartbeat three times per `ConnReadTimeout`. In 3.5 that timeout itself has no effect, because its
-/// `Dial` yields to a `DialContext`. Only TCP's keepalive ends a silent stream: nine probes, 30 s apart.
+/// `Dial` yields to a `DialContext`. Only TCP's keepalive ends a silent stream: nine probes after 30 s, which
+/// are 15 s apart since Go 1.23. `PeerDialTimeout` is a second more than the default election timeout.
 const ETCD_STREAMS: Transport = Transport {
-    timeout: 300 * SECOND,
+    timeout: 165 * SECOND,
+    dial_timeout: 2 * SECOND,
     keepalive: Some(5 * SECOND / 3),
     has_pool: false,
     uses_second_connection: |_| false,
@@ -51,6 +53,7 @@ const ETCD_STREAMS: Transport = Transport {
 /// Consul gives each call of Raft ten seconds, and forwards requests over a connection of its own.
 const CONSUL_POOL: Transport = Transport {
     timeout: 10 * SECOND,
+    dial_timeout: 10 * SECOND,
     keepalive: None,
     has_pool: true,
     uses_second_connection: Relayed::is_forwarding,
