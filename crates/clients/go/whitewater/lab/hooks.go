@@ -73,12 +73,17 @@ func (route) Receiver(peer *kit.Server, service, method string) (any, error) {
 	return peer.Raft(), nil
 }
 
+var keepsArgumentTypes bool
+
+// KeepArgumentTypes is called by a labrpc that decodes into the caller's type. That of 2026 decodes into the handler's.
+func KeepArgumentTypes() { keepsArgumentTypes = true }
+
 // checkHandler refuses what labrpc does.
 func checkHandler(name string, method, args reflect.Type) {
 	if method.NumOut() > 0 {
 		panic(fmt.Sprintf("labrpc does not serve %s, because it returns a value; put that in the reply", name))
 	}
-	if !args.AssignableTo(method.In(1)) {
+	if keepsArgumentTypes && !args.AssignableTo(method.In(1)) {
 		panic(fmt.Sprintf("%s takes a %v, but Call got a %v; labrpc does not convert it", name, method.In(1), args))
 	}
 }

@@ -55,8 +55,9 @@ func Run[R Raft, End, Persister, Message, Made any](
 ) {
 	var started submissions
 	config := kit.Config{
-		Program:      ww.Program{Name: "lab-raft", Version: "0.1"},
-		CheckHandler: checkHandler,
+		Program:             ww.Program{Name: "lab-raft", Version: "0.1"},
+		CheckHandler:        checkHandler,
+		DropsFailedRequests: true,
 		NewRun: func() {
 			disconnectAll()
 			started = submissions{}

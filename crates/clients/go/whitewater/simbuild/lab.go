@@ -161,6 +161,9 @@ func insertHooks(source, hooks string) string {
 	}
 	if hooked != source {
 		insert(file.Name.End(), "; import whitewaterlab "+hooks)
+		if strings.Contains(source, "reflect.New(req.argsType)") {
+			hooked += "\nfunc init() { whitewaterlab.KeepArgumentTypes() }\n"
+		}
 	}
 	return hooked
 }

@@ -132,6 +132,10 @@ func (s *Server) inspect() view {
 
 func (s *Server) countPlaceholders(v view) int {
 	if v.snapshotIndex == 0 {
+		// A Raft may add its placeholder together with its first entry. No real entry has term 0.
+		if run.placeholders == 0 && run.indexShift == 0 && v.log.startsWithPlaceholder() {
+			return 1
+		}
 		return run.placeholders
 	}
 	if s.raft.Snapshot == nil {

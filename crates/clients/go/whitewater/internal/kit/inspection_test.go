@@ -29,6 +29,10 @@ func TestNumberingsGiveTheSameView(t *testing.T) {
 			{SnapshotIndex: -1, Log: []entry{none}}, {SnapshotIndex: -1, Log: []entry{none, a, b}},
 			{Term: 2, VotedFor: 0, CommitIndex: 2, SnapshotIndex: 1, Log: []entry{b}},
 		},
+		"placeholder from the first entry on": {
+			{Log: []entry{}}, {Log: []entry{none, a, b}},
+			{Term: 2, VotedFor: 0, CommitIndex: 2, SnapshotIndex: 1, Log: []entry{a, b}},
+		},
 		"map": {
 			{Log: map[uint64]entry{0: none}}, {Log: map[uint64]entry{2: b, 1: a, 0: none}},
 			{Term: 2, VotedFor: 0, CommitIndex: 2, SnapshotIndex: 1, Log: map[uint64]entry{2: b, 1: a}},

@@ -122,6 +122,10 @@ func (l *memoryLog) at(position int) ww.Entry {
 	return ww.Entry{Term: l.term.number(entry, run.termShift), Command: findCommand(entry, maxCommandDepth)}
 }
 
+func (l *memoryLog) startsWithPlaceholder() bool {
+	return l.length > 0 && (!reflect.Indirect(l.entries.Index(0)).IsValid() || l.at(0) == ww.Entry{})
+}
+
 // has is faster than at for the usual entry, because each save compares the whole log.
 func (l *memoryLog) has(position int, want *ww.Entry) bool {
 	entry := reflect.Indirect(l.entries.Index(l.first + position))

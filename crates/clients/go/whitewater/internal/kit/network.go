@@ -79,6 +79,7 @@ type rpc struct {
 	args        reflect.Value
 	description ww.Message
 	hasArrived  bool
+	hasFailed   bool
 }
 
 // Pending is an RPC in flight.
@@ -114,6 +115,7 @@ func (p Pending) Wait(cancel <-chan struct{}, timeout time.Duration) error {
 	if p.call == nil {
 		result, _ = p.server.Serve(p.server.Start.Node, p.request)
 	} else if result = p.await(cancel, timeout); result == nil {
+		p.request.hasFailed = true
 		return io.ErrUnexpectedEOF
 	}
 	switch err := result.(type) {
@@ -144,10 +146,13 @@ func (p Pending) await(cancel <-chan struct{}, timeout time.Duration) any {
 	return p.call.WaitUnless(cancel, timeout)
 }
 
-// Serve returns a pointer to the reply, a RemoteError or a ConnectionError.
+// Serve returns a pointer to the reply, a RemoteError or a ConnectionError. It returns nil if the request counts as lost.
 func (s *Server) Serve(from int, value any) (any, ww.Message) {
 	request := value.(*rpc)
 	request.hasArrived, request.caller.unreachedSince[s.Start.Node] = true, time.Time{}
+	if request.hasFailed && s.config.DropsFailedRequests {
+		return nil, ww.Message{}
+	}
 	reply, err := s.handle(request)
 	s.Flush()
 	if err != nil {

@@ -21,6 +21,8 @@ type Config struct {
 	BeforeStep func(node int)
 	// CheckHandler, unless it is nil, panics if the library would not pass such arguments to such a method.
 	CheckHandler func(name string, method, args reflect.Type)
+	// DropsFailedRequests is true if the library starts no handler for a call that has failed.
+	DropsFailedRequests bool
 	// NewRun is called before each run.
 	NewRun func()
 	// Limits lists what the kit cannot test.
