@@ -6,6 +6,7 @@ pub use crate::recording::lean::{RecordedDetail, record_lean};
 pub use crate::recording::window::{MAX_EVENTS_RECORDED_WHOLE, Omitted, record_window};
 pub use crate::runner::effects::{ActionEffects, ActionPlace, IdleAction};
 pub use crate::runner::fuzz::resume::Resumption;
+pub use crate::runner::uncaught_errors::UncaughtErrorCounts;
 pub use crate::seed::{Keep, SeedRequest, SeedRun, run_seed, run_seed_on};
 pub use crate::shrink::ddmin::ddmin;
 pub use crate::summary::evaluation::{EvaluatedExpectation, ExpectationStatus};

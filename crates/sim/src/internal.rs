@@ -8,6 +8,7 @@ pub use crate::net::tcp::Transport;
 pub use crate::options::StandardOption;
 pub use crate::record::node_log::StagedValue;
 pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages, Periods};
+pub use crate::record::uncaught_errors::UncaughtErrors;
 pub use crate::recovery::allowances::DESIGN_REASONS;
 pub use crate::recovery::stall_text::{capacity_heading, is_stalled_request, keeps_useless_leader};
 pub use crate::run::details::RunDetails;

@@ -3,6 +3,7 @@
 
 use crate::jobs::batch::Batch;
 use crate::runner::effects::ActionEffects;
+use crate::runner::uncaught_errors::UncaughtErrorCounts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use whitewater_check::exemptions::{Cause, ExemptionSource, Exemptions, Waiver};
@@ -10,6 +11,7 @@ use whitewater_check::internal::departures::Departures;
 use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::internal::UncaughtErrors;
 use whitewater_sim::internal::is_unmet_cause;
 use whitewater_sim::run::Runner;
 use whitewater_sim::verdict::{Outcome, Verdict};
@@ -97,6 +99,9 @@ pub struct CauseCounts {
     /// The runs in which a node departed from figure 2 without failing, keyed by the departure's name.
     #[doc(hidden)]
     pub departures: BTreeMap<String, CauseOccurrences>,
+    /// The exceptions that the nodes survived.
+    #[doc(hidden)]
+    pub uncaught_errors: Option<UncaughtErrorCounts>,
     /// For each cause of a liveness failure, the known-failure entries that name the same failure in an
     /// earlier release's format. Filled only while the list of known failures is being recorded.
     #[doc(hidden)]
@@ -125,6 +130,9 @@ impl CauseCounts {
         }
         for (name, occurrences) in &other.departures {
             self.departures.entry(name.clone()).or_default().merge(occurrences);
+        }
+        if let Some(errors) = other.uncaught_errors.clone() {
+            errors.add_to(&mut self.uncaught_errors);
         }
         for (text, effects) in &other.effects {
             self.add_effects(text, effects);
@@ -181,6 +189,16 @@ impl CauseLog {
     #[must_use]
     pub fn counts(&self) -> CauseCounts {
         self.lock().clone()
+    }
+
+    pub(crate) fn add_uncaught_errors(
+        &self,
+        scenario: &Scenario,
+        seed: u64,
+        UncaughtErrors { count, first }: UncaughtErrors,
+    ) {
+        UncaughtErrorCounts { count, runs: 1, seed, scenario: scenario.name().to_owned(), first }
+            .add_to(&mut self.lock().uncaught_errors);
     }
 
     /// Counts the failure causes and the departures of a run. If the run skipped a liveness check, also counts the reason.

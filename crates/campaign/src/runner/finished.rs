@@ -11,6 +11,7 @@ use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::admin_requests::AdminCounts;
 use whitewater_sim::internal::RunDetails;
+use whitewater_sim::internal::UncaughtErrors;
 use whitewater_sim::internal::{has_late_commits, has_late_condition, memory};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::verdict::{Outcome, Verdict};
@@ -24,6 +25,7 @@ pub(crate) struct FinishedRun {
     admin_request_counts: AdminCounts,
     failure_causes: Vec<Cause>,
     departures: Departures,
+    uncaught_errors: Option<UncaughtErrors>,
     effects: ActionEffects,
     /// The optional checks that the run exercised.
     exercised_checks: Option<ExercisedChecks>,
@@ -41,6 +43,7 @@ impl FinishedRun {
             admin_request_counts: details.admin_counts,
             failure_causes: details.causes.clone(),
             departures: details.departures,
+            uncaught_errors: details.uncaught_errors.clone(),
             effects: ActionEffects {
                 late_commit_runs,
                 late_condition_runs,
@@ -59,6 +62,7 @@ impl FinishedRun {
             admin_request_counts: AdminCounts::default(),
             failure_causes: Vec::new(),
             departures: Departures::default(),
+            uncaught_errors: None,
             effects: ActionEffects::default(),
             exercised_checks: None,
         }
@@ -87,6 +91,9 @@ impl FinishedRun {
             }
         };
         cause_log.add(scenario, &verdict, self.failure_causes, self.departures);
+        if let Some(errors) = self.uncaught_errors {
+            cause_log.add_uncaught_errors(scenario, verdict.seed, errors);
+        }
         cause_log.add_exercised_checks(self.exercised_checks);
         cause_log.add_effects(scenario, &self.effects);
         summary.add(verdict);

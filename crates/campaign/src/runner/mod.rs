@@ -6,4 +6,5 @@ mod finished;
 pub mod fuzz;
 pub mod run;
 pub mod test_api;
+pub(crate) mod uncaught_errors;
 pub(crate) mod worker;

@@ -56,6 +56,7 @@ class Scheduler:
         self.failure: Exception | None = None
         """Ends the run after this step, even if the Raft has caught it."""
         self.last_error = ""
+        self.unreported_errors: list[str] = []
         self._last_handled: object = None
         self._ready: deque[Handle] = deque()
         self._timers: list[tuple[float, int, TimerHandle]] = []
@@ -117,7 +118,7 @@ class Scheduler:
     def next_work(self) -> float:
         return self.now if self._ready else self.next_timer()
 
-    def log_error(self, error: BaseException) -> None:
+    def log_error(self, error: BaseException, is_uncaught: bool = True) -> None:
         """A real loop survives an exception, and many correct Rafts let a task die with its connection."""
         text = describe_error(error)
         print(text)
@@ -125,6 +126,8 @@ class Scheduler:
             self.fail(error)
         elif not isinstance(error, (ConnectionError, EOFError, asyncio.CancelledError, asyncio.TimeoutError)):
             self.last_error = text
+            if is_uncaught:
+                self.unreported_errors.append(text)
 
     def fail(self, error: Exception) -> None:
         self.failure = self.failure or error

@@ -45,7 +45,7 @@ class Service:
         if isinstance(result, _BUGS):
             self._node.loop.fail(result)
         elif isinstance(result, Exception):
-            self._node.loop.log_error(result)
+            self._node.loop.log_error(result, is_uncaught=False)
         if (result is False or isinstance(result, Exception)) and command in self._pending:
             self._pending.remove(command)
             self._node.refuse(command)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import _thread
 import asyncio
 from collections.abc import Callable
+from concurrent.futures.thread import BrokenThreadPool
 from functools import cache, partial
 from queue import SimpleQueue
 from typing import TYPE_CHECKING, Any
@@ -19,8 +20,9 @@ class Threads:
     def __init__(self, node: AsyncioNode) -> None:
         self._node = node
         self.default_executor: object = None
-        self._last_calls: dict[object, asyncio.Future[Any]] = {}
+        self._open_calls: dict[object, list[asyncio.Future[Any]]] = {}
         """For each executor with one worker, whose calls end in order."""
+        self._own_workers: dict[object, tuple[_Worker, BaseException | None]] = {}
         self._late_call: tuple[Persistent, Persistent | None] | None = None
         """The states in which a late call of this step was made, and was run."""
         self._outputs_before_late_call = 0
@@ -30,12 +32,36 @@ class Threads:
         executor = executor or self.default_executor
         if getattr(executor, "_shutdown", False):
             raise RuntimeError("cannot schedule new futures after shutdown")
-        call = self._node.loop.create_task(self._run(partial(function, *arguments), self._last_calls.get(executor)))
+        # A cancelled call ends before its turn, so waiting for the latest one is not enough.
+        earlier = [call for call in self._open_calls.get(executor, []) if not call.done()]
+        call = self._node.loop.create_task(self._run(executor, partial(function, *arguments), earlier))
         if getattr(executor, "_max_workers", 0) == 1:
-            self._last_calls[executor] = call
+            self._open_calls[executor] = [*earlier, call]
         return call
 
-    async def _run(self, function: Callable[[], Any], previous: asyncio.Future[Any] | None) -> Any:
+    def _worker_of(self, executor: object) -> _Worker:
+        """An initializer usually fills a `threading.local`, which other nodes must not see, so it gets its own thread."""
+        # Since Python 3.14, a context object has the initializer.
+        create_context = getattr(executor, "_create_worker_context", None)
+        owner, prefix = (create_context(), "") if create_context else (executor, "_")
+        initializer = getattr(owner, f"{prefix}initializer", None)
+        if not initializer:
+            return _shared_worker()
+        if executor not in self._own_workers:
+            worker = _idle_workers.pop() if _idle_workers else _Worker()
+            _, error = worker.call(partial(initializer, *getattr(owner, f"{prefix}initargs")))
+            self._own_workers[executor] = worker, error
+        worker, error = self._own_workers[executor]
+        if error:
+            raise BrokenThreadPool("the executor's initializer failed") from error
+        return worker
+
+    def release_workers(self) -> None:
+        """A thread that ended would finalize its objects beside the loop, so later runs use it again."""
+        _idle_workers.extend(worker for worker, _ in self._own_workers.values())
+        self._own_workers.clear()
+
+    async def _run(self, executor: object, function: Callable[[], Any], earlier: list[asyncio.Future[Any]]) -> Any:
         node, loop = self._node, self._node.loop
         # The writes of a step are atomic, so a save that takes several calls can be late only as a whole.
         # An assignment to the storage on the loop is complete by itself.
@@ -48,13 +74,14 @@ class Threads:
             if state and save_count == node.save_count:
                 self._late_call = state, node.persistent_state()
                 self._outputs_before_late_call = node.output_count()
-        if previous and not previous.done():
-            await asyncio.wait([previous])
+        while earlier:
+            if not (previous := earlier.pop()).done():
+                await asyncio.wait([previous])
         if node.output_count() > self._outputs_before_late_call:
             self._late_call = None  # That save is over, and this one has the current state.
         self._has_run_in_step = True
         began = loop.now
-        result, error = _call_on_worker(function)
+        result, error = self._worker_of(executor).call(function)
         if slept := loop.now - began:
             loop.now = began  # A sleep in the function does not block the loop.
             await _timer(loop, slept)
@@ -77,30 +104,32 @@ def _timer(loop: Scheduler, delay: float) -> asyncio.Future[Any]:
     return future
 
 
-def _call_on_worker(function: Callable[[], Any]) -> tuple[Any, BaseException | None]:
+class _Worker:
     """On another thread, asyncio and SQLite refuse what they would in a real executor."""
-    calls, results = _start_worker()
-    calls.put(function)
-    return results.get()
 
+    def __init__(self) -> None:
+        self._calls: SimpleQueue[Callable[[], Any]] = SimpleQueue()
+        self._results: SimpleQueue[tuple[Any, BaseException | None]] = SimpleQueue()
+        _thread.start_new_thread(self._work, ())
 
-@cache
-def _start_worker() -> tuple[SimpleQueue[Callable[[], Any]], SimpleQueue[tuple[Any, BaseException | None]]]:
-    calls: SimpleQueue[Callable[[], Any]] = SimpleQueue()
-    results: SimpleQueue[tuple[Any, BaseException | None]] = SimpleQueue()
+    def call(self, function: Callable[[], Any]) -> tuple[Any, BaseException | None]:
+        self._calls.put(function)
+        return self._results.get()
 
-    def call(function: Callable[[], Any]) -> tuple[Any, BaseException | None]:
-        try:
-            return function(), None
-        except BaseException as error:  # noqa: BLE001
-            return None, error
-
-    def work() -> None:
+    def _work(self) -> None:
         # It keeps no reference while it waits, or an object's finalizer could run beside the loop.
         outcome: list[tuple[Any, BaseException | None]] = []
         while True:
-            outcome.append(call(calls.get()))
-            results.put(outcome.pop())
+            outcome.append(_outcome_of(self._calls.get()))
+            self._results.put(outcome.pop())
 
-    _thread.start_new_thread(work, ())
-    return calls, results
+
+def _outcome_of(function: Callable[[], Any]) -> tuple[Any, BaseException | None]:
+    try:
+        return function(), None
+    except BaseException as error:  # noqa: BLE001
+        return None, error
+
+
+_shared_worker = cache(_Worker)
+_idle_workers: list[_Worker] = []

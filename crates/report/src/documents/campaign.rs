@@ -23,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use whitewater_campaign::fuzz::CauseCounts;
 use whitewater_campaign::group::FailureGroup;
+use whitewater_campaign::internal::UncaughtErrorCounts;
 use whitewater_campaign::internal::{ActionEffects, action_effects, pooled_bounds};
 use whitewater_campaign::summary::Summary;
 use whitewater_components::internal::ComponentResults;
@@ -67,6 +68,8 @@ pub(crate) struct CampaignDocumentJson {
     pub(crate) omitted_probes: Vec<RunsByReasonJson>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) departures: Vec<RunsByReasonJson>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) uncaught_errors: Option<UncaughtErrorCounts>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) exemptions: Option<ExemptionsJson>,
     #[serde(flatten, skip_deserializing)]
@@ -229,6 +232,7 @@ impl TestReport {
                 .iter()
                 .map(RunsByReasonJson::from_reason_and_count)
                 .collect(),
+            uncaught_errors: self.causes.uncaught_errors.clone(),
             departures: self.causes.departures.iter().map(RunsByReasonJson::from_reason_and_count).collect(),
             exemptions: ExemptionsJson::from_exemptions(&self.exemptions),
             end: Some(CommandSummary::from_report(self, false, exit_code, env)),

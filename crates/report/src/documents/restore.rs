@@ -119,6 +119,7 @@ pub fn restore_report(
         document.causes.take().map(CauseCountsJson::restore).transpose()?.unwrap_or_default();
     cause_counts.exercised = document.checks_run.as_deref().map(ExercisedChecks::from_names);
     cause_counts.omitted_probes = document.omitted_probes.drain(..).map(RunsByReasonJson::restore).collect();
+    cause_counts.uncaught_errors = document.uncaught_errors.take();
     cause_counts.departures = document.departures.drain(..).map(RunsByReasonJson::restore).collect();
     let exemptions = document.exemptions.take().map(ExemptionsJson::restore).transpose()?.unwrap_or_default();
     let retry_details = document

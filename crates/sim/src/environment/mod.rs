@@ -44,6 +44,7 @@ use crate::record::contents::{RecordContent, TraceAttachments};
 use crate::record::digest::Digest;
 use crate::record::trace::{NodeLog, RecordDetail, RecordKind};
 use crate::record::trace_buffer::Trace;
+use crate::record::uncaught_errors::UncaughtErrors;
 use std::iter;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
@@ -72,8 +73,9 @@ pub(crate) struct ResponseInFlight {
 }
 
 /// The statistics of a run, except for the coverage counters.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RunCounters {
+    pub uncaught_errors: Option<UncaughtErrors>,
     /// Events taken from the queue.
     pub event_count: u64,
     /// Scenario actions executed.

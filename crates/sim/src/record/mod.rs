@@ -12,3 +12,4 @@ pub(crate) mod periods;
 pub(crate) mod request_outcomes;
 pub mod trace;
 pub(crate) mod trace_buffer;
+pub(crate) mod uncaught_errors;

@@ -17,6 +17,7 @@ use crate::environment::MAX_STORED_LOG_ENTRIES;
 use crate::net::payloads::Payloads;
 use crate::net::payloads::SentSlots;
 use crate::node::process::DeferredEffect;
+use crate::record::uncaught_errors::UncaughtErrors;
 use crate::replica::Replica;
 use std::sync::atomic::Ordering;
 use std::{fmt, iter};
@@ -232,7 +233,10 @@ impl<'w, R: Replica> Effects<'w, R> {
     pub fn send_with(&mut self, to: NodeId, info: &MessageInfo, fill_message: impl FnOnce(&mut R::Message)) {
         let node_count = self.environment.processes.len();
         if to.slot() >= node_count || to == self.node {
-            raise_contract_violation(format_args!("cannot send to {to}: not one of its peers"));
+            raise_contract_violation(format_args!(
+                "cannot send to {to}: not one of its peers. IDs start at 0: NodeId(0) is n1, and this node is NodeId({})",
+                self.node.0
+            ));
         }
         match self.effect_handling() {
             EffectHandling::Execute => {
@@ -402,6 +406,14 @@ impl<'w, R: Replica> Effects<'w, R> {
         if self.is_logging() {
             self.environment.record_node_log_line(self.node, &line.to_string());
         }
+    }
+
+    /// Counts an exception that nothing caught, and that the node survived. Not part of the stable API.
+    #[doc(hidden)]
+    pub fn report_uncaught_error(&mut self, description: &str) {
+        const MAX_LENGTH: usize = 200;
+        let first = || UncaughtErrors { count: 0, first: description.chars().take(MAX_LENGTH).collect() };
+        self.environment.counters.uncaught_errors.get_or_insert_with(first).count += 1;
     }
 
     /// Returns true if [`Effects::log`] records lines in this run. A node's behaviour must not depend

@@ -3,6 +3,7 @@
 use crate::record::admin_requests::AdminCounts;
 use crate::record::periods::Periods;
 use crate::record::trace::Record;
+use crate::record::uncaught_errors::UncaughtErrors;
 use whitewater_check::exemptions::Cause;
 use whitewater_check::internal::departures::Departures;
 use whitewater_check::internal::exercised::ExercisedChecks;
@@ -18,6 +19,8 @@ pub struct RunDetails {
     pub exercised_checks: Option<ExercisedChecks>,
     /// The departures from figure 2 that fail nothing.
     pub departures: Departures,
+    /// The exceptions that the nodes survived.
+    pub uncaught_errors: Option<UncaughtErrors>,
     /// How many administrative requests the run made.
     pub admin_counts: AdminCounts,
     /// The trace records of faults, elections and commits, if the runner keeps outlines.

@@ -513,6 +513,7 @@ impl<S: System> Simulation<S> {
             causes,
             exercised_checks: Some(exercised_checks),
             departures: Departures::from(world.environment.checks.findings()),
+            uncaught_errors: world.environment.counters.uncaught_errors.take(),
             admin_counts: world.environment.counters.admin_request_counts,
             outline: world.environment.trace.take_outline(),
             periods: if self.keeps_outlines {

@@ -63,6 +63,7 @@ impl IndexOffset {
             | Effect::Keep(_)
             | Effect::SetValue(_)
             | Effect::Halt
+            | Effect::UncaughtError(_)
             | Effect::Transferred(_)
             | Effect::MembersChanged(_)
             | Effect::ChangeRefused => {}

@@ -390,6 +390,7 @@ pub(super) enum Effect<'a> {
     Transferred(Transferred),
     MembersChanged(Members),
     ChangeRefused,
+    UncaughtError(String),
 }
 
 #[derive(Debug, Default, Deserialize, JsonSchema)]

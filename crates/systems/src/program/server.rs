@@ -296,6 +296,7 @@ impl ProgramNode {
                 effects.retain(entries.iter().map(|(index, entry)| (*index, decode_entry(entry))))
             }
             Effect::Halt => effects.halt(),
+            Effect::UncaughtError(description) => effects.report_uncaught_error(&description),
             Effect::StoreChunk(chunk) => effects.store_chunk(chunk.last_index, chunk.number, chunk.count),
             Effect::Transferred(protocol::Transferred { to, outcome }) => match outcome {
                 Outcome::Elected => effects.transfer_completed(decode_node(to)),

@@ -10,6 +10,7 @@ import sqlite3
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -125,6 +126,29 @@ async def one_worker_keeps_the_order(_):
         call.add_done_callback(lambda _, number=number: order.append(number))
     await asyncio.gather(*calls)
     return order
+
+
+@program
+async def one_worker_keeps_the_order_after_a_cancellation(_):
+    loop, executor, order = asyncio.get_running_loop(), ThreadPoolExecutor(1), []
+    first, second, third = (loop.run_in_executor(executor, time.sleep, seconds) for seconds in (0.05, 0, 0))
+    for number, call in enumerate((first, third)):
+        call.add_done_callback(lambda _, number=number: order.append(number))
+    second.cancel()
+    await asyncio.gather(first, third)
+    return order
+
+
+@program
+async def each_executor_has_its_own_initialized_thread(_):
+    loop, local = asyncio.get_running_loop(), threading.local()
+    a, b = (ThreadPoolExecutor(1, initializer=setattr, initargs=(local, "name", name)) for name in "ab")
+    return [await loop.run_in_executor(executor, getattr, local, "name", None) for executor in (a, b, a, None)]
+
+
+@program
+async def failed_initializer_breaks_the_executor(_):
+    await asyncio.get_running_loop().run_in_executor(ThreadPoolExecutor(1, initializer=int, initargs=("a",)), int)
 
 
 @program

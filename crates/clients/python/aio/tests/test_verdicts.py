@@ -59,6 +59,11 @@ class Verdicts(unittest.TestCase):
         self.assertIn("own replies", output)
         self.assertNotIn("own replies", self.whitewater(SMALL, 0, "Acknowledges"))
 
+    def test_pass_counts_uncaught_exceptions(self):
+        run = "run election/first-leader --set nodes=3 --set settle=false --seeds 2"
+        self.assertRegex(self.whitewater(run, 0, "DiesUnnoticed"), "6 uncaught exceptions in 2 runs.*variants.py.*ValueError")
+        self.assertNotIn("uncaught", self.whitewater(run, 0, "Check"))
+
     def test_example_fails_with_a_planted_bug(self):
         self.assertIn("vote for a candidate with an outdated log", self.whitewater(SEARCH, 1, "VotesForStaleLog"))
 

@@ -286,6 +286,12 @@ class TrustsRead(Streams):
             self.raft.receive(pickle.loads(await reader.read(int.from_bytes(header, "big")))["body"])
 
 
+class DiesUnnoticed(Check):
+    async def start(self):
+        await super().start()
+        asyncio.get_running_loop().call_soon(lambda: int("two"))
+
+
 class Unframed(Streams):
     async def read(self, reader, writer):
         while data := await reader.read(1 << 20):

@@ -233,6 +233,7 @@ impl TestReport {
         notes.extend(DESIGN_REASONS.iter().filter_map(|reason| self.skipped_liveness_check_note(reason)));
         notes.extend(self.disabled_recovery_note());
         notes.extend(self.departure_notes());
+        notes.extend(self.uncaught_error_note());
         notes.extend(self.unchecked_rule_notes());
         notes.extend(validation_notes(self.predictions()));
         notes.extend(advice_notes(self.advice));

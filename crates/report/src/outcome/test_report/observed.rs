@@ -6,7 +6,8 @@ use crate::sections::checks::{
     CORE_RAFT_CHECKS, FIGURE_2_CHECKS, RAFT_FEATURES, RaftFeature, check_not_run_in_kit_message,
     check_not_run_message,
 };
-use crate::text::format::pluralize;
+use crate::text::format::{pluralize, printable};
+use whitewater_campaign::fuzz::CauseOccurrences;
 use whitewater_campaign::shard::Shard;
 use whitewater_check::internal::departures::Departure;
 use whitewater_check::internal::exercised::OptionalCheck;
@@ -97,6 +98,18 @@ impl TestReport {
                 self.example_run(occurrences)?
             ))
         })
+    }
+
+    pub(super) fn uncaught_error_note(&self) -> Option<String> {
+        let errors = self.causes.uncaught_errors.as_ref()?;
+        let occurrences = CauseOccurrences::new(errors.runs, Some((errors.seed, errors.scenario.clone())));
+        Some(format!(
+            "the nodes survived {} in {}, such as {}; the first there: {}",
+            pluralize(errors.count, "uncaught exception"),
+            pluralize(errors.runs, "run"),
+            self.example_run(&occurrences)?,
+            printable(&errors.first)
+        ))
     }
 
     /// Outside the suite, names the rules of figure 2 that a system replicated entries without exposing.
