@@ -15,7 +15,7 @@ FROM rust:1-slim-bookworm AS command
 RUN cargo install --locked --profile dist --git https://github.com/OWNER/whitewater --rev COMMIT --root /installed whitewater-cli
 # For a crate from `whitewater init --git URL`, use these two lines instead:
 #   COPY . /project
-#   RUN cargo install --locked --path /project --root /installed && mv /installed/bin/* /installed/bin/whitewater
+#   RUN cargo install --locked --path /project --root /installed --config profile.release.debug-assertions=true --config profile.release.overflow-checks=true && mv /installed/bin/* /installed/bin/whitewater
 
 # BuildKit runs only the stage that this line selects.
 FROM command${RELEASE:+-from-release} AS build

@@ -37,6 +37,16 @@ fn repository(name: &str, files: &[(&str, &str)]) -> ComponentProject {
 }
 
 #[test]
+fn raft_in_rust_is_sent_to_the_adapter() {
+    let raft = ("src/node.rs", "struct Node { voted_for: u64 }\nenum Message { RequestVote }\n");
+    for (files, code) in [(&[raft][..], 2), (&[raft, ("src/lib.rs", MACHINE_RS)], 0)] {
+        let output = repository("sans-io", files).run(&["new", ".", "--git", "https://example.org/a"], code);
+        assert_contains(&output, "src/node.rs looks like a Raft");
+        assert_contains(&output, "--language rust");
+    }
+}
+
+#[test]
 fn asyncio_raft_is_preferred_to_its_storage_and_machine() {
     let raft = "import asyncio
 class Storage:

@@ -149,6 +149,20 @@ impl Sources {
         subjects
     }
 
+    /// Says where a Raft in Rust is, and how to test it. No test beside its source can do that.
+    fn rust_raft_advice(&self, program: &str) -> Option<(String, String)> {
+        let (_, files) = self.by_language.iter().find(|(language, _)| *language == Language::Rust)?;
+        Some((
+            printable(&format!(
+                "{} looks like a Raft, which needs a Rust adapter",
+                display(&rust::find_raft(files)?.path)
+            )),
+            format!(
+                "run `{program} new NAME --language rust`, and add your crate to its dependencies; see `{program} manual rust`"
+            ),
+        ))
+    }
+
     /// What the user has named, if nothing like it was recognized.
     fn unrecognized_subject<'a>(
         &'a self,
@@ -182,6 +196,9 @@ impl Sources {
             (Some(_), None, Some(name)) => Err(CliError::usage(format!("cannot tell what `{name}` is"))
                 .with_help("add `--kit machine`, or store, or raft")),
             (Some(_), None, None) => {
+                if let Some((message, help)) = self.rust_raft_advice(program) {
+                    return Err(CliError::usage(message).with_help(help));
+                }
                 let help = format!(
                     "name its file and its kind: `{program} new FILE --kit machine`, or store, or raft"
                 );
@@ -220,6 +237,11 @@ pub(super) fn add_test(args: &NewArgs, sources: &Sources, program: &str) -> Resu
     };
     if medium(&subject) == Medium::Memory {
         addition.notes.push("the test restarts the store, so it fails one that is only in memory".to_owned());
+    }
+    if kind.is_none()
+        && let Some((message, help)) = sources.rust_raft_advice(program)
+    {
+        addition.notes.push(format!("{message}: {help}"));
     }
     let mut text = subject.type_name.map(|_| format!("found {}\n", describe(&subject))).unwrap_or_default();
     text += &write_files(&addition)?;

@@ -31,6 +31,18 @@ pub(super) fn find_subjects(files: &[SourceFile]) -> Vec<Subject<'_>> {
     subjects.collect()
 }
 
+/// The longest file that runs elections itself. A user of a library names none of their state.
+pub(super) fn find_raft(files: &[SourceFile]) -> Option<&SourceFile> {
+    let runs_elections = |file: &&SourceFile| {
+        let text = file.text.to_lowercase().replace('_', "");
+        let has_any = |words: &[&str]| words.iter().any(|word| text.contains(word));
+        has_any(&["votedfor", "candidate"])
+            && has_any(&["requestvote", "voterequest", "votes", "electiontime"])
+            && !has_any(&["openraft"])
+    };
+    files.iter().filter(runs_elections).max_by_key(|file| file.text.len())
+}
+
 fn library(file: &SourceFile) -> &'static str {
     match openraft::version(file).and_then(|version| openraft::series(&version)) {
         Some((0, 9)) => OPENRAFT_0_9,
