@@ -25,6 +25,7 @@ pub use crate::model::measure::landmarks::{LimitCount, landmarks_of, track_bound
 pub use crate::predicate::parse::join_with_or;
 pub use crate::scenario::from_plan::from_plan;
 pub use crate::scenario::overrides::VARIANT_PATH;
+pub use crate::scenario::parse::is_too_large;
 pub use crate::syntax::likely_names::likely_names;
 pub use crate::validate::variants::MAX_VARIANTS;
 

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 use whitewater_scenario::internal::VARIANT_PATH;
+use whitewater_scenario::scenario::setting::takes_text;
 
 /// A path and the values that it takes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +37,18 @@ impl Axis {
                 "expected two or more values between commas, {EXAMPLE}; for one value, use --set"
             ));
         }
+        let is_digit_group =
+            |value: &str| value.starts_with('0') && value.bytes().take_while(u8::is_ascii_digit).count() == 3;
+        if let Some(pair) = values
+            .windows(2)
+            .find(|pair| pair[0].parse::<u16>().is_ok() && is_digit_group(&pair[1]) && !takes_text(path))
+        {
+            return Err(format!(
+                "each comma starts a value, so `{}` is two; for one, write {}",
+                pair.join(","),
+                pair.concat()
+            ));
+        }
         if let Some((_, value)) =
             values.iter().enumerate().find(|(index, value)| values[..*index].contains(value))
         {
@@ -68,7 +81,7 @@ mod tests {
     fn values_are_split_only_at_outer_commas() {
         let axis = Axis::parse(r#"a=["1s","2s"], {"b": [1, 2]},"x,\"],y",5"#).unwrap();
         assert_eq!(axis.values, [r#"["1s","2s"]"#, r#"{"b": [1, 2]}"#, r#""x,\"],y""#, "5"]);
-        for invalid in ["a", "a=1", "a=1,", "a=1,1", "a=[1,2", "seed=1,2"] {
+        for invalid in ["a", "a=1", "a=1,", "a=1,1", "a=500,1,000", "a=1,000ms,2s", "a=[1,2", "seed=1,2"] {
             assert!(Axis::parse(invalid).is_err(), "{invalid}");
         }
     }

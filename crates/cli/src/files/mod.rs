@@ -18,6 +18,7 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use whitewater_scenario::internal::is_too_large;
 use whitewater_scenario::scenario::encoding::decode;
 
 /// The largest scenario file that is read, in bytes.
@@ -230,11 +231,11 @@ pub(crate) fn read(path: &Path) -> Result<String, Box<FileError>> {
         return file_error("not a regular file");
     }
     let mut bytes = Vec::new();
-    if metadata.len() <= MAX_SCENARIO_BYTES {
+    if metadata.len() <= MAX_REPORT_BYTES {
         let file = File::open(path).map_err(io_error)?;
-        file.take(MAX_SCENARIO_BYTES + 1).read_to_end(&mut bytes).map_err(io_error)?;
+        file.take(MAX_REPORT_BYTES).read_to_end(&mut bytes).map_err(io_error)?;
     }
-    if metadata.len().max(bytes.len() as u64) > MAX_SCENARIO_BYTES {
+    if metadata.len() > MAX_REPORT_BYTES || is_too_large(&String::from_utf8_lossy(&bytes)) {
         return file_error("the file is larger than 1 MiB, the limit for a scenario or a project file");
     }
     decode(&bytes).map_err(|error| Box::new(FileError::at(path, error.place, error.message)))

@@ -9,7 +9,7 @@ use crate::suite;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use whitewater_scenario::internal::{ScenarioExt, parse_setting};
-use whitewater_scenario::scenario::setting::Setting;
+use whitewater_scenario::scenario::setting::{Setting, takes_text};
 use whitewater_scenario::scenario::{Diagnostic, Scenario, top_level_fields};
 use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::SYSTEM;
@@ -185,10 +185,8 @@ pub(crate) fn uses_default_config(args: &OverrideArgs) -> bool {
 
 /// Replaces the value `on` or `off` by `true` or `false`, except in fields that hold free text.
 fn normalize_boolean(setting: &str) -> String {
-    let is_free_text_field =
-        |path: &str| matches!(path.rsplit('.').next(), Some("name" | "about" | "note" | "variant"));
     match setting.split_once('=') {
-        Some((path, value @ ("on" | "off"))) if !is_free_text_field(path) => {
+        Some((path, value @ ("on" | "off"))) if !takes_text(path) => {
             format!("{path}={}", value == "on")
         }
         Some(_) | None => setting.to_owned(),

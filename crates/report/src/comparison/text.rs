@@ -110,7 +110,7 @@ impl Comparison<'_> {
     pub fn markdown_remarks(remarks: &[(&str, String)]) -> String {
         let format = |(label, text): &(&str, String)| {
             let (initial, rest) = label.split_at(1);
-            format!("\n**{}{rest}:** {}\n", initial.to_uppercase(), printable(text))
+            format!("\n**{}{rest}:** {}\n", initial.to_uppercase(), escape_name(text))
         };
         remarks.iter().map(format).collect()
     }
@@ -380,5 +380,9 @@ mod tests {
             assert!(!escape_name(name).contains(name), "{name}");
         }
         assert_eq!(escape_name("not counted: start-up"), "not counted: start-up");
+        assert_eq!(
+            Comparison::markdown_remarks(&[("note", "Vec<Entry>".to_owned())]),
+            "\n**Note:** Vec\\<Entry\\>\n"
+        );
     }
 }

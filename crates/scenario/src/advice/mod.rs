@@ -18,6 +18,7 @@ use crate::predicate::DEADLINE;
 use crate::syntax::likely_names::likely_names;
 use crate::syntax::spans::{JsonContents, JsonNode};
 use crate::syntax::suggest::closest_match;
+use std::ops::Range;
 
 pub(crate) const REGIONS: &str = r#"write "regions": { "east": { "nodes": ["n1", "n2"], "rtt": { "west": "60ms" } }, "west": { "nodes": "n3" } }"#;
 
@@ -92,6 +93,8 @@ pub(crate) struct Mistake<'a> {
     pub(crate) fields: Vec<&'a str>,
     pub(crate) value: &'a JsonNode,
     pub(crate) message: &'a str,
+    /// Whether the text of a file has a valid value in this byte range.
+    pub(crate) is_valid_at: fn(&str, Range<usize>) -> bool,
 }
 
 #[derive(Default)]
@@ -152,6 +155,9 @@ impl Mistake<'_> {
         {
             return Advice { rewritten, ..Advice::help(*help) };
         }
+        if let Some(help) = self.for_switch(word) {
+            return Advice { rewritten: (parent == "disk").then_some("disk"), ..Advice::help(help) };
+        }
         if let Some(measure) = MeasureName::from_name(word).filter(|_| parent == "expect") {
             return Advice::help(for_bound(measure));
         }
@@ -183,6 +189,25 @@ impl Mistake<'_> {
         Advice { meant: Some(first.to_owned()), ..Advice::help(help) }
     }
 
+    /// The help for a field whose value shows that it is meant to turn something on or off.
+    fn for_switch(&self, field: &str) -> Option<String> {
+        let value = self.json().trim_matches('"').to_lowercase().replace(['_', '-'], "");
+        let help = match (field.split('_').next()?, value.as_str()) {
+            ("read" | "reads", "lease" | "leases" | "leasebased") => {
+                r#"write "lease_reads": true at the top level"#
+            }
+            ("read" | "reads", "index" | "readindex") => r#"write "read_index": true at the top level"#,
+            ("sync" | "fsync", "false" | "off" | "never") => {
+                r#"for a built-in Raft that does not wait for its fsyncs, write "bug": "forgets-log" at the top level"#
+            }
+            ("sync" | "fsync", "true" | "on" | "always") => {
+                "remove it: the node decides when to fsync, and the built-in Raft always does"
+            }
+            _ => return None,
+        };
+        Some(help.to_owned())
+    }
+
     fn for_lack_of_a_guess(&self, word: &str, known: &[&str]) -> Option<String> {
         let listed_by = |topic| Some(format!("see `whitewater list {topic}`"));
         match self.fields[..] {
@@ -198,16 +223,26 @@ impl Mistake<'_> {
 
     /// Where a field belongs that exists elsewhere.
     fn right_place(&self, name: &str, value: &str) -> Option<String> {
-        let field =
-            format!(r#""{name}": {}"#, if value.len() > 40 || value.contains('\n') { "..." } else { value });
+        let field = format!(r#""{name}": {value}"#);
+        let field_in = |place: &str| {
+            if self.can_move(name, value, place) {
+                field.clone()
+            } else {
+                snippet_of(name).unwrap_or_else(|| format!(r#""{name}": ..."#))
+            }
+        };
         let is_in_entry = matches!(self.fields[..], ["timeline", ..] | ["chaos", "pick", ..]);
-        let is_in_action = self.fields.contains(&"do");
+        let is_in_action = self.fields.contains(&"do") || self.fields.contains(&"when");
         let place = if self.fields == ["chaos"] && ["do", "for", "weight"].contains(&name) {
             format!("in `pick`: {}", snippet_of("chaos")?)
         } else if field_names::<TimelineEntrySpec>().contains(&name) {
-            format!("beside `do` in a timeline entry: {{ {field}, ... }}")
+            format!("beside `do` in a timeline entry: {{ {}, ... }}", field_in(r#""timeline": [{@}]"#))
         } else if is_in_entry && !is_in_action && EXAMPLES.iter().any(|(action, _)| *action == name) {
-            format!(r#"in `do`: "do": {{ {field} }}"#)
+            if self.can_move(name, value, r#""timeline": [{"do": {@}}]"#) {
+                format!(r#"in `do`: "do": {{ {field} }}"#)
+            } else {
+                format!("in `do`: {}", example_of(name)?)
+            }
         } else if let Some((action, example)) = EXAMPLES
             .iter()
             .find(|(_, example)| is_in_entry && !is_in_action && example.contains(&format!("\"{name}\":")))
@@ -216,20 +251,52 @@ impl Mistake<'_> {
         } else if is_in_action {
             return None;
         } else if let Some(section) = section_of(name) {
-            format!(r#"in `{section}`: "{section}": {{ {field} }}"#)
+            format!(r#"in `{section}`: "{section}": {{ {} }}"#, field_in(&format!(r#""{section}": {{@}}"#)))
         } else if KNOWN_OPTIONS.contains(&name) || field_names::<ScenarioFile>().contains(&name) {
-            format!("at the top level of the file: {field}")
+            format!(
+                "at the top level of the file: {}",
+                field_in(if KNOWN_OPTIONS.contains(&name) {
+                    r#""system": {"whitewater": {@}}"#
+                } else {
+                    "@"
+                })
+            )
         } else if field_names::<ClientGroup>().contains(&name) && !is_in_entry {
-            format!(r#"in a group of clients: "clients": [{{ {field}, ... }}]"#)
+            format!(
+                r#"in a group of clients: "clients": [{{ {}, ... }}]"#,
+                field_in(if name == "count" {
+                    r#""clients": [{@}]"#
+                } else {
+                    r#""clients": [{"count": 1, @}]"#
+                })
+            )
         } else if field_names::<Expectation>().contains(&name) {
-            format!(r#"in `expect`: "expect": [{{ {field} }}]"#)
+            format!(r#"in `expect`: "expect": [{{ {} }}]"#, field_in(r#""expect": [{@}]"#))
         } else {
             return None;
         };
         Some(format!("`{name}` belongs {place}"))
     }
 
+    /// Returns true if a field is short enough to repeat, and valid at the `@` in `place`, which is a top-level field.
+    fn can_move(&self, name: &str, value: &str, place: &str) -> bool {
+        let (before, after) = place.split_once('@').expect("a place has an @");
+        let start = format!(r#"{{{before}"{name}": "#);
+        let required = [("version", "1"), ("name", r#""a""#), ("nodes", "63"), ("run_for", r#""24h""#)];
+        let others = required
+            .iter()
+            .filter(|(other, _)| *other != name)
+            .map(|(name, value)| format!(r#", "{name}": {value}"#));
+        let file = format!("{start}{value}{after}{}}}", String::from_iter(others));
+        value.len() <= 40
+            && !value.contains('\n')
+            && (self.is_valid_at)(&file, start.len()..start.len() + value.len())
+    }
+
     fn for_value(&self) -> Advice {
+        if let Some(help) = self.fields.last().and_then(|field| self.for_switch(field)) {
+            return Advice::help(help);
+        }
         let (json, is_list) = (self.json(), matches!(self.value.contents, JsonContents::List(_)));
         let is_number = json.starts_with(|c: char| c.is_ascii_digit());
         let second_field = self.value.object_fields().get(1);

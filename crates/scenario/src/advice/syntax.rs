@@ -7,6 +7,18 @@ pub(crate) fn for_syntax(text: &str, offset: usize) -> Option<Problem> {
     let problem = |range, message: &str, help: String| {
         Some(Problem { help: Some(help), ..Problem::new(range, message) })
     };
+    if let Some(start) = text.match_indices("```").map(|(start, _)| start).find(|start| {
+        text[..*start]
+            .rsplit('\n')
+            .next()
+            .is_some_and(|indent| indent.trim_start_matches('\u{feff}').trim().is_empty())
+    }) {
+        return problem(
+            start..start + 3,
+            "this is a Markdown code fence",
+            "remove its lines, and any text around the JSON".to_owned(),
+        );
+    }
     let first_line = text
         .lines()
         .map(|line| line.trim_start_matches('\u{feff}').trim())

@@ -109,7 +109,7 @@ fn misses(preset: Preset, file: &ScenarioFile, plan: &Plan) -> Vec<String> {
     let has_loss = links(plan).any(|link| link.loss != Chance::NEVER) || actions().any(loses_packets);
     let has_reads = plan.clients.iter().any(|group| group.reads != Chance::NEVER);
     let misses = [
-        (Preset::Etcd, has_loss, "packet loss (real downtime was longer)"),
+        (Preset::Etcd, has_loss, "packet loss"),
         (Preset::Etcd, actions().any(isolates_majority), "isolating a majority (real outages were shorter)"),
         (Preset::Etcd, actions().any(flaps_quickly), "quick flapping (real downtime was shorter)"),
         (Preset::Consul, actions().any(flaps_quickly), "quick flapping"),

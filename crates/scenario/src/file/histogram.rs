@@ -1,9 +1,10 @@
-//! A `histogram` in a scenario file: the pasted output of Prometheus or fio, alone or with `metric`, `unit` and `max`.
+//! A `histogram` in a scenario file: the pasted output of Prometheus or fio, alone or with further fields.
 
 use crate::duration::{DAY, DisplayDuration, DurationSpec};
 use crate::file::pasted::choice::{Quantity, Wanted};
 use crate::file::pasted::unit::Unit;
 use crate::file::pasted::{self, Buckets};
+use crate::file::probability::Probability;
 use crate::random::histogram::{COUNT_SCALE, Histogram};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -16,6 +17,9 @@ use whitewater_check::types::Nanos;
 /// No latency has such a median, so a name that implies one is probably wrong about its unit.
 const MAX_PLAUSIBLE_MEDIAN: Nanos = 10_000_000_000;
 const MIN_PLAUSIBLE_BOUND: Nanos = 1_000;
+
+/// Two probers feed it (`rafthttp/transport.go`), and that of the streams keeps no idle connection (`NewTimeoutTransport`).
+const ETCD_ROUND_TRIP: &str = "etcd_network_peer_round_trip_time_seconds";
 
 /// A measured distribution.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -30,6 +34,8 @@ pub(crate) struct HistogramSpec {
     unit: Option<Unit>,
     /// The longest sample above the last finite bucket. Default: fio's max, or twice that bucket's bound.
     max: Option<DurationSpec>,
+    /// Keep only this share of the samples, from the fastest on. Default: all.
+    fastest: Option<Probability>,
     /// Every seed needs the result, and a page has thousands of lines.
     #[serde(skip)]
     reading: Arc<OnceLock<Result<Reading, String>>>,
@@ -55,7 +61,7 @@ pub(crate) struct Reading {
 
 impl HistogramSpec {
     fn new(buckets: PastedLines) -> Self {
-        Self { buckets, metric: None, unit: None, max: None, reading: Arc::default() }
+        Self { buckets, metric: None, unit: None, max: None, fastest: None, reading: Arc::default() }
     }
 
     /// `quantity` is that of the enclosing field, and so the same in every call. Validation reports the error.
@@ -64,10 +70,17 @@ impl HistogramSpec {
     }
 
     fn parse(&self, wanted: Wanted<'_>) -> Result<Reading, String> {
-        let buckets = match &self.buckets {
+        let mut buckets = match &self.buckets {
             PastedLines::Text(text) => pasted::parse(text, wanted),
             PastedLines::List(lines) => pasted::parse(&lines.join("\n"), wanted),
         }?;
+        match self.fastest {
+            Some(share) => buckets.keep_fastest(share.to_per_billion())?,
+            None if buckets.name.ends_with(ETCD_ROUND_TRIP) => buckets.warnings.push(format!(
+                "half of the probes in `{ETCD_ROUND_TRIP}` open a new connection, and include its handshakes; for the \
+                 network's own round trips, write {{\"buckets\": ..., \"fastest\": \"50%\"}}")),
+            None => {}
+        }
         let unit = self.unit_of(&buckets)?;
         let to_nanos =
             |bound: u128| Nanos::try_from(bound * unit.nanos() / COUNT_SCALE).unwrap_or(Nanos::MAX);

@@ -67,9 +67,11 @@ pub(crate) fn text_with_sampled_values(
 
 /// Where the value at `path` is once each action of a list has an entry of its own.
 fn expanded_paths(path: &str, timeline: &[TimelineEntrySpec]) -> Vec<String> {
-    if !path.starts_with("timeline[") {
+    let Some(origin) =
+        path.strip_prefix("timeline[").and_then(|rest| rest.split(']').next()?.parse::<usize>().ok())
+    else {
         return vec![path.to_owned()];
-    }
+    };
     let in_entry = |(index, entry): (usize, &TimelineEntrySpec)| {
         let (rest, position) =
             (path.strip_prefix(&format!("timeline[{}]", entry.origin.0))?, entry.origin.1.unwrap_or(0));
@@ -77,7 +79,12 @@ fn expanded_paths(path: &str, timeline: &[TimelineEntrySpec]) -> Vec<String> {
         (rest != ".after" || position == 0)
             .then(|| format!("timeline[{index}]{}", rest.replace(&format!(".do[{position}]"), ".do")))
     };
-    timeline.iter().enumerate().filter_map(in_entry).collect()
+    let first = timeline.partition_point(|entry| entry.origin.0 < origin);
+    (first..)
+        .zip(&timeline[first..])
+        .take_while(|(_, entry)| entry.origin.0 == origin)
+        .filter_map(in_entry)
+        .collect()
 }
 
 /// The `client_retries` to write for `plan`, if any. A file for one run always states it, because its default

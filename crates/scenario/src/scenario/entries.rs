@@ -2,8 +2,8 @@
 
 use crate::file::action::Action;
 use crate::scenario::overrides::{SourcedProblem, problem_at};
-use crate::syntax::patch::PatchedText;
 use crate::syntax::patch::Piece::{Copy, New};
+use crate::syntax::patch::{Edit, PatchedText};
 use crate::syntax::spans::{JsonContents, JsonField, JsonNode};
 
 /// Gives each action of a list an entry of its own. Returns the `origin` of each resulting entry.
@@ -13,19 +13,22 @@ pub(super) fn split_lists(
 ) -> Vec<(usize, Option<usize>)> {
     let Ok(file) = JsonNode::parse(text.text()) else { return Vec::new() };
     let mut positions = Vec::new();
-    // From the end, so that the ranges of the other entries stay valid.
-    for (position, entry) in file.elements_of("timeline").iter().enumerate().rev() {
+    let mut edits = Vec::new();
+    for (position, entry) in file.elements_of("timeline").iter().enumerate() {
         let count = entry.elements_of("do").len();
-        positions.extend((0..count.max(1)).rev().map(|index| (position, (count > 0).then_some(index))));
+        positions.extend((0..count.max(1)).map(|index| (position, (count > 0).then_some(index))));
         if count > 0 {
-            problems.extend(split_entry(text, entry).err());
+            match split_entry(text, entry) {
+                Ok(edit) => edits.push(edit),
+                Err(problem) => problems.push(problem),
+            }
         }
     }
-    positions.reverse();
+    text.rearrange(edits);
     positions
 }
 
-fn split_entry(text: &mut PatchedText, entry: &JsonNode) -> Result<(), SourcedProblem> {
+fn split_entry(text: &PatchedText, entry: &JsonNode) -> Result<Edit, SourcedProblem> {
     let values = entry.elements_of("do");
     let actions = Vec::from_iter(values.iter().map(|value| value.read::<Action>(text.text())));
     let is_request = |action: &Option<Action>| action.as_ref().is_some_and(Action::is_request);
@@ -37,6 +40,7 @@ fn split_entry(text: &mut PatchedText, entry: &JsonNode) -> Result<(), SourcedPr
         return Err(problem_at(text, &id.range, message.to_owned()));
     }
     let lasts = |action: &Option<Action>| action.as_ref().is_none_or(Action::can_be_undone);
+    let has_lasting_action = actions.iter().any(lasts);
     let mut pieces = Vec::new();
     for (index, value) in values.iter().enumerate() {
         let belongs_here = |field: &&JsonField| match field.name.as_str() {
@@ -44,7 +48,7 @@ fn split_entry(text: &mut PatchedText, entry: &JsonNode) -> Result<(), SourcedPr
             "do" if field.value.range.contains(&value.range.start) => false,
             // With `after`, a later entry for the same time would run in between.
             "at" => true,
-            "for" | "standing" if actions.iter().any(lasts) => lasts(&actions[index]),
+            "for" | "standing" if has_lasting_action => lasts(&actions[index]),
             _ => index == 0,
         };
         pieces.push(New(if index == 0 { "{" } else { ", {" }));
@@ -54,14 +58,14 @@ fn split_entry(text: &mut PatchedText, entry: &JsonNode) -> Result<(), SourcedPr
         }
         pieces.extend([New(r#""do": "#), Copy(value.range.clone()), New("}")]);
     }
-    text.rearrange(entry.range.clone(), &pieces);
-    Ok(())
+    Ok((entry.range.clone(), pieces))
 }
 
 /// Turns `"as": "a"` beside `"node": "follower"` into `"as": {"a": "follower"}` beside `"node": "a"`.
 pub(super) fn expand_names(text: &mut PatchedText, problems: &mut Vec<SourcedProblem>) {
     let Ok(file) = JsonNode::parse(text.text()) else { return };
-    for entry in file.elements_of("timeline").iter().rev() {
+    let mut edits = Vec::new();
+    for entry in file.elements_of("timeline") {
         let Some(name) = entry.field("as") else { continue };
         let Some(word) = name.read::<String>(text.text()) else { continue };
         let target = entry
@@ -80,7 +84,7 @@ pub(super) fn expand_names(text: &mut PatchedText, problems: &mut Vec<SourcedPro
                 };
                 problems.push(problem_at(text, &name.range, message));
             }
-            text.rearrange(name.range.clone(), &[New("{"), Copy(name.range.clone()), New(r#": "random"}"#)]);
+            edits.push((name.range.clone(), vec![New("{"), Copy(name.range.clone()), New(r#": "random"}"#)]));
             continue;
         };
         let (name, target) = (name.range.clone(), target.range.clone());
@@ -90,6 +94,7 @@ pub(super) fn expand_names(text: &mut PatchedText, problems: &mut Vec<SourcedPro
         } else {
             pieces.splice(..0, [Copy(name.clone()), Copy(target.end..name.start)]);
         }
-        text.rearrange(name.start.min(target.start)..name.end.max(target.end), &pieces);
+        edits.push((name.start.min(target.start)..name.end.max(target.end), pieces));
     }
+    text.rearrange(edits);
 }

@@ -8,7 +8,7 @@
 mod entries;
 pub(crate) mod from_plan;
 pub(crate) mod overrides;
-mod parse;
+pub(crate) mod parse;
 mod recover;
 mod shorthands;
 pub mod system_config;

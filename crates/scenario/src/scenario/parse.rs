@@ -29,6 +29,13 @@ use std::ops::Range;
 /// The maximum file size, in bytes.
 const MAX_FILE_SIZE: usize = 1 << 20;
 
+/// Returns true if a text is over the limit for a scenario. A saved run spells out what its file
+/// abbreviates, so it is exempt. It always states its seed.
+#[must_use]
+pub fn is_too_large(text: &str) -> bool {
+    text.len() > MAX_FILE_SIZE && !text.contains("\"seed\":")
+}
+
 /// A file that has passed validation.
 #[derive(Debug)]
 pub(crate) struct ParsedFile {
@@ -123,7 +130,10 @@ fn parse_without_variants(source: Source<'_>, overrides: &[Setting]) -> Result<P
                 file,
                 text,
                 expanded_text: patched_text.into_text(),
-                warnings: diagnostics,
+                warnings: diagnostics
+                    .into_iter()
+                    .chain(overrides.iter().filter_map(Setting::ambiguity))
+                    .collect(),
                 timeline_entry_lines,
                 system_config_locations,
                 variants: variant_names(&span_tree),
@@ -234,7 +244,7 @@ pub fn top_level_fields(text: &str) -> Result<Vec<TopLevelField>, String> {
 /// Converts the text to plain JSON, without comments or trailing commas.
 fn normalize_json(text: &str) -> Result<PatchedText, Problem> {
     let problem_at = |start: usize, message: &str| Problem::new(start..start + 1, message);
-    if text.len() > MAX_FILE_SIZE {
+    if is_too_large(text) {
         return Err(problem_at(
             0,
             &format!("the file is too large: {} bytes (max {MAX_FILE_SIZE})", text.len()),
@@ -244,9 +254,7 @@ fn normalize_json(text: &str) -> Result<PatchedText, Problem> {
     if text.starts_with('\u{feff}') {
         patched_text.blank_out(0..'\u{feff}'.len_utf8());
     }
-    for (range, json) in json5_replacements(text).into_iter().rev() {
-        patched_text.replace(range, json);
-    }
+    patched_text.substitute(json5_replacements(text));
     patched_text.strip_comments().map_err(|start| {
         advice::for_syntax(text, start)
             .unwrap_or_else(|| problem_at(start, "expected a comment (`//` or `/*`) after this `/`"))

@@ -14,6 +14,7 @@ use crate::syntax::problem::{EXPECTED_PAIR_MESSAGE, MAX_PROBLEMS, Problem, simpl
 use crate::syntax::repairs::{Repairs, shift_range};
 use crate::syntax::spans::{JsonContents, JsonField, JsonNode, LocatedValue, MAX_JSON_DEPTH};
 use crate::syntax::suggest::closest_match;
+use crate::validate::is_valid_at;
 use serde_path_to_error::Segment;
 use std::ops::Range;
 
@@ -150,8 +151,13 @@ impl<'t> Repairer<'t> {
     /// whole file and so cannot be repaired.
     fn report_and_repair(&mut self, location: &ErrorLocation<'_>, message: String) -> Option<()> {
         let fields = location.enclosing_fields.iter().map(|(name, ..)| *name).collect();
-        let mistake =
-            Mistake { text: self.text.text(), fields, value: location.located_value.node, message: &message };
+        let mistake = Mistake {
+            text: self.text.text(),
+            fields,
+            value: location.located_value.node,
+            message: &message,
+            is_valid_at,
+        };
         let Advice { message: better_message, help, meant, rewritten } = mistake.advise();
         let meant = meant.filter(|_| location.is_in_key());
         let placeholder = self.placeholder_for(location.located_value.node, &message);

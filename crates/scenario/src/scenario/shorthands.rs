@@ -14,6 +14,7 @@ use crate::syntax::setting::Setting;
 use crate::syntax::spans::{JsonContents, JsonNode};
 use crate::syntax::suggest::closest_match;
 use crate::text::nodes_in_mask;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The actions that spare the links within a region, unless they have a `peer`.
@@ -22,8 +23,13 @@ const BORDER_ACTIONS: [&str; 3] = ["isolate", "flap", "slow_link"];
 pub(super) fn expand(text: &mut PatchedText) -> Vec<SourcedProblem> {
     // Excessive nesting is reported later, when the file is deserialized.
     let Ok(file) = JsonNode::parse(text.text()) else { return Vec::new() };
-    let mut expander =
-        Expander { text, regions: Vec::new(), names: Vec::new(), edits: Vec::new(), problems: Vec::new() };
+    let mut expander = Expander {
+        text,
+        regions: Vec::new(),
+        names: BTreeMap::new(),
+        edits: Vec::new(),
+        problems: Vec::new(),
+    };
     expander.expand_election_timeout(&file);
     expander.expand_regions(&file);
     let Expander { mut edits, problems, .. } = expander;
@@ -35,9 +41,7 @@ pub(super) fn expand(text: &mut PatchedText) -> Vec<SourcedProblem> {
         Some((preset, text.source_range_of(&node.range)))
     });
     edits.sort_by_key(|(range, _)| range.start);
-    for (range, json) in edits.into_iter().rev() {
-        text.substitute(range, json);
-    }
+    text.substitute(edits);
     if let Some((preset, location)) = preset {
         apply_preset(text, preset, &location);
     }
@@ -68,7 +72,7 @@ struct Expander<'a> {
     /// The name of each region, and a bitmask of its nodes.
     regions: Vec<(String, u64)>,
     /// The names that `as` gives, each with whether it stands for a region.
-    names: Vec<(String, bool)>,
+    names: BTreeMap<String, bool>,
     edits: Vec<(Range<usize>, String)>,
     problems: Vec<SourcedProblem>,
 }
@@ -103,7 +107,7 @@ impl Expander<'_> {
                 self.is_late_region(word) || self.regions.iter().any(|(name, _)| name == word)
             };
             let is_region = definition.value.strings(self.text.text()).iter().any(is_region);
-            self.names.push((definition.name.clone(), is_region));
+            self.names.insert(definition.name.clone(), is_region);
         }
         for definition in definitions() {
             self.expand_nodes(&definition.value);
@@ -122,7 +126,7 @@ impl Expander<'_> {
 
     /// Returns true if `word` stands for a region whose nodes are filled in during the run.
     fn is_late_region(&self, word: &str) -> bool {
-        word == LEADER_REGION || self.names.iter().any(|(name, is_region)| name == word && *is_region)
+        word == LEADER_REGION || self.names.get(word) == Some(&true)
     }
 
     fn expand_fields(&mut self, object: &JsonNode, spares_inner_links: bool) {
@@ -187,7 +191,7 @@ impl Expander<'_> {
             None if self.regions.is_empty()
                 || is_target(&name)
                 || end_named(&name).is_some()
-                || self.names.iter().any(|(other, _)| *other == name) =>
+                || self.names.contains_key(&name) =>
             {
                 return node.read(self.text.text()).map_or(0, |nodes: NodeSet| nodes.0);
             }
@@ -198,7 +202,7 @@ impl Expander<'_> {
                     .copied()
                     .chain(TARGET_ROLES.map(|(role, _)| role))
                     .chain([LEADER_REGION])
-                    .chain(self.names.iter().map(|(name, _)| name.as_str()));
+                    .chain(self.names.keys().map(String::as_str));
                 let remedy = closest_match(&name, known_names).map_or_else(
                     || format!("the regions are {} and {LEADER_REGION}", regions.join(", ")),
                     |known| format!("did you mean `{known}`?"),

@@ -8,10 +8,11 @@ use std::ops::Range;
 
 /// A scenario file's text with `--set` overrides applied, and a source map that gives the origin of
 /// every byte.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct PatchedText {
     text: String,
-    fragments: Vec<TextFragment>,
+    /// In order, each with its offset in the text.
+    fragments: Vec<(usize, TextFragment)>,
 }
 
 /// A contiguous part of the patched text, and the file or `--set` argument that the part came from.
@@ -50,51 +51,71 @@ type Insertion = (String, Range<usize>);
 pub(crate) enum Piece {
     /// A byte range of the present text. Errors in it are still reported where it came from.
     Copy(Range<usize>),
+    /// Errors in it are reported at the next copied piece.
     New(&'static str),
+    /// Errors in it are reported where the replaced text came from.
+    Substitute(String),
 }
+
+/// A byte range of the patched text, and what takes its place.
+pub(crate) type Edit = (Range<usize>, Vec<Piece>);
 
 impl PatchedText {
     /// Wraps a file's unmodified text.
     pub(crate) fn new(text: String) -> Self {
         let fragment = TextFragment { length: text.len(), source_index: 0, source_range: 0..text.len() };
-        Self { text, fragments: vec![fragment] }
+        Self { text, fragments: vec![(0, fragment)] }
     }
 
-    /// Replaces a byte range of the file with JSON text. Errors in the new text are reported at the
-    /// replaced range.
-    pub(crate) fn replace(&mut self, range: Range<usize>, json: String) {
-        self.replace_with_insertions(range.clone(), 0, vec![(json, range)]);
+    /// Replaces byte ranges, which are in order. Errors in a new text are reported where the old one came from.
+    pub(crate) fn substitute(&mut self, edits: impl IntoIterator<Item = (Range<usize>, String)>) {
+        self.rearrange(
+            edits.into_iter().map(|(range, json)| (range, vec![Piece::Substitute(json)])).collect(),
+        );
     }
 
-    /// Replaces a byte range of the patched text. Errors in the new text are reported where the old one came from.
-    pub(crate) fn substitute(&mut self, range: Range<usize>, json: String) {
-        let (source_index, source_range) = self.source_range_of(&range);
-        self.replace_with_insertions(range, source_index, vec![(json, source_range)]);
-    }
-
-    /// Replaces a byte range of the patched text with these pieces. Errors in a new piece are reported at the next copied one.
-    pub(crate) fn rearrange(&mut self, range: Range<usize>, pieces: &[Piece]) {
-        let (mut fragments, mut text) = (self.fragments_in(0..range.start), String::new());
-        for (position, piece) in pieces.iter().enumerate() {
-            match piece {
-                Piece::Copy(copied) => {
-                    fragments.extend(self.fragments_in(copied.clone()));
-                    text += &self.text[copied.clone()];
-                }
-                Piece::New(new_text) => {
-                    let start_of = |piece: &Piece| {
-                        if let Piece::Copy(copied) = piece { Some(copied.start) } else { None }
-                    };
-                    let start = pieces[position..].iter().find_map(start_of).unwrap_or(range.start);
-                    let (source_index, source_range) = self.source_range_of(&(start..start + 1));
-                    fragments.push(TextFragment { length: new_text.len(), source_index, source_range });
-                    text += new_text;
+    /// Makes all edits in one pass, because a file can need one for each of its values. They are in order, and do not overlap.
+    pub(crate) fn rearrange(&mut self, edits: Vec<Edit>) {
+        if edits.is_empty() {
+            return;
+        }
+        let mut result = Self::default();
+        let mut copied_until = 0;
+        for (range, pieces) in edits {
+            result.push_copy(self, copied_until..range.start);
+            copied_until = range.end;
+            for (position, piece) in pieces.iter().enumerate() {
+                match piece {
+                    Piece::Copy(copied) => result.push_copy(self, copied.clone()),
+                    Piece::New(text) => {
+                        let start_of = |piece: &Piece| {
+                            if let Piece::Copy(copied) = piece { Some(copied.start) } else { None }
+                        };
+                        let start = pieces[position..].iter().find_map(start_of).unwrap_or(range.start);
+                        result.push(text, self.source_range_of(&(start..start + 1)));
+                    }
+                    Piece::Substitute(text) => result.push(text, self.source_range_of(&range)),
                 }
             }
         }
-        fragments.extend(self.fragments_in(range.end..self.text.len()));
-        self.text.replace_range(range, &text);
-        self.fragments = fragments;
+        result.push_copy(self, copied_until..self.text.len());
+        *self = result;
+    }
+
+    fn push(&mut self, text: &str, (source_index, source_range): (usize, Range<usize>)) {
+        self.fragments
+            .push((self.text.len(), TextFragment { length: text.len(), source_index, source_range }));
+        self.text += text;
+    }
+
+    fn push_copy(&mut self, original: &Self, range: Range<usize>) {
+        let mut start = self.text.len();
+        self.text += &original.text[range.clone()];
+        for fragment in original.fragments_in(range) {
+            let length = fragment.length;
+            self.fragments.push((start, fragment));
+            start += length;
+        }
     }
 
     /// Blanks out an element of a list or a field of an object, and one comma next to it.
@@ -135,28 +156,21 @@ impl PatchedText {
     /// file, n for the nth `--set` override) and the byte range in that source. If the range spans several
     /// sources, only the part from the first source is returned.
     pub(crate) fn source_range_of(&self, range: &Range<usize>) -> (usize, Range<usize>) {
-        let mut fragment_start = 0;
-        let mut source_location: Option<(usize, Range<usize>)> = None;
-        for fragment in &self.fragments {
-            let (overlap_start, overlap_end) =
-                (range.start.max(fragment_start), range.end.min(fragment_start + fragment.length));
-            let is_last_fragment = fragment_start + fragment.length == self.text.len();
-            if overlap_start < overlap_end || (source_location.is_none() && is_last_fragment) {
-                let overlap = fragment.slice(
-                    overlap_start.min(fragment_start + fragment.length) - fragment_start
-                        ..overlap_end.max(overlap_start) - fragment_start,
-                );
-                match &mut source_location {
-                    None => source_location = Some((overlap.source_index, overlap.source_range)),
-                    Some((source_index, merged_range)) if *source_index == overlap.source_index => {
-                        merged_range.end = merged_range.end.max(overlap.source_range.end)
-                    }
-                    Some(_) => break,
-                }
-            }
-            fragment_start += fragment.length;
-        }
-        source_location.unwrap_or((0, range.clone()))
+        let mut fragments = self.fragments_in(range.clone());
+        let Some(TextFragment { source_index, source_range, .. }) = fragments.next() else {
+            // The range is empty, or lies beyond the end.
+            let Some((start, fragment)) = self.fragments_from(range.start).first() else {
+                return (0, range.clone());
+            };
+            let offset = range.start - start;
+            return (fragment.source_index, fragment.slice(offset.min(fragment.length)..offset).source_range);
+        };
+        let same_source = fragments.take_while(|fragment| fragment.source_index == source_index);
+        (
+            source_index,
+            source_range.start
+                ..same_source.fold(source_range.end, |end, fragment| end.max(fragment.source_range.end)),
+        )
     }
 
     /// Applies a `--set` override, creating any objects and lists that are missing along its path.
@@ -213,31 +227,28 @@ impl PatchedText {
         source_index: usize,
         insertions: Vec<Insertion>,
     ) {
-        let mut fragments = self.fragments_in(0..range.start);
-        let mut inserted_text = String::new();
+        let mut result = Self::default();
+        result.push_copy(self, 0..range.start);
         for (text, source_range) in insertions {
-            fragments.push(TextFragment { length: text.len(), source_index, source_range });
-            inserted_text.push_str(&text);
+            result.push(&text, (source_index, source_range));
         }
-        fragments.extend(self.fragments_in(range.end..self.text.len()));
-        self.text.replace_range(range, &inserted_text);
-        self.fragments = fragments;
+        result.push_copy(self, range.end..self.text.len());
+        *self = result;
+    }
+
+    /// The last fragment that starts by `offset`, and those after it.
+    fn fragments_from(&self, offset: usize) -> &[(usize, TextFragment)] {
+        &self.fragments[self.fragments.partition_point(|(start, _)| *start <= offset).saturating_sub(1)..]
     }
 
     /// Returns the fragments that overlap `range`, each trimmed to the overlap.
-    fn fragments_in(&self, range: Range<usize>) -> Vec<TextFragment> {
-        let mut fragment_start = 0;
-        let mut trimmed_fragments = Vec::new();
-        for fragment in &self.fragments {
-            let (overlap_start, overlap_end) =
-                (range.start.max(fragment_start), range.end.min(fragment_start + fragment.length));
-            if overlap_start < overlap_end {
-                trimmed_fragments
-                    .push(fragment.slice(overlap_start - fragment_start..overlap_end - fragment_start));
-            }
-            fragment_start += fragment.length;
-        }
-        trimmed_fragments
+    fn fragments_in(&self, range: Range<usize>) -> impl Iterator<Item = TextFragment> {
+        let fragments =
+            self.fragments_from(range.start).iter().take_while(move |(start, _)| *start < range.end);
+        fragments.filter_map(move |(start, fragment)| {
+            let overlap = range.start.saturating_sub(*start)..fragment.length.min(range.end - start);
+            (!overlap.is_empty()).then(|| fragment.slice(overlap))
+        })
     }
 }
 

@@ -5,6 +5,7 @@
 //! value that starts with a bracket or quote must be valid JSON. Overrides are inserted into the
 //! file's text before deserialization, so they are validated as if they were written in the file.
 
+use crate::syntax::diagnostic::Severity;
 use crate::syntax::diagnostic::{Diagnostic, Source};
 use crate::syntax::lexer::{Lexer, SyntaxError, Token, TokenKind};
 use crate::syntax::path::PathStep;
@@ -80,13 +81,39 @@ impl Setting {
         let is_json = is_json_value(value_text)
             .or_else(|error| if is_pasted { Ok(false) } else { Err(error) })
             .map_err(|error| to_diagnostic(SyntaxError { at: value_start + error.at, ..error }))?;
+        let json = if takes_text(path_text) && !value_text.trim_start().starts_with(['"', '{', '[']) {
+            None
+        } else if is_json {
+            Some(value_text.to_owned())
+        } else {
+            number_as_json(value_text)
+        };
         Ok(Self {
             argument: argument.to_owned(),
             path: segments,
             value_range: value_start..argument.len(),
-            json: if is_json { Some(value_text.to_owned()) } else { number_as_json(value_text) },
+            json,
             flag: OVERRIDE_SOURCE_NAME,
         })
+    }
+
+    /// Warns of a number such as `64,128`, which may be meant as a list. No list has an item such as `000`.
+    pub(crate) fn ambiguity(&self) -> Option<Diagnostic> {
+        let text = self.as_text();
+        if !has_thousands(text) || text.contains(",0") {
+            return None;
+        }
+        let number = self.as_json()?;
+        let start = &self.argument[..self.value_range.start];
+        let help = format!(
+            "to compare these values, write `--vary {start}{text}`; for the number, write `--set {start}{number}`"
+        );
+        let diagnostic = self.source().diagnostic(
+            self.value_range(),
+            &format!("this is read as one number, {number}"),
+            Some(help),
+        );
+        Some(Diagnostic { severity: Severity::Warning, ..diagnostic })
     }
 
     /// The text of the `--set` argument, as a source that diagnostics can point into.
@@ -138,9 +165,25 @@ impl Setting {
 
 /// Converts `.01`, which a file accepts too, and `2,000`, which reports print.
 fn number_as_json(text: &str) -> Option<String> {
-    let has_thousands = text.split(',').skip(1).all(|digits| digits.len() == 3);
-    let json = if text.starts_with('.') { format!("0{text}") } else { text.replace(',', "") };
-    (has_thousands && json.parse::<serde_json::Number>().is_ok()).then_some(json)
+    let json =
+        if has_thousands(text) { text.replace(',', "") } else { format!("0.{}", text.strip_prefix('.')?) };
+    json.parse::<serde_json::Number>().is_ok().then_some(json)
+}
+
+fn has_thousands(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit() || byte == b',')
+        && text.split_once(',').is_some_and(|(first, rest)| {
+            (1..=3).contains(&first.len()) && rest.split(',').all(|group| group.len() == 3)
+        })
+}
+
+/// Returns true if the field at this path holds free text, so that a value such as `42` or `on` stays as it is.
+#[doc(hidden)]
+#[must_use]
+pub fn takes_text(path: &str) -> bool {
+    // A system's options are numbers, whatever their names.
+    !path.starts_with("system.")
+        && matches!(path.rsplit('.').next(), Some("name" | "about" | "note" | "reason" | "cause" | "variant"))
 }
 
 fn missing_value_error(argument: &str) -> SyntaxError {

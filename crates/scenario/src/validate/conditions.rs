@@ -63,13 +63,14 @@ impl Validator<'_> {
     }
 
     fn entry_with_id(&self, id: &str) -> Option<&TimelineEntrySpec> {
-        self.scenario.timeline.iter().find(|entry| entry.id.as_deref() == Some(id))
+        self.entries_by_id.get(id).map(|index| &self.scenario.timeline[*index])
     }
 
     fn check_id_exists(&mut self, path: &JsonPath<'_>, id: &str) {
         let known_ids =
             self.scenario.timeline.iter().filter_map(|timeline_entry| timeline_entry.id.as_deref());
-        if known_ids.clone().any(|known_id| known_id == id)
+        if self.entries_by_id.contains_key(id)
+            || self.has_enough_errors()
             || !self.parsed_cleanly(&JsonPath::Root.field("timeline"))
         {
             return;
@@ -89,7 +90,7 @@ impl Validator<'_> {
             let path = path.item(index);
             let message = if let Some(problem) = identifier_problem("an ID", id) {
                 problem
-            } else if timeline[..index].iter().any(|earlier_entry| earlier_entry.id == timeline_entry.id) {
+            } else if self.entries_by_id[id.as_str()] < index {
                 format!("an earlier entry has the ID `{id}`; choose another")
             } else {
                 continue;

@@ -6,6 +6,7 @@
 //! A file that passes validation has a valid plan for every seed.
 
 mod action;
+mod ambiguity;
 mod capacity;
 mod capsule;
 mod clients;
@@ -24,14 +25,17 @@ mod warn;
 
 use crate::duration::{DAY, WEEK};
 use crate::file::random_value::MaybeRandom;
+use crate::file::references::read_references;
 use crate::file::system::with_option_path;
 use crate::file::target::highest_node_number;
 use crate::file::{ClockSpec, LinkOverride, MAX_KEYS, ScenarioFile, SeedMode};
+use crate::model::action::node_names::NodeReference;
 use crate::syntax::diagnostic::Severity;
 use crate::syntax::path::{JsonPath, PathStep};
-use crate::syntax::problem::Problem;
+use crate::syntax::problem::{MAX_PROBLEMS, Problem};
 use crate::syntax::repairs::Repairs;
 use crate::syntax::spans::{JsonContents, JsonNode};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use whitewater_check::exemptions::InvalidExemption;
 use whitewater_check::types::{Nanos, NodeId};
@@ -60,6 +64,17 @@ pub(crate) fn find_errors(
     validator.problems
 }
 
+/// Returns true if this JSON, which has no shorthands, is a file without an error in `range`.
+pub(crate) fn is_valid_at(text: &str, range: Range<usize>) -> bool {
+    let (Ok(mut file), Ok(span_tree)) = (serde_json::from_str(text), JsonNode::parse(text)) else {
+        return false;
+    };
+    read_references(&mut file, text, &span_tree);
+    find_errors(&file, text, &span_tree, &Repairs::default())
+        .iter()
+        .all(|error| !range.contains(&error.range.start))
+}
+
 /// Returns the warnings for a file that has no errors.
 pub(crate) fn find_warnings(
     file: &ScenarioFile,
@@ -83,6 +98,10 @@ pub(crate) struct Validator<'a> {
     min_node_count: u64,
     /// The shortest run duration that any seed can sample.
     min_run_duration: Nanos,
+    /// The position of the first timeline entry with each ID.
+    entries_by_id: BTreeMap<&'a str, usize>,
+    /// What each name from `as` stands for.
+    definitions: BTreeMap<&'a str, &'a [NodeReference]>,
     problems: Vec<Problem>,
 }
 
@@ -99,7 +118,25 @@ impl<'a> Validator<'a> {
             .possible_range()
             .filter(|&(low, _)| low >= MILLISECOND)
             .map_or(WEEK, |(low, _)| low);
-        Self { scenario, text, span_tree, repairs, min_node_count, min_run_duration, problems: Vec::new() }
+        // In reverse, so that the first of two duplicates stays.
+        let entries = || scenario.timeline.iter().enumerate().rev();
+        let entries_by_id =
+            entries().filter_map(|(index, entry)| Some((entry.id.as_deref()?, index))).collect();
+        let definitions = entries()
+            .flat_map(|(_, entry)| &entry.names.definitions)
+            .map(|(name, references)| (name.as_str(), &references[..]))
+            .collect();
+        Self {
+            scenario,
+            text,
+            span_tree,
+            repairs,
+            min_node_count,
+            min_run_duration,
+            entries_by_id,
+            definitions,
+            problems: Vec::new(),
+        }
     }
 }
 
@@ -278,6 +315,15 @@ impl Validator<'_> {
         if let JsonContents::List(_) = self.span_tree.find_by_path(&path.path_steps()).node.contents {
             self.report_problem(path, "expected an object, found a list".to_owned());
         }
+    }
+
+    /// A suggestion compares a word with every name in the file, so it is not worth making for an error that is not shown.
+    fn has_enough_errors(&self) -> bool {
+        self.problems
+            .iter()
+            .filter(|problem| problem.severity != Severity::Warning)
+            .nth(MAX_PROBLEMS)
+            .is_some()
     }
 
     fn report_problem(&mut self, path: &JsonPath<'_>, message: String) {

@@ -11,14 +11,11 @@ use crate::syntax::lexer::is_target;
 use crate::syntax::path::JsonPath;
 use crate::validate::Validator;
 use crate::validate::conditions::identifier_problem;
+use std::collections::BTreeSet;
 
-impl<'a> Validator<'a> {
-    fn definitions(&self) -> impl Iterator<Item = &'a (String, Vec<NodeReference>)> + use<'a> {
-        self.scenario.timeline.iter().flat_map(|entry| &entry.names.definitions)
-    }
-
+impl Validator<'_> {
     pub(super) fn check_definitions(&mut self, timeline_path: &JsonPath<'_>) {
-        let mut earlier_names = Vec::new();
+        let mut earlier_names = BTreeSet::new();
         let has_ends = self.scenario.timeline.iter().any(|entry| entry.awaited_message().is_some());
         for (index, entry) in self.scenario.timeline.iter().enumerate() {
             let entry_path = timeline_path.item(index);
@@ -51,7 +48,7 @@ impl<'a> Validator<'a> {
                 if let Some(message) = problem {
                     self.report_problem(&path, message);
                 }
-                earlier_names.push(name);
+                earlier_names.insert(name);
                 self.check_references(references, None, &path.field(name));
             }
         }
@@ -113,13 +110,16 @@ impl<'a> Validator<'a> {
     }
 
     fn check_name_exists(&mut self, name: &str, roles: &[&str], path: &JsonPath<'_>) {
-        let names = || self.definitions().map(|(name, _)| name.as_str());
         // What gives the name may have been malformed.
         let was_removed = |field: &&str| self.repairs.has_removed_text(field, &format!("\"{name}\""));
-        if names().any(|other| other == name) || ["as", "timeline", "regions", name].iter().any(was_removed) {
+        if self.definitions.contains_key(name)
+            || self.has_enough_errors()
+            || ["as", "timeline", "regions", name].iter().any(was_removed)
+        {
             return;
         }
-        let known_names = names().chain(roles.iter().copied()).chain([LEADER_REGION]);
+        let known_names =
+            self.definitions.keys().copied().chain(roles.iter().copied()).chain([LEADER_REGION]);
         let help = advice::for_target(name, &Vec::from_iter(known_names));
         let mut range = self.byte_range_of(path);
         if let Some(offset) = self.text[range.clone()].find(&format!("\"{name}\"")) {
@@ -132,8 +132,8 @@ impl<'a> Validator<'a> {
         use Target::{All, Crashed, Majority, Minority};
         let mut name = name;
         // A name may stand for another. Those in a circle are never given.
-        for _ in self.definitions() {
-            match self.definitions().find(|(other, _)| other == name).map(|(_, references)| &references[..]) {
+        for _ in 0..self.definitions.len() {
+            match self.definitions.get(name).copied() {
                 Some([NodeReference::Name(other)]) => name = other,
                 Some([NodeReference::Target(target)]) => {
                     return matches!(target, All | Majority | Minority | Crashed);

@@ -12,6 +12,7 @@ impl Validator<'_> {
     /// Warns about actions that probably select the wrong nodes. Also warns if the file sets
     /// `"beyond_raft"` (allow faults that Raft does not tolerate) but has no such fault.
     pub(super) fn warn_suspicious_targets(&mut self, file: &ScenarioFile, root_path: &JsonPath<'_>) {
+        let has_backup = file.actions().any(|action| matches!(action, Action::Backup(_)));
         let timeline_path = root_path.field("timeline");
         for (index, timeline_entry) in file.timeline.iter().enumerate() {
             let entry_path = timeline_path.item(index);
@@ -23,14 +24,18 @@ impl Validator<'_> {
             timeline_entry
                 .act
                 .iter()
-                .for_each(|action| self.warn_suspicious_target(action, &entry_path.field("do")));
+                .for_each(|action| self.warn_suspicious_target(action, has_backup, &entry_path.field("do")));
         }
         let chaos_path = root_path.field("chaos");
         for (index, chaos_spec) in file.chaos.iter().enumerate() {
             let chaos_spec_path = chaos_path.item(index);
             let choices_path = chaos_spec_path.field("pick");
             for (index, fault_choice) in chaos_spec.pick.iter().enumerate() {
-                self.warn_suspicious_target(&fault_choice.act, &choices_path.item(index).field("do"));
+                self.warn_suspicious_target(
+                    &fault_choice.act,
+                    has_backup,
+                    &choices_path.item(index).field("do"),
+                );
             }
         }
         let exceeds_fault_model = |action: &Action| {
@@ -58,7 +63,7 @@ impl Validator<'_> {
         }
     }
 
-    fn warn_suspicious_target(&mut self, action: &Action, path: &JsonPath<'_>) {
+    fn warn_suspicious_target(&mut self, action: &Action, has_backup: bool, path: &JsonPath<'_>) {
         self.warn_misspelled_message_kind(
             action.message_filter().and_then(|filter| filter.kind),
             &path.field(action.name()),
@@ -72,9 +77,7 @@ impl Validator<'_> {
             let message = "transferring leadership from a node to itself has no effect";
             self.report_problem(&path.field("to"), message.to_owned());
         }
-        if matches!(action, Action::Restore(_))
-            && !self.scenario.actions().any(|action| matches!(action, Action::Backup(_)))
-        {
+        if matches!(action, Action::Restore(_)) && !has_backup {
             self.report_problem(&path, "there is nothing to restore; add a `backup` action".to_owned());
         }
         let path = path.field("node");

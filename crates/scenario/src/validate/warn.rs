@@ -13,6 +13,7 @@ use crate::file::{LinkOverride, ScenarioFile, TimelineEntrySpec, default_heartbe
 use crate::model::plan::MEMBERS_OPTION;
 use crate::model::plan::Target;
 use crate::syntax::path::JsonPath;
+use crate::text::nodes_in_mask;
 use crate::validate::Validator;
 use whitewater_check::types::Nanos;
 
@@ -29,6 +30,7 @@ impl Validator<'_> {
         self.warn_endless_split_vote(file, root_path);
         self.warn_suspicious_targets(file, root_path);
         self.warn_about_deployment(file, root_path);
+        self.warn_about_ambiguous_values(root_path);
         self.warn_if_membership_disabled(file, &root_path.field("expect"));
         self.check_each(&file.expect, &root_path.field("expect"), Self::warn_if_old_leader_meets_deadline);
         let network_path = root_path.field("network");
@@ -130,13 +132,20 @@ impl Validator<'_> {
         {
             return;
         }
-        let restart_time_ranges: Vec<(Nanos, Nanos)> =
+        let mut restart_time_ranges: Vec<(Nanos, Nanos)> =
             file.timeline.iter().filter_map(restart_time_range).collect();
-        let outages: Vec<Outage> = file
+        // Each range gets the earliest start of those that end no sooner, so that an outage finds its end by a binary search.
+        restart_time_ranges.sort_unstable_by_key(|(_, latest_time)| *latest_time);
+        for index in (1..restart_time_ranges.len()).rev() {
+            restart_time_ranges[index - 1].0 =
+                restart_time_ranges[index - 1].0.min(restart_time_ranges[index].0);
+        }
+        let mut outages: Vec<Outage> = file
             .timeline
             .iter()
             .filter_map(|timeline_entry| Outage::from_timeline_entry(timeline_entry, &restart_time_ranges))
             .collect();
+        outages.sort_unstable_by_key(|outage| outage.start_time);
         let Some(run_end) = file.run_for.possible_range().map(|(_, high)| high) else { return };
         let election_timeout = min_value(&file.election_timeout.0);
         // If the run itself is shorter than that, the timeline is not the reason.
@@ -269,8 +278,9 @@ impl Outage {
             | Target::Outsider
             | Target::Learner => return None,
         };
-        let later_restarts = restart_time_ranges.iter().filter(|(_, latest_time)| *latest_time >= start_time);
-        let end_time = later_restarts.map(|(earliest_time, _)| *earliest_time).min().unwrap_or(Nanos::MAX);
+        let next_restart = restart_time_ranges.partition_point(|(_, latest_time)| *latest_time < start_time);
+        let end_time =
+            restart_time_ranges.get(next_restart).map_or(Nanos::MAX, |(earliest_time, _)| *earliest_time);
         Some(Self { start_time, end_time, node_mask })
     }
 }
@@ -305,7 +315,7 @@ fn restart_time_range(timeline_entry: &TimelineEntrySpec) -> Option<(Nanos, Nano
     Some((earliest_time.saturating_add(min_duration), latest_time.saturating_add(max_duration)))
 }
 
-/// Returns true if a majority may stay up for at least `timeout` at some point before `run_end`.
+/// Returns true if a majority may stay up for at least `timeout` at some point before `run_end`. The outages are ordered by their start.
 fn majority_stays_up_long_enough(
     outages: &[Outage],
     node_count: u64,
@@ -315,16 +325,19 @@ fn majority_stays_up_long_enough(
     let mut outage_boundary_times: Vec<Nanos> =
         outages.iter().flat_map(|outage| [outage.start_time, outage.end_time]).chain([0, run_end]).collect();
     outage_boundary_times.sort_unstable();
+    let mut later_outages = outages.iter().peekable();
+    let mut down_until = vec![0; node_count as usize];
     let mut majority_up_since = None;
     for time in outage_boundary_times.into_iter().filter(|&time| time <= run_end) {
         if majority_up_since.is_some_and(|majority_up_since| time - majority_up_since >= election_timeout) {
             return true;
         }
-        let active_outages =
-            outages.iter().filter(|outage| (outage.start_time..outage.end_time).contains(&time));
-        let down_node_mask =
-            active_outages.fold(0, |mask, outage| mask | outage.node_mask) & ((1 << node_count) - 1);
-        let has_majority = 2 * (node_count - u64::from(down_node_mask.count_ones())) > node_count;
+        while let Some(outage) = later_outages.next_if(|outage| outage.start_time <= time) {
+            for node in nodes_in_mask(outage.node_mask & ((1 << node_count) - 1)) {
+                down_until[node.slot()] = outage.end_time.max(down_until[node.slot()]);
+            }
+        }
+        let has_majority = 2 * down_until.iter().filter(|end| **end <= time).count() > down_until.len();
         majority_up_since = if has_majority { majority_up_since.or(Some(time)) } else { None };
     }
     false

@@ -15,6 +15,7 @@ mod invalid;
 mod invalid_entries;
 mod json5;
 mod malformed;
+mod misreadings;
 mod overrides;
 mod pasted;
 mod plan;

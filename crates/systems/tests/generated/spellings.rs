@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 use whitewater_scenario::internal::{KNOWN_OPTIONS, from_plan};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
+use whitewater_scenario::scenario::setting::Setting;
 
 fn parse(text: &str) -> Scenario {
     Scenario::parse("a.json", text).unwrap_or_else(|errors| panic!("{}\n{text}", errors[0]))
@@ -62,6 +63,35 @@ fn shorthands_and_saved_files_give_the_same_plan() {
         };
         let errors = from_plan(&later_half, "A.").err().unwrap_or_default();
         assert!(errors.iter().all(|error| error.message.contains("capacity")), "{errors:?}");
+    }
+}
+
+/// The value as it is typed in a shell: text without quotes, and numbers as reports print them.
+fn as_typed(value: &Value) -> String {
+    match (value.as_str(), value.as_u64()) {
+        (Some(text), _) => text.to_owned(),
+        (_, Some(number @ 1_000..1_000_000)) => format!("{},{:03}", number / 1_000, number % 1_000),
+        _ => value.to_string(),
+    }
+}
+
+#[test]
+fn override_means_what_the_field_does() {
+    for number in 0..150 {
+        let mut file = generate(number).current();
+        file["about"] = json!(["1,000", "42", "true", ".5", "null"][number as usize % 5]);
+        let Value::Object(mut fields) = with_shorthands(file.clone()) else { panic!("a file is an object") };
+        // A later `system` or `network` would replace the short names before it.
+        let sections = ["system", "network", "disk", "clock", "capacity"];
+        let rest = Value::from_iter(sections.iter().filter_map(|name| fields.remove_entry(*name)));
+        let settings = Vec::from_iter(
+            fields
+                .iter()
+                .map(|(name, value)| Setting::parse(&format!("{name}={}", as_typed(value))).unwrap()),
+        );
+        let overridden = Scenario::parse_with("a.json", &rest.to_string(), &settings).unwrap();
+        assert_eq!(overridden.plan(1), parse(&file.to_string()).plan(1), "{file}");
+        assert_eq!(overridden.about(), file["about"]);
     }
 }
 

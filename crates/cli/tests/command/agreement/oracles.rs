@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The kind of a disagreement, and its details.
 type Check = Result<(), (String, String)>;
 
-pub(super) const ALL: [fn(&Case) -> Check; 6] = [
+pub(super) const ALL: [fn(&Case) -> Check; 7] = [
+    varied_value_means_what_the_field_does,
     commands_agree_on_a_seed,
     flags_agree,
     commands_agree_on_variants,
@@ -15,6 +16,26 @@ pub(super) const ALL: [fn(&Case) -> Check; 6] = [
     order_of_expectations_is_irrelevant,
     expectation_hides_no_failure,
 ];
+
+fn varied_value_means_what_the_field_does(case: &Case) -> Check {
+    let fields =
+        ["timeline", "chaos", "clients", "expect"].into_iter().filter(|field| case.file[field].is_array());
+    let Some(field) = fields.cycle().nth(case.seed as usize % 4) else { return Ok(()) };
+    let value = case.file[field].to_string();
+    let mut file = case.file.clone();
+    file["variants"] = json!({ "a": { field: case.file[field] }, "b": { field: [] } });
+    case.write("v.json", &file);
+    case.write("w.json", &case.file);
+    let run =
+        |arguments: &str| case.whitewater(&format!("run --seed {} --format json {arguments}", case.seed));
+    let in_file = run("v.json");
+    let varied = run(&format!("w.json --vary '{field}={value},[]'"));
+    let runs = |output: &Output| {
+        (output.exit, Vec::from_iter(items(&output.json()["scenarios"]).map(|run| run["digest"].clone())))
+    };
+    require_equal!(runs(&varied), runs(&in_file), "--vary differs from a variant");
+    Ok(())
+}
 
 /// The exit code, the counts of runs, and what was not checked.
 fn conclusion(output: &Output) -> (i32, Value, Value) {

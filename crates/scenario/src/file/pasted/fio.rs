@@ -11,6 +11,8 @@ use whitewater_check::types::Nanos;
 /// The middle of `99.00th=[ 2212]`.
 pub(super) const PERCENTILE_MARK: &str = "th=[";
 const MIN_PLAUSIBLE_FSYNC: Nanos = 5_000;
+/// Fewer have no 99th percentile.
+const MIN_SAMPLES: u64 = 100;
 const FSYNC_REMEDY: &str = "run fio with `--rw=write --ioengine=sync --fdatasync=1` on the data disk";
 
 /// One latency of one job.
@@ -20,11 +22,14 @@ pub(super) struct Table {
     /// Each percentage, multiplied by [`COUNT_SCALE`], with its latency.
     percentiles: BTreeMap<u128, Nanos>,
     min_max: Option<(Nanos, Nanos)>,
+    /// How many operations it covers; 0 if fio does not say.
+    sample_count: u64,
 }
 
 pub(super) fn text_tables(text: &str) -> Result<Vec<Table>, String> {
     let mut tables = Vec::new();
     let mut direction = None;
+    let mut first_of_job = 0;
     let mut extremes = BTreeMap::new();
     let mut lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()).peekable();
     while let Some((number, line)) = lines.next() {
@@ -41,7 +46,19 @@ pub(super) fn text_tables(text: &str) -> Result<Vec<Table>, String> {
             let name = direction
                 .filter(|_| kind != "sync")
                 .map_or(kind.to_owned(), |direction| format!("{direction} {kind}"));
-            tables.push(Table { name, percentiles, min_max: extremes.remove(kind) });
+            tables.push(Table { name, percentiles, min_max: extremes.remove(kind), sample_count: 0 });
+        } else if let Some((_, totals)) = line.split_once("issued rwts: total=") {
+            // This line ends a job. A count of 0 says nothing about a table that exists.
+            for (operation, count) in
+                ["read", "write", "trim", "sync"].into_iter().zip(totals.split([',', ' ']))
+            {
+                for table in
+                    tables[first_of_job..].iter_mut().filter(|table| table.name.starts_with(operation))
+                {
+                    table.sample_count = count.parse().unwrap_or(0);
+                }
+            }
+            first_of_job = tables.len();
         } else if line.contains(PERCENTILE_MARK) {
             return Err(at_line("percentiles need their heading, such as `sync percentiles (usec):`"));
         } else if let Some(&[kind, unit, min, max]) =
@@ -97,6 +114,7 @@ pub(super) fn json_tables(reports: &[Value]) -> Result<Vec<Table>, String> {
                 percentiles: percentiles
                     .ok_or_else(|| format!("fio's `{name}` percentiles are malformed"))?,
                 min_max: latency["min"].as_u64().zip(latency["max"].as_u64()),
+                sample_count: latency["N"].as_u64().or(job[section]["total_ios"].as_u64()).unwrap_or(0),
             });
         }
     }
@@ -135,6 +153,14 @@ pub(super) fn select(tables: &[Table], wanted: Wanted<'_>) -> Result<Buckets, St
              change this, write {{\"buckets\": ..., \"metric\": \"{name}\"}}"
         ));
     }
+    if (1..MIN_SAMPLES).contains(&table.sample_count) || table.min_max.is_some_and(|(min, max)| min == max) {
+        let evidence = if (1..MIN_SAMPLES).contains(&table.sample_count) {
+            format!("fio timed only {} of these operations", table.sample_count)
+        } else {
+            "fio's min equals its max, as with one sample".to_owned()
+        };
+        buckets.warnings.push(format!("{evidence}, which is too few for a distribution; {FSYNC_REMEDY}"));
+    }
     if is_fsync && table.percentiles.range(50 * COUNT_SCALE..).any(|(_, nanos)| *nanos < MIN_PLAUSIBLE_FSYNC)
     {
         buckets.warnings.push(format!(
@@ -146,7 +172,7 @@ pub(super) fn select(tables: &[Table], wanted: Wanted<'_>) -> Result<Buckets, St
 
 impl Table {
     fn to_buckets(&self) -> Result<Buckets, String> {
-        let Self { name, percentiles, min_max } = self;
+        let Self { name, percentiles, min_max, .. } = self;
         let total = 100 * COUNT_SCALE;
         if !percentiles.values().is_sorted()
             || percentiles.iter().any(|(percent, nanos)| *percent > total || *nanos > DAY)

@@ -16,10 +16,9 @@ pub(crate) fn quote_objects(text: &mut PatchedText) {
     }
     // Excessive nesting is reported later, when the file is deserialized.
     let Ok(file) = JsonNode::parse(text.text()) else { return };
-    for range in pasted_objects(&file).into_iter().rev() {
-        let quoted = Value::from(&text.text()[range.clone()]).to_string();
-        text.substitute(range, quoted);
-    }
+    let quote = |range: Range<usize>| (range.clone(), Value::from(&text.text()[range]).to_string());
+    let edits = Vec::from_iter(pasted_objects(&file).into_iter().map(quote));
+    text.substitute(edits);
 }
 
 fn pasted_objects(node: &JsonNode) -> Vec<Range<usize>> {
