@@ -20,6 +20,7 @@ _ROOT = Path(__file__).resolve().parents[2]
 # Maturin looks for this folder, and pip installs its `data` below the prefix of the environment.
 _DATA = _ROOT / "whitewater-cli.data"
 _SHIPPED = ["Cargo.toml", "Cargo.lock", "LICENSE-APACHE", "LICENSE-MIT", "README.md", "crates", "reports", "scenarios"]
+_SHIPPED += [".github/CONTRIBUTING.md"]
 
 
 def build_wheel(

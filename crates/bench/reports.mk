@@ -11,7 +11,7 @@ mutants: ## test every mechanical mutant of the C example, and write the report;
 	python3 crates/bench/benches/mutants $(TARGET)/release/whitewater --report reports/mutants.md
 released-bugs: ## test earlier releases of other libraries, and write the report; needs Python 3.11
 	python3 crates/bench/benches/released_bugs $(TARGET)/released-bugs --report reports/released-bugs.md
-samples: ## the pages and exports that the README shows
+samples: ## the sample pages and exports
 	-$(WHITEWATER) fuzz scenarios/campaign/default.json --seeds 30 --bug commits-older-term -q
 	$(WHITEWATER) report reports -o reports/samples/campaign.html
 	$(WHITEWATER) report $(FIGURE_8) -o reports/samples/figure-8.html

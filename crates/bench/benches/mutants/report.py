@@ -45,6 +45,9 @@ default profile, on the `cargo install` build. `make mutants` writes this page.
 
 A failure *blames the right rule* if a step in its explanation breaks a section of the paper that the mutated function implements. That is a coarse
 test, since a function implements several. CPU time includes the mutant's own. The sections and the reasons below are model-labelled.
+
+The checks and explanations were improved with these mutants, so the table is not blind. In the first run, the example had 259 mutants:
+202 failed, and 112 blamed the right rule. Most of those that blame no step corrupt their memory or break the protocol.
 """
 
 

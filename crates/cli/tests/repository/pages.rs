@@ -70,7 +70,7 @@ fn run_whitewater(folder: &Path, arguments: &str) -> Output {
 #[test]
 fn readme_shows_install_run_and_test_commands_on_its_first_screen() {
     let text = read_page("README.md");
-    for required_command in ["cargo install --locked", "whitewater run", "make run", "make test"] {
+    for required_command in ["cargo install --locked", "whitewater fuzz", "make run", "make test"] {
         assert!(
             text.lines().take(24).any(|line| line.contains(required_command)),
             "{required_command} is not on the first screen"
@@ -107,7 +107,7 @@ fn external_program_protocol_documentation_is_up_to_date() {
 
 #[test]
 fn the_source_paths_in_the_architecture_page_exist() {
-    let text = read_page("crates/CONTRIBUTING.md");
+    let text = read_page(".github/CONTRIBUTING.md");
     let crates_dir = Path::new(REPO_ROOT).join("crates");
     let is_crate_path = |code_span: &&str| {
         code_span.split_once('/').is_some_and(|(name, _)| crates_dir.join(name).join("Cargo.toml").is_file())

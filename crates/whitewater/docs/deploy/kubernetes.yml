@@ -1,4 +1,4 @@
-# Runs `whitewater test` as an indexed job. Set the image, which Dockerfile builds. See ci.md in the manual.
+# Runs `whitewater test` as an indexed job. Set the image, which Dockerfile builds. See `whitewater manual schedulers`.
 # The number after `auto/` is the total number of shards, and must match `completions`.
 apiVersion: v1
 kind: PersistentVolumeClaim

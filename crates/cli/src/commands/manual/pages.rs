@@ -8,10 +8,11 @@ use std::path::{Path, PathBuf};
 const INDEX: &str = "crates/whitewater/docs/README.md";
 
 /// Names that released files and messages use, and the page that has their subject.
-const ALIASES: [(&str, &str); 13] = [
+const ALIASES: [(&str, &str); 14] = [
+    ("CONTRIBUTING", ".github/CONTRIBUTING.md"),
     ("README", INDEX),
     ("adapters", "rust"),
-    ("architecture", "crates/CONTRIBUTING.md"),
+    ("architecture", ".github/CONTRIBUTING.md"),
     ("compatibility", "upgrading"),
     ("fault-model", "limits"),
     ("java-machines", "java"),

@@ -244,7 +244,7 @@ fn background_apply_with_follower_reads_and_writes_causes_a_stale_read() {
 
 #[test]
 fn manual_lists_every_safe_raft_variant() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../CONTRIBUTING.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../.github/CONTRIBUTING.md");
     let manual_text = std::fs::read_to_string(path).expect("the page exists");
     for variant in ALL {
         assert!(manual_text.contains(&format!("`{variant:?}`")), "{variant:?}");
