@@ -328,8 +328,8 @@ mod tests {
         let table = explanation_table(&Explanation { lines: rows, needs: None }).to_string();
         let expected = [
             "   step    time  node  event",
-            "      9  0.028s  -     a partition isolates n2",
-            "      -  0.030s  n1    disk is wiped",
+            "      9    28ms  -     a partition isolates n2",
+            "      -    30ms  n1    disk is wiped",
             "  1,200  1.500s  n1    commits entry 2 (term 2) in term 4 by counting replicas",
             "                       (n1, n2)  breaks §5.4.2",
         ];
