@@ -1,6 +1,6 @@
 //! What each entry of the timeline and each chaos rule did in a run, as opposed to what it asked for.
 
-use crate::net::sightings::Sighting;
+use crate::sightings::Sighting;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use whitewater_check::observe::Kind;

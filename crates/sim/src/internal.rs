@@ -3,7 +3,6 @@
 pub use crate::action_reports::{ActionReport, ActionReports, NoEffect};
 pub use crate::capacity::series::CapacitySample;
 pub use crate::measures::bounds::{bound_key, check_measure_bound, has_value_beyond};
-pub use crate::net::sightings::{SeenMessage, Sighting};
 pub use crate::net::tcp::Transport;
 pub use crate::options::StandardOption;
 pub use crate::record::node_log::StagedValue;
@@ -13,6 +12,7 @@ pub use crate::recovery::allowances::DESIGN_REASONS;
 pub use crate::recovery::stall_text::{capacity_heading, is_stalled_request, keeps_useless_leader};
 pub use crate::run::details::RunDetails;
 pub use crate::run::window::TraceWindow;
+pub use crate::sightings::{SeenMessage, Sighting};
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind, expectation_title};
 pub use crate::verdict::measured::{
     EarlyEnd, has_late_commits, has_late_condition, is_known_failure, is_unmet_cause, read_unmet_fact,

@@ -53,6 +53,7 @@ mod record;
 mod recovery;
 pub mod replica;
 pub mod run;
+mod sightings;
 pub mod verdict;
 mod view;
 mod world;

@@ -6,11 +6,11 @@ use crate::clients::{NewOperation, Request, Response, TimeoutAction};
 use crate::contract_types::{LeaseStatus, raise_contract_violation};
 use crate::environment::watched_messages::{intercept_reply, intercept_request, sight};
 use crate::environment::{Environment, ResponseInFlight, command_trace_detail};
-use crate::net::sightings::SeenMessage;
 use crate::node::process::current_leader;
 use crate::options::StandardOption;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::RecordKind;
+use crate::sightings::SeenMessage;
 use whitewater_check::markers::Marker;
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
 use whitewater_scenario::draws::mix;
@@ -192,7 +192,7 @@ impl Environment {
     }
 
     /// The network delay of a request or its response; `None` if it is lost.
-    fn client_latency(&self, command: Command, node: NodeId, is_response: bool) -> Option<Nanos> {
+    fn client_latency(&mut self, command: Command, node: NodeId, is_response: bool) -> Option<Nanos> {
         let random_bits =
             self.clients.has_issued(command).then(|| self.clients.draw_network_bits(command, is_response))?;
         if self.client_routes.is_empty() {

@@ -30,7 +30,7 @@ impl Environment {
     /// The delay of a request to `node`, or of its response; `None` if it is lost.
     #[cold]
     pub(super) fn delay_on_route(
-        &self,
+        &mut self,
         command: Command,
         node: NodeId,
         is_response: bool,
@@ -47,11 +47,15 @@ impl Environment {
         if *local_nodes == 0 || local_nodes & node.bit() != 0 {
             return Some(delay);
         }
-        let is_blocked = |local: NodeId| {
-            let (from, to) = if is_response { (node, local) } else { (local, node) };
-            self.network.is_cut(from, to) || self.interceptor.blocks_all_messages(from, to)
+        let ways = || {
+            nodes_in_mask(*local_nodes).map(|local| if is_response { (node, local) } else { (local, node) })
         };
-        if nodes_in_mask(*local_nodes).all(is_blocked) {
+        if ways()
+            .all(|(from, to)| self.network.is_cut(from, to) || self.interceptor.blocks_all_messages(from, to))
+        {
+            for (from, to) in ways() {
+                self.interceptor.block_link(from, to);
+            }
             return None;
         }
         let links = if is_response { (node.bit(), *local_nodes) } else { (*local_nodes, node.bit()) };
@@ -61,9 +65,9 @@ impl Environment {
 
     /// The delay of an answer to the node that has forwarded its request; `None` if it gets no further.
     #[cold]
-    pub(super) fn delay_to_relay(&self, command: Command, from: NodeId, relay: NodeId) -> Option<Nanos> {
+    pub(super) fn delay_to_relay(&mut self, command: Command, from: NodeId, relay: NodeId) -> Option<Nanos> {
         let process = &self.processes[relay.slot()];
-        if !process.is_up || process.is_paused || self.interceptor.blocks_all_messages(from, relay) {
+        if !process.is_up || process.is_paused || self.interceptor.block_link(from, relay) {
             return None;
         }
         let random_bits = mix(self.clients.draw_network_bits(command, true), from.bit());

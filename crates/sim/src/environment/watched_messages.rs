@@ -2,10 +2,10 @@
 
 use crate::clients::Request;
 use crate::environment::{Environment, ResponseInFlight};
-use crate::net::sightings::{SeenMessage, Sighting};
 use crate::queue::event::ScheduledEvent;
 use crate::record::periods::{FaultEffect, FaultKey};
 use crate::record::trace::RecordKind;
+use crate::sightings::{SeenMessage, Sighting};
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::internal::{ClientMessage, MessageStage};
 use whitewater_scenario::plan::{Endpoint, Nth};

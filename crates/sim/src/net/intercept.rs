@@ -14,8 +14,8 @@
 
 use crate::net::client_filters::ClientFilters;
 use crate::net::late_messages::LateMessageFaults;
-use crate::net::sightings::Sightings;
 use crate::net::tally::Tally;
+use crate::sightings::Sightings;
 use whitewater_check::observe::{Kind, MessageInfo, Observation};
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{Interference, MessageFilter};
@@ -465,11 +465,15 @@ impl Interceptor {
 
     /// Returns true if a connection between two nodes is blocked in either direction, and counts that as an effect.
     pub(crate) fn block_connection(&mut self, a: NodeId, b: NodeId) -> bool {
+        self.block_link(a, b) | self.block_link(b, a)
+    }
+
+    /// Like [`Self::block_connection`], for one direction.
+    pub(crate) fn block_link(&mut self, from: NodeId, to: NodeId) -> bool {
         for interception in &mut self.active_interceptions {
-            interception.tally.has_blocked_connection |=
-                interception.blocks_link(a, b) || interception.blocks_link(b, a);
+            interception.tally.has_blocked_connection |= interception.blocks_link(from, to);
         }
-        self.blocks_all_messages(a, b) || self.blocks_all_messages(b, a)
+        self.blocks_all_messages(from, to)
     }
 
     /// Holds back the most recently intercepted message until all interceptions that hold the message

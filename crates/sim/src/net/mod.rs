@@ -5,6 +5,5 @@ pub(crate) mod intercept;
 pub(crate) mod late_messages;
 pub(crate) mod network;
 pub(crate) mod payloads;
-pub(crate) mod sightings;
 pub(crate) mod tally;
 pub(crate) mod tcp;

@@ -16,7 +16,7 @@ pub(crate) struct Tally {
     pub affected: u32,
     /// Whether an older filter has decided about a message that this one selected.
     pub is_overruled: bool,
-    /// Whether the filter has kept two nodes from connecting.
+    /// Whether the filter has kept two nodes from connecting, or a client from using their link.
     pub has_blocked_connection: bool,
     other_kinds: [Option<Kind>; MAX_KINDS],
 }

@@ -5,7 +5,7 @@ use crate::model::{Effect, Fault, effect_of, faults_of, logged_actions, mask_of,
 use crate::run::Run;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::chaos_actions;
+use whitewater_scenario::internal::{chaos_actions, client_settings_of};
 use whitewater_scenario::plan::{Action, Interference, Nth, Target, TimelineEntry, TrafficAction, Trigger};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
@@ -216,8 +216,10 @@ fn selected_count(records: &[Record], filter: &[Fault]) -> Option<u64> {
     })
 }
 
-/// The trace has no record of a connection that a filter has blocked.
+/// The trace has no record of a connection that a filter has blocked, or of the link that a client's message needed.
 fn may_block_connection(run: &Run, filter: &Fault) -> bool {
-    run.plan.network.is_ordered()
+    let has_regions = !client_settings_of(&run.annotated_plan).geography.regions.is_empty();
+    let forwards = run.plan.system.options.keys().any(|name| name.ends_with("forward"));
+    (run.plan.network.is_ordered() || has_regions || forwards)
         && matches!(filter.effect, Effect::Filter(selector, _) if selector.kind.is_none() && selector.term.is_none())
 }

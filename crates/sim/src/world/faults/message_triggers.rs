@@ -4,8 +4,8 @@
 
 use crate::environment::watched_messages::TRIGGER_DELAY;
 use crate::net::intercept::Interceptor;
-use crate::net::sightings::Sighting;
 use crate::replica::System;
+use crate::sightings::Sighting;
 use crate::world::World;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{Nanos, NodeId};
