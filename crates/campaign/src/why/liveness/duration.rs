@@ -20,7 +20,8 @@ impl Explainer<'_> {
     /// `MIN_FAILED_ATTEMPTS` failures and they span more than that many election timeouts. A message storm ends the run
     /// sooner than that, so there the number decides.
     pub(super) fn first_of_sustained_failures(&self, positions: &[usize]) -> Option<usize> {
-        let (first_pos, last_pos) = (*positions.first()?, *positions.last()?);
+        let first_pos = *positions.first()?;
+        let last_pos = *positions.last()?;
         let time_span = self.record_at(last_pos).time - self.record_at(first_pos).time;
         (positions.len() >= MIN_FAILED_ATTEMPTS
             && time_span > self.recording.election_timeout_min().saturating_mul(MIN_FAILED_ATTEMPTS as u64)

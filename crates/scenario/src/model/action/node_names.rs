@@ -132,7 +132,8 @@ impl NodeNames {
         let Some((_, references)) = self.uses.iter().find(|(other, _)| *other == field) else {
             return describe_target(target, resolved_nodes);
         };
-        let (text, nodes) = (self.describe(references), node_ranges(resolved_nodes));
+        let text = self.describe(references);
+        let nodes = node_ranges(resolved_nodes);
         if resolved_nodes == 0 || text == nodes { text } else { format!("{text} ({nodes})") }
     }
 }

@@ -333,7 +333,9 @@ impl Server {
         let last_applied = to_sim_index(self.io.0.borrow().applied.log_id);
         while let Some(reads) = self.waiting_reads.first_entry().filter(|reads| *reads.key() <= last_applied)
         {
-            reads.remove().into_iter().for_each(|command| effects.answer(command));
+            for command in reads.remove() {
+                effects.answer(command);
+            }
         }
         if let Some(deadline) = self.executor.next_deadline() {
             effects.set_interval_timer(deadline.saturating_sub(effects.clock()).max(1));

@@ -112,7 +112,8 @@ fn run<T>(test: impl Future<Output = T>) -> T {
 /// Adds a learner to a leader that has 400 commands, and returns it after `BATCH_COUNT` batches were sent.
 fn add_learner(config: Config) -> Learner {
     run(async {
-        let (link, store) = (Link::default(), Store::default());
+        let link = Link::default();
+        let store = Store::default();
         let raft = Raft::new(1, config.into(), link.clone(), store.clone(), store).await.expect("it starts");
         raft.initialize(BTreeSet::from([1])).await.expect("the store is empty");
         raft.wait(None).current_leader(1, "election").await.expect("it is the only voter");
