@@ -6,6 +6,7 @@ use crate::syntax::lexer::{Lexer, SyntaxError, TokenKind};
 use crate::syntax::suggest::closest_match;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
+use whitewater_check::internal::ExactDuration;
 use whitewater_check::types::Nanos;
 
 #[doc(hidden)]
@@ -124,20 +125,7 @@ pub struct DisplayDuration(pub Nanos);
 
 impl fmt::Display for DisplayDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (unit_name, unit_nanos) = match self.0 {
-            0 => ("s", 1_000_000_000),
-            1..1_000 => ("ns", 1),
-            1_000..1_000_000 => ("us", 1_000),
-            1_000_000..1_000_000_000 => ("ms", 1_000_000),
-            1_000_000_000.. => ("s", 1_000_000_000),
-        };
-        let (integer_part, remainder) = (self.0 / unit_nanos, self.0 % unit_nanos);
-        if remainder == 0 {
-            return write!(f, "{integer_part}{unit_name}");
-        }
-        let decimal_places = unit_nanos.ilog10() as usize;
-        let fraction_digits = format!("{remainder:0decimal_places$}");
-        write!(f, "{integer_part}.{}{unit_name}", fraction_digits.trim_end_matches('0'))
+        ExactDuration(self.0).fmt(f)
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::recording::Moment;
 use crate::text::pluralize;
 use crate::why::explainer::{Explainer, LineTopic, RankedLine};
-use crate::why::format::{format_entry_range, format_millis, join_list};
+use crate::why::format::{NANOS_PER_MILLI, format_entry_range, format_millis, join_list};
 use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
@@ -211,7 +211,8 @@ impl Explainer<'_> {
                 continue;
             };
             if ahead_ms > 0 {
-                last_clock_jump = Some((pos, format!("{node}'s clock jumps {ahead_ms}ms ahead")));
+                let jump = format_millis(u64::from(ahead_ms) * NANOS_PER_MILLI);
+                last_clock_jump = Some((pos, format!("{node}'s clock jumps {jump} ahead")));
             } else {
                 let drift_percent = f64::from(rate_ppm.abs_diff(NOMINAL_CLOCK_RATE_PPM)) / 10_000.0;
                 let direction = if rate_ppm < NOMINAL_CLOCK_RATE_PPM { "slow" } else { "fast" };

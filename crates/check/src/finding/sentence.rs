@@ -1,14 +1,12 @@
 //! Formats each structured statement in a violation report as an English sentence.
 
 use crate::finding::statement::{Changed, Effect, Evidence, Statement};
-use crate::internal::STALE_READ;
+use crate::internal::{ExactDuration, STALE_READ};
 use crate::membership::DisplayNodeSet;
 use crate::observe::Role;
 use crate::operation::{DisplayValue, Operation};
-use crate::types::{Command, Entry, Nanos};
+use crate::types::{Command, Entry};
 use std::fmt;
-
-const NANOS_PER_MILLI: Nanos = 1_000_000;
 
 /// The endings of the sentences about a system that breaks its claim to detect lost state.
 const AFTER_WIPE: &str = ", although it is a voter that lost its disk";
@@ -84,13 +82,13 @@ impl fmt::Display for Evidence {
                 f,
                 "{node} is still leader of term {term} after {} without hearing from a quorum (heard \
                  from {}); its CheckQuorum limit is {}",
-                Milliseconds(waited),
+                ExactDuration(waited),
                 if since == 0 {
                     "none of the voters it needs".to_owned()
                 } else {
                     DisplayNodeSet(since).to_string()
                 },
-                Milliseconds(promised)
+                ExactDuration(promised)
             ),
             Voted { candidate, term } => write!(f, "{node} voted for {candidate} in term {term}"),
             InTerm { term } => write!(f, "{node} is in term {term}"),
@@ -288,14 +286,14 @@ impl fmt::Display for Evidence {
                 write!(
                     f,
                     "{node} granted {candidate} a pre-vote {} later, within the min election timeout",
-                    Milliseconds(after)
+                    ExactDuration(after)
                 )
             }
             VotedSoon { candidate, after } => {
                 write!(
                     f,
                     "{node} voted for {candidate} {} later, within the min election timeout",
-                    Milliseconds(after)
+                    ExactDuration(after)
                 )
             }
             HandsOver { to, matches } => {
@@ -406,8 +404,8 @@ impl fmt::Display for Evidence {
             }
             AcknowledgedAfterWipe { to } => write!(f, "{node} acknowledged entries to {to}{AFTER_WIPE}"),
             KeptRunningAfterWipe { leader, waited } => {
-                let millis = waited / NANOS_PER_MILLI;
-                write!(f, "{node} did not halt in {millis} ms of contact with leader {leader}{AFTER_WIPE}")
+                let waited = ExactDuration(waited);
+                write!(f, "{node} did not halt in {waited} of contact with leader {leader}{AFTER_WIPE}")
             }
             SawStateAfterBackup { peer } => {
                 write!(f, "{node} handled a message that {peer} sent after changes that its backup lacks")
@@ -437,7 +435,7 @@ impl fmt::Display for Evidence {
                 write!(
                     f,
                     "{node} started an election for term {term} {} later{EARLY_ELECTION}",
-                    Milliseconds(after)
+                    ExactDuration(after)
                 )
             }
             FellSilent { term, has_sent: true } => {
@@ -447,7 +445,11 @@ impl fmt::Display for Evidence {
                 write!(f, "{node} became leader of term {term}, and sent nothing")
             }
             StoodAfterSilence { term, after } => {
-                write!(f, "{node} started an election for term {term} after {}{SILENCE}", Milliseconds(after))
+                write!(
+                    f,
+                    "{node} started an election for term {term} after {}{SILENCE}",
+                    ExactDuration(after)
+                )
             }
             StoodWithLog { index: 0, .. } => write!(f, "{node} is a candidate with an empty log"),
             StoodWithLog { term, index } => {
@@ -480,16 +482,6 @@ impl fmt::Display for Changed {
             Self::HardState { term, vote: None } => write!(f, "wrote term {term} and no vote"),
             Self::ElectionTimer => f.write_str("reset its election timer"),
         }
-    }
-}
-
-/// A time in milliseconds, with as many decimals as it needs.
-struct Milliseconds(Nanos);
-
-impl fmt::Display for Milliseconds {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = format!("{}.{:06}", self.0 / NANOS_PER_MILLI, self.0 % NANOS_PER_MILLI);
-        write!(f, "{}ms", text.trim_end_matches('0').trim_end_matches('.'))
     }
 }
 

@@ -284,7 +284,7 @@ fn each_broken_rule_is_reported() {
         (VOTES_WHILE_EMPTY, WIPE, "n2 granted n1 its vote, although"),
         (PRE_VOTES_WHILE_EMPTY, WIPE, "n2 granted n1 its pre-vote, although"),
         (CAMPAIGNS_WHILE_EMPTY, WIPE, "n2 started an election"),
-        (NEVER_HALTS_WHILE_EMPTY, WIPE, "n2 did not halt in 15"),
+        (NEVER_HALTS_WHILE_EMPTY, WIPE, "n2 did not halt in 1.5"),
         (IGNORES_WITNESS, RESTORE, "n2 did not halt on a message from n1"),
         (HALTS_WHILE_HEALTHY, "", "n2 halted, although its disk is intact"),
     ] {

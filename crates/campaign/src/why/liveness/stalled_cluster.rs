@@ -12,7 +12,7 @@ use crate::why::liveness::duration::STALL_ELECTION_TIMEOUTS;
 use crate::why::priority::Priority;
 use std::collections::BTreeSet;
 use whitewater_check::observe::{Kind, Role};
-use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_check::types::{NodeId, Term};
 use whitewater_scenario::plan::Interference;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::contract_types::Transferred;
@@ -21,8 +21,6 @@ use whitewater_sim::internal::{FaultEffect, FaultPeriod};
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 use whitewater_sim::verdict::RecoveryOutcome;
-
-const NANOS_PER_SECOND: Nanos = 1_000_000_000;
 
 impl Explainer<'_> {
     /// Shows what was observed since the faults ended, and then looks for steps that broke a rule.
@@ -197,10 +195,10 @@ impl Explainer<'_> {
         };
         let transfer_duration = refusal.time - request.time;
         if transfer_duration > STALL_ELECTION_TIMEOUTS * self.recording.election_timeout_min() {
-            let (target, elapsed_seconds) = (request.peer, transfer_duration / NANOS_PER_SECOND);
-            let text = format!(
-                "{leader} still rejects requests {elapsed_seconds}s into its leadership transfer to {target}"
-            );
+            let target = request.peer;
+            let elapsed = format_millis(transfer_duration);
+            let text =
+                format!("{leader} still rejects requests {elapsed} into its leadership transfer to {target}");
             self.add_line(Priority::ENDLESS_LEADER_TRANSFER, pos, "thesis §3.10", text);
             if let Some(timer_pos) = self.timer_after_deadline_pos(start_pos, pos) {
                 let text = format!(
