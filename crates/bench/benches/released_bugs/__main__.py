@@ -7,7 +7,7 @@ from pathlib import Path
 
 import tomllib
 from build import build
-from record import Bug, Trials, render
+from record import SHORT_BUDGET, Bug, Trials, render
 from trial import run_trial
 
 
@@ -20,6 +20,7 @@ def main() -> int:
     bugs = [Bug(**fields) for fields in tomllib.loads(Path(__file__).with_name("bugs.toml").read_text())["bug"]]
     releases = {(bug.library, bug.release) for bug in bugs} | {(bug.library, bug.fixed_in) for bug in bugs if bug.failure}
     trials: Trials = {}
+    short_trials: Trials = {}
     for library, version in sorted(releases):
         print(f"testing {library} {version}", file=sys.stderr)
         try:
@@ -29,7 +30,9 @@ def main() -> int:
             continue
         trials[library, version] = run_trial(command, library, folder / "runs" / command.name)
         print(f"  {trials[library, version].cpu_seconds:.0f} CPU seconds", file=sys.stderr)
-    arguments.report.write_text(render(bugs, trials))
+        if any(bug.failure and (bug.library, bug.release) == (library, version) for bug in bugs):
+            short_trials[library, version] = run_trial(command, library, folder / "short-runs" / command.name, "--budget", str(SHORT_BUDGET))
+    arguments.report.write_text(render(bugs, trials, short_trials))
     lost = [bug for bug in bugs if bug.failure and bug.result(trials) != "found"]
     for bug in lost:
         print(f"no longer found: {bug.title}")

@@ -5,6 +5,8 @@ from dataclasses import dataclass
 from trial import Trial
 
 Trials = dict[tuple[str, str], Trial]
+# A quarter of the default profile.
+SHORT_BUDGET = 7_000_000
 
 
 @dataclass(frozen=True)
@@ -29,14 +31,16 @@ class Bug:
         return "found" if self.failing_runs(trial) and control and not self.failing_runs(control) else "missed"
 
 
-def row(bug: Bug, trials: Trials) -> str:
+def row(bug: Bug, trials: Trials, short_trials: Trials) -> str:
     trial = trials.get((bug.library, bug.release))
     fix = f" ([fix](https://github.com/databendlabs/openraft/commit/{bug.commit}))" if bug.commit else ""
     figures = f"{bug.failing_runs(trial)} | {trial.cpu_seconds:.0f}" if trial else "|"
-    return f"| {bug.library} {bug.release} | {bug.title}{fix} | {bug.result(trials)} | {figures} | {bug.remark} |\n"
+    short = short_trials.get((bug.library, bug.release))
+    short_seconds = f"{short.cpu_seconds:.0f}" if short and bug.failing_runs(short) else ""
+    return f"| {bug.library} {bug.release} | {bug.title}{fix} | {bug.result(trials)} | {figures} | {short_seconds} | {bug.remark} |\n"
 
 
-def render(bugs: list[Bug], trials: Trials) -> str:
+def render(bugs: list[Bug], trials: Trials, short_trials: Trials) -> str:
     results = [bug.result(trials) for bug in bugs]
     return f"""# Released bugs
 
@@ -47,12 +51,13 @@ Not run: {results.count("not run")}.
 known to be found. The adapter's snapshots, reads and membership changes were written after the list, and debugged on 0.9.24 to 0.9.26.
 
 Each release gets `whitewater test --no-shrink`, with the default profile, on an optimised build with the library's debug
-assertions. A bug is *found* if its failure occurs in that release and never in the next. The CPU time is that of the whole test. Which failure
+assertions. A bug is *found* if its failure occurs in that release and never in the next. A test goes on after a failure, so its CPU time
+exceeds the time to find the bug. The *short test* has `--budget {SHORT_BUDGET}`, a quarter of those runs; its time is given if it finds the bug. Which failure
 belongs to which bug is model-labelled, as are the remarks. `make released-bugs` writes this page.
 
-| release | bug | result | failing runs | CPU seconds | does the explanation name the cause, or why is the bug missed |
-|---|---|---|--:|--:|---|
-{"".join(row(bug, trials) for bug in bugs)}
+| release | bug | result | failing runs | CPU seconds | in the short test | does the explanation name the cause, or why is the bug missed |
+|---|---|---|--:|--:|--:|---|
+{"".join(row(bug, trials, short_trials) for bug in bugs)}
 The adapters use APIs that noraft lacks before 0.7, raft-rs before 0.7 and raft-io before 0.10, so earlier fixes are not listed.
 Releases of omnipaxos before 0.2.3, raftbare before 0.2, raftlog before 0.5 and raft-consensus before 0.4 were not examined.
 """

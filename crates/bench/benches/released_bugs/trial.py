@@ -23,12 +23,12 @@ def cpu_of_children() -> float:
     return usage.ru_utime + usage.ru_stime
 
 
-def run_trial(command: Path, library: str, folder: Path) -> Trial:
+def run_trial(command: Path, library: str, folder: Path, *options: str) -> Trial:
     """Leaves the output and the capsules in `folder`."""
     # Regressions from an earlier trial would run first.
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
-    arguments = ["test", "--no-project", "--no-shrink", "--system", library, *SETTINGS.get(library, [])]
+    arguments = ["test", "--no-project", "--no-shrink", "--system", library, *SETTINGS.get(library, []), *options]
     start = cpu_of_children()
     with (folder / "output.txt").open("w") as output:
         code = subprocess.run([command, *arguments], cwd=folder, stdout=output, stderr=output, check=False).returncode
