@@ -118,6 +118,19 @@ impl Advice {
     }
 }
 
+/// The advice for an `election_timeout` that is one value.
+fn for_single_timeout(json: &str, is_number: bool) -> Advice {
+    let min = duration::parse(json.trim_matches('"'))
+        .or_else(|_| duration::parse(&format!("{json}ms")))
+        .unwrap_or(150_000_000);
+    let message =
+        if is_number { "a timeout needs a unit, and a min and a max" } else { "expected a min and a max" };
+    Advice::instead(
+        message,
+        format!(r#"write "election_timeout": "{}-{}""#, DisplayDuration(min), DisplayDuration(2 * min)),
+    )
+}
+
 /// Splits a message such as "unknown field `a`, expected one of `b`, `c`" into the unknown name and the known ones.
 pub(crate) fn unknown_name(message: &str) -> Option<(&str, Vec<&str>)> {
     let mut words = message.strip_prefix("unknown ")?.split('`').skip(1).step_by(2);
@@ -302,22 +315,7 @@ impl Mistake<'_> {
         let second_field = self.value.object_fields().get(1);
         match self.fields[..] {
             ["election_timeout"] if !is_list && self.message.contains("two values") => {
-                let min = duration::parse(json.trim_matches('"'))
-                    .or_else(|_| duration::parse(&format!("{json}ms")))
-                    .unwrap_or(150_000_000);
-                let message = if is_number {
-                    "a timeout needs a unit, and a min and a max"
-                } else {
-                    "expected a min and a max"
-                };
-                Advice::instead(
-                    message,
-                    format!(
-                        r#"write "election_timeout": "{}-{}""#,
-                        DisplayDuration(min),
-                        DisplayDuration(2 * min)
-                    ),
-                )
+                for_single_timeout(json, is_number)
             }
             _ if is_number && self.message.contains("expected a duration") => {
                 Advice::help(format!(r#"add a unit: "{json}ms" or "{json}s""#))
