@@ -109,6 +109,8 @@ struct Invocation {
     /// Whether the report folder that the command writes or reads is the default one, which is relative to the
     /// project file.
     uses_default_report_dir: bool,
+    /// The warnings about arguments that may not be read as they were meant.
+    warnings: Vec<String>,
 }
 
 /// Passes the parsed command line to `run`, unless it is invalid or only requests help.
@@ -137,12 +139,16 @@ fn parse_invocation(args: Vec<OsString>, program: String) -> Result<Invocation, 
     };
     let uses_default_report_dir = args.command.report_dir().is_some() && is_default("report_dir")
         || args.command.failure_selector().is_some() && is_default("file");
-    Ok(Invocation { program_name: program, args, uses_default_report_dir })
+    let warnings = matches.subcommand().map_or(Vec::new(), |(_, matches)| args::ambiguity::warnings(matches));
+    Ok(Invocation { program_name: program, args, uses_default_report_dir, warnings })
 }
 
 /// Loads the project file, starts the external program if there is one, and runs the subcommand.
 fn execute(mut invocation: Invocation, systems: &[SystemEntry], stop_flag: &AtomicBool) -> Exit {
     let result = catch_unwind(AssertUnwindSafe(|| {
+        for warning in &invocation.warnings {
+            eprint(format_args!("warning: {warning}"));
+        }
         if let Err(error) = startup::prepare(&mut invocation, stop_flag) {
             return print_error(error);
         }

@@ -1,5 +1,6 @@
 //! Command-line arguments and help texts, one type per command. The commands are implemented in `commands`.
 
+pub(crate) mod ambiguity;
 pub(crate) mod choices;
 mod component;
 mod examples;

@@ -39,6 +39,10 @@ impl SeedSelection {
 
 /// Parses `--seeds`: a count, a range, a list, or `new` for a range with a random first seed.
 pub(crate) fn parse_seeds(text: &str) -> Result<SeedSelection, String> {
+    // No list has a seed such as `000`.
+    if let Some(joined) = without_separators(text).filter(|_| text.contains(",0")) {
+        return Err(format!("a comma separates two seeds, not thousands; write --seeds {joined}"));
+    }
     if text != "new" {
         return text
             .parse()
@@ -46,6 +50,15 @@ pub(crate) fn parse_seeds(text: &str) -> Result<SeedSelection, String> {
             .map_err(|error: whitewater_campaign::seeds::ParseSeedError| error.to_string());
     }
     Ok(SeedSelection::StartingAt(1 + random_u64() % SEED_BLOCK_SIZE * SEED_BLOCK_SIZE))
+}
+
+/// Returns the argument of `--seeds` without its commas, if they all could be thousands separators.
+pub(super) fn without_separators(text: &str) -> Option<String> {
+    let is_number = |part: &str| {
+        !part.contains(',')
+            || part.replace(',', "").parse::<u64>().is_ok_and(|number| format_number(number) == part)
+    };
+    (text.contains(',') && text.replace("..", "-").split('-').all(is_number)).then(|| text.replace(',', ""))
 }
 
 /// Returns a random number, using the OS-seeded keys of the standard library's `RandomState`.
