@@ -118,16 +118,23 @@ impl Advice {
     }
 }
 
-/// The advice for an `election_timeout` that is one value.
-fn for_single_timeout(json: &str, is_number: bool) -> Advice {
-    let min = duration::parse(json.trim_matches('"'))
-        .or_else(|_| duration::parse(&format!("{json}ms")))
-        .unwrap_or(150_000_000);
+/// The advice for an `election_timeout` that is one value, or two in another spelling.
+fn for_timeout(json: &str) -> Advice {
+    let values = Vec::from_iter(json.trim_matches('"').split([',', '-']).map(str::trim));
+    let times = values
+        .iter()
+        .map(|text| duration::parse(text).or_else(|_| duration::parse(&format!("{text}ms"))).ok());
+    let (min, max) = match Option::<Vec<_>>::from_iter(times).as_deref() {
+        Some(&[min]) if min > 0 => (min, 2 * min),
+        Some(&[min, max]) if min > 0 && min <= max => (min, max),
+        _ => (150_000_000, 300_000_000),
+    };
+    let lacks_unit = values.iter().all(|text| text.ends_with(|c: char| c.is_ascii_digit()));
     let message =
-        if is_number { "a timeout needs a unit, and a min and a max" } else { "expected a min and a max" };
+        if lacks_unit { "a timeout needs a unit, and a min and a max" } else { "expected a min and a max" };
     Advice::instead(
         message,
-        format!(r#"write "election_timeout": "{}-{}""#, DisplayDuration(min), DisplayDuration(2 * min)),
+        format!(r#"write "election_timeout": "{}-{}""#, DisplayDuration(min), DisplayDuration(max)),
     )
 }
 
@@ -313,17 +320,26 @@ impl Mistake<'_> {
         let (json, is_list) = (self.json(), matches!(self.value.contents, JsonContents::List(_)));
         let is_number = json.starts_with(|c: char| c.is_ascii_digit());
         let second_field = self.value.object_fields().get(1);
+        let max_percent = if self.fields.ends_with(&["drift"]) { 90 } else { 100 };
         match self.fields[..] {
-            ["election_timeout"] if !is_list && self.message.contains("two values") => {
-                for_single_timeout(json, is_number)
+            ["election_timeout"]
+                if !is_list
+                    && ["two values", "expected a unit"].iter().any(|part| self.message.contains(part)) =>
+            {
+                for_timeout(json)
             }
             _ if is_number && self.message.contains("expected a duration") => {
                 Advice::help(format!(r#"add a unit: "{json}ms" or "{json}s""#))
             }
             _ if self.message.contains("expected a probability")
-                && json.parse().is_ok_and(|percent: u8| percent <= 100) =>
+                && json.parse().is_ok_and(|percent: u8| percent <= max_percent) =>
             {
                 Advice::help(format!(r#"for a percentage, write "{json}%""#))
+            }
+            _ if self.message.contains("expected a whole number")
+                && json.trim_start_matches('"').starts_with(|c: char| c.is_ascii_digit()) =>
+            {
+                Advice::help("write it in digits, without a unit, a fraction or quotes")
             }
             ["system", option] if self.value.read::<OptionValue>(self.text).is_some() => Advice {
                 rewritten: Some("system"),
@@ -342,6 +358,11 @@ impl Mistake<'_> {
             ),
             ["chaos", "when"] if !self.value.object_fields().is_empty() => {
                 Advice::help("only an entry of `timeline` can wait for a message")
+            }
+            ["timeline", "when", stage @ ("sent" | "delivered")]
+                if self.can_move("kind", json, r#""timeline": [{"when": {"sent": {@}}}]"#) =>
+            {
+                Advice::help(format!(r#"write "when": {{ "{stage}": {{ "kind": {json} }} }}"#))
             }
             ["timeline", "when", "sent" | "delivered"] => Advice::help(format!("write {MESSAGE_TRIGGER}")),
             ["chaos", "pick", "do"] if is_list => Advice::instead(

@@ -74,12 +74,15 @@ impl HistogramSpec {
             PastedLines::Text(text) => pasted::parse(text, wanted),
             PastedLines::List(lines) => pasted::parse(&lines.join("\n"), wanted),
         }?;
-        match self.fastest {
-            Some(share) => buckets.keep_fastest(share.to_per_billion())?,
-            None if buckets.name.ends_with(ETCD_ROUND_TRIP) => buckets.warnings.push(format!(
+        if self.fastest.is_none() && buckets.name.ends_with(ETCD_ROUND_TRIP) {
+            buckets.warnings.push(format!(
                 "half of the probes in `{ETCD_ROUND_TRIP}` open a new connection, and include its handshakes; for the \
-                 network's own round trips, write {{\"buckets\": ..., \"fastest\": \"50%\"}}")),
-            None => {}
+                 network's own round trips, write {{\"buckets\": ..., \"fastest\": \"50%\"}}"
+            ));
+        }
+        let kept_count = self.fastest.map_or(buckets.total, |share| share_of(buckets.total, share));
+        if kept_count == 0 {
+            return Err("`fastest` leaves no samples; raise it".to_owned());
         }
         let unit = self.unit_of(&buckets)?;
         let to_nanos =
@@ -95,7 +98,7 @@ impl HistogramSpec {
             return Err(format!("in the unit that `{}` names, {doubt}; {UNIT_REMEDY}", buckets.name));
         }
         let mut assumption = None;
-        if finite_count < buckets.total {
+        if finite_count < kept_count {
             let known_max = self.max.map(|max| max.0).or(buckets.max.map(to_nanos));
             let max = known_max.unwrap_or(last_bound.saturating_mul(2));
             let (last, longest) = (DisplayDuration(last_bound), DisplayDuration(max));
@@ -105,7 +108,7 @@ impl HistogramSpec {
                 ));
             }
             counts.push((max, buckets.total));
-            let one_in = buckets.total / (buckets.total - finite_count);
+            let one_in = kept_count / (kept_count - finite_count);
             let share =
                 if one_in > 1 { format!("1 sample in {one_in}") } else { "the typical sample".to_owned() };
             assumption = known_max.is_none().then(|| {
@@ -115,6 +118,7 @@ impl HistogramSpec {
                 )
             });
         }
+        keep_fastest(&mut counts, kept_count);
         let histogram = Histogram::new(&counts);
         if histogram.sample(u32::MAX) > DAY {
             return Err(format!("the histogram has samples above a day; {UNIT_REMEDY}"));
@@ -138,6 +142,22 @@ impl HistogramSpec {
             format!("the metric's name does not end with a unit such as `_seconds`; {UNIT_REMEDY}")
         })
     }
+}
+
+fn share_of(count: u128, share: Probability) -> u128 {
+    const BILLION: u128 = 1_000_000_000;
+    let share = u128::from(share.to_per_billion());
+    count / BILLION * share + count % BILLION * share / BILLION
+}
+
+/// Ends the cumulative `counts` at `kept_count`. Samples are uniform within a bucket, so the last one's bound moves in proportion.
+fn keep_fastest(counts: &mut Vec<(Nanos, u128)>, kept_count: u128) {
+    counts.truncate(counts.partition_point(|(_, count)| *count < kept_count) + 1);
+    let (upper_bound, count) = counts.pop().expect("the last bucket has every sample");
+    let (lower_bound, count_below) = counts.last().copied().unwrap_or_default();
+    let fraction = ((kept_count - count_below) << 32) / (count - count_below);
+    let width = (u128::from(upper_bound - lower_bound) * fraction).div_ceil(1 << 32).max(1);
+    counts.push((upper_bound.min(lower_bound + width as Nanos), kept_count));
 }
 
 const UNIT_REMEDY: &str = r#"state the unit, as in {"buckets": ..., "unit": "ms"}"#;

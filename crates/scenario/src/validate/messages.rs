@@ -37,7 +37,8 @@ impl Validator<'_> {
             }) {
                 self.report_problem(
                     &path,
-                    "a trigger draws no nodes; name them with `as` in an earlier entry".to_owned(),
+                    "a trigger cannot choose nodes at random; name them with `as` in an earlier entry"
+                        .to_owned(),
                 );
             }
         }
@@ -91,7 +92,7 @@ impl Validator<'_> {
             ClientMessage::Reply => ("to", filter.to.is_some(), "from"),
         };
         if is_set {
-            self.report_problem(&path.field(client_field), format!("this end of a {} is any client; remove `{client_field}`, and select the node with `{node_field}`", message.name()));
+            self.report_problem(&path.field(client_field), format!("a filter cannot select the client of a {}; remove `{client_field}`, and select the node with `{node_field}`", message.name()));
         }
         if filter.term.is_some() {
             self.report_problem(

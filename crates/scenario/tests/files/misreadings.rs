@@ -52,6 +52,45 @@ fn doubtful_value_gets_a_warning_and_its_clear_spelling_none() {
 }
 
 #[test]
+fn fastest_share_ends_at_that_percentile_of_the_whole() {
+    let sync = |fields: &str| {
+        let buckets = [("0.01", 200), ("0.02", 200), ("0.1", 900), ("+Inf", 1000)]
+            .map(|(bound, count)| format!("a_seconds_bucket{{le=\"{bound}\"}} {count}"));
+        let text = format!("sync: {{ histogram: {{ buckets: {buckets:?}, max: '1s', {fields} }} }}");
+        parse(&text, &[]).unwrap().plan(1).disk.sync
+    };
+    let whole = sync("");
+    for percent in 1..=100 {
+        let expected = whole.sample((u64::from(u32::MAX) * percent / 100) as u32);
+        let max = sync(&format!("fastest: '{percent}%'")).sample(u32::MAX);
+        assert!(max.abs_diff(expected) < 100, "{percent}%: {max} and {expected}");
+    }
+}
+
+#[test]
+fn advice_keeps_what_was_written() {
+    for (setting, remedy) in [
+        ("election_timeout=1s,3s", Some(r#""1s-3s""#)),
+        ("election_timeout=1000-2000", Some(r#""1s-2s""#)),
+        ("election_timeout=0", Some(r#""150ms-300ms""#)),
+        ("snapshot_every=10k", Some("in digits")),
+        (
+            "timeline=[{\"when\": {\"delivered\": \"request_vote\"}, \"do\": \"ring\"}]",
+            Some(r#""delivered": { "kind": "request_vote" }"#),
+        ),
+        ("drift=5", Some(r#""5%""#)),
+        ("drift=95", None),
+    ] {
+        let help = parse("", &[setting]).unwrap_err().remove(0).help;
+        assert!(
+            help.is_some() == remedy.is_some()
+                && help.clone().unwrap_or_default().contains(remedy.unwrap_or_default()),
+            "{setting}: {help:?}"
+        );
+    }
+}
+
+#[test]
 fn comma_in_an_override_is_never_dropped_in_silence() {
     let numbers = ["1", "64", "128", "500", "1000", "0.5", "1.5"];
     for list in numbers.iter().flat_map(|a| numbers.map(|b| format!("{a},{b}"))) {
@@ -75,7 +114,7 @@ fn trigger_or_filter_that_cannot_work_is_refused() {
         ("when: { sent: {}, delivered: {} }, do: 'ring'", "either `sent` or `delivered`"),
         ("when: { kind: 'append_entries' }, do: 'ring'", r#""when": { "sent""#),
         ("when: { sent: 'append_entries' }, do: 'ring'", r#""when": { "sent""#),
-        ("when: { sent: { to: 'majority' } }, do: 'ring'", "draws no nodes"),
+        ("when: { sent: { to: 'majority' } }, do: 'ring'", "at random"),
         ("when: { sent: { to: 'n4' } }, do: 'ring'", "no n4"),
         ("when: { sent: { to: 'x' } }, as: { x: 'leader' }", "its own name"),
         ("when: { sent: {} }, as: { sender: 'leader' }", "has a meaning"),

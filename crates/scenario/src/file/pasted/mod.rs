@@ -29,23 +29,6 @@ pub(crate) struct Buckets {
     pub(crate) warnings: Vec<String>,
 }
 
-impl Buckets {
-    /// Discards all but this share of the samples. The last bucket keeps its bound, since nothing says where in it they are.
-    pub(crate) fn keep_fastest(&mut self, per_billion: u64) -> Result<(), String> {
-        const BILLION: u128 = 1_000_000_000;
-        let share = u128::from(per_billion);
-        self.total = self.total / BILLION * share + self.total % BILLION * share / BILLION;
-        if self.total == 0 {
-            return Err("`fastest` leaves no samples; raise it".to_owned());
-        }
-        self.counts.truncate(self.counts.partition_point(|(_, count)| *count < self.total) + 1);
-        for (_, count) in &mut self.counts {
-            *count = self.total.min(*count);
-        }
-        Ok(())
-    }
-}
-
 pub(crate) fn parse(text: &str, wanted: Wanted<'_>) -> Result<Buckets, String> {
     // Web pages and chats turn indentation into non-breaking spaces.
     let text = &text.replace(|c: char| c.is_whitespace() && !c.is_ascii(), " ");
