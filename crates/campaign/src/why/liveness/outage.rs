@@ -243,7 +243,9 @@ pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> S
             }
             Wait::Refusal => format!("{time} with a leader that refuses requests"),
             Wait::Answer => format!("{time} with a leader that has a request to answer"),
-            Wait::Client => format!("{time} with an idle leader, in the client's own timeouts and retries"),
+            Wait::Client => format!(
+                "{time} with an idle leader, while a request or a reply travels or the client waits to retry"
+            ),
             Wait::Unrecorded => format!("{time} not recorded"),
         }
     };
