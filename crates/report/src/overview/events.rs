@@ -2,7 +2,7 @@
 
 use crate::overview::layout::{fits_line, height, paragraph};
 use crate::sections::measures::format_short_time;
-use crate::text::format::{format_time, pluralize};
+use crate::text::format::{format_time, pluralize, printable};
 use crate::text::styled::{Style, StyledText};
 use crate::timeline::actions::{describe_effect, entry_of, outcome_suffix};
 use crate::timeline::describe::format_entry_count;
@@ -267,7 +267,12 @@ fn fault_events(
                     .unwrap_or_else(|| describe_effect(records, position, timeline, report));
                 text.extend(entry.lasts.map(|duration| format!(" for {}", format_time(duration))));
                 text.extend(entry.standing.then_some(", for good"));
-                text.extend(report.map(|report| outcome_suffix(report, record.time)));
+                let suffix = report.map_or(String::new(), |report| outcome_suffix(report, record.time));
+                // An entry without an action is listed if it names a node or has waited for a message.
+                if text.is_empty() && !suffix.is_empty() {
+                    text = entry.note.as_deref().map_or(format!("action {}", record.a), printable);
+                }
+                text += &suffix;
                 let steers_messages = matches!(action_of(entry), Action::Timeout(_) | Action::Release)
                     || entry.act.message_selector().is_some();
                 (if steers_messages { Rank::Consequence } else { Rank::Plot }, text)

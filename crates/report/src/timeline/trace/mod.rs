@@ -253,7 +253,6 @@ impl ShortTraceFilter {
             | RecordKind::Synced
             | RecordKind::Asked
             | RecordKind::RequestLost
-            | RecordKind::AnswerLost
             | RecordKind::Refused => false,
             RecordKind::Started
             | RecordKind::ElectionTimeout
@@ -282,6 +281,7 @@ impl ShortTraceFilter {
             | RecordKind::ClockRate
             | RecordKind::AskedAgain
             | RecordKind::Answered
+            | RecordKind::AnswerLost
             | RecordKind::Act
             | RecordKind::Settling => true,
         }
