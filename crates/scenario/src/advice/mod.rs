@@ -313,33 +313,38 @@ impl Mistake<'_> {
             && (self.is_valid_at)(&file, start.len()..start.len() + value.len())
     }
 
+    /// The help for a number that has the wrong spelling.
+    fn for_number(&self) -> Option<String> {
+        let json = self.json();
+        let is_number = |text: &str| text.starts_with(|c: char| c.is_ascii_digit());
+        let max_percent = if self.fields.ends_with(&["drift"]) { 90 } else { 100 };
+        if is_number(json) && self.message.contains("expected a duration") {
+            Some(format!(r#"add a unit: "{json}ms" or "{json}s""#))
+        } else if self.message.contains("expected a probability")
+            && json.parse().is_ok_and(|percent: u8| percent <= max_percent)
+        {
+            Some(format!(r#"for a percentage, write "{json}%""#))
+        } else if self.message.contains("expected a whole number") && is_number(json.trim_matches('"')) {
+            Some("write a whole number in digits, without a unit or quotes".to_owned())
+        } else {
+            None
+        }
+    }
+
     fn for_value(&self) -> Advice {
-        if let Some(help) = self.fields.last().and_then(|field| self.for_switch(field)) {
+        if let Some(help) =
+            self.fields.last().and_then(|field| self.for_switch(field)).or_else(|| self.for_number())
+        {
             return Advice::help(help);
         }
         let (json, is_list) = (self.json(), matches!(self.value.contents, JsonContents::List(_)));
-        let is_number = json.starts_with(|c: char| c.is_ascii_digit());
         let second_field = self.value.object_fields().get(1);
-        let max_percent = if self.fields.ends_with(&["drift"]) { 90 } else { 100 };
         match self.fields[..] {
             ["election_timeout"]
                 if !is_list
                     && ["two values", "expected a unit"].iter().any(|part| self.message.contains(part)) =>
             {
                 for_timeout(json)
-            }
-            _ if is_number && self.message.contains("expected a duration") => {
-                Advice::help(format!(r#"add a unit: "{json}ms" or "{json}s""#))
-            }
-            _ if self.message.contains("expected a probability")
-                && json.parse().is_ok_and(|percent: u8| percent <= max_percent) =>
-            {
-                Advice::help(format!(r#"for a percentage, write "{json}%""#))
-            }
-            _ if self.message.contains("expected a whole number")
-                && json.trim_start_matches('"').starts_with(|c: char| c.is_ascii_digit()) =>
-            {
-                Advice::help("write it in digits, without a unit, a fraction or quotes")
             }
             ["system", option] if self.value.read::<OptionValue>(self.text).is_some() => Advice {
                 rewritten: Some("system"),
