@@ -316,6 +316,7 @@ impl Mistake<'_> {
     /// The help for a number that has the wrong spelling.
     fn for_number(&self) -> Option<String> {
         let json = self.json();
+        let word = json.trim_matches('"');
         let is_number = |text: &str| text.starts_with(|c: char| c.is_ascii_digit());
         let max_percent = if self.fields.ends_with(&["drift"]) { 90 } else { 100 };
         if is_number(json) && self.message.contains("expected a duration") {
@@ -324,8 +325,11 @@ impl Mistake<'_> {
             && json.parse().is_ok_and(|percent: u8| percent <= max_percent)
         {
             Some(format!(r#"for a percentage, write "{json}%""#))
-        } else if self.message.contains("expected a whole number") && is_number(json.trim_matches('"')) {
-            Some("write a whole number in digits, without a unit or quotes".to_owned())
+        } else if self.message.contains("expected a whole number")
+            && is_number(word)
+            && word.ends_with(char::is_alphabetic)
+        {
+            Some("write it in digits, without a unit".to_owned())
         } else {
             None
         }

@@ -61,7 +61,7 @@ fn fastest_share_ends_at_that_percentile_of_the_whole() {
     };
     let whole = sync("");
     for percent in 1..=100 {
-        let expected = whole.sample((u64::from(u32::MAX) * percent / 100) as u32);
+        let expected = whole.sample((u64::from(u32::MAX) * percent / 100 - 1) as u32);
         let max = sync(&format!("fastest: '{percent}%'")).sample(u32::MAX);
         assert!(max.abs_diff(expected) < 100, "{percent}%: {max} and {expected}");
     }
