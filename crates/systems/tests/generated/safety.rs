@@ -21,7 +21,7 @@ use whitewater_sim::scene::{ClusterState, RunObserver};
 use whitewater_sim::trace::{Record, TraceRetention};
 use whitewater_systems::whitewater::bugs::BUGS;
 
-const SAMPLE_SIZE: u64 = 300;
+const SAMPLE_SIZE: u64 = 600;
 const MAX_EVENTS: u64 = 50_000;
 const PROPERTIES: [Property; 4] = [
     Property::ElectionSafety,
