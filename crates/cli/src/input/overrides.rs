@@ -3,8 +3,9 @@
 use crate::args::OverrideArgs;
 use crate::error::CliError;
 use crate::files::names::resolve_name_in;
-use crate::input::project::ProjectAdaptation;
+use crate::input::project::{ProjectAdaptation, required_features};
 use crate::input::selection::select_system;
+use crate::project::Project;
 use crate::suite;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -23,6 +24,8 @@ pub(crate) struct ScenarioOverrides {
     /// The override that makes a scenario use this executable's first system. `None` if the executable
     /// includes the built-in Raft, which is then the default.
     default_system_setting: Option<Setting>,
+    /// In an executable without the built-in Raft, this stands in for a missing project file.
+    empty_project: Option<Project>,
     /// The system under test.
     selected_system: SystemEntry,
 }
@@ -52,6 +55,7 @@ impl ScenarioOverrides {
         let default_system_setting = default_system_setting.and_then(|setting| Setting::parse(&setting).ok());
         Ok(Self {
             settings: valid_settings.into_iter().flatten().collect(),
+            empty_project: default_system_setting.is_some().then(Project::empty),
             default_system_setting,
             selected_system,
             args: args.clone(),
@@ -132,7 +136,16 @@ impl ScenarioOverrides {
         text: &str,
         is_built_in: bool,
     ) -> Result<Option<ProjectAdaptation<'_>>, Vec<Diagnostic>> {
-        let Some(project) = &self.args.project else { return Ok(None) };
+        // Without its features, a built-in scenario would pass or fail for no reason. A project keeps them, or skips it.
+        let needs_features = || {
+            is_built_in
+                && !suite::has_scenario(file)
+                && Scenario::parse(file, text)
+                    .is_ok_and(|scenario| !required_features(&scenario, self.selected_system.name).is_empty())
+        };
+        let project =
+            self.args.project.as_deref().or_else(|| self.empty_project.as_ref().filter(|_| needs_features()));
+        let Some(project) = project else { return Ok(None) };
         // Leave out `--set system...` options. They refer to the project's system, which the scenario
         // text may not name yet.
         let non_system_settings = self

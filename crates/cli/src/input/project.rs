@@ -37,7 +37,7 @@ impl ProjectAdaptation<'_> {
             settings.push(format!("system={}", json!({ name: options })));
         }
         let (lowest_option_config, required_options) =
-            (self.lowest_option_config(), self.required_features());
+            (self.lowest_option_config(), required_features(&self.original_scenario, self.system.name));
         for (option, allowed_values) in &self.project.allowed_options {
             let per_node_keys = lowest_option_config
                 .options
@@ -121,23 +121,24 @@ impl ProjectAdaptation<'_> {
                 "this scenario depends on the message order of the system `{name}`; use `--system {name}`"
             ));
         }
-        let missing_feature_reason = self.required_features().into_iter().find_map(|key| {
-            let (option, value) = (strip_node_prefix(&key), adapted_configs[0].options.get(&key));
-            let is_disabled = self
-                .project
-                .allowed_options
-                .get(option)
-                .is_some_and(|allowed_values| allowed_values.nonzero_values().is_none());
-            match value {
-                Some(0) if is_disabled => {
-                    Some(format!("this scenario needs `{option}`, which {FILE_NAME} turns off"))
+        let missing_feature_reason =
+            required_features(&self.original_scenario, self.system.name).into_iter().find_map(|key| {
+                let (option, value) = (strip_node_prefix(&key), adapted_configs[0].options.get(&key));
+                let is_disabled = self
+                    .project
+                    .allowed_options
+                    .get(option)
+                    .is_some_and(|allowed_values| allowed_values.nonzero_values().is_none());
+                match value {
+                    Some(0) if is_disabled => {
+                        Some(format!("this scenario needs `{option}`, which {FILE_NAME} turns off"))
+                    }
+                    None if has_switched_system => {
+                        self.option_rejection_reason(adapted_scenario, &key, original_config.options[&key])
+                    }
+                    Some(_) | None => None,
                 }
-                None if has_switched_system => {
-                    self.option_rejection_reason(adapted_scenario, &key, original_config.options[&key])
-                }
-                Some(_) | None => None,
-            }
-        });
+            });
         let (seeds, runner) = (SeedRange::single(0), self.system.runner);
         let batch = Batch { scenario: adapted_scenario, seeds, overrides: &Overrides::default(), runner };
         missing_feature_reason.or_else(|| Some(has_switched_system.then(|| batch.unsupported_reason())??.0))
@@ -166,14 +167,14 @@ impl ProjectAdaptation<'_> {
     fn lowest_option_config(&self) -> SystemConfig {
         self.original_scenario.system_configs().swap_remove(0)
     }
+}
 
-    /// Returns the feature options that the unadapted scenario enables for every seed. The scenario's
-    /// expectations rely on these features.
-    fn required_features(&self) -> Vec<String> {
-        let lowest_option_config = self.lowest_option_config();
-        let needs_snapshots = lowest_option_config.options.contains_key(SNAPSHOT_OPTION)
-            && self.original_scenario.plan(0).expects_snapshots();
-        let features = lowest_option_config.for_system(self.system.name).options.into_keys();
-        features.chain(needs_snapshots.then(|| SNAPSHOT_OPTION.to_owned())).collect()
-    }
+/// Returns the feature options that an unadapted scenario enables for every seed. The scenario's
+/// expectations rely on these features.
+pub(super) fn required_features(scenario: &Scenario, system_name: &str) -> Vec<String> {
+    let lowest_option_config = scenario.system_configs().swap_remove(0);
+    let needs_snapshots =
+        lowest_option_config.options.contains_key(SNAPSHOT_OPTION) && scenario.plan(0).expects_snapshots();
+    let features = lowest_option_config.for_system(system_name).options.into_keys();
+    features.chain(needs_snapshots.then(|| SNAPSHOT_OPTION.to_owned())).collect()
 }

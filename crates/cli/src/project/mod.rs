@@ -81,6 +81,11 @@ impl Project {
         })
     }
 
+    /// The project of a file without any key.
+    pub(crate) fn empty() -> Self {
+        parse::parse_project(Path::new(FILE_NAME), "", None).expect("every key is optional")
+    }
+
     /// The name that scenarios use for the project's system, if the file selects one.
     pub(crate) fn system_name(&self) -> Option<&str> {
         self.program.as_ref().map(|_| EXTERNAL_SYSTEM).or(self.system.as_deref())

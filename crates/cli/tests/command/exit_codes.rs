@@ -336,3 +336,31 @@ fn binary_with_only_a_custom_system_uses_it_by_default() {
         assert_eq!(exit_status_of(&["run", &scenario]), Exit::Held, "{scenario}");
     }
 }
+
+/// An executable with only noraft, which has snapshots and membership changes, but no leases.
+#[test]
+fn custom_system_runs_a_built_in_scenario_with_its_features_or_not_at_all() {
+    let noraft = whitewater_systems::SYSTEMS.iter().find(|system| system.name == "noraft").unwrap();
+    let output_file = temp_dir_with("own-features", &[]).join("out");
+    for (scenario, expected) in [
+        ("campaign/leases", Exit::Usage),
+        ("leadership/stale-lease", Exit::Usage),
+        ("campaign/membership", Exit::Held),
+        ("campaign/snapshots", Exit::Held),
+    ] {
+        let args = [
+            "mine",
+            "run",
+            scenario,
+            "--seeds",
+            "3",
+            "--set",
+            "min_runs=3",
+            "--no-project",
+            "-o",
+            output_file.to_str().unwrap(),
+        ];
+        let exit = command(args.map(OsString::from), &[*noraft], &AtomicBool::new(false));
+        assert_eq!(exit, expected, "{scenario}: {:?}", fs::read_to_string(&output_file));
+    }
+}
