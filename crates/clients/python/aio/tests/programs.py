@@ -148,7 +148,9 @@ async def each_executor_has_its_own_initialized_thread(_):
 
 @program
 async def failed_initializer_breaks_the_executor(_):
-    await asyncio.get_running_loop().run_in_executor(ThreadPoolExecutor(1, initializer=int, initargs=("a",)), int)
+    # A real executor that has been collected fails no call, so this one needs a name.
+    executor = ThreadPoolExecutor(1, initializer=int, initargs=("a",))
+    await asyncio.get_running_loop().run_in_executor(executor, int)
 
 
 @program

@@ -60,7 +60,7 @@ class Verdicts(unittest.TestCase):
         self.assertNotIn("own replies", self.whitewater(SMALL, 0, "Acknowledges"))
 
     def test_pass_counts_uncaught_exceptions(self):
-        run = "run election/first-leader --set nodes=3 --set settle=false --seeds 2"
+        run = "run election/first-leader --set nodes=3 --set settle=false --set expect=[] --seeds 2"
         self.assertRegex(self.whitewater(run, 0, "DiesUnnoticed"), "6 uncaught exceptions in 2 runs.*variants.py.*ValueError")
         self.assertNotIn("uncaught", self.whitewater(run, 0, "Check"))
 
