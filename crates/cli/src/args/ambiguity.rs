@@ -14,7 +14,7 @@ pub(crate) fn warnings(matches: &ArgMatches) -> Vec<String> {
 fn for_seeds(text: &str) -> Option<String> {
     let joined = without_separators(text)?;
     Some(format!(
-        "`--seeds {text}` is read as a list; without a list, write `--seeds {joined}`, and for one, `--seeds '{}'`",
+        "`--seeds {text}` is read as a list of seeds; for one number, write `--seeds {joined}`, and for the list, `--seeds '{}'`",
         text.replace(',', ", ")
     ))
 }
