@@ -9,7 +9,7 @@ zoo: ## detect and shrink every planted bug, and write the report
 mutants: ## test every mechanical mutant of the C example, and write the report; needs Python and cc
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/mutants $(TARGET)/release/whitewater --report reports/mutants.md
-released-bugs: ## test earlier releases of other libraries, and write the report; needs Python 3.11
+released-bugs: ## test earlier releases of other libraries, and write the report; needs Python 3.11 and two CPU hours
 	python3 crates/bench/benches/released_bugs $(TARGET)/released-bugs --report reports/released-bugs.md
 samples: ## the sample pages and exports
 	-$(WHITEWATER) fuzz scenarios/campaign/default.json --seeds 30 --bug commits-older-term -q
