@@ -29,7 +29,11 @@ fn page_of_a_shrunk_stall_has_the_seed_and_steps_of_the_terminal() {
     let rows = printed.lines().filter_map(|line| {
         let mut words = line.split_whitespace();
         let (step, time) = (words.next()?, words.next()?.strip_suffix('s')?);
-        Some((step, time.parse::<f64>().ok()?))
+        let seconds = match time.strip_suffix('m') {
+            Some(millis) => millis.parse::<f64>().ok()? / 1_000.0,
+            None => time.parse().ok()?,
+        };
+        Some((step, seconds))
     });
     let rows = Vec::from_iter(rows);
     let links =
