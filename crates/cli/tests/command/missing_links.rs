@@ -16,15 +16,20 @@ const SCENARIO: &str = r#"{ "version": 1, "name": "links", "nodes": 3, "seed": 1
 
 /// Returns the blamed lines and the others, for the example with one replacement.
 fn explain(old: &str, new: &str) -> (Vec<String>, Vec<String>) {
+    explain_with_latency(old, new, None)
+}
+
+fn explain_with_latency(old: &str, new: &str, latency: Option<&str>) -> (Vec<String>, Vec<String>) {
     let source = std::fs::read_to_string(format!("{CLIENT}/example.c")).unwrap();
     assert_eq!(source.matches(old).count(), 1, "{old}");
-    let name = format!("link-{}", old.replace(|c: char| !c.is_alphanumeric(), ""));
+    let name = format!("link-{}{}", old.replace(|c: char| !c.is_alphanumeric(), ""), latency.unwrap_or(""));
     let folder = temp_dir_with(&name, &[("raft.c", &source.replace(old, new)), ("links.json", SCENARIO)]);
     let compiled =
         Command::new("cc").args(["-w", "-I", CLIENT, "-o", "raft", "raft.c"]).current_dir(&folder).status();
     assert!(compiled.unwrap().success());
     let arguments = ["why", "links.json", "--program", "./raft", "--format", "json"];
-    let output = cli_command(&arguments).current_dir(folder).output().unwrap();
+    let setting = latency.map(|latency| format!("--set=network.latency={latency}"));
+    let output = cli_command(&arguments).args(setting).current_dir(folder).output().unwrap();
     let document: Value = serde_json::from_str(&stdout(&output)).unwrap();
     let lines = |is_blamed: bool| {
         let lines = document["why"].as_array().unwrap().iter().filter(|line| line["broken"] == is_blamed);
@@ -71,4 +76,20 @@ fn election_without_a_quorum_shows_the_reused_vote_and_the_forced_timeouts() {
     let others = others.join("\n");
     assert!(others.contains("vote for term 1, which does not count"), "{others}");
     assert!(others.starts_with("forced election timeouts: n1 at 1ms"), "{others}");
+}
+
+/// A node that ignores these replies acts just like one whose calls time out after a heartbeat interval.
+#[test]
+fn ignored_reply_is_blamed_only_if_it_came_within_a_heartbeat_interval() {
+    for (condition, expected) in [
+        ("reply->last_index > *match_index", "it must advance matchIndex"),
+        ("reply->last_index >= *match_index", "instead of lowering nextIndex"),
+    ] {
+        let (blamed, others) = explain_with_latency(condition, "0", Some("20ms"));
+        assert!(blamed.concat().contains(expected), "{blamed:?} {others:?}");
+        let (blamed, others) = explain_with_latency(condition, "0", Some("30ms"));
+        assert_eq!(blamed, [""; 0]);
+        let line = others.iter().find(|line| line.contains(expected)).unwrap_or_else(|| panic!("{others:?}"));
+        assert!(line.contains("may have timed out") && line.contains("take at least 6"), "{line}");
+    }
 }

@@ -10,6 +10,7 @@
 //! | a follower keeps rejecting entries | `rejections` |
 //! | a membership change, leadership transfer or read that does not complete | `stuck_requests` |
 //! | the first step that should have advanced the cluster | `chain` |
+//! | a reply that may have come after its call timed out | `late_replies` |
 //! | a snapshot transfer that does not end | `endless_snapshot` |
 //! | a node that is correct but slow | `slow_nodes`, `slow_progress` |
 //! | the crashes that the simulator causes after fault injection ends | `recovery_phase` |
@@ -22,6 +23,7 @@ mod duration;
 mod endless_snapshot;
 mod expectations;
 mod final_state;
+mod late_replies;
 mod leaders;
 mod lost_request;
 mod no_leader;

@@ -6,6 +6,7 @@ use crate::text::format_number;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{After, Nth};
 use crate::why::facts::{Act, State, say};
+use crate::why::liveness::late_replies::timeout_clause;
 use crate::why::priority::Priority;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::{Kind, Role};
@@ -155,10 +156,10 @@ impl Explainer<'_> {
             return;
         };
         let rejected_index = |pos: usize| self.rejected_index(pos);
-        let same_index_rejections = positions
-            .iter()
-            .filter(|pos| rejected_index(**pos) == rejected_index(positions[positions.len() - 1]));
-        let rejection_count = same_index_rejections.count() as u32;
+        let last_index = rejected_index(positions[positions.len() - 1]);
+        let repeats =
+            Vec::from_iter(positions.iter().copied().filter(|pos| rejected_index(*pos) == last_index));
+        let rejection_count = repeats.len() as u32;
         if state.role != Role::Leader
             || Index::from(prev_index) < rejected_index(pos)
             || rejection_count < MIN_REJECTIONS_WHEN_STUCK
@@ -200,11 +201,25 @@ impl Explainer<'_> {
         if self.check_unacked_match_index(leader, node) {
             return self.add_line(Priority::RESENT_APPEND_ENTRIES, retry_pos, "§5.3", text);
         }
-        self.blame_repeated_index((pos, retry_pos), text);
+        self.blame_repeated_index(repeats[0], (pos, retry_pos), text);
     }
 
-    /// Blames the leader that repeats a rejected prevLogIndex, unless the rejection told it to.
-    fn blame_repeated_index(&mut self, (rejection_pos, retry_pos): (usize, usize), text: String) {
+    /// Blames the leader that repeats a rejected prevLogIndex, unless the rejection told it to, or all from
+    /// `first_pos` on were late.
+    fn blame_repeated_index(
+        &mut self,
+        first_pos: usize,
+        (rejection_pos, retry_pos): (usize, usize),
+        text: String,
+    ) {
+        if let Some(clause) = timeout_clause(self.recording, first_pos) {
+            return self.add_line(
+                Priority::UNATTRIBUTED_VIOLATION,
+                retry_pos,
+                "§5.3",
+                format!("{text}; {clause}"),
+            );
+        }
         let (Record { step, peer, .. }, rejected_index) =
             (*self.record_at(rejection_pos), self.rejected_index(rejection_pos));
         match self.recording.log_position(step).zip(self.recording.trace().send_pos(rejection_pos)) {

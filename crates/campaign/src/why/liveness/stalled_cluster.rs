@@ -9,6 +9,7 @@ use crate::why::facts::{Act, State, say};
 use crate::why::format::{format_message, format_millis, format_nodes, format_trigger, join_list};
 use crate::why::liveness::chain::{Chain, Detail, MissingLink};
 use crate::why::liveness::duration::STALL_ELECTION_TIMEOUTS;
+use crate::why::liveness::late_replies::{lateness, timeout_clause};
 use crate::why::priority::Priority;
 use std::collections::BTreeSet;
 use whitewater_check::observe::{Kind, Role};
@@ -74,6 +75,10 @@ impl Explainer<'_> {
 
     fn show_missing_link(&mut self, MissingLink { pos, section, topic, text, detail }: MissingLink) {
         let node = self.record_at(pos).node;
+        if let Some(clause) = timeout_clause(self.recording, pos) {
+            let text = say!("{}; but {clause}", text);
+            return self.add_line(Priority::UNATTRIBUTED_VIOLATION, pos, section, (topic, text));
+        }
         match detail {
             Detail::None => {}
             Detail::Unattributed => {
@@ -356,8 +361,14 @@ impl Explainer<'_> {
                 && highest_term < Term::from(event.term)
                 && !is_pre_vote_term(pos, event)
         };
-        let Some(time_point) = (0..=last_time_point).rev().find(ignores_term) else { return };
-        let Some((_, event)) = recording.step_event(node, time_point) else { return };
+        let mut steps = (0..=last_time_point)
+            .rev()
+            .filter(ignores_term)
+            .filter_map(|time_point| Some((time_point, recording.step_event(node, time_point)?)))
+            .peekable();
+        let Some(&last_step) = steps.peek() else { return };
+        let (time_point, (pos, event)) =
+            steps.find(|(_, (pos, _))| lateness(recording, *pos).is_none()).unwrap_or(last_step);
         let state = recording.state(node, time_point);
         let text = say!(
             "{node} remains {} in term {}{}",
@@ -365,7 +376,12 @@ impl Explainer<'_> {
             After(State::Term(state.term)),
             format_trigger(event)
         );
-        self.blame_step(node, time_point, "§5.1", text);
+        match timeout_clause(recording, pos) {
+            Some(clause) => {
+                self.add_line(Priority::UNATTRIBUTED_VIOLATION, pos, "§5.1", say!("{}; {clause}", text));
+            }
+            None => self.blame_step(node, time_point, "§5.1", text),
+        }
     }
 
     /// Returns true if a node might be waiting for an implementation-specific timer, other than its

@@ -1,0 +1,37 @@
+//! Recognises replies that a node may never have seen. A Raft that calls its peers drops the reply to a call that has timed
+//! out, and the trace cannot show that timeout. openraft's is one heartbeat interval.
+
+use crate::recording::Recording;
+use crate::recording::indexed_trace::{is_reply_kind, is_sent, received_kind};
+use crate::why::format::format_millis;
+use whitewater_check::types::Nanos;
+use whitewater_sim::trace::Record;
+
+/// The time since its request, if the reply that arrives at trace position `pos` came later than a heartbeat interval and
+/// its receiver sent nothing on it.
+pub(super) fn lateness(recording: &Recording, pos: usize) -> Option<Nanos> {
+    let trace = recording.trace();
+    let reply = &trace.records()[pos];
+    received_kind(reply.what).filter(|kind| is_reply_kind(*kind))?;
+    // If the peer replied in a later step, the request is unknown.
+    let (request_pos, _) = trace.step_start(reply.cause).filter(|(_, request)| request.peer == reply.node)?;
+    let round_trip = reply.time - trace.records()[trace.send_pos(request_pos)?].time;
+    let has_effect = trace.step_records(reply.step).any(|(_, record)| is_sent(record));
+    (round_trip > recording.heartbeat && !has_effect).then_some(round_trip)
+}
+
+/// The clause that qualifies the blame for ignoring the reply at `pos`, if that and all later ones like it were late.
+pub(super) fn timeout_clause(recording: &Recording, pos: usize) -> Option<String> {
+    let records = recording.trace().records();
+    let kind_of = |record: &Record| (record.node, record.peer, record.what, record.granted(), record.term);
+    let mut shortest = lateness(recording, pos)?;
+    for later in (pos..records.len()).filter(|later| kind_of(&records[*later]) == kind_of(&records[pos])) {
+        shortest = shortest.min(lateness(recording, later)?);
+    }
+    Some(format!(
+        "its call may have timed out: {}'s replies take at least {}, more than a heartbeat interval ({})",
+        records[pos].peer,
+        format_millis(shortest),
+        format_millis(recording.heartbeat)
+    ))
+}
