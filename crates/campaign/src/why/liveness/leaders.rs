@@ -35,7 +35,8 @@ impl Explainer<'_> {
                     since: since_pos,
                     count: elections.len(),
                 };
-                text = say!("{}, the {} election won since {since_text}", text, nth);
+                // Not every leader has just won an election: some resume their term after a restart.
+                text = say!("{}, the {} to do so since {since_text}", text, nth);
             }
             self.add_line(Priority::LEADER_CHANGE, pos, "§5.2", (LineTopic::Election, text));
         }
