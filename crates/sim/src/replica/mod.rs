@@ -43,7 +43,7 @@ use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::{MessageInfo, Observe};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
-use whitewater_scenario::plan::SystemConfig;
+use whitewater_scenario::plan::{SystemConfig, Timing};
 
 /// A configured Raft implementation: the factory for its nodes.
 pub trait System: Sized {
@@ -73,6 +73,12 @@ pub trait System: Sized {
     #[doc(hidden)]
     fn effective_option(&self, _name: &str) -> Option<u64> {
         None
+    }
+
+    /// Rejects timeouts that the system's own configuration would refuse. Not part of the stable API.
+    #[doc(hidden)]
+    fn check_timing(_timing: Timing) -> Result<(), Unsupported> {
+        Ok(())
     }
 
     /// Starts a node from its persisted state, at first boot and after every crash. This is the node's first

@@ -55,6 +55,7 @@ impl<S: System> NodeSystems<S> {
         if let Some(reason) = S::limitations().iter().find_map(|limitation| limitation.refusal(plan)) {
             return Err(Unsupported(reason));
         }
+        S::check_timing(plan.timing)?;
         let mut configs: Vec<Cow<'_, SystemConfig>> = Vec::new();
         let mut system_index_for = |node: u8| {
             let node_config = config.for_node(NodeId(node));

@@ -28,7 +28,7 @@ use std::time::Duration;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId};
-use whitewater_scenario::plan::SystemConfig;
+use whitewater_scenario::plan::{SystemConfig, Timing};
 use whitewater_sim::contract_types::{HardState, NotLeader, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
@@ -45,6 +45,15 @@ impl System for Sailing {
             Some(name) => Err(Unsupported(format!("sailing has no option or bug `{name}`"))),
             None => Ok(Self),
         }
+    }
+
+    fn check_timing(timing: Timing) -> Result<(), Unsupported> {
+        let [timeout, heartbeat] = [timing.election_timeout_min, timing.heartbeat].map(Duration::from_nanos);
+        Config::try_new(0_u64, vec![0], timeout, heartbeat).map(drop).map_err(|error| {
+            Unsupported(format!(
+                "sailing refuses these timeouts: {error}; change `heartbeat` or `election_timeout`"
+            ))
+        })
     }
 
     fn waives() -> &'static [Property] {
@@ -70,7 +79,7 @@ impl System for Sailing {
             Duration::from_nanos(start_state.election_timeout.0),
             Duration::from_nanos(start_state.heartbeat),
         )
-        .expect("heartbeat must be shorter than election_timeout")
+        .expect("the timeouts have been checked")
         .with_snapshot_threshold(usize::MAX);
         let now = to_instant(effects.clock());
         let endpoint = if term == 0 && start_state.log.is_empty() {

@@ -12,6 +12,7 @@ mod raftlog;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
+use whitewater_check::property::Property;
 use whitewater_scenario::plan::SystemConfig;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::{Runner, Settings};
@@ -70,6 +71,35 @@ fn openraft_and_sailing_pass_campaigns_deterministically() {
             if seed % 10 == 0 {
                 let rerun = run_seed((system_entry.runner)().as_mut(), campaign, system_entry.name, seed);
                 assert_eq!(rerun.digest, verdict.digest, "{} {campaign} seed {seed}", system_entry.name);
+            }
+        }
+    }
+}
+
+/// A library that refuses its configuration has not failed a run.
+#[test]
+fn no_adapter_panics_on_unusual_timeouts() {
+    let timings = [
+        ("200ms", ["150ms", "300ms"]),
+        ("150ms", ["150ms", "300ms"]),
+        ("50ms", ["150ms", "150ms"]),
+        ("1ms", ["1500us", "1900us"]),
+    ];
+    for (system, (heartbeat, timeout)) in
+        THIRD_PARTY.iter().flat_map(|system| timings.map(|timing| (system.name, timing)))
+    {
+        let text = format!(
+            r#"{{ "version": 1, "name": "timeouts", "nodes": 3, "run_for": "1ms", "system": {{ "{system}": {{}} }},
+                "heartbeat": "{heartbeat}", "election_timeout": {timeout:?} }}"#
+        );
+        let plan =
+            Scenario::parse("timeouts.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0])).plan(1);
+        match runner_for(system).run(plan, &Settings { max_events: 20, ..Settings::default() }) {
+            Ok(verdict) => {
+                assert!(verdict.failures().all(|failure| failure.property != Property::Panicked), "{text}")
+            }
+            Err(refusal) => {
+                assert!(refusal.0.contains("`heartbeat` or `election_timeout`"), "{text}: {refusal}")
             }
         }
     }

@@ -36,7 +36,7 @@ use std::sync::Arc;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
-use whitewater_scenario::plan::SystemConfig;
+use whitewater_scenario::plan::{SystemConfig, Timing};
 use whitewater_sim::contract_types::{HardState, NotLeader, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
@@ -64,6 +64,10 @@ impl System for Openraft {
             Some(name) => Err(Unsupported(format!("openraft has no option or bug `{name}`"))),
             None => Ok(Self),
         }
+    }
+
+    fn check_timing(timing: Timing) -> Result<(), Unsupported> {
+        ConfiguredOpenraft::check_timing(timing)
     }
 
     fn abilities(&self) -> &[Ability] {

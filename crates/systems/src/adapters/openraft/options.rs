@@ -4,7 +4,7 @@ use super::Server;
 use super::state_machine::CHUNK_LEN;
 use openraft::{Config, SnapshotPolicy};
 use whitewater_check::types::Nanos;
-use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig};
+use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig, Timing};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Ability, Limitation, StartState, System, Unsupported};
 
@@ -49,6 +49,15 @@ impl System for ConfiguredOpenraft {
         Ok(system)
     }
 
+    fn check_timing(timing: Timing) -> Result<(), Unsupported> {
+        let timeouts = (timing.election_timeout_min, timing.election_timeout_max);
+        timed_config(timing.heartbeat, timeouts).validate().map(drop).map_err(|error| {
+            Unsupported(format!(
+                "openraft refuses these timeouts: {error}; change `heartbeat` or `election_timeout`"
+            ))
+        })
+    }
+
     /// A log must begin with the membership, and a term names its leader.
     fn limitations() -> &'static [Limitation] {
         &[Limitation::NoPreloading]
@@ -69,12 +78,8 @@ impl System for ConfiguredOpenraft {
 
 impl ConfiguredOpenraft {
     pub(super) fn raft_config(&self, start_state: &StartState<'_>) -> Config {
-        let to_millis = |time: Nanos| (time / 1_000_000).max(1);
-        let default = Config::default();
+        let default = timed_config(start_state.heartbeat, start_state.election_timeout);
         let config = Config {
-            heartbeat_interval: to_millis(start_state.heartbeat),
-            election_timeout_min: to_millis(start_state.election_timeout.0),
-            election_timeout_max: to_millis(start_state.election_timeout.1),
             max_payload_entries: match self.entries_per_append {
                 0 => default.max_payload_entries,
                 count => count,
@@ -88,6 +93,16 @@ impl ConfiguredOpenraft {
             max_in_snapshot_log_to_keep: 0,
             ..default
         };
-        config.validate().expect("heartbeat must be shorter than election_timeout")
+        config.validate().expect("the timeouts and the options have been checked")
+    }
+}
+
+fn timed_config(heartbeat: Nanos, (min_timeout, max_timeout): (Nanos, Nanos)) -> Config {
+    let to_millis = |time: Nanos| (time / 1_000_000).max(1);
+    Config {
+        heartbeat_interval: to_millis(heartbeat),
+        election_timeout_min: to_millis(min_timeout),
+        election_timeout_max: to_millis(max_timeout),
+        ..Config::default()
     }
 }
