@@ -12,7 +12,7 @@ use crate::input::overrides::ScenarioOverrides;
 use crate::output::eprint;
 use std::path::{Path, PathBuf};
 use std::vec;
-use whitewater_scenario::scenario::Scenario;
+use whitewater_scenario::scenario::{Diagnostic, Scenario};
 
 /// A scenario and its source.
 #[derive(Clone, Debug)]
@@ -26,6 +26,8 @@ pub(crate) struct LoadedScenario {
     pub(crate) scenario: Scenario,
     /// Why the system under test cannot run the scenario. `None` if it can.
     pub(crate) skip_reason: Option<String>,
+    /// Names the file's options that `--system` leaves out.
+    pub(crate) options_warning: Option<Diagnostic>,
 }
 
 impl LoadedScenario {
@@ -37,7 +39,8 @@ impl LoadedScenario {
 
     /// The warnings about the scenario.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = FileError> {
-        self.scenario.warnings().iter().map(|warning| FileError::from_diagnostic(&self.file, warning))
+        let warnings = self.scenario.warnings().iter().chain(&self.options_warning);
+        warnings.map(|warning| FileError::from_diagnostic(&self.file, warning))
     }
 }
 
@@ -167,6 +170,9 @@ pub(crate) fn from_text(
         name: scenario.name().to_owned(),
         file: file.to_owned(),
         is_named_explicitly: true,
+        options_warning: overrides
+            .filter(|_| !is_built_in)
+            .and_then(|overrides| overrides.warn_of_dropped_options(file, text, &scenario)),
         scenario,
         skip_reason,
     })

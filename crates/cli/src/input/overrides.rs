@@ -8,10 +8,11 @@ use crate::input::selection::select_system;
 use crate::project::Project;
 use crate::suite;
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use whitewater_scenario::internal::{ScenarioExt, parse_setting};
 use whitewater_scenario::scenario::setting::{Setting, takes_text};
-use whitewater_scenario::scenario::{Diagnostic, Scenario, top_level_fields};
+use whitewater_scenario::scenario::{Diagnostic, Scenario, Severity, top_level_fields};
 use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::SYSTEM;
 
@@ -109,6 +110,31 @@ impl ScenarioOverrides {
         let skip_reason = adaptation.and_then(|adaptation| adaptation.skip_reason(&scenario));
         let program = self.args.project.as_ref().and_then(|project| project.program.clone());
         Ok((exemptions.apply_to_scenario(scenario).with_project_program(program), skip_reason))
+    }
+
+    /// Warns if `scenario` will run without options that its `text` gives to another system than that of `--system`.
+    pub(super) fn warn_of_dropped_options(
+        &self,
+        file: &str,
+        text: &str,
+        scenario: &Scenario,
+    ) -> Option<Diagnostic> {
+        let name = self.args.system.as_ref().filter(|_| scenario.recorded_failure().is_none())?;
+        let field = top_level_fields(text).ok()?.into_iter().find(|field| field.name == "system")?;
+        let declared = Scenario::parse(file, text).ok()?.system_configs();
+        let enabled =
+            declared.into_iter().filter(|config| config.name != *name).flat_map(|config| config.options);
+        let mut dropped =
+            BTreeSet::from_iter(enabled.filter(|(_, value)| *value > 0).map(|(option, _)| option));
+        for config in scenario.system_configs() {
+            let kept = if config.name == *name { config.options } else { config.for_system(name).options };
+            dropped.retain(|option| !kept.contains_key(option));
+        }
+        let dropped = Vec::from_iter(dropped.iter().map(|option| format!("`{option}`")));
+        let message = format!("`--system {name}` leaves out {}", dropped.join(", "));
+        let help = format!("if {name} has such an option, give it with `--set OPTION=VALUE`");
+        let warning = Diagnostic::at(file, text, field.value, &message, Some(help));
+        (!dropped.is_empty()).then_some(Diagnostic { severity: Severity::Warning, ..warning })
     }
 
     /// Returns the override that puts the system of `--system` into the scenario, if options with short names are

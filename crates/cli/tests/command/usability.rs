@@ -323,3 +323,21 @@ fn every_example_in_the_help_runs() {
     }
     assert!(example_count >= 25, "{example_count}");
 }
+
+#[test]
+fn another_system_names_the_options_that_it_leaves_out() {
+    let text = r#"{ "version": 1, "name": "options", "nodes": 3, "seed": 1, "run_for": "1s",
+        "system": { "whitewater": { "snapshot_every": 5, "entries_per_append": 2, "members": 3, "pre_vote": false } } }"#;
+    let folder = temp_dir_with("dropped-options", &[("options.json", text)]);
+    let warnings = |options: &[&str]| {
+        let output =
+            cli_command(&["run", "options.json"]).args(options).current_dir(&folder).output().unwrap();
+        assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+        stderr(&output)
+    };
+    let all = warnings(&["--system", "noraft"]);
+    assert!(all.contains("`--system noraft` leaves out `entries_per_append`, `snapshot_every`\n"), "{all}");
+    let fewer = warnings(&["--system", "noraft", "--set", "snapshot_every=5"]);
+    assert!(fewer.contains("leaves out `entries_per_append`\n"), "{fewer}");
+    assert_eq!(warnings(&["--system", "whitewater"]), "");
+}
