@@ -2,13 +2,12 @@
 //! out, and the trace cannot show that timeout. openraft's is one heartbeat interval.
 
 use crate::recording::Recording;
-use crate::recording::indexed_trace::{is_reply_kind, is_sent, received_kind};
+use crate::recording::indexed_trace::{is_reply_kind, received_kind};
 use crate::why::format::format_millis;
 use whitewater_check::types::Nanos;
 use whitewater_sim::trace::Record;
 
-/// The time since its request, if the reply that arrives at trace position `pos` came later than a heartbeat interval and
-/// its receiver sent nothing on it.
+/// The time since its request, if the reply that arrives at trace position `pos` came later than a heartbeat interval.
 pub(super) fn lateness(recording: &Recording, pos: usize) -> Option<Nanos> {
     let trace = recording.trace();
     let reply = &trace.records()[pos];
@@ -16,8 +15,7 @@ pub(super) fn lateness(recording: &Recording, pos: usize) -> Option<Nanos> {
     // If the peer replied in a later step, the request is unknown.
     let (request_pos, _) = trace.step_start(reply.cause).filter(|(_, request)| request.peer == reply.node)?;
     let round_trip = reply.time - trace.records()[trace.send_pos(request_pos)?].time;
-    let has_effect = trace.step_records(reply.step).any(|(_, record)| is_sent(record));
-    (round_trip > recording.heartbeat && !has_effect).then_some(round_trip)
+    (round_trip > recording.heartbeat).then_some(round_trip)
 }
 
 /// The clause that qualifies the blame for ignoring the reply at `pos`, if that and all later ones like it were late.

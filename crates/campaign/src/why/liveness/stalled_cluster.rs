@@ -75,12 +75,14 @@ impl Explainer<'_> {
 
     fn show_missing_link(&mut self, MissingLink { pos, section, topic, text, detail }: MissingLink) {
         let node = self.record_at(pos).node;
-        if let Some(clause) = timeout_clause(self.recording, pos) {
-            let text = say!("{}; but {clause}", text);
-            return self.add_line(Priority::UNATTRIBUTED_VIOLATION, pos, section, (topic, text));
-        }
         match detail {
             Detail::None => {}
+            Detail::IgnoredReply => {
+                if let Some(clause) = timeout_clause(self.recording, pos) {
+                    let text = say!("{}; but {clause}", text);
+                    return self.add_line(Priority::UNATTRIBUTED_VIOLATION, pos, section, (topic, text));
+                }
+            }
             Detail::Unattributed => {
                 return self.add_line(Priority::UNATTRIBUTED_VIOLATION, pos, section, (topic, text));
             }

@@ -113,7 +113,7 @@ impl Chain<'_> {
         // A leader may commit a little later, such as at its next tick.
         let has_waited = self.run.time_between(time_point, self.end) > recording.election_timeout_min();
         let (pos, _) = recording.step_event(leader, time_point).filter(|_| has_waited)?;
-        Some(MissingLink::new(pos, "§5.3", text))
+        Some(MissingLink::new(pos, "§5.3", text).with(Detail::IgnoredReply))
     }
 
     /// Finds out why a follower keeps accepting messages that verify committed entries, and does not commit those.

@@ -225,7 +225,7 @@ impl Chain<'_> {
                 voter_mask,
             );
             let text = format!("{node} has a quorum {tally_text} but does not {expected_action_text}");
-            return Some(MissingLink::new(pos, paper_section, text));
+            return Some(MissingLink::new(pos, paper_section, text).with(Detail::IgnoredReply));
         }
         self.victory_alone(node)
     }

@@ -34,6 +34,8 @@ pub(super) enum Detail {
     Unattributed,
     /// The node has made this decision on a vote request, which may have misstated its sender's log.
     Vote(String),
+    /// The node has not acted on the step's reply, which it may never have seen if its call timed out.
+    IgnoredReply,
     /// The leader has given up on this peer, perhaps after lost messages.
     AbandonedPeer(NodeId),
     /// An earlier record that the step should have followed up, and its description.

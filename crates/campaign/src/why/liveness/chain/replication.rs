@@ -199,7 +199,8 @@ impl Chain<'_> {
         let state = self.recording.state(leader, self.end);
         let is_stuck =
             state.commit_index < index || self.recording.state(peer, self.end).last_index < state.last_index;
-        (is_stuck || self.run.is_storm()).then(|| MissingLink::new(ack_pos, "§5.3", text))
+        (is_stuck || self.run.is_storm())
+            .then(|| MissingLink::new(ack_pos, "§5.3", text).with(Detail::IgnoredReply))
     }
 
     /// In a message storm, finds a leader that sends entries even on an ack that tells it nothing new.
