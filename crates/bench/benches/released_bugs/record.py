@@ -58,6 +58,6 @@ belongs to which bug is model-labelled, as are the remarks. `make released-bugs`
 | release | bug | result | failing runs | CPU seconds | in the short test | does the explanation name the cause, or why is the bug missed |
 |---|---|---|--:|--:|--:|---|
 {"".join(row(bug, trials, short_trials) for bug in bugs)}
-The adapters use APIs that noraft lacks before 0.7, raft-rs before 0.7 and raft-io before 0.10, so earlier fixes are not listed.
-Releases of omnipaxos before 0.2.3, raftbare before 0.2, raftlog before 0.5 and raft-consensus before 0.4 were not examined.
+The adapters use APIs that are missing before noraft 0.7, raft-rs 0.7, raft-io 0.10, omnipaxos 0.2.3, raftbare 0.2, raftlog 0.5 and
+raft-consensus 0.3, so earlier fixes are not listed. The later releases of the last two fix nothing in Raft.
 """
