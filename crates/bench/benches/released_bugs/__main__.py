@@ -7,8 +7,8 @@ from pathlib import Path
 
 import tomllib
 from build import build
-from record import SHORT_BUDGET, Bug, Trials, render
-from trial import run_trial
+from record import Bug, Trials, render
+from trial import Trial, run_trial
 
 
 def main() -> int:
@@ -20,7 +20,7 @@ def main() -> int:
     bugs = [Bug(**fields) for fields in tomllib.loads(Path(__file__).with_name("bugs.toml").read_text())["bug"]]
     releases = {(bug.library, bug.release) for bug in bugs} | {(bug.library, bug.fixed_in) for bug in bugs if bug.failure}
     trials: Trials = {}
-    short_trials: Trials = {}
+    searches: dict[Bug, Trial] = {}
     for library, version in sorted(releases):
         print(f"testing {library} {version}", file=sys.stderr)
         try:
@@ -28,11 +28,13 @@ def main() -> int:
         except subprocess.CalledProcessError:
             print(f"skipped: the adapter does not build with {library} {version}", file=sys.stderr)
             continue
-        trials[library, version] = run_trial(command, library, folder / "runs" / command.name)
-        print(f"  {trials[library, version].cpu_seconds:.0f} CPU seconds", file=sys.stderr)
-        if any(bug.failure and (bug.library, bug.release) == (library, version) for bug in bugs):
-            short_trials[library, version] = run_trial(command, library, folder / "short-runs" / command.name, "--budget", str(SHORT_BUDGET))
-    arguments.report.write_text(render(bugs, trials, short_trials))
+        trial = trials[library, version] = run_trial(command, library, folder / "runs" / command.name)
+        print(f"  {trial.cpu_seconds:.0f} CPU seconds", file=sys.stderr)
+        for number, bug in enumerate(bugs, 1):
+            if (bug.library, bug.release) == (library, version) and bug.failing_runs(trial):
+                others = [f"--known-failure={failure}" for failure in trial.failures if bug.failure not in failure]
+                searches[bug] = run_trial(command, library, folder / "searches" / str(number), "--fail-fast", *others)
+    arguments.report.write_text(render(bugs, trials, searches))
     lost = [bug for bug in bugs if bug.failure and bug.result(trials) != "found"]
     for bug in lost:
         print(f"no longer found: {bug.title}")

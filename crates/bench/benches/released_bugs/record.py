@@ -5,8 +5,6 @@ from dataclasses import dataclass
 from trial import Trial
 
 Trials = dict[tuple[str, str], Trial]
-# A quarter of the default profile.
-SHORT_BUDGET = 7_000_000
 
 
 @dataclass(frozen=True)
@@ -31,33 +29,33 @@ class Bug:
         return "found" if self.failing_runs(trial) and control and not self.failing_runs(control) else "missed"
 
 
-def row(bug: Bug, trials: Trials, short_trials: Trials) -> str:
+def row(bug: Bug, trials: Trials, seconds_to_find: float | None) -> str:
     trial = trials.get((bug.library, bug.release))
     fix = f" ([fix](https://github.com/databendlabs/openraft/commit/{bug.commit}))" if bug.commit else ""
     figures = f"{bug.failing_runs(trial)} | {trial.cpu_seconds:.0f}" if trial else "|"
-    short = short_trials.get((bug.library, bug.release))
-    short_seconds = f"{short.cpu_seconds:.0f}" if short and bug.failing_runs(short) else ""
-    return f"| {bug.library} {bug.release} | {bug.title}{fix} | {bug.result(trials)} | {figures} | {short_seconds} | {bug.remark} |\n"
+    seconds = "" if seconds_to_find is None else f"{seconds_to_find:.1f}"
+    return f"| {bug.library} {bug.release} | {bug.title}{fix} | {bug.result(trials)} | {figures} | {seconds} | {bug.remark} |\n"
 
 
-def render(bugs: list[Bug], trials: Trials, short_trials: Trials) -> str:
+def render(bugs: list[Bug], trials: Trials, searches: dict[Bug, Trial]) -> str:
     results = [bug.result(trials) for bug in bugs]
+    seconds = {bug: search.cpu_seconds for bug, search in searches.items() if bug.result(trials) == "found" and bug.failing_runs(search)}
     return f"""# Released bugs
 
 Of {len(bugs)} bugs that other projects released and later fixed, Whitewater finds {results.count("found")} and misses {results.count("missed")}.
-Not run: {results.count("not run")}.
+Found within a CPU minute: {sum(time <= 60 for time in seconds.values())}. Not run: {results.count("not run")}.
 
 [The list](../crates/bench/benches/released_bugs/bugs.toml) was committed before these runs, and no scenario or check was added for it. Only #1802 was
 known to be found. The adapter's snapshots, reads and membership changes were written after the list, and debugged on 0.9.24 to 0.9.26.
 
 Each release gets `whitewater test --no-shrink`, with the default profile, on an optimised build with the library's debug
-assertions. A bug is *found* if its failure occurs in that release and never in the next. A test goes on after a failure, so its CPU time
-exceeds the time to find the bug. The *short test* has `--budget {SHORT_BUDGET}`, a quarter of those runs; its time is given if it finds the bug. Which failure
+assertions. A bug is *found* if its failure occurs in that release and never in the next. The *whole test* goes on after a failure.
+The time *to find* a bug is that of a second test, with `--fail-fast` and the release's other failures as known failures. Which failure
 belongs to which bug is model-labelled, as are the remarks. `make released-bugs` writes this page.
 
-| release | bug | result | failing runs | CPU seconds | in the short test | does the explanation name the cause, or why is the bug missed |
+| release | bug | result | failing runs | CPU seconds, whole test | CPU seconds to find | does the explanation name the cause, or why is the bug missed |
 |---|---|---|--:|--:|--:|---|
-{"".join(row(bug, trials, short_trials) for bug in bugs)}
+{"".join(row(bug, trials, seconds.get(bug)) for bug in bugs)}
 The adapters use APIs that are missing before noraft 0.7, raft-rs 0.7, raft-io 0.10, omnipaxos 0.2.3, raftbare 0.2, raftlog 0.5 and
 raft-consensus 0.3, so earlier fixes are not listed. The later releases of the last two fix nothing in Raft.
 """
