@@ -9,7 +9,7 @@ use whitewater_check::types::Nanos;
 use whitewater_scenario::internal::ClientMessage::{Reply, Request};
 use whitewater_scenario::internal::MessageStage::{Delivered, Sent};
 use whitewater_scenario::internal::{MessageStage, MessageTrigger, message_trigger_of};
-use whitewater_scenario::plan::{Endpoint, Interference, Nth, Target, Trigger};
+use whitewater_scenario::plan::{Action, Endpoint, Interference, Nth, Target, Trigger};
 use whitewater_sim::internal::SeenMessage;
 use whitewater_sim::trace::{Record, RecordKind};
 
@@ -45,6 +45,15 @@ fn may_select(MessageTrigger { selector, .. }: &MessageTrigger, message: SeenMes
     }
 }
 
+/// A client without backoff follows a hint without a record. The client of a `request` action never backs off.
+fn traces_every_request(run: &Run) -> bool {
+    let choices = run.plan.chaos.iter().flat_map(|rule| &rule.pick).map(|choice| &choice.act);
+    let mut actions = run.plan.timeline.iter().map(|entry| &entry.act).chain(choices);
+    let has_action_client = actions.any(|action| matches!(action, Action::Request(..)));
+    let has_refusal = || run.scenario_records().iter().any(|record| record.what == RecordKind::Refused);
+    run.backs_off && !(has_action_client && has_refusal())
+}
+
 pub(crate) fn check_triggers(run: &Run) -> Result<(), Finding> {
     let records = run.scenario_records();
     let ran_at = |index: usize| {
@@ -76,7 +85,7 @@ pub(crate) fn check_triggers(run: &Run) -> Result<(), Finding> {
         };
         // The trace has no record of an entry that is skipped, or of some clients' following a hint.
         let Some(since) =
-            since.filter(|_| run.backs_off || (*stage, selector.client) != (Sent, Some(Request)))
+            since.filter(|_| traces_every_request(run) || (*stage, selector.client) != (Sent, Some(Request)))
         else {
             continue;
         };
