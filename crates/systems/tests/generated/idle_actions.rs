@@ -25,6 +25,8 @@ fn behaviour(trace: &[Record]) -> impl Iterator<Item = (u64, u8, RecordKind)> {
 
 pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     let reports = &run.details.periods.actions;
+    // A lost request still takes a session number from later clients, and the service derives each command's size from that.
+    let sizes_follow_sessions = run.plan.system.name == "whitewater-service" && !run.plan.clients.is_empty();
     // Other entries may depend on an entry's ID, its names, or the time at which it ran.
     let is_idle = |index: &usize| {
         let entry = &run.annotated_plan.timeline[*index];
@@ -32,6 +34,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         report.no_effect.is_some()
             // A request reaches its node, even if it asks for nothing new.
             && !matches!(entry.act, Action::Administer(..))
+            && !(sizes_follow_sessions && matches!(entry.act, Action::Request(..) | Action::Ask(..)))
             && report.waited_since.is_none()
             && matches!(entry.due, Trigger::At(_))
             && entry.act == run.plan.timeline[*index].act
