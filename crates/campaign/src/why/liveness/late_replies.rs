@@ -27,7 +27,7 @@ pub(super) fn timeout_clause(recording: &Recording, pos: usize) -> Option<String
         shortest = shortest.min(lateness(recording, later)?);
     }
     Some(format!(
-        "its call may have timed out: {}'s replies take at least {}, more than a heartbeat interval ({})",
+        "its call may have timed out: the last such replies from {} take at least {}, more than a heartbeat interval ({})",
         records[pos].peer,
         format_millis(shortest),
         format_millis(recording.heartbeat)
