@@ -26,7 +26,7 @@ pub(crate) struct LoadedScenario {
     pub(crate) scenario: Scenario,
     /// Why the system under test cannot run the scenario. `None` if it can.
     pub(crate) skip_reason: Option<String>,
-    /// Names the file's options that `--system` leaves out.
+    /// Names the file's options that `--system` or `--program` leaves out.
     pub(crate) options_warning: Option<Diagnostic>,
 }
 

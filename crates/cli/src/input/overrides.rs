@@ -112,7 +112,7 @@ impl ScenarioOverrides {
         Ok((exemptions.apply_to_scenario(scenario).with_project_program(program), skip_reason))
     }
 
-    /// Warns if `scenario` will run without options that its `text` gives to another system than that of `--system`.
+    /// Warns if `scenario` will run without options that its `text` gives to another system than the one under test.
     pub(super) fn warn_of_dropped_options(
         &self,
         file: &str,
@@ -131,9 +131,9 @@ impl ScenarioOverrides {
             dropped.retain(|option| !kept.contains_key(option));
         }
         let dropped = Vec::from_iter(dropped.iter().map(|option| format!("`{option}`")));
-        let message = format!("`--system {name}` leaves out {}", dropped.join(", "));
-        let help = format!("if {name} has such an option, give it with `--set OPTION=VALUE`");
-        let warning = Diagnostic::at(file, text, field.value, &message, Some(help));
+        let message = format!("the system under test runs without {}", dropped.join(", "));
+        let help = "the file names another system; if this one has such an option, use `--set OPTION=VALUE`";
+        let warning = Diagnostic::at(file, text, field.value, &message, Some(help.to_owned()));
         (!dropped.is_empty()).then_some(Diagnostic { severity: Severity::Warning, ..warning })
     }
 

@@ -336,8 +336,8 @@ fn another_system_names_the_options_that_it_leaves_out() {
         stderr(&output)
     };
     let all = warnings(&["--system", "noraft"]);
-    assert!(all.contains("`--system noraft` leaves out `entries_per_append`, `snapshot_every`\n"), "{all}");
+    assert!(all.contains("runs without `entries_per_append`, `snapshot_every`\n"), "{all}");
     let fewer = warnings(&["--system", "noraft", "--set", "snapshot_every=5"]);
-    assert!(fewer.contains("leaves out `entries_per_append`\n"), "{fewer}");
+    assert!(fewer.contains("runs without `entries_per_append`\n"), "{fewer}");
     assert_eq!(warnings(&["--system", "whitewater"]), "");
 }
