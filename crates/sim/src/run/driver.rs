@@ -56,6 +56,9 @@ impl Driver {
             if let Some(event) = world.dispatch(event) {
                 self.handle(world, event);
             }
+            if world.timeline.has_waiting_delivery {
+                world.poll_deliveries();
+            }
             if cfg!(debug_assertions) && std::mem::take(&mut world.faults.has_changed) {
                 lifetime::assert_flags_agree(world);
             }

@@ -62,6 +62,7 @@ fn judge(file: &Value) -> Vec<Finding> {
         faults::check,
         measures::check,
         messages::check_triggers,
+        messages::check_waiting_deliveries,
         messages::check_client_filters,
         names::check,
         names::check_deadlines,

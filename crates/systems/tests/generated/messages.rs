@@ -1,4 +1,4 @@
-//! A trigger fires on the message that the trace shows, and a filter for clients hits what it selects.
+//! A trigger or a waiting delivery fires on the message that the trace shows, and a filter for clients hits what it selects.
 
 use crate::Finding;
 use crate::actions::check_target;
@@ -9,7 +9,9 @@ use whitewater_check::types::Nanos;
 use whitewater_scenario::internal::ClientMessage::{Reply, Request};
 use whitewater_scenario::internal::MessageStage::{Delivered, Sent};
 use whitewater_scenario::internal::{MessageStage, MessageTrigger, message_trigger_of};
-use whitewater_scenario::plan::{Action, Endpoint, Interference, Nth, Target, Trigger};
+use whitewater_scenario::plan::{
+    Action, Endpoint, Interference, MessageSelector, Nth, Target, TrafficAction, Trigger,
+};
 use whitewater_sim::internal::SeenMessage;
 use whitewater_sim::trace::{Record, RecordKind};
 
@@ -29,7 +31,7 @@ fn message_of(record: &Record) -> Option<(MessageStage, SeenMessage)> {
 }
 
 /// Roles and names match any node here.
-fn may_select(MessageTrigger { selector, .. }: &MessageTrigger, message: SeenMessage) -> bool {
+fn may_select(selector: &MessageSelector, message: SeenMessage) -> bool {
     let [senders, receivers] = [selector.from, selector.to].map(mask_of);
     match message {
         SeenMessage::Client(kind, node) => {
@@ -54,23 +56,60 @@ fn traces_every_request(run: &Run) -> bool {
     run.backs_off && !(has_action_client && has_refusal())
 }
 
+fn has_fixed_ends(selector: &MessageSelector) -> bool {
+    [selector.from, selector.to].iter().all(|target| matches!(target, Target::All | Target::Nodes(_)))
+}
+
+fn ran_at(records: &[Record], index: usize) -> Option<Nanos> {
+    let is_of_entry = |record: &&Record| record.what == RecordKind::Act && record.a as usize == index + 1;
+    records.iter().find(is_of_entry).map(|record| record.time)
+}
+
+/// No message that a `deliver` or a `deliver_copy` selects is sent and received while that entry waits.
+pub(crate) fn check_waiting_deliveries(run: &Run) -> Result<(), Finding> {
+    let records = run.scenario_records();
+    for (index, entry) in run.plan.timeline.iter().enumerate() {
+        let Action::Traffic(TrafficAction::Deliver(selector) | TrafficAction::DeliverCopy(selector)) =
+            &entry.act
+        else {
+            continue;
+        };
+        let Some(since) = run.details.periods.actions.timeline[index].waited_since else { continue };
+        if !has_fixed_ends(selector)
+            || run.names_of(index).is_some()
+            || matches!(selector.nth, Nth::Only(2..) | Nth::From(2..))
+        {
+            continue;
+        }
+        let wait = since + 1..ran_at(records, index).unwrap_or(run.plan.run_for);
+        let mut send_times = BTreeMap::new();
+        for record in records.iter().filter(|record| wait.contains(&record.time)) {
+            match message_of(record).filter(|(_, message)| may_select(selector, *message)) {
+                Some((Sent, _)) => {
+                    send_times.insert((record.step, record.peer), record.time);
+                }
+                // A message without latency is never in flight.
+                Some((Delivered, _)) => require!(
+                    send_times.get(&(record.cause, record.node)).is_none_or(|time| *time == record.time),
+                    "a waiting delivery misses its message",
+                    "timeline[{index}]: {record:?}"
+                ),
+                None => {}
+            }
+        }
+    }
+    Ok(())
+}
+
 pub(crate) fn check_triggers(run: &Run) -> Result<(), Finding> {
     let records = run.scenario_records();
-    let ran_at = |index: usize| {
-        Some(
-            records
-                .iter()
-                .find(|record| record.what == RecordKind::Act && record.a as usize == index + 1)?
-                .time,
-        )
-    };
     for (index, entry) in run.annotated_plan.actions().enumerate() {
-        let Some(trigger @ MessageTrigger { stage, selector, .. }) = message_trigger_of(entry) else {
+        let Some(MessageTrigger { stage, selector, .. }) = message_trigger_of(entry) else {
             continue;
         };
         let report = &run.details.periods.actions.timeline[index];
         let fired = report.fired_on.map(|sighting| (sighting.time, sighting.message));
-        if let Some(time) = report.waited_since.or(ran_at(index)) {
+        if let Some(time) = report.waited_since.or(ran_at(records, index)) {
             let due = fired.zip(entry.due.condition()).map(|((time, _), (_, delay))| time + delay.max(1));
             require!(
                 due == Some(time),
@@ -81,7 +120,7 @@ pub(crate) fn check_triggers(run: &Run) -> Result<(), Finding> {
         let since = if index == 0 || matches!(entry.due, Trigger::Whenever(..)) {
             Some(0)
         } else {
-            ran_at(index - 1)
+            ran_at(records, index - 1)
         };
         // The trace has no record of an entry that is skipped, or of some clients' following a hint.
         let Some(since) =
@@ -93,13 +132,10 @@ pub(crate) fn check_triggers(run: &Run) -> Result<(), Finding> {
         let mut candidates =
             records.iter().filter(|record| period.contains(&record.time)).filter_map(|record| {
                 let (other_stage, message) = message_of(record)?;
-                (other_stage == *stage && may_select(trigger, message)).then_some((record.time, message))
+                (other_stage == *stage && may_select(selector, message)).then_some((record.time, message))
             });
         let Nth::Only(nth) = selector.nth else { panic!("a trigger selects one message") };
-        let is_right = if [selector.from, selector.to]
-            .iter()
-            .all(|target| matches!(target, Target::All | Target::Nodes(_)))
-        {
+        let is_right = if has_fixed_ends(selector) {
             candidates.nth(nth as usize - 1) == fired
         } else {
             fired.is_none_or(|fired| candidates.skip(nth as usize - 1).any(|candidate| candidate == fired))

@@ -12,6 +12,7 @@ use crate::world::World;
 use crate::world::expectations::format_duration;
 use crate::world::faults::message_triggers::MessageTriggers;
 use crate::world::faults::operator::is_operator_action;
+use crate::world::faults::traffic::is_delivery;
 use crate::world::named_nodes::{self, NamedNodes, Place};
 use crate::world::watch::deadline;
 use whitewater_check::types::Nanos;
@@ -45,6 +46,8 @@ pub(crate) struct Timeline {
     pub message_triggers: MessageTriggers,
     /// When the first action ran.
     pub began_at: Option<Nanos>,
+    /// Whether a `deliver` or a `deliver_copy` may be waiting for a message.
+    pub has_waiting_delivery: bool,
     action_states: Vec<ActionState>,
     /// The condition that each action waits for.
     trigger_conditions: Vec<Option<Condition>>,
@@ -65,6 +68,7 @@ impl Timeline {
             names: NamedNodes::new(plan),
             message_triggers: MessageTriggers::new(plan),
             began_at: None,
+            has_waiting_delivery: false,
             action_states,
             trigger_conditions,
             blocked_reasons,
@@ -218,6 +222,7 @@ impl<S: System> World<S> {
             self.environment.changed_condition_inputs = StateDependencies::ALL;
             self.timeline.blocked_reasons[action_index] =
                 missing_nodes.or_else(|| self.admin_request_blocked_reason(&timeline_entry.act, key));
+            self.timeline.has_waiting_delivery |= is_delivery(&timeline_entry.act);
             return self.timeline.set_state(action_index, ActionState::AwaitingTarget);
         }
         self.track_completion(action_index, request_counts_before);
@@ -279,6 +284,24 @@ impl<S: System> World<S> {
                 ActionState::AwaitingCondition => self.poll_action_condition(action_index),
                 ActionState::AwaitingTarget => self.poll_action_target(action_index),
                 ActionState::Pending | ActionState::Done => {}
+            }
+        }
+    }
+
+    /// Schedules the deliveries whose message is now in flight. This must follow every event, because a heartbeat changes
+    /// nothing that a condition reads, and a link finishes transmitting outside any step.
+    #[cold]
+    pub(crate) fn poll_deliveries(&mut self) {
+        self.timeline.has_waiting_delivery = false;
+        if self.recovery.is_some() {
+            return;
+        }
+        for action_index in 0..self.plan.timeline.len() {
+            if self.timeline.action_states[action_index] == ActionState::AwaitingTarget
+                && is_delivery(&self.plan.timeline[action_index].act)
+            {
+                self.timeline.has_waiting_delivery = true;
+                self.poll_action_target(action_index);
             }
         }
     }

@@ -169,12 +169,8 @@ impl<S: System> World<S> {
                 self.environment.messages[*slot];
             (sent_step, from, to, sequence, is_duplicate)
         });
-        let (first_match, count) = match selector.nth {
-            Nth::Every => (1, usize::MAX),
-            Nth::Only(nth) => (nth, 1),
-            Nth::From(nth) => (nth, usize::MAX),
-        };
-        message_slots.into_iter().skip((first_match as usize).saturating_sub(1)).take(count).collect()
+        let count = if matches!(selector.nth, Nth::Only(_)) { 1 } else { usize::MAX };
+        message_slots.into_iter().skip(skipped_count(selector.nth)).take(count).collect()
     }
 
     fn partition_in_half(&mut self, duration: Option<Nanos>, key: Key) -> Option<Applied> {
@@ -340,8 +336,22 @@ impl<S: System> World<S> {
         }
         let Some(selector) = action.message_selector() else { return false };
         let Some(selector) = self.resolve_sender_and_receiver(&selector, key) else { return false };
-        !matches!(action, Action::Traffic(TrafficAction::Deliver(_) | TrafficAction::DeliverCopy(_)))
-            || !self.matching_message_slots(&selector).is_empty()
+        !is_delivery(action)
+            || filter_ignoring_nth(&selector).is_some_and(|filter| {
+                self.environment.matching_message_slots(filter).nth(skipped_count(selector.nth)).is_some()
+            })
+    }
+}
+
+pub(super) fn is_delivery(action: &Action) -> bool {
+    matches!(action, Action::Traffic(TrafficAction::Deliver(_) | TrafficAction::DeliverCopy(_)))
+}
+
+/// How many matching messages come before the first that `nth` selects.
+fn skipped_count(nth: Nth) -> usize {
+    match nth {
+        Nth::Every => 0,
+        Nth::Only(nth) | Nth::From(nth) => (nth as usize).saturating_sub(1),
     }
 }
 
