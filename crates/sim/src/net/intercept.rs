@@ -405,20 +405,31 @@ impl Interceptor {
     ) -> Nanos {
         // A message of any other kind may be a request or a reply.
         let longest_delay = |from, to, excluded: [Kind; 2]| {
-            let mut longest = 0;
-            for (filter, delay) in self.delays(from, to, criteria) {
-                if filter.kind.is_none_or(|kind| !excluded.contains(&kind)) {
-                    longest = delay.max(longest);
-                }
-                // The oldest filter that selects a message sets its delay.
-                if filter.kind.is_none() && filter.term.is_none() {
-                    break;
-                }
-            }
-            longest
+            self.longest_delay(from, to, criteria, |kind| !excluded.contains(&kind))
         };
         let request_delay = longest_delay(from, to, [Kind::RequestVoteReply, Kind::AppendEntriesReply]);
         request_delay.saturating_add(longest_delay(to, from, [Kind::RequestVote, Kind::AppendEntries]))
+    }
+
+    /// The longest scripted delay from `from` to `to` of the kinds that `is_included` accepts.
+    pub(crate) fn longest_delay(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        criteria: LinkBlockingCriteria<'_>,
+        is_included: impl Fn(Kind) -> bool,
+    ) -> Nanos {
+        let mut longest = 0;
+        for (filter, delay) in self.delays(from, to, criteria) {
+            if filter.kind.is_none_or(&is_included) {
+                longest = delay.max(longest);
+            }
+            // The oldest filter that selects a message sets its delay.
+            if filter.kind.is_none() && filter.term.is_none() {
+                break;
+            }
+        }
+        longest
     }
 
     /// The scripted delays of the messages from `from` to `to` that the system needs, oldest first.

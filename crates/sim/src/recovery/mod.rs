@@ -36,6 +36,7 @@ pub(crate) mod diagnosis;
 mod load;
 mod passive_stages;
 mod probes;
+mod rivals;
 mod skip_reasons;
 mod stage;
 pub mod stall;

@@ -6,6 +6,7 @@
 use crate::active_faults::{ActiveFault, NodeFault};
 use crate::options::StandardOption;
 use crate::recovery::Recovery;
+use crate::recovery::rivals::explain_stall_by_rival;
 use crate::view::ClusterView;
 use crate::view::delivery_times::MessageClass;
 use crate::view::health::format_node_set;
@@ -29,6 +30,7 @@ impl Recovery {
             .or_else(|| self.explain_stall_by_wipe(view))
             .or_else(|| self.explain_disruption_by_removed_nodes(view))
             .or_else(|| self.explain_stall_by_clocks(view))
+            .or_else(|| explain_stall_by_rival(self, view))
     }
 
     /// Returns true if a standing message filter or `drift` may be what excuses the stall.

@@ -10,7 +10,7 @@ use crate::active_faults::NodeFault;
 use crate::recovery::Recovery;
 use crate::recovery::stage::RecoveryStage;
 use crate::view::ClusterView;
-use whitewater_check::types::Nanos;
+use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::text::nodes_in_mask;
 
 /// The base time limit of a recovery stage, in maximum election timeouts.
@@ -62,7 +62,8 @@ pub(super) fn default_stage_timeout(view: &ClusterView<'_>, backlog_size: u64) -
     // A range of election timeouts narrower than a round trip makes repeated split votes likely (§5.2). A round trip
     // above the min election timeout defeats many elections too.
     let limit_in_election_timeouts = if (1..min_timeout_range).contains(&timeout_range)
-        || timeout_range > 0 && round_trip >= timing.election_timeout_min
+        || timeout_range > 0
+            && (round_trip >= timing.election_timeout_min || favours_disruption(view, round_trip))
     {
         SPLIT_VOTE_LIMIT_ELECTION_TIMEOUTS
     } else if has_membership_changes {
@@ -76,4 +77,21 @@ pub(super) fn default_stage_timeout(view: &ClusterView<'_>, backlog_size: u64) -
         .map(|node| view.on_clock_of(node, limit))
         .fold(limit, Nanos::max)
         .saturating_add(backlog_time)
+}
+
+/// Returns true if a standing `delay` gives a node that cannot win the time to spoil most elections with its next term.
+fn favours_disruption(view: &ClusterView<'_>, round_trip: Nanos) -> bool {
+    if round_trip == view.environment.mean_round_trip() {
+        return false;
+    }
+    let spoils = |rival: NodeId, candidate: NodeId| {
+        let timeout = view.on_clock_of(rival, view.plan.timing.election_timeout_min);
+        if view.are_connected(rival, candidate) {
+            view.vote_request_exchange(rival, candidate) >= timeout
+        } else {
+            // No leader restarts this rival's timer, so an election and a commit must both fit into its timeout.
+            view.can_send_any_message(rival, candidate) && round_trip.saturating_mul(2) >= timeout
+        }
+    };
+    view.nodes().any(|rival| view.nodes().any(|candidate| rival != candidate && spoils(rival, candidate)))
 }

@@ -6,6 +6,7 @@ use crate::node::disk::DiskCondition;
 use crate::options::StandardOption;
 use crate::view::ClusterView;
 use crate::view::quorum::find_connected_quorum;
+use whitewater_check::observe::Kind;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::text::nodes_in_mask;
 
@@ -132,6 +133,17 @@ impl ClusterView<'_> {
         mean + delays.filter(|delay| *delay < criteria.max_round_trip).max().unwrap_or(0)
     }
 
+    /// The mean time for a vote request to go each way between two nodes. A candidate needs that long to learn its
+    /// rival's term, and to reach it with a later one.
+    pub(crate) fn vote_request_exchange(&self, a: NodeId, b: NodeId) -> Nanos {
+        let criteria =
+            LinkBlockingCriteria { block_before_first_match: true, ..self.link_blocking_criteria() };
+        let delay = |from, to| {
+            self.environment.interceptor.longest_delay(from, to, criteria, |kind| kind == Kind::RequestVote)
+        };
+        self.environment.mean_round_trip().saturating_add(delay(a, b)).saturating_add(delay(b, a))
+    }
+
     /// Returns true if messages from one node to another are delayed for so long that they count as blocked.
     pub(crate) fn is_link_too_slow(&self, from: NodeId, to: NodeId) -> bool {
         self.environment.interceptor.has_excessive_delay(from, to, self.link_blocking_criteria())
@@ -152,10 +164,12 @@ impl ClusterView<'_> {
 
     /// Returns true if at least some messages pass between two nodes in each direction, however late.
     pub(crate) fn can_exchange_messages(&self, a: NodeId, b: NodeId) -> bool {
-        let interceptor = &self.environment.interceptor;
-        self.environment.network.are_connected(a, b)
-            && !interceptor.blocks_all_messages(a, b)
-            && !interceptor.blocks_all_messages(b, a)
+        self.can_send_any_message(a, b) && self.can_send_any_message(b, a)
+    }
+
+    pub(crate) fn can_send_any_message(&self, from: NodeId, to: NodeId) -> bool {
+        !self.environment.network.is_cut(from, to)
+            && !self.environment.interceptor.blocks_all_messages(from, to)
     }
 
     /// Returns a bitmask of `leader` and the nodes that can receive its entries and acknowledge them.

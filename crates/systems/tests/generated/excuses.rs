@@ -93,3 +93,47 @@ fn faults_that_a_correct_raft_survives_excuse_no_bug() {
     assert!(is_rare && findings.iter().all(|finding| finding.kind == EXCUSED), "\n{report}");
     assert!(results.values().flatten().sum::<u64>() > 0 || (results.len() as u64) < SAMPLE_SIZE);
 }
+
+/// A file in which n1 leads first, and the recovery check begins with an election.
+fn contested_election(node_count: u8, standing_faults: [Value; 2]) -> Value {
+    let mut timeline = vec![
+        json!({ "at": "1ms", "do": { "timeout": { "node": "n1" } } }),
+        json!({ "at": "1980ms", "do": { "crash": { "node": "all" } }, "for": "1ms" }),
+    ];
+    timeline.extend(standing_faults.map(|fault| json!({ "at": "1s", "do": fault, "standing": true })));
+    json!({ "version": 1, "name": "contested", "nodes": node_count, "run_for": "2s", "timeline": timeline })
+}
+
+/// The grammar seldom writes a node that cannot win but keeps trying, so this sweeps the delays around each limit.
+#[test]
+fn correct_raft_fails_under_no_delay_that_favours_a_rival() {
+    let mut files = Vec::new();
+    for delay in (40..=180).step_by(20).map(|millis| format!("{millis}ms")) {
+        for (node, rate) in [("n1", 0.2), ("n1", 0.8), ("n2", 1.01), ("n2", 1.5), ("n2", 2.5)] {
+            let drift = json!({ "drift": { "node": node, "rate": rate } });
+            let mut file = contested_election(
+                2,
+                [drift, json!({ "delay": { "kind": "request_vote", "takes": delay } })],
+            );
+            // Only n1 gets these writes, so n2 cannot win.
+            file["clients"] = json!([{ "count": 1, "every": "200ms" }]);
+            let isolation = json!({ "at": "600ms", "do": { "isolate": { "node": "n2" } }, "for": "1390ms" });
+            file["timeline"].as_array_mut().expect("every file has a timeline").push(isolation);
+            files.push(file);
+        }
+        for deafness in
+            [json!({ "delay": { "to": "n1", "takes": "368ms" } }), json!({ "drop": { "to": "n1" } })]
+        {
+            for (node_count, max_timeout) in [(3, "200ms"), (5, "300ms")] {
+                let mut file = contested_election(
+                    node_count,
+                    [deafness.clone(), json!({ "delay": { "takes": delay } })],
+                );
+                file["election_timeout"] = json!(["150ms", max_timeout]);
+                files.push(file);
+            }
+        }
+    }
+    files.retain(|file| runs(file, 1..=10).any(|verdict| verdict.failures().next().is_some()));
+    assert!(files.is_empty(), "{}", Value::from(files));
+}
