@@ -22,6 +22,7 @@ pub mod node_history;
 pub(crate) mod node_log;
 mod recorder;
 mod second_pass;
+mod silent_leader;
 pub(crate) mod window;
 
 pub use crate::recording::node_log::run_with_log;
@@ -118,6 +119,8 @@ pub struct Recording {
     stated_indexes: Vec<(u32, u32)>,
     /// For each node of a stalled run, where its goroutines or tasks are blocked.
     pub(crate) stacks: Vec<Vec<String>>,
+    /// The same for a leader that sends no heartbeats, at the time of that violation.
+    pub(crate) silent_leader_stacks: Vec<String>,
     pub(crate) capacity_samples: Vec<CapacitySample>,
     pub(crate) periods: Periods,
     node_log_output: NodeLog,
@@ -216,11 +219,15 @@ fn record_then_add_detail(
         run_and_record(runner, plan.clone(), settings, last_step, detail_level.clone(), footprint)?;
     let detail_for_explanation =
         second_pass::detail_to_explain_run(&detail_level, &plan, &verdict, &recording);
-    if detail_for_explanation == detail_level {
+    let leader_stacks = silent_leader::stacks(runner, &plan, settings, &verdict, &recording);
+    // The runner keeps the details of its last run, which must be the recorded one.
+    if detail_for_explanation == detail_level && leader_stacks.is_none() {
         return Ok((verdict, recording));
     }
     drop((verdict, recording));
-    run_and_record(runner, plan, settings, last_step, detail_for_explanation, footprint)
+    let (verdict, recording) =
+        run_and_record(runner, plan, settings, last_step, detail_for_explanation, footprint)?;
+    Ok((verdict, Recording { silent_leader_stacks: leader_stacks.unwrap_or_default(), ..recording }))
 }
 
 fn run_and_record(

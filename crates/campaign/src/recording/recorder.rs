@@ -243,6 +243,7 @@ impl Recorder {
             log_positions: self.log_positions,
             stated_indexes: self.stated_indexes,
             stacks: self.stacks,
+            silent_leader_stacks: Vec::new(),
             capacity_samples: self.capacity_samples,
             periods: self.periods,
             node_log_output: self.node_log_output,

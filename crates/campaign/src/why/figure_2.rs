@@ -4,7 +4,7 @@
 use crate::recording::indexed_trace::{is_receipt_of, sent_kind};
 use crate::text::{format_number, role_name};
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::format::{format_log_end, format_message, format_millis, format_trigger};
+use crate::why::format::{format_log_end, format_message, format_millis, format_stacks, format_trigger};
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::{Kind, Role};
@@ -57,8 +57,12 @@ impl Explainer<'_> {
             ] => {
                 let silence = format_millis(after);
                 self.queue_explanation(ExplainTask::Election(silent_at.node, leader_term));
-                self.blame_event(self.last_heartbeat_step(silent_at, leader_term), "§5.2", |node, event| {
-                    if has_sent && event.step != silent_at.step {
+                let last_heartbeat = self.last_heartbeat_step(silent_at, leader_term);
+                let lacks_timer = has_sent && self.lacks_heartbeat_timer(last_heartbeat, at);
+                self.blame_event(last_heartbeat, "§5.2", |node, event| {
+                    if lacks_timer {
+                        format!("{node} does not set its heartbeat timer as leader of term {leader_term}, which leads to a silence of {silence}")
+                    } else if has_sent && event.step != silent_at.step {
                         format!("{node} sends its last heartbeat as leader of term {leader_term}; other traffic hides that until step {}, before a silence of {silence}", format_number(silent_at.step))
                     } else if has_sent {
                         format!("{node} sends its last heartbeat as leader of term {leader_term}, before a silence of {silence}")
@@ -66,8 +70,12 @@ impl Explainer<'_> {
                         format!("{node} sends no heartbeat in its first {silence} as leader of term {leader_term}")
                     }
                 });
+                let stacks = match &self.recording.silent_leader_stacks[..] {
+                    [] => String::new(),
+                    stacks => format!("; meanwhile {} reports: {}", silent_at.node, format_stacks(stacks)),
+                };
                 self.show_step(at, |node, _| {
-                    format!("{node} times out, and starts an election for term {term}")
+                    format!("{node} times out, and starts an election for term {term}{stacks}")
                 });
             }
             [
@@ -158,6 +166,15 @@ impl Explainer<'_> {
         };
         let last = self.records(first, usize::MAX).rfind(|(_, record)| is_heartbeat(record));
         At { step: last.map_or(self.record_at(first), |(_, record)| record).step, ..silent_at }
+    }
+
+    /// Returns true if the leader's timers show that no heartbeat could follow `last_heartbeat` before a follower's `timeout`.
+    fn lacks_heartbeat_timer(&self, last_heartbeat: At, timeout: At) -> bool {
+        let [start, end] = [last_heartbeat, timeout].map(|at| self.recording.step_end(at.step, at.node));
+        let timers = |moment| self.recording.timers(last_heartbeat.node, moment);
+        // Some libraries have a single timer, and send their heartbeats on an election timeout.
+        (start..=end).all(|moment| timers(moment).interval.is_none() && timers(moment).election.is_none())
+            && !self.may_await_custom_timer(start)
     }
 
     fn blame_unelected_sender(&mut self, at: At, term: Term) {

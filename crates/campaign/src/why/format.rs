@@ -1,6 +1,7 @@
 //! Formats nodes, entries, messages and numbers for explanations.
 
 use crate::recording::indexed_trace::is_positive_reply;
+use crate::text::pluralize;
 use std::cmp::Ordering;
 use std::fmt::Display;
 use whitewater_check::membership::Membership;
@@ -12,6 +13,8 @@ use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::{Record, RecordKind};
 
 pub(super) const NANOS_PER_MILLI: Nanos = 1_000_000;
+
+const MAX_SHOWN_STACKS: usize = 4;
 
 /// Joins items to a list such as `n1, n2 and n3`. Returns `none` for an empty list.
 pub(super) fn join_list<T: Display>(items: impl IntoIterator<Item = T>) -> String {
@@ -177,6 +180,16 @@ pub(super) fn format_ordinal(number: u32) -> String {
         _ => "th",
     };
     format!("{number}{suffix}")
+}
+
+/// Joins the first places where a node's goroutines or tasks are blocked.
+pub(super) fn format_stacks(stacks: &[String]) -> String {
+    let (shown, omitted) = stacks.split_at(stacks.len().min(MAX_SHOWN_STACKS));
+    let mut text = shown.join("; ");
+    if !omitted.is_empty() {
+        text += &format!("; and {}", pluralize(omitted.len() as u64, "more line"));
+    }
+    text
 }
 
 #[cfg(test)]

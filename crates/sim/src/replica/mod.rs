@@ -281,7 +281,7 @@ pub trait Replica: Observe + Sized {
         None
     }
 
-    /// Where the node's goroutines or tasks are blocked, the most suspicious place first. Called after a run has stalled.
+    /// Where the node's goroutines or tasks are blocked, the most suspicious place first. Called only after a run has ended.
     #[doc(hidden)]
     fn stacks(&self) -> Vec<String> {
         Vec::new()

@@ -55,6 +55,12 @@ pub trait RunObserver {
         None
     }
 
+    /// Returns true if [`RunObserver::stalls`] should be called however the run ends.
+    #[doc(hidden)]
+    fn wants_stacks(&self) -> bool {
+        false
+    }
+
     /// Called before [`RunObserver::ends`] if the run has stalled, with the [`Replica::stacks`] of each node.
     #[doc(hidden)]
     fn stalls(&mut self, _stacks: Vec<Vec<String>>) {}
@@ -287,7 +293,7 @@ impl<S: System> World<S> {
     /// Passes the final cluster state to the observer, if there is one.
     pub(crate) fn notify_observer_of_end(&mut self, has_stalled: bool) {
         if let Some(mut observer) = self.observer.take() {
-            if has_stalled {
+            if has_stalled || observer.wants_stacks() {
                 let stacks = self
                     .replicas
                     .iter()

@@ -20,7 +20,7 @@ pub(super) enum Line<'a> {
     Run {},
     /// Stop in the program's own debugger at the next event. Sent only if `hello` declares `debugger`.
     Pause {},
-    /// The run has stalled: say where the node's goroutines or tasks are blocked. Sent only if `hello` declares `stacks`.
+    /// The run has ended: say where the node's goroutines or tasks are blocked. Sent only if `hello` declares `stacks`.
     Stacks {
         node: u8,
     },

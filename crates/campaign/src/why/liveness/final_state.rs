@@ -2,11 +2,10 @@
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::{is_sent, received_kind};
-use crate::text::pluralize;
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::Fact::{AtEnd, Does, NeverSince};
 use crate::why::facts::{Act, State, say};
-use crate::why::format::{format_message, is_voter_in};
+use crate::why::format::{format_message, format_stacks, is_voter_in};
 use crate::why::priority::Priority;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
@@ -15,8 +14,6 @@ use whitewater_sim::trace::{DiskState, RecordKind};
 
 /// Further nodes that are behind are usually stuck in the same way.
 const MAX_SHOWN_STUCK_NODES: usize = 2;
-
-const MAX_SHOWN_STACKS: usize = 4;
 
 impl Explainer<'_> {
     /// Returns true if `node` is running at the end of the run, with a working disk and no backlog.
@@ -134,12 +131,8 @@ impl Explainer<'_> {
         let leader = nodes.iter().find(|node| recording.state(**node, end).role == Role::Leader);
         let behind = nodes.iter().find(|node| self.failing_nodes & node.bit() != 0);
         for &node in [leader, behind, nodes.first()].into_iter().flatten() {
-            let stacks = &recording.stacks[node.slot()];
-            let (shown, omitted) = stacks.split_at(stacks.len().min(MAX_SHOWN_STACKS));
-            let mut text = format!("{node} reports at the end: {}", shown.join("; "));
-            if !omitted.is_empty() {
-                text += &format!("; and {}", pluralize(omitted.len() as u64, "more line"));
-            }
+            let text =
+                format!("{node} reports at the end: {}", format_stacks(&recording.stacks[node.slot()]));
             self.add_step_line(Priority::STACKS, node, end, "", text);
         }
     }
