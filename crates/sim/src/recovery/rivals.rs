@@ -1,5 +1,5 @@
 //! The excuses for a rival: a node that cannot win, but whose next term ends each election or each new leader's term,
-//! because a standing `delay` makes those slow (§5.6).
+//! because round trips are slow (§5.6).
 
 use crate::active_faults::NodeFault;
 use crate::recovery::Recovery;
@@ -10,8 +10,7 @@ use whitewater_scenario::text::nodes_in_mask;
 
 pub(super) fn explain_stall_by_rival(recovery: &Recovery, view: &ClusterView<'_>) -> Option<String> {
     let round_trip = view.round_trip();
-    if round_trip == view.environment.mean_round_trip() || recovery.stable_leader_with_quorum(view).is_some()
-    {
+    if recovery.stable_leader_with_quorum(view).is_some() {
         return None;
     }
     let timing = &view.plan.timing;
@@ -35,19 +34,26 @@ pub(super) fn explain_stall_by_rival(recovery: &Recovery, view: &ClusterView<'_>
     };
     if let Some(rival) = nodes_in_mask(healthy_nodes & !electable_nodes).find(outruns_all) {
         return Some(format!(
-            "{rival} cannot win, but a standing `drift` and `delay` keep its term ahead of every vote request (§5.6)"
+            "{rival} cannot win, but a standing `drift` keeps its term ahead of the others' slow vote requests (§5.6)"
         ));
     }
     let deposes_leaders = |rival: &NodeId| {
         let quorum = view.largest_connected_quorum(healthy_nodes & !rival.bit());
-        nodes_in_mask(quorum).all(|node| !view.are_connected(*rival, node))
-            && round_trip >= view.on_clock_of(*rival, timing.election_timeout_min)
-            && round_trip.saturating_mul(2) >= view.on_clock_of(*rival, timing.election_timeout_max)
+        // A rival that learns each new term ends it within one timeout, and a leader may need two round trips to repair a
+        // log before it commits. One that hears nothing falls behind in terms, unless it ends them before their first heartbeat.
+        let learns_terms = requests_votes(quorum, rival.bit());
+        let needed_time = if learns_terms && view.environment.counters.last_election_at > since {
+            round_trip.saturating_mul(3)
+        } else {
+            round_trip.saturating_add(round_trip / 2)
+        };
+        nodes_in_mask(quorum).all(|node| view.is_deaf_to(*rival, node))
+            && needed_time >= view.on_clock_of(*rival, timing.election_timeout_max)
             && requests_votes(rival.bit(), quorum)
             && requests_votes(quorum, quorum)
     };
     let rival = nodes_in_mask(healthy_nodes).find(deposes_leaders)?;
     Some(format!(
-        "{rival} hears no leader in time, and a standing `delay` makes an election and a commit outlast its timeout (§5.6)"
+        "a standing fault keeps {rival} from hearing a leader in time, and round trips are too slow to commit between its elections (§5.6)"
     ))
 }

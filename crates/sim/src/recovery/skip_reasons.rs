@@ -107,7 +107,12 @@ impl Recovery {
         let with_others =
             |node: NodeId| nodes_in_mask(running_nodes & !node.bit()).map(move |other| (node, other));
         let (node, _) = nodes_in_mask(running_nodes).flat_map(with_others).find(times_out)?;
-        Some(format!("a standing `drift` makes {node} time out between two heartbeats of a leader (§5.6)"))
+        let when = if is_too_fast_to_win(node) {
+            "within a round trip in most elections"
+        } else {
+            "between two heartbeats of a leader"
+        };
+        Some(format!("a standing `drift` makes {node} time out {when} (§5.6)"))
     }
 
     /// Explains the lack of a leader by a candidate that takes the others' votes, but cannot hear them. Each vote restarts

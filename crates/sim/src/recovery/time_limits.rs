@@ -79,19 +79,18 @@ pub(super) fn default_stage_timeout(view: &ClusterView<'_>, backlog_size: u64) -
         .saturating_add(backlog_time)
 }
 
-/// Returns true if a standing `delay` gives a node that cannot win the time to spoil most elections with its next term.
+/// Returns true if standing faults give a node that cannot win the time to spoil most elections with its next term.
 fn favours_disruption(view: &ClusterView<'_>, round_trip: Nanos) -> bool {
-    if round_trip == view.environment.mean_round_trip() {
-        return false;
-    }
-    let spoils = |rival: NodeId, candidate: NodeId| {
+    view.nodes().any(|rival| {
         let timeout = view.on_clock_of(rival, view.plan.timing.election_timeout_min);
-        if view.are_connected(rival, candidate) {
-            view.vote_request_exchange(rival, candidate) >= timeout
-        } else {
-            // No leader restarts this rival's timer, so an election and a commit must both fit into its timeout.
-            view.can_send_any_message(rival, candidate) && round_trip.saturating_mul(2) >= timeout
-        }
-    };
-    view.nodes().any(|rival| view.nodes().any(|candidate| rival != candidate && spoils(rival, candidate)))
+        let spoils = |candidate: NodeId| {
+            if view.are_connected(rival, candidate) {
+                view.vote_request_exchange(rival, candidate) >= timeout
+            } else {
+                view.is_deaf_to(rival, candidate) && view.can_send_any_message(rival, candidate)
+            }
+        };
+        // Otherwise an election and a commit both fit into its timeout.
+        round_trip.saturating_mul(2) >= timeout && view.nodes().filter(|node| *node != rival).any(spoils)
+    })
 }

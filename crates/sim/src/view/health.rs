@@ -162,6 +162,11 @@ impl ClusterView<'_> {
         self.can_reach(a, b, criteria) && self.can_reach(b, a, criteria)
     }
 
+    /// Returns true if a standing fault blocks the votes or entries that `sender` sends to `node`.
+    pub(crate) fn is_deaf_to(&self, node: NodeId, sender: NodeId) -> bool {
+        !self.can_reach(sender, node, self.link_blocking_criteria())
+    }
+
     /// Returns true if at least some messages pass between two nodes in each direction, however late.
     pub(crate) fn can_exchange_messages(&self, a: NodeId, b: NodeId) -> bool {
         self.can_send_any_message(a, b) && self.can_send_any_message(b, a)

@@ -101,7 +101,10 @@ fn contested_election(node_count: u8, standing_faults: [Value; 2]) -> Value {
         json!({ "at": "1980ms", "do": { "crash": { "node": "all" } }, "for": "1ms" }),
     ];
     timeline.extend(standing_faults.map(|fault| json!({ "at": "1s", "do": fault, "standing": true })));
-    json!({ "version": 1, "name": "contested", "nodes": node_count, "run_for": "2s", "timeline": timeline })
+    json!({
+        "version": 1, "name": "contested", "nodes": node_count, "run_for": "2s",
+        "clients": [{ "count": 1, "every": "200ms" }], "timeline": timeline,
+    })
 }
 
 /// The grammar seldom writes a node that cannot win but keeps trying, so this sweeps the delays around each limit.
@@ -115,15 +118,16 @@ fn correct_raft_fails_under_no_delay_that_favours_a_rival() {
                 2,
                 [drift, json!({ "delay": { "kind": "request_vote", "takes": delay } })],
             );
-            // Only n1 gets these writes, so n2 cannot win.
-            file["clients"] = json!([{ "count": 1, "every": "200ms" }]);
+            // Only n1 gets the writes of this time, so n2 cannot win.
             let isolation = json!({ "at": "600ms", "do": { "isolate": { "node": "n2" } }, "for": "1390ms" });
             file["timeline"].as_array_mut().expect("every file has a timeline").push(isolation);
             files.push(file);
         }
-        for deafness in
-            [json!({ "delay": { "to": "n1", "takes": "368ms" } }), json!({ "drop": { "to": "n1" } })]
-        {
+        for deafness in [
+            json!({ "delay": { "to": "n1", "takes": "368ms" } }),
+            json!({ "drop": { "to": "n1" } }),
+            json!({ "drop": { "to": "n3", "kind": "append_entries" } }),
+        ] {
             for (node_count, max_timeout) in [(3, "200ms"), (5, "300ms")] {
                 let mut file = contested_election(
                     node_count,
@@ -136,4 +140,14 @@ fn correct_raft_fails_under_no_delay_that_favours_a_rival() {
     }
     files.retain(|file| runs(file, 1..=10).any(|verdict| verdict.failures().next().is_some()));
     assert!(files.is_empty(), "{}", Value::from(files));
+}
+
+#[test]
+fn deaf_rival_does_not_excuse_a_timer_that_its_requests_reset() {
+    let mut file =
+        contested_election(3, [json!({ "drop": { "to": "n3" } }), json!({ "delay": { "takes": "70ms" } })]);
+    let stalls = |file: &Value| runs(file, 1..=10).any(|verdict| verdict.stalled.is_some());
+    assert!(!stalls(&file));
+    file["system"] = json!({ "whitewater": { "bug": "resets-timer-on-any-rpc" } });
+    assert!(stalls(&file));
 }
