@@ -71,6 +71,12 @@ MISTAKES = [
         "",
         "its heartbeat timer as leader",
     ),
+    Mistake(
+        "the timer for heartbeats sends none",
+        'self.role == "leader":\n            self.send_to_all()',
+        'self.role == "leader":\n            self.set_interval_timer(self.heartbeat)',
+        "timer fires, but it sends no heartbeat",
+    ),
 ]
 
 

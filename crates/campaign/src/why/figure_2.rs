@@ -55,21 +55,8 @@ impl Explainer<'_> {
                 Evidence { at: silent_at, says: Statement::FellSilent { term: leader_term, has_sent } },
                 Evidence { at, says: Statement::StoodAfterSilence { term, after } },
             ] => {
-                let silence = format_millis(after);
                 self.queue_explanation(ExplainTask::Election(silent_at.node, leader_term));
-                let last_heartbeat = self.last_heartbeat_step(silent_at, leader_term);
-                let lacks_timer = has_sent && self.lacks_heartbeat_timer(last_heartbeat, at);
-                self.blame_event(last_heartbeat, "§5.2", |node, event| {
-                    if lacks_timer {
-                        format!("{node} does not set its heartbeat timer as leader of term {leader_term}, which leads to a silence of {silence}")
-                    } else if has_sent && event.step != silent_at.step {
-                        format!("{node} sends its last heartbeat as leader of term {leader_term}; other traffic hides that until step {}, before a silence of {silence}", format_number(silent_at.step))
-                    } else if has_sent {
-                        format!("{node} sends its last heartbeat as leader of term {leader_term}, before a silence of {silence}")
-                    } else {
-                        format!("{node} sends no heartbeat in its first {silence} as leader of term {leader_term}")
-                    }
-                });
+                self.blame_silence(silent_at, leader_term, has_sent, at, &format_millis(after));
                 let stacks = match &self.recording.silent_leader_stacks[..] {
                     [] => String::new(),
                     stacks => format!("; meanwhile {} reports: {}", silent_at.node, format_stacks(stacks)),
@@ -148,6 +135,43 @@ impl Explainer<'_> {
                 && (record.node, Term::from(record.term)) == (node, term)
         };
         self.records(0, usize::MAX).find(|(_, record)| is_leader_message(record)).map(|(pos, _)| pos)
+    }
+
+    /// Blames the step that leaves a leader silent from `silent_at` until a follower's `timeout`.
+    fn blame_silence(&mut self, silent_at: At, term: Term, has_sent: bool, timeout: At, silence: &str) {
+        let node = silent_at.node;
+        if !has_sent {
+            return self.blame_event(self.last_heartbeat_step(silent_at, term), "§5.2", |_, _| {
+                format!("{node} sends no heartbeat in its first {silence} as leader of term {term}")
+            });
+        }
+        // Earlier ticks may rightly send nothing, so only the last one is certain to be at fault.
+        let is_overdue_tick = |record: &Record| {
+            record.node == node
+                && matches!(record.event(), TraceEvent::Interval { timer: None })
+                && (silent_at.time.midpoint(timeout.time)..timeout.time).contains(&record.time)
+        };
+        if let Some((pos, tick)) = self.records(0, usize::MAX).rfind(|(_, record)| is_overdue_tick(record)) {
+            let text = format!(
+                "{node}'s timer fires, but it sends no heartbeat as leader of term {term}; its last request was {} ago",
+                format_millis(tick.time - silent_at.time)
+            );
+            return self.blame_record(pos, "§5.2", text);
+        }
+        let last_heartbeat = self.last_heartbeat_step(silent_at, term);
+        let behaviour = if self.lacks_heartbeat_timer(last_heartbeat, timeout) {
+            "is left without its heartbeat timer"
+        } else {
+            "sends its last heartbeat"
+        };
+        let traffic = if last_heartbeat.step == silent_at.step {
+            String::new()
+        } else {
+            format!("; other traffic hides that until step {}", format_number(silent_at.step))
+        };
+        self.blame_event(last_heartbeat, "§5.2", |_, _| {
+            format!("{node} {behaviour} as leader of term {term}{traffic}, before a silence of {silence}")
+        });
     }
 
     /// The step that should have led to another heartbeat: the last one up to `silent_at` in which the leader sent on a timer,
