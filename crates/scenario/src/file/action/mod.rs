@@ -186,7 +186,7 @@ declare_actions! {
     "release" => Release,
         r#"{ "at": "2s", "do": "release" }"#;
     /// Immediately deliver matching messages that are held or in flight. Waits until one matches. Messages
-    /// cannot cross a partition.
+    /// cannot cross a partition, or overtake on an ordered link. `nth` counts those that match at the same time.
     "deliver" => Deliver(MessageFilter),
         r#"{ "at": "2s", "do": { "deliver": { "kind": "append_entries", "to": "n3", "nth": 1 } } }"#;
     /// Immediately deliver copies of matching messages that are held or in flight. The originals are
