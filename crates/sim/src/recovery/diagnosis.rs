@@ -165,7 +165,9 @@ impl Recovery {
             (RecoveryStage::UnderLoad, _) => {
                 let state = &view.environment.observations[leader.slot()];
                 let verb = if state.last_applied < state.commit_index { "applies" } else { "commits" };
-                let is_slow = view.environment.counters.last_commit_at > self.diagnosis_window_start(view);
+                // The followers may apply what the leader does not.
+                let is_slow = view.environment.counters.last_commit_at > self.diagnosis_window_start(view)
+                    && self.passive_stages.load.initial_leader != Some((leader, state.last_applied));
                 let amount = if is_slow { "too little" } else { "nothing" };
                 format!("leader {leader} {verb} {amount} while clients keep writing")
             }

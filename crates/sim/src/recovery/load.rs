@@ -11,7 +11,7 @@ use crate::recovery::diagnosis::{followers_blocking_commit, next_index_to_commit
 use crate::recovery::stage::RecoveryStage;
 use crate::view::ClusterView;
 use whitewater_check::observe::Role;
-use whitewater_check::types::{Index, Nanos, Term};
+use whitewater_check::types::{Index, Nanos, NodeId, Term};
 use whitewater_scenario::text::nodes_in_mask;
 
 /// A cluster has no load after this many maximum election timeouts without a write.
@@ -51,6 +51,8 @@ pub(super) struct LoadState {
     initial_last_index: Index,
     /// The highest index that any node had applied then.
     pub(super) initial_applied_index: Index,
+    /// The leader at that time, and the last index that it had applied.
+    pub(super) initial_leader: Option<(NodeId, Index)>,
     /// When a client last sent a write to the leader, or to any node while there was no leader.
     last_write_at: Option<Nanos>,
     /// When such a write last passed the throttle.
@@ -173,6 +175,9 @@ pub(super) fn initial_load_state(view: &ClusterView<'_>) -> LoadState {
         events_before_stage: view.environment.counters.event_count,
         initial_last_index: view.environment.max_last_index(),
         initial_applied_index: view.environment.counters.max_applied_index,
+        initial_leader: view
+            .leader()
+            .map(|leader| (leader, view.environment.observations[leader.slot()].last_applied)),
         ..LoadState::default()
     }
 }
