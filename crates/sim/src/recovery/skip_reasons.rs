@@ -36,7 +36,8 @@ impl Recovery {
     /// Returns true if a standing message filter or `drift` may be what excuses the stall.
     pub(super) fn has_testable_excuse(&self, view: &ClusterView<'_>) -> bool {
         view.faults.iter().any(ActiveFault::is_filter)
-            || view.faults.standing(NodeFault::DRIFT) != 0 && self.explain_stall_by_clocks(view).is_some()
+            || view.faults.standing(NodeFault::DRIFT) != 0
+                && self.explain_stall_by_clocks(view).or_else(|| explain_stall_by_rival(self, view)).is_some()
     }
 
     fn explain_stall_by_clocks(&self, view: &ClusterView<'_>) -> Option<String> {
