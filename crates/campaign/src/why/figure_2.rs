@@ -145,13 +145,17 @@ impl Explainer<'_> {
                 format!("{node} sends no heartbeat in its first {silence} as leader of term {term}")
             });
         }
-        // Earlier ticks may rightly send nothing, so only the last one is certain to be at fault.
-        let is_overdue_tick = |record: &Record| {
+        let is_tick = |record: &Record| {
             record.node == node
                 && matches!(record.event(), TraceEvent::Interval { timer: None })
-                && (silent_at.time.midpoint(timeout.time)..timeout.time).contains(&record.time)
+                && (silent_at.step + 1..timeout.step).contains(&record.step)
+                && record.time >= silent_at.time
         };
-        if let Some((pos, tick)) = self.records(0, usize::MAX).rfind(|(_, record)| is_overdue_tick(record)) {
+        // An early tick may rightly send nothing, as long as another one follows.
+        if let Some((pos, tick)) = self.records(0, usize::MAX).rfind(|(_, record)| is_tick(record))
+            && (tick.time >= silent_at.time.midpoint(timeout.time)
+                || self.lacks_heartbeat_timer(At { step: tick.step, ..silent_at }, timeout))
+        {
             let text = format!(
                 "{node}'s timer fires, but it sends no heartbeat as leader of term {term}; its last request was {} ago",
                 format_millis(tick.time - silent_at.time)
