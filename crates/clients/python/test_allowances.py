@@ -394,6 +394,7 @@ SCENARIOS |= {
     "compacted": {"timeline": [ELECT, {"at": "50ms", "do": {"crash": {"node": "n3"}}, "for": "200ms"}, WRITE,
                                {"at": "180ms", "do": {"snapshot": {"node": ["n1", "n2"]}}},
                                {"at": "200ms", "do": {"timeout": {"node": "n2"}}}]},
+    "inherited": {"start": [{"node": ["n1", "n2"], "term": 1, "log": [1, 1], "snapshot": 2}], "timeline": [ELECT]},
     "one-way": {"timeline": [ELECT, lasting("drop", **{"from": "n3"}), WRITE, TRANSFER]},
     "far": {"network": {"latency": "30ms"}, "timeline": [ELECT, WRITE, TRANSFER]},
     "hasty": {"start": [{"node": ["n1", "n2"], "term": 1, "log": [1]}],
@@ -460,7 +461,6 @@ def check_blame() -> None:
     for variant, scenario, blamed in [
         ("MisstatesLastTerm", "restarted", "and lastLogTerm 0, but its log ends"),
         ("MisstatesPreviousTerm", "behind", "sends prevLogTerm 0 for entry 1"),
-        ("MisstatesSnapshotTerm", "compacted", "every later InstallSnapshot with an earlier term (1)"),
         ("WrongHint", "conflict", "rejects prevLogIndex 60, but suggests prevLogIndex 60"),
         ("DeniesEqualLogs", "restarted", "although it has cast no other vote"),
         ("DenialsResetTimer", "hasty", "resets its election timer on n3's RequestVote"),
@@ -468,6 +468,9 @@ def check_blame() -> None:
     ]:
         output = check(variant, f"run {scenario}.json", 3, blamed)
         assert output.count(" breaks ") == output.count(blamed), output
+    check("MisstatesSnapshotTerm", "run compacted.json", 1, "sends InstallSnapshot (term 1, index 4) to n3, although it does not lead")
+    # If no node has led the misstated term, a waiver leaves the bug to the liveness check.
+    check("MisstatesSnapshotTerm", "run inherited.json --waive elected_by_a_quorum", 3, "every later InstallSnapshot with an earlier term (1)")
     assert " breaks " not in check("HidesLastTerm", "run restarted.json", 3, "log_position")
     check("NeverReplies", "run dwindles.json", 3, "but never answers it", "breaks §5.3", hello=MEMBERS)
     check("FollowersNeverCommit", "run behind.json", 3, "commitIndex 0 and lastApplied 0; its log ends at entry 4")
