@@ -218,10 +218,40 @@ impl Chain<'_> {
             requests(RecordKind::Requested, since).find(|(_, request)| *request == last)?;
         let (pos, _) = requests(RecordKind::Applied, request_pos).find(|(_, request)| *request == last)?;
         let waited = self.run.inbox_idle_time(leader, self.recording.moment_after(pos), self.end);
+        self.unanswered_apply(pos).filter(|_| waited > self.recording.election_timeout_max)
+    }
+
+    /// Finds a node that keeps applying the requests of its own terms as leader, after the last reply of any node. If
+    /// leaders keep changing, no single wait is long enough to show that.
+    pub(super) fn replies_in_short_terms(&self, node: NodeId) -> Option<MissingLink> {
+        let last_reply =
+            self.run.records(self.since, usize::MAX).rfind(|(_, record)| record.what == RecordKind::Replied);
+        let mut last_request = None;
+        let mut applies = Vec::new();
+        for (pos, record) in self.records_of(node, last_reply.map_or(self.since, |(pos, _)| pos)) {
+            let Some(request) = record.event().request() else { continue };
+            let [before, after] = [self.recording.moment_before(pos), self.recording.moment_after(pos)]
+                .map(|moment| self.recording.state(node, moment));
+            if before.role != Role::Leader || after.role != Role::Leader {
+                continue;
+            }
+            if record.what == RecordKind::Requested {
+                last_request = Some((request, before.term));
+            } else if record.what == RecordKind::Applied && last_request == Some((request, before.term)) {
+                applies.push(pos);
+            }
+        }
+        self.unanswered_apply(self.run.first_of_sustained_failures(&applies)?)
+    }
+
+    /// Blames the leader's apply at `pos`, unless some node has answered that request.
+    fn unanswered_apply(&self, pos: usize) -> Option<MissingLink> {
+        let apply = self.run.record_at(pos);
+        let request = apply.event().request()?;
         let text = format!(
-            "{leader} applies {last}, but never answers it; a leader must reply once it has applied a command"
+            "{} applies {request}, but never answers it; a leader must reply once it has applied a command",
+            apply.node
         );
-        (waited > self.recording.election_timeout_max && self.run.answer_to(last, 0).is_none())
-            .then(|| MissingLink::new(pos, "§5.3", text))
+        self.run.answer_to(request, 0).is_none().then(|| MissingLink::new(pos, "§5.3", text))
     }
 }

@@ -99,6 +99,7 @@ impl<'a> Chain<'a> {
             // A leader may hold requests back while any of the above is missing.
             Link::Leader(Self::append),
             Link::Leader(Self::reply),
+            Link::Node(Self::replies_in_short_terms),
         ];
         let healthy = || self.run.node_ids().filter(|node| self.run.is_healthy_at_end(*node));
         let leaders = || healthy().filter(|node| self.recording.state(*node, self.end).role == Role::Leader);
