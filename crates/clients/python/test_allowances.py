@@ -394,7 +394,9 @@ SCENARIOS |= {
     "compacted": {"timeline": [ELECT, {"at": "50ms", "do": {"crash": {"node": "n3"}}, "for": "200ms"}, WRITE,
                                {"at": "180ms", "do": {"snapshot": {"node": ["n1", "n2"]}}},
                                {"at": "200ms", "do": {"timeout": {"node": "n2"}}}]},
-    "inherited": {"start": [{"node": ["n1", "n2"], "term": 1, "log": [1, 1], "snapshot": 2}], "timeline": [ELECT]},
+    "re-elected": {"timeline": [ELECT, {"at": "50ms", "do": {"crash": {"node": "n3"}}, "for": "600ms"}, WRITE,
+                                {"at": "180ms", "do": {"snapshot": {"node": "n1"}}}, {**lasting("crash", node="n2"), "at": "200ms"},
+                                restart("n1")]},
     "one-way": {"timeline": [ELECT, lasting("drop", **{"from": "n3"}), WRITE, TRANSFER]},
     "far": {"network": {"latency": "30ms"}, "timeline": [ELECT, WRITE, TRANSFER]},
     "hasty": {"start": [{"node": ["n1", "n2"], "term": 1, "log": [1]}],
@@ -469,8 +471,8 @@ def check_blame() -> None:
         output = check(variant, f"run {scenario}.json", 3, blamed)
         assert output.count(" breaks ") == output.count(blamed), output
     check("MisstatesSnapshotTerm", "run compacted.json", 1, "sends InstallSnapshot (term 1, index 4) to n3, although it does not lead")
-    # If no node has led the misstated term, a waiver leaves the bug to the liveness check.
-    check("MisstatesSnapshotTerm", "run inherited.json --waive elected_by_a_quorum", 3, "every later InstallSnapshot with an earlier term (1)")
+    # If the sender itself has led the misstated term, a waiver leaves the bug to the liveness check.
+    check("MisstatesSnapshotTerm", "run re-elected.json --waive elected_by_a_quorum", 3, "every later InstallSnapshot with an earlier term (1)")
     assert " breaks " not in check("HidesLastTerm", "run restarted.json", 3, "log_position")
     check("NeverReplies", "run dwindles.json", 3, "but never answers it", "breaks §5.3", hello=MEMBERS)
     check("FollowersNeverCommit", "run behind.json", 3, "commitIndex 0 and lastApplied 0; its log ends at entry 4")
