@@ -1,9 +1,8 @@
 //! Tests that the generator writes everything that a scenario can contain.
 
-use crate::generate;
+use crate::file_of;
 use crate::generator::runner_for;
 use crate::run::Run;
-use proptest::strategy::ValueTree;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use whitewater_scenario::internal::KNOWN_OPTIONS;
@@ -88,7 +87,7 @@ fn everything_in_the_schema_is_generated_or_excluded() {
         missing.retain(|name| !name.starts_with(prefix));
     }
     for number in 0..5_000 {
-        let (file, mut names) = (generate(number).current(), BTreeSet::new());
+        let (file, mut names) = (file_of(number), BTreeSet::new());
         collect_names(&schema, "Scenario", &schema, Some(&file), &mut names);
         let options = file["system"]["whitewater"].as_object().into_iter().flatten();
         names.extend(options.map(|(name, _)| format!("option.{name}")));

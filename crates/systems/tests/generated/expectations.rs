@@ -2,8 +2,7 @@
 //! what it writes.
 
 use crate::generator::{is_accepted, runner_for};
-use crate::{Finding, generate, sample};
-use proptest::strategy::ValueTree;
+use crate::{Finding, file_of, sample};
 use serde_json::{Value, json};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::decoded::TraceEvent;
@@ -40,6 +39,19 @@ fn with_item(file: &Value, list: &str, item: Value) -> Value {
     let mut file = file.clone();
     file[list] = file[list].as_array().into_iter().flatten().cloned().chain([item]).collect();
     file
+}
+
+/// Most files accept all predicates, which one parse shows. Otherwise each half is tried.
+fn with_accepted_predicates(file: Value, predicates: &[&str]) -> Value {
+    let add = |file, predicate| with_item(&file, "expect", json!({ "eventually": predicate }));
+    let extended = predicates.iter().fold(file.clone(), add);
+    if is_accepted(&extended) {
+        extended
+    } else if predicates.len() == 1 {
+        file
+    } else {
+        predicates.chunks(predicates.len().div_ceil(2)).fold(file, with_accepted_predicates)
+    }
 }
 
 /// The results of `eventually` and `committed_at_least`. `None` if the run ends before they are due.
@@ -104,16 +116,13 @@ fn check_writes(file: &Value) -> Result<(), Finding> {
 }
 
 fn judge(number: u64) -> Result<bool, String> {
-    let mut file = generate(number).current();
+    let mut file = file_of(number);
     // The count of commits is in the result, whether or not it suffices.
     file["expect"] = json!([{ "committed_at_least": 1 + number % 2 * 1_000_000 }]);
     if !is_accepted(&file) {
         file["expect"] = json!([]);
     }
-    for predicate in PREDICATES {
-        let extended = with_item(&file, "expect", json!({ "eventually": predicate }));
-        file = if is_accepted(&extended) { extended } else { file };
-    }
+    let file = with_accepted_predicates(file, &PREDICATES);
     // A rule of random crashes makes the check crash other nodes, and earlier, even if that rule is never due.
     let rule = json!({ "every": "24h", "pick": [{ "do": { "crash": { "node": "random" } }, "for": "1s" }] });
     let other = with_item(&file, "chaos", rule);

@@ -40,6 +40,7 @@ use proptest::test_runner::{Config, RngSeed, TestRunner};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::panic::catch_unwind;
+use std::sync::{Arc, Mutex, OnceLock};
 
 const SAMPLE_SIZE: u64 = 300;
 const EXAMPLES_PER_KIND: usize = 2;
@@ -52,6 +53,13 @@ struct Finding {
 fn generate(number: u64) -> impl ValueTree<Value = Value> {
     let mut runner = TestRunner::new(Config { rng_seed: RngSeed::Fixed(number), ..Config::default() });
     scenario_files(0).new_tree(&mut runner).expect("no file is rejected")
+}
+
+/// Writing a file takes longer than running it, so the tests share each one. Its text is far smaller than its `Value`.
+fn file_of(number: u64) -> Value {
+    static TEXTS: Mutex<BTreeMap<u64, Arc<OnceLock<String>>>> = Mutex::new(BTreeMap::new());
+    let text = Arc::clone(TEXTS.lock().expect("a lookup does not panic").entry(number).or_default());
+    text.get_or_init(|| generate(number).current().to_string()).parse().expect("the text is JSON")
 }
 
 fn judge(file: &Value) -> Vec<Finding> {
@@ -96,7 +104,7 @@ fn shrink(number: u64, kind: &str) -> String {
 #[expect(clippy::print_stdout, reason = "a long run shows each finding at once, before any is shrunk")]
 fn generated_scenarios_do_what_they_say() {
     let results = sample::judge_all(SAMPLE_SIZE, |number| {
-        let file = generate(number).current();
+        let file = file_of(number);
         let kinds = judge(&file).into_iter().map(|finding| finding.kind);
         Vec::from_iter(kinds.inspect(|kind| println!("scenario {number}: {kind}: {file}")))
     });

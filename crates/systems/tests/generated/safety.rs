@@ -2,8 +2,7 @@
 //! bugs, and crashes inside steps.
 
 use crate::generator::{is_accepted, runner_for};
-use crate::{Finding, generate, sample};
-use proptest::strategy::ValueTree;
+use crate::{Finding, file_of, sample};
 use serde_json::{Value, json};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -174,7 +173,7 @@ impl Reading {
 
 /// A generated file with a bug that can violate `property`, frequent elections, and crashes inside steps.
 fn faulty_file(number: u64, property: Property) -> Option<Value> {
-    let mut file = generate(number).current();
+    let mut file = file_of(number);
     let bugs = Vec::from_iter(BUGS.iter().filter(|bug| bug.properties.contains(&property)));
     file.as_object_mut()?.remove("expect");
     file["system"].get_mut("whitewater")?["bug"] = bugs[mix(number, 1) as usize % bugs.len()].name.into();

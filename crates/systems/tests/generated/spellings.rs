@@ -1,8 +1,7 @@
 //! Two ways to write the same scenario give the same run.
 
-use crate::generate;
+use crate::file_of;
 use crate::run::Run;
-use proptest::strategy::ValueTree;
 use serde_json::{Map, Value, json};
 use whitewater_scenario::internal::{KNOWN_OPTIONS, from_plan};
 use whitewater_scenario::plan::Plan;
@@ -47,7 +46,7 @@ fn with_shorthands(mut file: Value) -> Value {
 #[test]
 fn shorthands_and_saved_files_give_the_same_plan() {
     for number in 0..150 {
-        let file = generate(number).current();
+        let file = file_of(number);
         let (plan, short) =
             (parse(&file.to_string()).plan(1), parse(&with_shorthands(file.clone()).to_string()));
         assert_eq!(short.plan(1), plan, "{file}");
@@ -78,7 +77,7 @@ fn as_typed(value: &Value) -> String {
 #[test]
 fn override_means_what_the_field_does() {
     for number in 0..150 {
-        let mut file = generate(number).current();
+        let mut file = file_of(number);
         file["about"] = json!(["1,000", "42", "true", ".5", "null"][number as usize % 5]);
         let Value::Object(mut fields) = with_shorthands(file.clone()) else { panic!("a file is an object") };
         // A later `system` or `network` would replace the short names before it.
@@ -98,7 +97,7 @@ fn override_means_what_the_field_does() {
 #[test]
 fn name_of_a_node_does_what_the_node_does() {
     for number in 0..150 {
-        let mut file = generate(number).current();
+        let mut file = file_of(number);
         let nodes = (1..=file["nodes"].as_u64().unwrap())
             .map(|node| (format!("an{node}"), json!(format!("n{node}"))));
         let naming = json!({ "at": "0s", "as": Map::from_iter(nodes) });
