@@ -1,7 +1,8 @@
 //! Repeats a run with another recovery check, where the usual one cannot decide something.
 //!
 //! The usual check is the same whatever a scenario expects, so an expectation hides no stall, and every fault lasts as
-//! long as the scenario says. A repetition takes the place of the usual run only if it fails, so that the trace shows why.
+//! long as the scenario says. A repetition takes the place of the usual run only if it fails, so that the trace shows why,
+//! or if it reaches the caller's limit of events, so that the caller knows that the result is incomplete.
 
 use crate::recovery::{CheckVariant, may_keep_nodes_down};
 use crate::replica::{System, Unsupported};
@@ -82,10 +83,14 @@ impl<S: System> Simulation<S> {
         if has_failed_by_itself(usual) {
             return Ok(Answers::default());
         }
+        let is_cut_short = |repetition: &Verdict| repetition.events >= settings.max_events;
         if questions.has_testable_excuse && !self.exemptions.waives(Property::Progress) {
             let variant = CheckVariant::EndsFiltersAndDrifts;
             let control = self.run_once(plan.clone(), settings, None, None, variant)?;
-            if control.settling == RecoveryOutcome::Stalled || control.violation.is_some() {
+            if control.settling == RecoveryOutcome::Stalled
+                || control.violation.is_some()
+                || is_cut_short(&control)
+            {
                 return Ok(Answers { variant, ..Answers::default() });
             }
         }
@@ -96,7 +101,8 @@ impl<S: System> Simulation<S> {
         let mut repeated = self.run_once(plan.clone(), settings, None, None, variant)?;
         let has_failed = has_failed_by_itself(&repeated);
         repeated.expected.retain(|result| questions.expectations.contains(&result.what));
-        if usual.outcome() == Outcome::Held && (has_failed || repeated.unmet().next().is_some()) {
+        let has_missed = repeated.unmet().next().is_some();
+        if usual.outcome() == Outcome::Held && (has_failed || has_missed) || is_cut_short(&repeated) {
             return Ok(Answers { variant, ..Answers::default() });
         }
         let is_of_result = |cause: &Cause| {
