@@ -133,6 +133,8 @@ impl<S: System> Controls for World<S> {
         let ended =
             lifetime::end_where(self, |active| active.is_like(NodeFault::DRIFT) || active.is_filter());
         lifetime::update_nodes(self, NodeFault::DRIFT, drifting_nodes);
+        // The filters have blocked retransmissions too.
+        sockets::hurry(&mut self.environment);
         ended.iter().filter_map(delay_of).max().unwrap_or(0)
     }
 

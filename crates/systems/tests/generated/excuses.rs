@@ -21,11 +21,17 @@ const EXCUSED: &str = "a bug is excused";
 const MIN_FILES_PER_EXCUSED_BUG: usize = 100;
 
 fn runs(file: &Value, seeds: impl Iterator<Item = u64>) -> impl Iterator<Item = Verdict> {
+    runs_with(file, seeds, Settings::default())
+}
+
+fn runs_with(
+    file: &Value,
+    seeds: impl Iterator<Item = u64>,
+    settings: Settings,
+) -> impl Iterator<Item = Verdict> {
     let scenario = Scenario::parse("generated.json", &file.to_string()).expect("the file is valid");
     let mut runner = runner_for(&scenario.plan(1));
-    seeds.map(move |seed| {
-        runner.run(scenario.plan(seed), &Settings::default()).expect("the system accepts the file")
-    })
+    seeds.map(move |seed| runner.run(scenario.plan(seed), &settings).expect("the system accepts the file"))
 }
 
 /// Returns true if the correct Raft recovers in every seed.
@@ -150,4 +156,54 @@ fn deaf_rival_does_not_excuse_a_timer_that_its_requests_reset() {
     assert!(!stalls(&file));
     file["system"] = json!({ "whitewater": { "bug": "resets-timer-on-any-rpc" } });
     assert!(stalls(&file));
+}
+
+/// A cut makes TCP retransmit, and a filter that blocks the retransmissions makes it back off for minutes.
+#[test]
+fn control_run_does_not_wait_for_the_backoff_that_a_filter_has_caused() {
+    let mut files = Vec::new();
+    for filter in [json!({ "hold": {} }), json!({ "hold": { "from": "n1" } }), json!({ "drop": {} })] {
+        for (preset, node_count) in [("etcd", 2), ("etcd", 3), ("consul", 3)] {
+            for start in ["6s", "17s"] {
+                let cut = json!({ "at": "5s", "do": { "isolate": { "node": "all" } } });
+                files.push(json!({
+                    "version": 1, "name": "backoff", "preset": preset, "nodes": node_count, "run_for": "18s",
+                    "timeline": [cut, { "at": start, "do": filter, "standing": true }],
+                }));
+            }
+        }
+    }
+    files.retain(|file| runs(file, 1..=3).any(|verdict| verdict.failures().next().is_some()));
+    assert!(files.is_empty(), "{}", Value::from(files));
+}
+
+/// The commands try a limit first, and take a run that stays below it for the whole one.
+#[test]
+fn limit_of_events_never_turns_a_failure_into_a_shorter_run() {
+    let hold = json!({ "at": "1s", "do": { "hold": {} }, "standing": true });
+    let crash = json!({ "every": "1s", "pick": [{ "do": { "crash": { "node": "n3" } }, "for": "1s" }] });
+    let mut compared_count = 0;
+    for bug in BUGS.iter().filter(|bug| bug.properties.contains(&Property::Progress)) {
+        // The first file may need a control run, and the second a run in which no node is kept down.
+        for (timeline, chaos) in [(json!([hold]), json!([])), (json!([]), json!([crash]))] {
+            let file = json!({
+                "version": 1, "name": "limited", "seed": 1, "nodes": 3, "run_for": "2s", "timeline": timeline,
+                "chaos": chaos, "system": { "whitewater": { "bug": bug.name } },
+                "clients": [{ "count": 1, "every": "200ms" }], "expect": [{ "eventually": "term > 1000" }],
+            });
+            if !is_accepted(&file) {
+                continue;
+            }
+            for whole in runs(&file, 1..=3) {
+                for max_events in [whole.events / 2, whole.events - 1, whole.events + 1] {
+                    let settings = Settings { max_events, ..Settings::default() };
+                    let run = runs_with(&file, whole.seed..=whole.seed, settings).next().expect("one run");
+                    let is_whole = (run.digest, &run.expected) == (whole.digest, &whole.expected);
+                    assert!(is_whole || run.events >= max_events, "seed {}, {max_events}: {file}", run.seed);
+                    compared_count += 1;
+                }
+            }
+        }
+    }
+    assert!(compared_count > 100, "{compared_count}");
 }

@@ -2,6 +2,7 @@
 //!
 //! Random choices come from the run's action log, which `actions` compares with the file. Durations do not come from
 //! the simulator's faults: a fault ends after its `for`, at an explicit repair, or at `run_for` unless it is `standing`.
+//! Only the time at which a control run ends the standing filters and drifts comes from the output.
 
 use crate::run::Run;
 use whitewater_check::types::{Nanos, NodeId};
@@ -99,12 +100,14 @@ pub(crate) fn faults_of(run: &Run) -> Vec<Fault> {
                 fault.end = fault.end.min(start);
             }
         }
-        let end = if entry.is_some_and(|index| plan.timeline[index].standing) {
-            Nanos::MAX
-        } else {
-            logged.lasts.map_or(plan.run_for, |duration| plan.run_for.min(start + duration))
-        };
         let Some(effect) = effect_of(&logged.act) else { continue };
+        let end = if !entry.is_some_and(|index| plan.timeline[index].standing) {
+            logged.lasts.map_or(plan.run_for, |duration| plan.run_for.min(start + duration))
+        } else if matches!(effect, Effect::Filter(..) | Effect::ClientFilter(..) | Effect::ClockRate(_)) {
+            control_start(run).unwrap_or(Nanos::MAX)
+        } else {
+            Nanos::MAX
+        };
         for node in (0..plan.nodes).map(NodeId) {
             let hit = (0..plan.nodes).map(NodeId).filter(|to| hits(&logged.act, plan.nodes, node, *to));
             let receivers = hit.map(NodeId::bit).sum();
@@ -114,6 +117,13 @@ pub(crate) fn faults_of(run: &Run) -> Vec<Fault> {
         }
     }
     faults
+}
+
+/// When the recovery check ended all standing filters and drifts. A run in which it did is shown only if it fails.
+fn control_start(run: &Run) -> Option<Nanos> {
+    run.verdict.failures().next()?;
+    let ends = run.details.periods.actions.timeline.iter().flat_map(|report| &report.cut_short);
+    ends.map(|(end, _)| *end).filter(|end| *end > run.plan.run_for).min()
 }
 
 pub(crate) fn effect_of(action: &Action) -> Option<Effect> {
