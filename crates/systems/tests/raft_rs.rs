@@ -106,10 +106,6 @@ fn raft_rs_passes_all_scenarios_not_tied_to_another_implementation() {
         if is_system_specific || has_leases || is_excluded {
             continue;
         }
-        // The adapter syncs once per request, so four clients would overload this scenario's slow disks.
-        if original_plan.name == "torn-writes" {
-            original_plan.clients[0].count = 1;
-        }
         // This seed draws PreVote alone. raft-rs then grants pre-votes despite an active leader, which needs a waiver.
         if original_plan.name == "degraded" {
             let verdict = run::<RaftRs>(Plan { system: system_config.clone(), ..original_plan.clone() });

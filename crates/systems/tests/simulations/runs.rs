@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::Property;
-use whitewater_scenario::plan::{Plan, SystemConfig};
+use whitewater_scenario::plan::{Expect, Plan, SystemConfig};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{RecordKind, TraceRetention};
@@ -56,6 +56,19 @@ fn plan_for_system(system: &str, mut plan: Plan) -> Plan {
         plan.system = SystemConfig { bug: None, ..plan.system.for_system(system) };
     }
     plan
+}
+
+/// The files ask for few commits, so that a Raft without group commit passes too.
+#[test]
+fn built_in_raft_keeps_up_with_its_clients_on_slow_disks() {
+    for path in ["disk/torn-writes.json", "power/storm.json"] {
+        let scenario = load_scenario(path);
+        for seed in 1..=50 {
+            let plan = Plan { expect: vec![Expect::CommittedAtLeast(500)], ..scenario.plan(seed) };
+            let verdict = run_plan(plan, &Settings::default());
+            assert_eq!(verdict.outcome(), Outcome::Held, "{path}, seed {seed}: {:?}", verdict.expected);
+        }
+    }
 }
 
 #[test]
