@@ -94,8 +94,12 @@ impl ClusterView<'_> {
         let patience = self
             .nodes()
             .filter(|_| !self.environment.interceptor.is_idle())
-            .filter_map(|node| self.replica(node)?.leads_unheard());
-        let round_trips = patience.map(|time| time.saturating_sub(3 * timing.heartbeat).max(time / 2));
+            .filter_map(|node| Some((node, self.replica(node)?.leads_unheard()?)));
+        let round_trips = patience.map(|(node, time)| {
+            let round_trip = time.saturating_sub(3 * timing.heartbeat).max(time / 2);
+            // A fast clock makes it give up sooner still.
+            round_trip.min(self.on_clock_of(node, round_trip))
+        });
         LinkBlockingCriteria {
             max_round_trip: round_trips.fold(max_delay, Nanos::min),
             is_ordered: self.environment.connections.are_enabled(),

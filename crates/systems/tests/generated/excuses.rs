@@ -148,6 +148,24 @@ fn correct_raft_fails_under_no_delay_that_favours_a_rival() {
     assert!(files.is_empty(), "{}", Value::from(files));
 }
 
+/// A leader's lease runs on its own clock, so a fast clock shortens the round trip that it can wait for.
+#[test]
+fn correct_raft_fails_under_no_delay_that_outlasts_a_fast_lease() {
+    let mut files = Vec::new();
+    for delay in (10..=130).step_by(10).map(|millis| format!("{millis}ms")) {
+        for (node, rate) in [("all", 0.5), ("all", 1.1), ("all", 2.0), ("all", 4.0), ("n2", 2.0)] {
+            let drift = json!({ "drift": { "node": node, "rate": rate } });
+            let mut file =
+                contested_election(3, [drift, json!({ "delay": { "from": "n1", "takes": delay } })]);
+            file["heartbeat"] = json!("10ms");
+            file["system"] = json!({ "whitewater": { "check_quorum": true, "leader_lease": 50 } });
+            files.push(file);
+        }
+    }
+    files.retain(|file| runs(file, 1..=5).any(|verdict| verdict.failures().next().is_some()));
+    assert!(files.is_empty(), "{}", Value::from(files));
+}
+
 #[test]
 fn deaf_rival_does_not_excuse_a_timer_that_its_requests_reset() {
     let mut file =
