@@ -18,6 +18,7 @@ use crate::sections::activity::{event_counts, property_phrases};
 use crate::sections::measures::{format_short_time, measure_notes, single_run_phrases};
 use crate::sections::preset::describe_preset;
 use crate::sections::scenario_line::{has_failed, status_label};
+use crate::sections::unchecked::describe_partial_check;
 use crate::subject::Subject;
 use crate::text::format::{format_time, pluralize};
 use crate::text::styled::{Style, StyledText};
@@ -320,7 +321,7 @@ impl<'a> RunOverview<'a> {
         let (style, outcome) = match (self.verdict.settling, self.verdict.omitted_probe()) {
             (RecoveryOutcome::Settled, None) => (Style::Plain, "recovered".to_owned()),
             (RecoveryOutcome::Settled, Some(reason)) => {
-                (Style::Notice, format!("recovery partly checked: {reason}"))
+                (Style::Notice, format!("recovery partly checked: {}", describe_partial_check(reason)))
             }
             (RecoveryOutcome::Stalled, _) => (Style::Bad, "cluster stalls".to_owned()),
             (RecoveryOutcome::NotReached, _) => (Style::Notice, "ended early".to_owned()),

@@ -158,17 +158,13 @@ fn passed_run_trace(
     }
 }
 
+/// A skipped recovery check is recorded among the results of the expectations, although the scenario did not declare it.
+fn is_skipped_check(key: &str) -> bool {
+    matches!(ExpectationKind::from_key(key), ExpectationKind::ProbeOmitted | ExpectationKind::RecoverySkipped)
+}
+
 fn expectation_label(expectation: &str) -> String {
-    // A skipped liveness check is recorded in the list of expectation results, but the scenario did
-    // not declare it as an expectation, so it gets no `expect` prefix.
-    let prefix = if matches!(
-        ExpectationKind::from_key(expectation),
-        ExpectationKind::ProbeOmitted | ExpectationKind::RecoverySkipped
-    ) {
-        ""
-    } else {
-        "expect "
-    };
+    let prefix = if is_skipped_check(expectation) { "" } else { "expect " };
     format!("{prefix}{}", expectation_title(expectation))
 }
 
@@ -189,7 +185,7 @@ fn expectation_lines(summary: &Summary) -> StyledText {
         None => summary.expectations.iter().filter(|((_, key), _)| !is_measure(key)).for_each(
             |((expectation_index, name), counts)| match bound_results.get(expectation_index) {
                 Some(bound) => add_line(format!("{}: {}", expectation_label(name), bound.measured)),
-                None if ExpectationKind::from_key(name) == ExpectationKind::ProbeOmitted => {
+                None if is_skipped_check(name) => {
                     add_line(format!("{} in {}", expectation_label(name), pluralize(counts.met, "run")));
                 }
                 None => {

@@ -1,5 +1,6 @@
 //! Formats the one-line result of a scenario in a report: its status, its name and its seeds.
 
+use crate::sections::unchecked::describe_partial_check;
 use crate::subject::Subject;
 use crate::text::format::{format_number, pad_to_width, pluralize};
 use crate::text::styled::{Style, StyledText, Wrap, labeled_list};
@@ -118,7 +119,7 @@ fn status_note(subject: &Subject, summary: &Summary) -> Option<(Style, String)> 
         ScenarioStatus::Held if summary.omitted_probes() > 0 => {
             let liveness_skip_reason = summary.only.as_ref().and_then(|verdict| verdict.omitted_probe());
             let text = liveness_skip_reason.map_or("recovery partly checked".to_owned(), |reason| {
-                format!("recovery partly checked: {reason}")
+                format!("recovery partly checked: {}", describe_partial_check(reason))
             });
             Some((Style::Notice, with_run_count(summary.omitted_probes(), &text)))
         }

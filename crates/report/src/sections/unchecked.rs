@@ -5,7 +5,7 @@ use crate::subject::Subject;
 use std::slice;
 use whitewater_scenario::internal::{allows_stale_reads, claims_of};
 use whitewater_sim::internal::{
-    ExpectationKind, HasExpectationKind, claim_key, has_late_commits, has_late_condition,
+    ExpectationKind, HasExpectationKind, claim_key, has_late_commits, has_late_condition, names_probe,
 };
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
@@ -14,6 +14,15 @@ pub(crate) const LATE_CONDITION_NOTE: &str = "`eventually` was met only after th
 
 pub(crate) const STALE_READS_NOTE: &str =
     "`allow_stale_reads` leaves reads unchecked after any clock jump, or drift beyond `lease_drift`";
+
+/// Completes the reason why a recovery was partly checked. By itself, the title of a probe would read as its failure.
+pub(crate) fn describe_partial_check(reason: &str) -> String {
+    if names_probe(reason) {
+        format!("{reason}, and no probe could tell whether that is a bug")
+    } else {
+        reason.to_owned()
+    }
+}
 
 /// One note for each check that was skipped, each expectation that this run does not decide, and an unvalidated prediction.
 #[must_use]

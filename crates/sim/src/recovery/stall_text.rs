@@ -10,6 +10,18 @@ use whitewater_check::finding::Finding;
 const CAPACITY_STALLS: [Stall; 4] =
     [Stall::Capacity, Stall::RepeatedData, Stall::EndlessSnapshots, Stall::BlockedBySlowNode];
 
+/// The failures of the probes.
+const PROBE_STALLS: [Stall; 8] = [
+    Stall::Joint,
+    Stall::Change,
+    Stall::Transfer,
+    Stall::Read,
+    Stall::CatchUp,
+    Stall::LostRequest,
+    Stall::UnstableLeader,
+    Stall::StarvedRead,
+];
+
 pub(super) const UNACKNOWLEDGED_WINNER: &str =
     "gets no acknowledgements from a quorum, but keeps winning the elections";
 
@@ -27,6 +39,12 @@ pub fn capacity_heading(text: &str) -> Option<&'static str> {
     CAPACITY_STALLS.iter().map(|stall| stall.title()).find(|title| text.starts_with(title))
 }
 
+/// Returns true if the reason for a partly checked recovery is only the title of a probe that was omitted or undecided.
+#[must_use]
+pub fn names_probe(reason: &str) -> bool {
+    PROBE_STALLS.iter().any(|stall| stall.title() == reason)
+}
+
 /// Returns true if `request` is the subject of a [`Stall::LostRequest`] or [`Stall::StarvedRead`].
 #[must_use]
 pub fn is_stalled_request(finding: &Finding, request: RequestId) -> bool {
@@ -38,18 +56,7 @@ impl Stall {
     #[must_use]
     pub fn from_finding(finding: &Finding) -> Self {
         let text = finding.facts.first().map_or("", |detail| &detail.text);
-        let mut stall_kinds = [
-            Self::Joint,
-            Self::Change,
-            Self::Transfer,
-            Self::Read,
-            Self::CatchUp,
-            Self::LostRequest,
-            Self::UnstableLeader,
-            Self::StarvedRead,
-        ]
-        .into_iter()
-        .chain(CAPACITY_STALLS);
+        let mut stall_kinds = PROBE_STALLS.into_iter().chain(CAPACITY_STALLS);
         stall_kinds.find(|kind| text.starts_with(kind.title())).unwrap_or(Self::Recovery)
     }
 }

@@ -147,7 +147,7 @@ fn skipped_liveness_checks_are_counted_in_runs_and_merged_shards() {
     };
     assert!(
         unwrapped(&run_cli("run lost.json"))
-            .contains("recovery partly checked: leadership transfer did not complete")
+            .contains("recovery partly checked: leadership transfer did not complete, and no probe could")
     );
     for shard in 1..=2 {
         run_cli(&format!("fuzz lost.json --seeds 4 --shard {shard}/2 --report-dir shards/{shard}"));

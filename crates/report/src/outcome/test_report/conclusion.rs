@@ -14,7 +14,9 @@ use crate::sections::headline::FailureSection;
 use crate::sections::no_effect::no_effect_warnings;
 use crate::sections::preset::validation_notes;
 use crate::sections::scenario_line::expected_violation_note;
-use crate::sections::unchecked::{LATE_COMMITS_NOTE, LATE_CONDITION_NOTE, STALE_READS_NOTE};
+use crate::sections::unchecked::{
+    LATE_COMMITS_NOTE, LATE_CONDITION_NOTE, STALE_READS_NOTE, describe_partial_check,
+};
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText};
@@ -321,8 +323,9 @@ impl TestReport {
         let has_many_runs = self.record.summaries.iter().any(|summary| summary.wanted > 1);
         has_many_runs.then(|| {
             format!(
-                "recovery partly checked in {}, such as {example}: {reason}",
-                pluralize(skip_occurrences.runs, "run")
+                "recovery partly checked in {}, such as {example}: {}",
+                pluralize(skip_occurrences.runs, "run"),
+                describe_partial_check(reason)
             )
         })
     }
