@@ -25,6 +25,8 @@ pub(super) struct Overrider<'a> {
     pub(super) has_short_options: bool,
     /// The options from the top level of the file. They name no system, so they apply to whichever is chosen.
     top_level_options: Vec<FileSetting>,
+    /// False while `system` is absent, or exists only to hold options that were set by their short names.
+    has_named_system: bool,
 }
 
 /// A problem, and the index of the source that its range refers to.
@@ -40,12 +42,13 @@ struct FileSetting {
 
 impl<'a> Overrider<'a> {
     pub(super) fn new(text: &'a mut PatchedText) -> Self {
-        Self { text, has_short_options: false, top_level_options: Vec::new() }
+        Self { text, has_short_options: false, top_level_options: Vec::new(), has_named_system: false }
     }
 
     /// Moves each short name at the top level of the file to its full path.
     pub(super) fn move_short_names(&mut self) -> Vec<SourcedProblem> {
         let Ok(file) = JsonNode::parse(self.text.text()) else { return Vec::new() };
+        self.has_named_system = file.field("system").is_some();
         let mut settings = Vec::new();
         for field in file.object_fields() {
             let is_option = field.name == "bug" || KNOWN_OPTIONS.contains(&field.name.as_str());
@@ -87,6 +90,12 @@ impl<'a> Overrider<'a> {
         setting: &Setting,
         location: Option<Range<usize>>,
     ) -> Result<(), Problem> {
+        if let Some(["system", path @ ..]) = setting.field_names().as_deref() {
+            if let Some(name) = path.first().filter(|_| !self.has_named_system) {
+                self.give_short_options_to(name);
+            }
+            self.has_named_system = true;
+        }
         let setting = self.expand_short_name(setting);
         self.text.apply_override(source_index, &setting, location)?;
         if setting.field_names().is_some_and(|names| names == ["system"]) {
@@ -96,6 +105,15 @@ impl<'a> Overrider<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Renames the default system, which has held the options that name none.
+    fn give_short_options_to(&mut self, system: &str) {
+        let Ok(file) = JsonNode::parse(self.text.text()) else { return };
+        if let [default_system] = file.fields_of("system") {
+            let name = serde_json::Value::from(system).to_string();
+            self.text.substitute([(default_system.key_range.clone(), name)]);
+        }
     }
 
     /// Applies the `--set` argument with this 1-based position.
